@@ -1,4 +1,4 @@
-/* catalog_internal.h - the encoding of catalog objects, shared by catalog.c and catalog_op.c.
+/* catalog_internal.h - the encoding of catalog objects, shared by the catalog*.c files.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_MODEL_CATALOG_INTERNAL_H
 #define CAIRN_MODEL_CATALOG_INTERNAL_H

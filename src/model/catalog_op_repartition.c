@@ -1,0 +1,211 @@
+/* catalog_op_repartition.c - catalog ops that start, advance and cancel a repartition.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/mutation.h"
+#include "model/catalog_op_internal.h"
+#include "model/result.h"
+
+static bool has_parts(const struct catalog_table *t) { return is_dealt(t->is.by) && t->is.by.kind != EVERYWHERE; }
+
+/* True: there is a reason, and it is the result. */
+static bool refuse_repartition(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                               const struct catalog_table *next)
+{
+    size_t before = c->out->n;
+    if (t->is.colocated[0] != 0)
+        result_error(c->out, "DENIED table '%s' lies where '%s' does, so it can't be repartitioned alone", t->is.name,
+                     t->is.colocated);
+    else if (change_colocated_with(maps, t) != NULL)
+        result_error(c->out, "DENIED table '%s' lies where '%s' does, which would be left behind",
+                     change_colocated_with(maps, t)->is.name, t->is.name);
+    else if (has_parts(t) || has_parts(next))
+        result_error(c->out,
+                     "DENIED a stream of a round-robin table lies on all partitions, so its keys can't go to one of "
+                     "another kind, or back: make a table, and copy");
+    else if (change_has_tenants(maps, t))
+        result_error(c->out,
+                     "DENIED table '%s' has tenants with partitions of their own: take them away first (cairn table "
+                     "unassign)",
+                     t->is.name);
+    else if (t->id == TABLE_DEFAULT && next->is.by.kind != HASH_TAG)
+        result_error(c->out,
+                     "DENIED the default table is hashed by tag: clients of Redis Cluster find its keys by that");
+    else if (change_is_under_way(maps, t))
+        result_error(c->out, "DENIED a partition of table '%s' is being split or merged: try again in a moment",
+                     t->is.name);
+    else if (catalog_successor(maps, t) != NULL)
+        result_error(c->out, "DENIED table '%s' was repartitioned a moment ago: try again in a minute", t->is.name);
+    return c->out->n != before || change_refuse_room(c, maps, &next->is);
+}
+
+/* The table gets a successor, which is filled from now on. */
+static void add_successor(struct change *c, const struct catalog *maps, const struct catalog_table *of,
+                          const struct table_definition *is, struct reader borders)
+{
+    struct catalog_table next = {.is = *is, .successor_of = of->id, .repartition = REPARTITION_FILLING}, t = *of;
+    next.is.database = TABLE_NO_DATABASE;
+    if (refuse_repartition(c, maps, of, &next)) return;
+    change_add_table(c, maps, &next, NULL, borders);
+    if (t.refused[0] != 0) {
+        t.refused[0] = 0;
+        t.epoch = c->head.epoch;
+        change_write_table(c, &t);
+    }
+    change_write_head(c);
+    result_int(c->out, (int64_t)c->head.epoch);
+}
+
+enum status change_replication(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                               const struct table_definition *to, uint32_t given)
+{
+    const struct catalog_table *usual = catalog_table(maps, TABLE_DEFAULT);
+    struct table_definition d = t->is;
+    struct error err = {0};
+    bool multi = to->by.kind == EVERYWHERE, refused = false;
+    d.by = (struct partitioner){.kind = multi ? EVERYWHERE : HASH_TAG};
+    d.partitions = d.conflicts = 0;
+    d.consistency = (struct level){0};
+    definition_alter(&d, to, given);
+    if (t->is.conflicts >= CONFLICTS_PAXOS || d.conflicts >= CONFLICTS_PAXOS) {
+        result_error(c->out,
+                     "DENIED a table whose replicas agree on each write (conflicts paxos) can't become another one, or "
+                     "be made of one: make a table, and copy");
+        return ST_OK;
+    }
+    if (multi && (d.keys_max != 0 || d.bytes_max != 0)) {
+        result_error(c->out, "DENIED a multi table has no keys-max and no bytes-max: alter them to none first");
+        return ST_OK;
+    }
+    if (definition_check(&d, &err) != ST_OK) {
+        result_error(c->out, "DENIED %s", err.text);
+        return ST_OK;
+    }
+    enum status st = change_check_multi(c, &d, &refused);
+    if (st != ST_OK || refused) return st;
+    d.partitions = multi ? d.replicas : usual != NULL ? usual->is.partitions : 1;
+    if (multi) d.by.argument = d.replicas;
+    add_successor(c, maps, t, &d, (struct reader){0});
+    return ST_OK;
+}
+
+enum status change_run_repartition(struct change *c, struct reader *r)
+{
+    struct bytes name = reader_lp(r);
+    uint64_t epoch = reader_u64(r);
+    struct table_definition d;
+    struct catalog *maps;
+    if (!definition_decode(r, &d)) return change_malformed(c);
+    struct reader borders = *r;
+    if (!change_read_borders(r, &d)) return change_malformed(c);
+    enum status st = change_read_maps_and_tenants(c, &maps);
+    if (st != ST_OK) return st;
+    const struct catalog_table *t = change_find_table(c, maps, name, epoch);
+    if (t != NULL && (t->is.by.kind == EVERYWHERE || d.by.kind == EVERYWHERE)) {
+        result_error(c->out, "DENIED each replica of a multi table has all keys: alter its replication instead");
+    } else if (t != NULL) {
+        struct table_definition next = t->is;
+        next.by = d.by;
+        if (d.partitions != 0) next.partitions = d.partitions;
+        add_successor(c, maps, t, &next, borders);
+    }
+    catalog_unref(maps);
+    return ST_OK;
+}
+
+/* The table gets the successor's partitions, and the successor the former ones. */
+static void change_places(struct change *c, struct catalog_table *t, struct catalog_table *next)
+{
+    struct catalog_table was = *t;
+    t->rows = next->rows;
+    t->is = next->is;
+    t->is.database = was.is.database;
+    next->rows = was.rows;
+    next->is = was.is;
+    next->is.database = TABLE_NO_DATABASE;
+    t->epoch = next->epoch;
+    change_write_table(c, t);
+}
+
+static bool refuse_step(struct change *c, const struct catalog_table *is, enum repartition how, uint64_t run)
+{
+    static const char *const texts[] = {[REPARTITION_FILLING] = "goes on",
+                                        [REPARTITION_GIVEN_UP] = "was given up",
+                                        [REPARTITION_DONE] = "is done already"};
+    bool filling = is->repartition == REPARTITION_FILLING;
+    if (how == REPARTITION_NONE ? filling : !filling && is->repartition != how) {
+        result_error(c->out, "DENIED this repartitioning %s", texts[is->repartition]);
+        return true;
+    }
+    bool ends = how == REPARTITION_DONE || how == REPARTITION_GIVEN_UP;
+    bool stale = how == REPARTITION_FILLING ? run < is->run : ends && run != is->run;
+    if (stale && !MUTATION("repartition_by_two")) {
+        result_error(c->out, "STALE somebody else drives this repartitioning now");
+        return true;
+    }
+    return false;
+}
+
+enum status change_run_repartition_step(struct change *c, struct reader *r)
+{
+    uint32_t id = reader_u32(r);
+    uint8_t how = reader_u8(r);
+    uint64_t run = reader_u64(r);
+    struct bytes reason = reader_bytes(r, reader_left(r));
+    struct catalog *maps;
+    if (r->failed || how > REPARTITION_DONE || (how == REPARTITION_GIVEN_UP) != (reason.n != 0) ||
+        reason.n > CATALOG_REASON_MAX || (reason.n != 0 && memchr(reason.p, 0, reason.n) != NULL))
+        return change_malformed(c);
+    enum status st = change_read_maps(c, &maps);
+    if (st != ST_OK) return st;
+    const struct catalog_table *is = catalog_table(maps, id);
+    const struct catalog_table *of = is != NULL ? catalog_table(maps, is->successor_of) : NULL;
+    if (of == NULL) {
+        result_error(c->out, "NOTFOUND this repartitioning has ended");
+    } else if (!refuse_step(c, is, how, run)) {
+        if (how == REPARTITION_NONE) {
+            change_remove_table(c, maps, is);
+        } else if (how != is->repartition || run > is->run) {
+            struct catalog_table next = *is, t = *of;
+            next.run = MAX(run, is->run);
+            next.repartition = how;
+            next.epoch = c->head.tables_epoch = ++c->head.epoch;
+            if (how == REPARTITION_DONE) change_places(c, &t, &next);
+            if (how == REPARTITION_GIVEN_UP) {
+                snprintf(t.refused, sizeof t.refused, "%.*s", (int)reason.n, (const char *)reason.p);
+                t.epoch = next.epoch;
+                change_write_table(c, &t);
+            }
+            change_write_table(c, &next);
+        }
+        change_write_head(c);
+        result_int(c->out, (int64_t)c->head.epoch);
+    }
+    catalog_unref(maps);
+    return ST_OK;
+}
+
+enum status change_run_repartition_cancel(struct change *c, struct reader *r)
+{
+    struct bytes name = reader_lp(r);
+    reader_u64(r);
+    struct catalog *maps;
+    if (!reader_done(r)) return change_malformed(c);
+    enum status st = change_read_maps(c, &maps);
+    if (st != ST_OK) return st;
+    const struct catalog_table *t = catalog_table_named(maps, name);
+    const struct catalog_table *is = t != NULL ? catalog_successor(maps, t) : NULL;
+    if (is == NULL || is->repartition == REPARTITION_DONE) {
+        result_error(c->out, "NOTFOUND no table '%.*s' is being repartitioned", (int)MIN(name.n, TABLE_NAME_MAX),
+                     (const char *)name.p);
+    } else {
+        struct catalog_table next = *is;
+        next.repartition = REPARTITION_GIVEN_UP;
+        next.epoch = c->head.tables_epoch = ++c->head.epoch;
+        change_write_table(c, &next);
+        change_write_head(c);
+        result_int(c->out, (int64_t)c->head.epoch);
+    }
+    catalog_unref(maps);
+    return ST_OK;
+}
