@@ -36,14 +36,14 @@ wait_until 60 rests || fail "the cluster of six does not come to rest: $(plan 0 
 tell_time
 grown=$((now - began)) began=$now spread=
 for i in 0 1 2 3 4 5; do spread+=" $(copies $i)"; done
-read -r gap _ writes failed unknown <<<"$(load_window)"
+read -r gap _ writes failed unknown _ <<<"$(load_window)"
 note "six nodes after $grown ms, copies:$spread; $writes writes, longest gap $gap ms, $failed not executed, $unknown unknown"
 for i in 3 4 5; do wait_until 20 leave $i || fail "node $i may not leave: $(tail -1 "$work/leave.log")"; done
 crash 1
 for i in 3 4 5; do wait_until 60 gone $i || fail "node $i was removed, and has not ended: it has $(copies $i) copies"; done
 wait_whole 60 0 1 2
 tell_time
-read -r gap _ writes failed unknown <<<"$(load_window)"
+read -r gap _ writes failed unknown _ <<<"$(load_window)"
 note "three nodes after $((now - began)) ms; $writes writes, longest gap $gap ms, $failed not executed, $unknown unknown"
 load_end
 scrub_ok

@@ -19,7 +19,7 @@ for ((k = 1; k <= kills; k++)); do
     load_window >/dev/null
     kill -KILL "${pid[$who]}"
     sleep 3
-    read -r all one writes failed unknown <<<"$(load_window)"
+    read -r all one writes failed unknown _ <<<"$(load_window)"
     note "$(printf '%4d  %4d  %3d  %20d ms  %16d ms  %6d  %12d  %7d' $k "$((who + 1))" "$led" "$one" "$all" "$writes" "$failed" "$unknown")"
     ones+=("$one")
     ((one < 15000)) || fail "a writer waited $one ms after kill $k"

@@ -53,7 +53,7 @@ for node in 0 1 2; do # two of the three do not lead the key's partition
     tell_time
     ((now - start > slowest)) && slowest=$((now - start))
 done
-read -r gap _ writes failed unknown <<<"$(load_window)"
+read -r gap _ writes failed unknown _ <<<"$(load_window)"
 most=$(memory VmHWM)
 wait_whole 60 0 1 2
 load_end

@@ -175,7 +175,7 @@ load_start() { # OPTION …
     started+=("$load_pid")
     wait_until 10 grep -q '^ready' "$work/load.out" || fail "the load did not start"
 }
-load_window() { # prints "gap_ms client_gap_ms writes failed unknown" since the last call
+load_window() { # prints "gap_ms client_gap_ms writes failed unknown first_error" since the last call
     local before after
     before=$(grep -c '^window' "$work/load.out")
     kill -USR1 "$load_pid" || fail "the load has ended by itself"

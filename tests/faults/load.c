@@ -96,6 +96,7 @@ static uint64_t random_state = 88172645463325252u;
 static uint64_t start_ns, write_ok_ns, gap_ns, gap_at_ns, worst_gap_ns, worst_client_gap_ns;
 static struct {
     uint64_t ok, writes, failed, unknown;
+    char error[200]; /* the first error reply */
 } total, window;
 static unsigned errors_shown;
 static volatile sig_atomic_t stop_asked, window_asked;
@@ -159,8 +160,8 @@ static void print_window(void)
         clients[i].gap_ns = 0;
     }
     printf("window gap_ms=%" PRIu64 " client_gap_ms=%" PRIu64 " writes=%" PRIu64 " failed=%" PRIu64 " unknown=%" PRIu64
-           "\n",
-           in_ms(gap_ns), in_ms(client_gap), window.writes, window.failed, window.unknown);
+           " error=%s\n",
+           in_ms(gap_ns), in_ms(client_gap), window.writes, window.failed, window.unknown, window.error);
     gap_ns = 0;
     memset(&window, 0, sizeof window);
 }
@@ -288,10 +289,13 @@ static void end_op(struct client *c, enum sim_outcome outcome, int64_t a, int64_
     bool read = c->op.op == SIM_READ || c->op.op == SIM_READ_BOTH;
     if (c->kind == INSERT) inserts[c->insert] = (uint8_t)outcome;
     if (c->kind == OBJECT_OP) {
-        if (outcome == SIM_UNKNOWN && (read || (c->op.op == SIM_CAS && !c->second))) outcome = SIM_FAILED;
-        if (outcome == SIM_UNKNOWN && c->op.op == SIM_CAS) a = c->seen;
-        history_end(&history, c->record, outcome, a, b, now);
+        /* An unanswered read has no effect, so the history can leave it out. It is still counted as unanswered, not as refused. */
+        bool no_effect = outcome == SIM_UNKNOWN && (read || (c->op.op == SIM_CAS && !c->second));
+        if (outcome == SIM_UNKNOWN && c->op.op == SIM_CAS && c->second) a = c->seen;
+        history_end(&history, c->record, no_effect ? SIM_FAILED : outcome, a, b, now);
     }
+    if (outcome != SIM_OK && c->error[0] != 0 && window.error[0] == 0)
+        snprintf(window.error, sizeof window.error, "%s", c->error);
     if (reading_back && outcome != SIM_OK) { /* again, later */
         again[again_count].from = c->insert;
         again[again_count++].count = c->kind == OBJECT_OP ? 0 : c->op.object;

@@ -22,10 +22,10 @@ for ((round = 1; round <= rounds; round++)); do
         node_kill "$who" TERM
         node_start "$who"
         wait_whole 60 0 1 2
-        read -r _ one writes failed unknown <<<"$(load_window)"
+        read -r _ one writes failed unknown error <<<"$(load_window)"
         restarts=$((restarts + 1))
         note "$(printf '%7d  %4d  %3d  %20d ms  %6d  %12d  %7d' $restarts $((who + 1)) "$led" "$one" "$writes" "$failed" "$unknown")"
-        ((failed == 0)) || fail "restart $restarts: $failed requests failed"
+        [[ $failed == 0 && -z $error ]] || fail "restart $restarts: a request was answered with: $error"
         ((one <= 500)) || fail "restart $restarts: a writer waited for $one ms"
         ((one > worst)) && worst=$one
     done
