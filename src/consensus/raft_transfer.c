@@ -78,10 +78,11 @@ void raft_transfer_tick(struct raft *r)
     }
 }
 
+/* Also right after a restart: a transfer overrides every promise, so it does not matter which ones were forgotten. */
 void raft_transfer_on_timeout_now(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER || m->term != r->term || m->from != r->leader) return;
-    if (!raft_vote_able(r) || raft_vote_silent(r) || r->suspect) return;
+    if (!raft_vote_able(r) || r->suspect) return;
     if (r->promise.leader == m->from) r->promise = (struct raft_promise){0};
     raft_vote_campaign(r, false, true);
 }

@@ -246,6 +246,7 @@ static bool up_to_date(const struct raft *r, const struct raft_message *m)
 static bool protects_leader(const struct raft *r, const struct raft_message *m)
 {
     if (m->flags & RAFT_FLAG_TRANSFER) return false; /* it agreed */
+    if (raft_vote_silent(r)) return true;            /* there may be one that we have forgotten */
     /* an entry of a later term than the promise's: as in promise_outlived */
     if (m->log_term <= r->promise.term && raft_vote_bound(r, m->from)) return true;
     if (r->role == RAFT_LEADER) {
@@ -285,7 +286,7 @@ static void remind_promised_leader(struct raft *r)
 void raft_vote_on_request(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_PRE_VOTE;
-    bool shielded = raft_vote_silent(r) || protects_leader(r, m);
+    bool shielded = protects_leader(r, m);
     if (pre) {
         if (shielded && r->promise.leader != m->from) remind_promised_leader(r);
         answer(r, m, m->term > r->term && !shielded && up_to_date(r, m));
