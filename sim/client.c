@@ -537,14 +537,16 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
         if (c->phase != IDLE) end_op(c, c->phase == ASK ? SIM_UNKNOWN : SIM_FAILED, 0, 0);
         return;
     }
-    const char *conflicts = c->all->options.conflicts;
+    const char *conflicts = c->all->options.conflicts, *quorums = c->all->options.quorums;
     struct buf b = {0};
     if (conflicts == NULL) {
         connected(c);
         return;
     }
     c->greetings = c->all->made ? 1 : 2;
-    if (!c->all->made) buf_printf(&b, "TABLE CREATE agreed replication multi replicas 3 conflicts %s\r\n", conflicts);
+    if (!c->all->made)
+        buf_printf(&b, "TABLE CREATE agreed replication multi conflicts %s %s\r\n", conflicts,
+                   quorums != NULL ? quorums : "replicas 3");
     buf_printf(&b, "TABLE USE agreed\r\n");
     env_stream_write(c->stream, buf_view(&b));
     buf_deinit(&b);

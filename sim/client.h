@@ -34,7 +34,8 @@ struct sim_clients_options {
     bool weak_writes; /* some SETs are AT weak */
     unsigned mode;    /* enum sim_mode (levels.h), if there are such clients beside these */
     const char
-        *conflicts; /* not NULL: all works in a table that they make, with replication multi and these conflicts */
+        *conflicts;      /* not NULL: all works in a table that they make, with replication multi and these conflicts */
+    const char *quorums; /* its options `replicas` and `quorums`; NULL: majorities of three */
 };
 
 struct sim_clients *sim_clients_new(struct world *w, const struct sim_clients_options *options, struct history *h);

@@ -73,6 +73,22 @@ static const char *draw_paxos(struct rng *rng)
     return (const char *[]){"paxos", "paxos:fast", "paxos:classic"}[rng_below(rng, 3)];
 }
 
+/* Majorities in half of the runs; else a flexible quorum system, with the nodes that it needs. */
+static void draw_quorums(struct rng *rng, struct sim_cluster_options *c, struct sim_clients_options *k)
+{
+    static const struct {
+        unsigned nodes;
+        const char *options;
+    } systems[] = {{3, "replicas 3 quorums prepare:3,accept:1"},
+                   {3, "replicas 3 quorums prepare:1,accept:3"},
+                   {4, "replicas 4 quorums prepare:3,accept:2"},
+                   {5, "replicas 5 quorums prepare:4,accept:2,fast:4"}};
+    size_t i = rng_below(rng, 2 * ARRAY_COUNT(systems));
+    if (i >= ARRAY_COUNT(systems)) return;
+    c->nodes = MAX(c->nodes, systems[i].nodes);
+    k->quorums = systems[i].options;
+}
+
 /* How the table of the profile `levels` is replicated, and which faults that bears. */
 static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, struct sim_clients_options *k)
 {
@@ -335,6 +351,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         k->think_ns = 40 * NS_PER_MS;
         k->objects = 4;
         k->conflicts = draw_paxos(rng);
+        draw_quorums(rng, c, k);
         c->partitions = 1;
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
         c->faults = only(c->faults, PAXOS_FAULTS);

@@ -28,6 +28,7 @@ static const size_t states_max = 1000000; /* more: the case is too large for a t
 
 /* What is gone through. */
 struct game {
+    unsigned accept; /* the size of accept quorums; 0: a majority */
     const char *name;
     uint8_t letters; /* that each proposer appends */
     uint8_t ballots; /* that each may prepare */
@@ -318,7 +319,7 @@ static const char *play(const struct game *game)
     memset(&w, 0, sizeof w);
     memset(&s, 0, sizeof s);
     w.game = game;
-    w.set = paxos_set_of(7, 0);
+    w.set = paxos_set_of(7, game->accept);
     s.chosen = "";
     struct paxos_quorums q = {1, {w.set}};
     for (unsigned m = 0; m < MEMBERS; m++) s.memory[m] = s.disk[m] = paxos_register_new();
@@ -335,6 +336,8 @@ static const struct game games[] = {
     {.name = "first writes without a ballot", .letters = 2, .ballots = 1, .takes = true, .gives_up = true},
     {.name = "fast rounds", .letters = 1, .ballots = 1, .fast = true, .takes = true, .learns = true},
     {.name = "reads", .letters = 1, .ballots = 1, .reads = true},
+    {.name = "flexible: all prepare, one accepts", .letters = 1, .ballots = 1, .takes = true, .accept = 1},
+    {.name = "flexible: one prepares, all accept", .letters = 1, .ballots = 1, .takes = true, .accept = 3},
 };
 
 static void test_all_orders(void **state)

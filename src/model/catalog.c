@@ -648,7 +648,7 @@ void catalog_set_setting(struct catalog *c, const struct catalog_setting *s)
 
 /* ---- copies ---- */
 
-#define DELTA_FORMAT 3
+#define DELTA_FORMAT 4
 
 void catalog_encode(const struct catalog *c, uint64_t since, struct buf *out)
 {

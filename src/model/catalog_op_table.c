@@ -128,7 +128,7 @@ void change_add_table(struct change *c, const struct catalog *maps, struct catal
 static bool refuse_acks(struct change *c, const struct table_definition *d)
 {
     struct error err = {0};
-    if (definition_acks_fit(d, &err) == ST_OK) return false;
+    if (definition_replicas_fit(d, &err) == ST_OK) return false;
     result_error(c->out, "DENIED %s", err.text);
     return true;
 }

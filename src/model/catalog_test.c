@@ -214,7 +214,7 @@ static void test_copies_lose_dropped_tables(void **state)
 /* One that a later build has written changes nothing. */
 static void test_deltas_of_other_formats(void **state)
 {
-    enum { FORMAT = 3 };
+    enum { FORMAT = 4 };
     struct bed b;
     bed_init(&b);
     struct catalog *copy = load(&b), *was = load(&b);

@@ -29,8 +29,9 @@
 #include "base/hlc.h"
 #include "base/status.h"
 
-#define CRDT_ACTORS_MAX 200u
-#define CRDT_LOST_MAX   64u
+#define CRDT_ACTORS_MAX  200u
+#define CRDT_LOST_MAX    64u
+#define CRDT_FLAG_STRING BYTES_LIT("\x80") /* a flag that is set, as a string: bit 0 of a bitmap */
 
 enum crdt_kind { CRDT_VALUE = 1, CRDT_COUNT, CRDT_MEMBER, CRDT_FIELD, CRDT_FLAG, CRDT_LOST };
 

@@ -1,7 +1,7 @@
 /* kv_convert.c - keys as values that merge, and back: for tables whose replication changes.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   string      a value; a whole number: a count, so that INCR goes on
+ *   string      a value; a whole number: a count, so that INCR goes on; bit 0 alone: a flag, so that SETBIT does
  *   hash, set   fields, members
  * All else has no value that merges: streams, locks, and keys that expire. */
 #include <stdlib.h>
@@ -29,6 +29,8 @@ static enum status string_to(struct kv_run *run, const struct kv_key *k, const s
     if (bytes_to_i64(e.value, &number)) {
         put_u64(count, (uint64_t)number);
         e = (struct crdt_entry){.kind = CRDT_COUNT, .value = bytes_of(count, sizeof count)};
+    } else if (bytes_equal(e.value, CRDT_FLAG_STRING)) {
+        e = (struct crdt_entry){.kind = CRDT_FLAG};
     }
     crdt_make(dot, &e, 1, out);
     return ST_OK;
@@ -110,7 +112,7 @@ void kv_from_merged(struct kv_run *run, struct kv_key *k, struct bytes value)
         (void)crdt_newest(value, kind, (struct bytes){0}, &e);
         kv_set_string(run, k, e.value, NULL);
         break;
-    case CRDT_FLAG: kv_set_string(run, k, BYTES_LIT("1"), NULL); break;
+    case CRDT_FLAG: kv_set_string(run, k, CRDT_FLAG_STRING, NULL); break;
     default: kv_delete(run, k); break;
     }
 }

@@ -58,6 +58,7 @@ static void answer_written(struct kv_run *run, int64_t differ, struct bytes was,
     result_array(run->out, 3);
     result_int(run->out, differ);
     if (kind == CRDT_COUNT) result_bulk(run->out, bytes_of(text, i64_to_text(crdt_total(was), text)));
+    else if (kind == CRDT_FLAG) result_bulk(run->out, CRDT_FLAG_STRING);
     else if (kind == CRDT_VALUE && crdt_newest(was, kind, (struct bytes){0}, &shown))
         result_bulk(run->out, shown.value);
     else result_nil(run->out);

@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "model/catalog.h"
 #include "node/page_read.h"
+#include "table/definition.h"
 
 /* A copy that a node tells of. */
 struct told {
@@ -202,7 +203,11 @@ static unsigned needed(const json_t *catalog, uint64_t table, size_t replicas)
     json_array_foreach(json_object_get(catalog, "tables"), i, t)
     {
         if (num(t, "id") != table || strcmp(text(t, "partitioning"), "everywhere") != 0) continue;
-        return strncmp(text(t, "conflicts"), "paxos", strlen("paxos")) == 0 ? (unsigned)replicas / 2 + 1 : 1;
+        struct paxos_sizes q = {0};
+        if (strncmp(text(t, "conflicts"), "paxos", strlen("paxos")) != 0) return 1;
+        (void)paxos_sizes_parse(text(t, "quorums"), &q, NULL);
+        q = paxos_sizes_of(q, (unsigned)MIN(replicas, TABLE_REPLICAS_MAX));
+        return MAX(q.prepare, q.accept); /* renewing a register takes both phases */
     }
     return 0;
 }

@@ -194,7 +194,8 @@ static void end_first(struct seat *s, enum status st, struct bytes result, const
     s->again_ns = 0;
     env_timer_stop(&s->timer);
     r->consistency.got = (struct receipt){.level = LEVEL_STRONG,
-                                          .copies = r->kind == REQUEST_WRITE ? (uint8_t)(s->members / 2 + 1) : 0,
+                                          .copies = r->kind == REQUEST_WRITE ? s->client.proposer.quorums.set[0].accept
+                                                                             : 0,
                                           .node_id = gate_self(a->gate),
                                           .ts = now_of(a)};
     finish(a, r, st, result, why);
@@ -389,7 +390,7 @@ static void on_timer(struct env_timer *timer)
     struct paxos_todo todo;
     uint64_t now = env_now_ns(s->all->env);
     if (now >= first_of(s)->deadline_ns) {
-        give_up(s, "a majority of the replicas did not agree in time");
+        give_up(s, "a quorum of the replicas did not agree in time");
     } else if (s->again_ns != 0 && now >= s->again_ns) {
         s->again_ns = 0;
         paxos_client_again(&s->client, &todo);
@@ -419,7 +420,8 @@ static struct seat *seat_of(struct agreed *a, const struct catalog_table *t, str
         buf_put_bytes(&s->key, key);
         list_init(&s->requests);
         env_timer_init(a->loop, &s->timer, on_timer);
-        const struct paxos_quorums quorums = {.count = 1, .set = {paxos_set_of((1u << s->members) - 1, 0)}};
+        const struct paxos_sizes q = paxos_sizes_of(t->is.quorums, s->members);
+        const struct paxos_quorums quorums = {1, {{(1u << s->members) - 1, q.prepare, q.accept, q.fast}}};
         paxos_client_init(&s->client, env_random_u64(a->env) | 1, &quorums, rounds_of(t));
         map_set(&a->seats, id, s);
     } else if (list_empty(&s->requests) && link_linked(&s->link)) {
@@ -442,7 +444,8 @@ static void refuse(struct agreed *a, struct request *r)
         finish(a, r, ST_OVERLOADED, (struct bytes){0}, "too many requests are under way on this node: try again later");
         return;
     }
-    if (r->kind == REQUEST_WAIT) result_int(&result, t != NULL ? t->is.by.argument / 2 : 0);
+    if (r->kind == REQUEST_WAIT)
+        result_int(&result, t != NULL ? paxos_sizes_of(t->is.quorums, t->is.replicas).accept - 1 : 0);
     else if (r->kind == REQUEST_AWAIT || needs_leader(r->opcode))
         result_error(&result,
                      "ERR not executed: locks, and commands that wait, are not for tables whose replicas agree on each "

@@ -73,6 +73,10 @@ static const struct {
                                true},
     [TABLE_OPTION_BYTES_MAX] =
         {"bytes-max", "likewise when its rows take so much on disk, copies not counted: 10GiB; none: no limit", true},
+    [TABLE_OPTION_QUORUMS] = {"quorums",
+                              "with conflicts paxos: how many replicas each phase needs. majority, or "
+                              "prepare:P,accept:A[,fast:F]",
+                              false},
 };
 
 const char *definition_option(enum table_option o) { return options[o].name; }
@@ -390,6 +394,8 @@ static enum status set_value(struct table_definition *d, enum table_option o, co
     case TABLE_OPTION_VALUE_MAX: return set_value_max(d, v, err);
     case TABLE_OPTION_KEYS_MAX: return set_keys_max(d, v, err);
     case TABLE_OPTION_BYTES_MAX: return set_bytes_max(d, v, err);
+    case TABLE_OPTION_QUORUMS: /* "none" is what other tables show */
+        return strcmp(v, "none") == 0 ? ST_OK : paxos_sizes_parse(v, &d->quorums, err);
     default: return set_retention(d, v, err);
     }
 }
@@ -417,9 +423,11 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
 
 /* ---- the whole ---- */
 
-enum status definition_acks_fit(const struct table_definition *d, struct error *err)
+enum status definition_replicas_fit(const struct table_definition *d, struct error *err)
 {
     char text[40];
+    if (definition_agrees(d) && d->replicas != 0)
+        return paxos_sizes_check(d->quorums, MIN(d->replicas, TABLE_REPLICAS_MAX), err);
     if (d->replicas == 0 || d->acks_least <= MIN(d->replicas, TABLE_REPLICAS_MAX)) return ST_OK;
     definition_show(d, TABLE_OPTION_REPLICATION, text, sizeof text);
     return error_set(err, ST_INVALID, "replication %s of table '%s' needs %u copies: the table has %u", text, d->name,
@@ -428,7 +436,7 @@ enum status definition_acks_fit(const struct table_definition *d, struct error *
 
 enum status definition_check(struct table_definition *d, struct error *err)
 {
-    enum status st = definition_acks_fit(d, err);
+    enum status st = definition_replicas_fit(d, err);
     if (st != ST_OK) return st;
     if (d->by.kind == EVERYWHERE) {
         if (d->consistency.kind == LEVEL_STRONG && definition_merges(d))
@@ -444,6 +452,10 @@ enum status definition_check(struct table_definition *d, struct error *err)
             "conflicts %s is for tables whose copies all take writes: say replication multi, or leave it away",
             conflicts[d->conflicts]);
     }
+    if (d->quorums.prepare != 0 && !definition_agrees(d))
+        return error_set(err, ST_INVALID,
+                         "quorums is for multi tables with conflicts paxos; in other multi tables "
+                         "consistency says how many replicas answer");
     st = level_given(definition_replication(d), &d->consistency, err);
     if (st != ST_OK) return st;
     if (is_dealt(d->by) && d->colocated[0] != 0)
@@ -568,6 +580,10 @@ void definition_show(const struct table_definition *d, enum table_option o, char
         if (d->bytes_max == 0) snprintf(out, max, "none");
         else format_size(d->bytes_max, out, max);
         break;
+    case TABLE_OPTION_QUORUMS:
+        if (definition_agrees(d)) paxos_sizes_show(d->quorums, out, max);
+        else snprintf(out, max, "none");
+        break;
     default: format_duration(d->retention_ms * NS_PER_MS, out, max); break;
     }
 }
@@ -659,6 +675,9 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u32(out, d->consistency.entries);
     buf_put_u64(out, d->keys_max);
     buf_put_u64(out, d->bytes_max);
+    buf_put_u8(out, d->quorums.prepare);
+    buf_put_u8(out, d->quorums.accept);
+    buf_put_u8(out, d->quorums.fast);
 }
 
 bool definition_decode(struct reader *r, struct table_definition *out)
@@ -684,6 +703,9 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.consistency.entries = reader_u32(r);
     d.keys_max = reader_u64(r);
     d.bytes_max = reader_u64(r);
+    d.quorums.prepare = reader_u8(r);
+    d.quorums.accept = reader_u8(r);
+    d.quorums.fast = reader_u8(r);
     bool dealt = is_dealt(d.by) && d.partitions <= TABLE_PARTITIONS_MAX &&
                  (d.by.argument == 0 || (d.by.argument >= d.partitions && d.by.argument <= PLACES_MAX)) &&
                  (d.by.kind == EVERYWHERE ? d.by.argument == d.partitions && d.partitions <= TABLE_REPLICAS_MAX
@@ -701,7 +723,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
                 d.acks_least <= TABLE_REPLICAS_MAX && (d.acks != RAFT_ACKS_MAJORITY || d.acks_least == 0) &&
                 (d.acks != RAFT_ACKS_COPIES || d.acks_least > 1) && d.conflicts < CONFLICTS_KINDS &&
                 d.retention_ms <= TABLE_RETENTION_MAX_MS && d.value_max <= TABLE_VALUE_MAX &&
-                level_valid(&d.consistency);
+                level_valid(&d.consistency) && paxos_sizes_valid(d.quorums);
     if (good) *out = d;
     return good;
 }

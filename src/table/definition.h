@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "consensus/raft.h"
 #include "table/level.h"
+#include "table/paxos_sizes.h"
 #include "table/place.h"
 
 #define TABLE_NAME_MAX         64u
@@ -44,6 +45,7 @@ struct table_definition {
     uint8_t database;      /* Redis's SELECT; TABLE_NO_DATABASE: none */
     char colocated[TABLE_NAME_MAX +
                    1]; /* its partitions are where this table has the same ones; "": they have places of their own */
+    struct paxos_sizes quorums; /* of a table with conflicts paxos */
     /* May be altered: */
     uint8_t replicas; /* wanted copies of each partition; 0: as the default table has */
     uint8_t acks;     /* enum raft_acks: which disks must have a write before it is answered … */
@@ -107,6 +109,7 @@ enum table_option {
     TABLE_OPTION_VALUE_MAX,
     TABLE_OPTION_KEYS_MAX,
     TABLE_OPTION_BYTES_MAX,
+    TABLE_OPTION_QUORUMS,
     TABLE_OPTION_COUNT
 };
 
@@ -118,8 +121,8 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
                            struct error *err);
 /* Of a new table: what only the whole tells. */
 enum status definition_check(struct table_definition *d, struct error *err);
-/* Has it as many copies as its replication needs? ST_INVALID; with replicas 0 that is not known yet. */
-enum status definition_acks_fit(const struct table_definition *d, struct error *err);
+/* Does its number of replicas fit its replication and its quorums? ST_INVALID; with replicas 0 that is not known yet. */
+enum status definition_replicas_fit(const struct table_definition *d, struct error *err);
 /* May these be changed in a table that is there? ST_UNSUPPORTED names the first that may not. */
 enum status definition_may_alter(uint32_t given, struct error *err);
 /* May a table that is there be partitioned as d says, of which these were given? ST_INVALID, ST_UNSUPPORTED. */
@@ -134,7 +137,7 @@ void definition_show(const struct table_definition *d, enum table_option o, char
 const char *definition_help(enum table_option o);
 
 /* name lp | by u8, u16 | partitions u32 | database u8 | colocated lp | replicas u8 | acks u8 | acks_least u8 | conflicts u8 | retention_ms u64 | value_max u64 | consistency:
- * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 */
+ * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 | quorums: prepare u8, accept u8, fast u8 */
 void definition_encode(const struct table_definition *d, struct buf *out);
 /* false: the bytes are no valid definition. */
 bool definition_decode(struct reader *r, struct table_definition *out);

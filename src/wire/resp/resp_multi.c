@@ -10,13 +10,28 @@
 
 #define THERE_IS                                                                                                        \
     "GET, SET, GETSET, DEL and EXISTS of one key, INCR, INCRBY, DECR, DECRBY, SADD, SREM, SMEMBERS, SISMEMBER, SCARD, " \
-    "HSET, HDEL, HGET, HGETALL, HLEN, SIBLINGS, RESOLVE and CONFLICTS"
+    "HSET, HDEL, HGET, HGETALL, HLEN, SETBIT, GETBIT, SIBLINGS, RESOLVE and CONFLICTS"
 #define WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define ERROR_MERGES                                                                                                    \
     "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one would be lost: " \
-    "use INCR, SADD or HSET"
+    "use INCR, SADD, HSET or SETBIT"
 
-enum answer { OK, CHANGED, TOTAL, VALUE, BEFORE, IS_THERE, HAS, COUNT, ELEMENTS, FIELD, SIBLINGS, CONFLICTS, REPLAY };
+enum answer {
+    OK,
+    CHANGED,
+    WAS_SET,
+    TOTAL,
+    VALUE,
+    BEFORE,
+    IS_THERE,
+    HAS,
+    COUNT,
+    ELEMENTS,
+    FIELD,
+    SIBLINGS,
+    CONFLICTS,
+    REPLAY
+};
 
 struct rule {
     const char *name;
@@ -51,6 +66,9 @@ static const struct rule rules[] = {
     {"hget", CRDT_FIELD, FIELD, .most = 3},
     {"hgetall", CRDT_FIELD, ELEMENTS, .most = 2},
     {"hlen", CRDT_FIELD, COUNT, .most = 2},
+    {"setbit", CRDT_FLAG, WAS_SET, true, true, .most = 4, .word = "0"},
+    {"setbit", CRDT_FLAG, WAS_SET, true, .most = 4},
+    {"getbit", CRDT_FLAG, HAS, .most = 3},
     {"siblings", CRDT_VALUE, SIBLINGS, .most = 2},
     {"resolve", CRDT_VALUE, OK, true, true, .most = 3},
     {"resolve", CRDT_VALUE, OK, true, .most = 4},
@@ -140,6 +158,7 @@ static void put_value(const struct asked *a, struct bytes value, struct buf *out
     unsigned siblings = crdt_count(value, CRDT_VALUE);
     if (kind == 0) resp_put_nil(out, a->cmd->proto);
     else if (kind == CRDT_COUNT) resp_put_bulk(out, bytes_of(text, i64_to_text(crdt_total(value), text)));
+    else if (kind == CRDT_FLAG) resp_put_bulk(out, CRDT_FLAG_STRING);
     else if (kind == CRDT_VALUE && siblings > 1 && a->conflicts == CONFLICTS_SIBLINGS)
         resp_put_errorf(out, "CONFLICT %u values were written at once: SIBLINGS shows them", siblings);
     else if (kind == CRDT_VALUE && crdt_newest(value, CRDT_VALUE, (struct bytes){0}, &e)) resp_put_bulk(out, e.value);
@@ -161,6 +180,7 @@ static void put_reply(const struct asked *a, const struct multi_answer *got, str
     case REPLAY:
     case OK: resp_put_ok(out); break;
     case CHANGED: resp_put_int(out, got->changed); break;
+    case WAS_SET: resp_put_int(out, got->was_there); break;
     case TOTAL: resp_put_int(out, crdt_total(got->value)); break;
     case VALUE: put_value(a, got->value, out); break;
     case BEFORE:
@@ -293,7 +313,7 @@ static struct crdt_change *make_changes(struct resp_conn *c, const struct rule *
         if (step != 0) made[i].name = at[0];
         if (step == 2) made[i].value = at[1];
         if (rule->kind == CRDT_COUNT) made[i].value = bytes_of(more, sizeof *more);
-        else if (step == 0 && !rule->removes) made[i].value = argv[resolves ? 3 : 2];
+        else if (rule->kind == CRDT_VALUE && !rule->removes) made[i].value = argv[resolves ? 3 : 2];
     }
     *out_n = n;
     return made;
@@ -343,6 +363,11 @@ static bool check(struct resp_conn *c, const struct rule *rule, const struct byt
                         ". Conditional writes are for tables with conflicts paxos");
     else if (argv[1].n == 0)
         resp_put_errorf(out, "ERR not executed: the empty key of a multi table is its own: take another one");
+    else if (rule->kind == CRDT_FLAG && !command_word(argv[2], "0"))
+        resp_put_errorf(out,
+                        "ERR not executed: in a multi table a key holds one flag, at offset 0: use a set for more");
+    else if (rule->answer == WAS_SET && !rule->removes && !command_word(argv[3], "1"))
+        resp_put_errorf(out, "ERR bit is not an integer or out of range");
     else if (rule->answer == REPLAY &&
              (argc != 4 || !command_word(argv[2], "replay") || !bytes_to_u64(argv[3], out_number) || *out_number == 0))
         resp_put_errorf(out, "ERR say CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR");
@@ -380,7 +405,7 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     struct asked *a = mem_zalloc(sizeof *a);
     *a = asked;
     if (rule->answer == REPLAY) buf_put_bytes(&a->key, argv[1]);
-    else if (!rule->writes && argc > 2) buf_put_bytes(&a->name, argv[2]);
+    else if (!rule->writes && argc > 2 && rule->kind != CRDT_FLAG) buf_put_bytes(&a->name, argv[2]);
     if (rule->writes) multi_write(a->multi, a->table, argv[1], &w, &a->quorum, on_answer, a);
     else multi_read(a->multi, a->table, argv[1], &a->quorum, rule->answer == REPLAY ? on_lost : on_answer, a);
 done:

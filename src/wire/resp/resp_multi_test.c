@@ -146,6 +146,46 @@ static void write_two(struct bed *b, struct fake_stream *s)
     ask_all(b, s, "consistency all\r\n", "+OK\r\n");
 }
 
+/* Set on one replica while another clears it later, unaware of that: it is set. */
+static void test_flags(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "table alter m conflicts merge\r\ngetbit f 0\r\nsetbit f 0 1\r\n", "+OK\r\n:0\r\n:0\r\n");
+    say(s, "at one setbit f 0 1\r\n");
+    fake_settle(&b.env);
+    fake_gate_answer(&b.gate, 0, ST_OK, true);
+    lose(&b, 1);
+    lose(&b, 2);
+    say(s, "at one setbit f 0 0\r\n");
+    fake_settle(&b.env);
+    lose(&b, 0);
+    settle_all(&b);
+    assert_said(s, ":1\r\n:1\r\n");
+    ask_all(&b, s, "at all getbit f 0\r\nat all get f\r\n", ":1\r\n$1\r\n\x80\r\n");
+    ask_all(&b, s, "setbit f 0 0\r\nat all getbit f 0\r\nsetbit f 0 0\r\n", ":1\r\n:0\r\n:0\r\n");
+    assert_answer(&b, s, "setbit f 1 1\r\n", "-ERR not executed", "use a set for more\r\n");
+    assert_answer(&b, s, "setbit f 0 2\r\n", "-ERR bit is not", "\r\n");
+    assert_answer(&b, s, "incr f\r\ngetbit f 0\r\n", ":1\r\n-WRONGTYPE", "\r\n");
+    end(&b, s);
+}
+
+static void test_paxos_quorums(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    assert_answer(&b, s, "table create p replication multi replicas 3 conflicts paxos quorums prepare:2,accept:1\r\n",
+                  "-ERR quorums: of 3 members", "more than 3\r\n");
+    /* Without `replicas` only the catalog knows how many there are. */
+    assert_answer(&b, s, "table create p replication multi conflicts paxos quorums prepare:4,accept:2\r\n",
+                  "-ERR quorums: a quorum of", "\r\n");
+    assert_answer(&b, s, "table create p quorums prepare:2,accept:2\r\n", "-ERR quorums is for multi", "\r\n");
+    ask_all(&b, s, "table create p replication multi replicas 3 conflicts paxos quorums prepare:3,accept:1\r\n",
+            "+OK\r\n");
+    assert_answer(&b, s, "table alter p quorums majority\r\n", "-ERR quorums is fixed", "\r\n");
+    end(&b, s);
+}
+
 static void test_policies(void **state)
 {
     struct bed b;
@@ -172,7 +212,7 @@ static void test_policies(void **state)
     ask_all(
         &b, s, "set k c\r\n",
         "-ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one would be lost: "
-        "use INCR, SADD or HSET\r\n");
+        "use INCR, SADD, HSET or SETBIT\r\n");
     ask_all(&b, s, "incr n\r\nsadd s x\r\n", ":1\r\n:1\r\n");
     end(&b, s);
 }
@@ -243,8 +283,9 @@ static void test_too_few(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),   cmocka_unit_test(test_conflicts),
-                                       cmocka_unit_test(test_too_few), cmocka_unit_test(test_policies),
-                                       cmocka_unit_test(test_fences),  cmocka_unit_test(test_first_command)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),         cmocka_unit_test(test_conflicts),
+                                       cmocka_unit_test(test_too_few),       cmocka_unit_test(test_flags),
+                                       cmocka_unit_test(test_paxos_quorums), cmocka_unit_test(test_policies),
+                                       cmocka_unit_test(test_fences),        cmocka_unit_test(test_first_command)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
