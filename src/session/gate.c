@@ -21,12 +21,15 @@
 #include "session/agreed.h"
 
 #define TICK_NS          (10 * NS_PER_MS)
-#define TAG_BITS         8 /* of a request id on the mesh: which attempt it is; the rest is the flight */
+#define RETRY_TICK_NS    NS_PER_MS /* while requests wait to be retried … */
+#define RETRY_TICK_MAX   1024      /* … and no more than these are under way: a tick looks at each */
+#define TAG_BITS         8         /* of a request id on the mesh: which attempt it is; the rest is the flight */
 #define TAGS             (1u << TAG_BITS)
 #define BACKOFF_MIN      (2 * NS_PER_MS)
 #define BACKOFF_MAX      (100 * NS_PER_MS)
-#define BULK_BYTES       (64u << 10) /* larger requests take the bulk lane */
-#define SLOW_NS_PER_BYTE 100         /* 10 MB/s: what a large request may take longer on each of its ways */
+#define CUTOVER_BACKOFF  (6 * NS_PER_MS) /* a closed partition refuses through its log, which the cutover needs, too */
+#define BULK_BYTES       (64u << 10)     /* larger requests take the bulk lane */
+#define SLOW_NS_PER_BYTE 100             /* 10 MB/s: what a large request may take longer on each of its ways */
 /* An await is answered after so long in any case, and asked again: then it does not matter if an answer is lost, or a gate. */
 #define AWAIT_MS         5000
 #define AWAIT_TICK_NS    (10 * TICK_NS)    /* while there is nothing else */
@@ -212,6 +215,17 @@ static void give_up(struct flight *f, const char *why)
     finish(f, maybe ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE, (struct bytes){0}, why);
 }
 
+static void tick_within(struct gate *g, uint64_t now, uint64_t ns)
+{
+    if (g->tick.due_ns == 0 || g->tick.due_ns > now + ns) env_timer_start(&g->tick, ns);
+}
+
+/* A leader transfer or a cutover is over in a few milliseconds: a retry does not wait for the regular tick. */
+static void tick_for_retry(const struct flight *f, uint64_t now)
+{
+    if (f->gate->stats.under_way <= RETRY_TICK_MAX) tick_within(f->gate, now, MAX(f->retry_ns - now, RETRY_TICK_NS));
+}
+
 static void retry_later(struct flight *f, uint64_t now)
 {
     struct gate *g = f->gate;
@@ -222,6 +236,7 @@ static void retry_later(struct flight *f, uint64_t now)
     f->backoff_ns = MIN(f->backoff_ns * 2, BACKOFF_MAX);
     list_push_back(&g->waiting, &f->queue);
     g->stats.retries++;
+    tick_for_retry(f, now);
 }
 
 /* ---- where to ---- */
@@ -404,7 +419,7 @@ static void on_other_replication(struct flight *f, uint32_t rows)
     }
     if (link_linked(&f->order)) link_remove(&f->order); /* so that it gets another number */
     encode_op(f);
-    f->backoff_ns = BACKOFF_MIN;
+    f->backoff_ns = CUTOVER_BACKOFF;
     retry_later(f, env_now_ns(f->gate->env));
 }
 
@@ -446,7 +461,7 @@ static void on_handed_over(struct flight *f, struct bytes result)
     }
     if (link_linked(&f->order)) link_remove(&f->order); /* so that it gets another number */
     encode_op(f);
-    f->backoff_ns = BACKOFF_MIN;
+    f->backoff_ns = CUTOVER_BACKOFF;
     if (!known) {
         retry_later(f, env_now_ns(f->gate->env));
         return;
@@ -871,8 +886,7 @@ void gate_submit(struct gate *g, struct request *r)
     r->owner = f;
     bool await = is_await(f);
     list_push_back(await ? &g->awaits : &g->all, &f->all);
-    uint64_t tick_ns = await ? AWAIT_TICK_NS : TICK_NS;
-    if (g->tick.due_ns == 0 || g->tick.due_ns > now + tick_ns) env_timer_start(&g->tick, tick_ns);
+    tick_within(g, now, await ? AWAIT_TICK_NS : TICK_NS);
     map_set(&g->flights, f->id, f);
     *(await ? &g->stats.awaiting : &g->stats.under_way) += 1;
     if (r->kind == REQUEST_WRITE) g->stats.writes++;
@@ -1132,13 +1146,16 @@ static void on_tick(struct env_timer *timer)
     for (struct link *k = list_first(&g->waiting); k != NULL; k = next) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
         next = list_next(&g->waiting, k);
-        if (f->retry_ns > now) continue;
+        if (f->retry_ns > now) {
+            tick_for_retry(f, now);
+            continue;
+        }
         link_remove(k);
         list_push_back(&due, k);
     }
     for (struct link *k; (k = list_pop_front(&due)) != NULL;) dispatch(CONTAINER_OF(k, struct flight, queue));
-    if (!list_empty(&g->all) || !list_empty(&g->waiting)) env_timer_start(&g->tick, TICK_NS);
-    else if (!list_empty(&g->awaits)) env_timer_start(&g->tick, AWAIT_TICK_NS);
+    if (!list_empty(&g->all) || !list_empty(&g->waiting)) tick_within(g, now, TICK_NS);
+    else if (!list_empty(&g->awaits)) tick_within(g, now, AWAIT_TICK_NS);
 }
 
 void gate_set_self(struct gate *g, uint64_t node_id) { g->node_id = node_id; }
