@@ -269,7 +269,7 @@ static int follow(const char *name)
 {
     char path[200];
     snprintf(path, sizeof path, "/api/tables?name=%s", name);
-    for (;;) {
+    for (bool said = false;;) {
         struct cluster c = {0};
         json_t *t = ask("GET", path, NULL);
         if (t == NULL) return EXIT_FAILED;
@@ -283,6 +283,10 @@ static int follow(const char *name)
             else if (next == 0) print_table(t);
             json_decref(t);
             return given_up ? EXIT_FAILED : EXIT_OK;
+        }
+        if (!said && text(t, "waits")[0] != 0) {
+            printf("\r%s\n", text(t, "waits"));
+            said = true;
         }
         if (load_cluster(options.address, &c) == EXIT_OK) {
             ask_all(&c, STATUS_PATH);

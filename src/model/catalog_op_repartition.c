@@ -153,7 +153,8 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
     uint64_t run = reader_u64(r);
     struct bytes reason = reader_bytes(r, reader_left(r));
     struct catalog *maps;
-    if (r->failed || how > REPARTITION_DONE || (how == REPARTITION_GIVEN_UP) != (reason.n != 0) ||
+    if (r->failed || how > REPARTITION_DONE ||
+        (how != REPARTITION_FILLING && (how == REPARTITION_GIVEN_UP) != (reason.n != 0)) ||
         reason.n > CATALOG_REASON_MAX || (reason.n != 0 && memchr(reason.p, 0, reason.n) != NULL))
         return change_malformed(c);
     enum status st = change_read_maps(c, &maps);
@@ -163,12 +164,15 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
     if (of == NULL) {
         result_error(c->out, "NOTFOUND this repartitioning has ended");
     } else if (!refuse_step(c, is, how, run)) {
+        bool waits = how == REPARTITION_FILLING && reason.n != 0 && !bytes_equal(reason, bytes_str(is->refused));
         if (how == REPARTITION_NONE) {
             change_remove_table(c, maps, is);
-        } else if (how != is->repartition || run > is->run) {
+        } else if (how != is->repartition || run > is->run || waits) {
             struct catalog_table next = *is, t = *of;
             next.run = MAX(run, is->run);
             next.repartition = how;
+            if (waits) snprintf(next.refused, sizeof next.refused, "%.*s", (int)reason.n, (const char *)reason.p);
+            if (how != REPARTITION_FILLING) next.refused[0] = 0;
             next.epoch = c->head.tables_epoch = ++c->head.epoch;
             if (how == REPARTITION_DONE) change_places(c, &t, &next);
             if (how == REPARTITION_GIVEN_UP) {

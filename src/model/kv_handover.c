@@ -524,6 +524,13 @@ static void give_note(struct giving *g, struct bytes rest, struct bytes time)
     g->note_count++;
 }
 
+bool handover_note_ends_key(struct bytes note)
+{
+    struct reader r = reader_of(note);
+    struct bytes rest = reader_lp(&r);
+    return rest.n != 0 && rest.p[0] == NOTE_KEY;
+}
+
 static size_t note_at(struct bytes row) { return row_rest_at(row); }
 
 /* The elements of a key that were noted, as they are now, as many as fit. */

@@ -39,6 +39,9 @@ void kv_build_give(struct buf *body, bool noted, uint64_t bytes_max, struct byte
 void kv_build_forget(struct buf *body, uint64_t run, uint64_t count);
 void kv_build_take(struct buf *body, uint64_t run, uint64_t count);
 
+/* Of a note in GIVE's answer: does it say that all changes of one key have been given? */
+bool handover_note_ends_key(struct bytes note);
+
 /* Can a table without siblings take that record? Else why not, with the key's name. shown_all: there nobody was shown but all values. */
 bool handover_fits(struct bytes record, bool shown_all, struct error *err);
 

@@ -22,6 +22,7 @@ void node_options_default(struct node_options *o)
                                .split_load = 60000,
                                .site.capacity = CATALOG_CAPACITY,
                                .replace_after_ns = 600 * NS_PER_S,
+                               .repartition_pause_ns = 100 * NS_PER_MS,
                                .merge_after_ns = 600 * NS_PER_S,
                                .compare_ns = 10 * NS_PER_S,
                                .clients_max = 10000,

@@ -57,6 +57,7 @@ void put_table(struct json *j, const struct catalog *c, const struct catalog_tab
     if (next != NULL && next->repartition != REPARTITION_DONE) { /* its keys are on their way there */
         json_put_u64(j, "successor", next->id);
         json_put_bool(j, "given-up", next->repartition == REPARTITION_GIVEN_UP);
+        if (next->refused[0] != 0) json_put_text(j, "waits", next->refused); /* why the cutover is put off */
     }
     json_end_object(j);
 }

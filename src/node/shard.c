@@ -905,7 +905,8 @@ static void on_tick(struct env_timer *timer)
         steer_leaders(s);
         struct node *n = s->node;
         if (s->index == 0 && n->control != NULL)
-            repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control));
+            repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
+                              s->options.repartition_pause_ns);
     }
     if (s->resp != NULL) resp_door_tick(s->resp);
     if (now >= s->stats_ns) {

@@ -3,12 +3,13 @@
  *
  * Of one table, in order; each step is one op on all partitions of a side, or a round of GIVE, TAKE, FORGET on each giver:
  *
- *   REOPEN    givers: NOTING. Only where they were closed a moment ago, in vain
  *   CONFIRM   the catalog: it goes on, and this run drives it. From here on older ones have no say there
  *   NOTE      givers: NOTING
  *   BEGIN     takers: TAKING
  *   COPY      each giver gives all of its keys and is told so (GIVEN), then what was noted, over and over, until little is noted in
  *             a pass
+ *   PROBE     the catalog, as CONFIRM: how long does it take to commit?
+ *   CATCH_UP  one pass of all givers at once. With PROBE it rehearses the cutover, which begins only if it would be quick enough
  *   CLOSE     givers: CLOSED. Clients wait
  *   REST      each giver gives what is noted still, until there is nothing
  *   OPEN      takers: OPEN, at a time above all that the givers did
@@ -16,6 +17,9 @@
  *   TELL      givers: GONE, so that nodes that have not heard of it yet find the way
  *   SETTLE    takers: NONE. They are partitions as others are
  *   AFTER     nobody asks the givers any more: they are dropped
+ *
+ * CLOSE, REST and OPEN have half of the pause that is allowed. When that is over, or anything fails, the givers are reopened at once
+ * under a higher run, which fences what is still under way. The other half is for CHANGE, TELL and the clients' retries.
  *
  * UNDO, after it was given up: givers: NONE, their notes are forgotten, and the takers are dropped.
  *
@@ -39,15 +43,18 @@
 #define REOPENED_NS   (500 * NS_PER_MS)
 #define LULL_NS       (50 * NS_PER_MS)
 #define TELL_NS       (300 * NS_PER_MS) /* for an answer: nobody waits for a partition that is down while others are closed */
+#define FINAL_COMMITS 4 /* once the cutover can't be aborted: CHANGE, TELL, a client's refused write and its retry */
+#define QUIET_TRIES   8 /* cutovers put off before the table says why it waits */
 #define RUNS_PER_TERM (1u << 20)
 #define REFUSED       "DENIED " /* what GIVE answers for a key that can't be given */
 
 enum step {
-    STEP_REOPEN,
     STEP_CONFIRM,
     STEP_NOTE,
     STEP_BEGIN,
     STEP_COPY,
+    STEP_PROBE,
+    STEP_CATCH_UP,
     STEP_CLOSE,
     STEP_REST,
     STEP_OPEN,
@@ -71,12 +78,14 @@ struct call {
 
 struct giver {
     struct call call;
+    struct call reopen; /* does not wait for `call` to be answered */
     struct point at;
     bool noted;  /* all keys were given once: it gives what was noted */
     bool little; /* … and that was little, or nothing, in the last pass */
     bool busy;
-    uint64_t pass;     /* records of this pass */
-    uint64_t began_ns; /* the last GIVE */
+    uint64_t pass, last_pass; /* records of this pass, and of the one before */
+    uint64_t complete;        /* records of this pass that left nothing of their keys to give */
+    uint64_t began_ns;        /* the last GIVE */
     struct env_timer rest;
     struct buf cursor, notes; /* notes: lp each, done with once the records are taken */
     uint64_t note_count;
@@ -91,7 +100,7 @@ struct table_keys {
     uint32_t table, successor, givers_rows, takers_rows;
     struct partitioner from, by; /* the givers', the takers' */
     bool shown_all;              /* siblings: no value may be left out */
-    uint64_t run;
+    uint64_t term, run;
     enum step step;
     struct giver *givers;
     struct call *takers; /* with their first points */
@@ -99,10 +108,13 @@ struct table_keys {
     size_t giver_count, taker_count, next, running;
     bool going, failed, abandoned, left; /* left: the two have changed places */
     hlc_t closed_ts;
-    uint64_t closed_ns, wait_ns;
-    struct buf reason;      /* why it can't be done, until the catalog is told */
-    uint64_t pause_from_ns; /* it is not tried before to close them again */
-    unsigned in_vain;       /* so often were they closed, and opened again */
+    bool closed;               /* clients wait, and the givers have not been sent the outcome yet */
+    struct env_timer deadline; /* runs from CLOSE until CHANGE */
+    uint64_t entered_ns, closed_ns, wait_ns;
+    uint64_t probe_ns, catch_up_ns; /* what these steps took last */
+    struct buf reason;              /* why it can't be done, until the catalog is told */
+    uint64_t pause_from_ns;         /* it is not tried before to close them again */
+    unsigned in_vain;               /* cutovers that were put off or aborted */
 };
 
 struct repartitioner {
@@ -110,7 +122,7 @@ struct repartitioner {
     struct env *env;
     struct env_timer timer;
     struct list jobs;
-    uint64_t term, runs;
+    uint64_t term, runs, pause_max_ns;
     struct repartition_stats stats;
 };
 
@@ -221,13 +233,6 @@ static bool forgotten(struct table_keys *k)
 
 static void give(struct giver *g);
 
-/* A table that can't be handed over in that time, as it has many partitions or slow disks, gets more the more often it was tried. */
-static bool too_slow(const struct table_keys *k)
-{
-    uint64_t most = REPARTITION_PAUSE_NS << MIN(k->in_vain / REPARTITION_TRIES, REPARTITION_DOUBLINGS);
-    return env_now_ns(k->driver->env) - k->closed_ns > most;
-}
-
 /* Beside clients a giver rests as long as it works: when these have much to do it takes longer, and so gives way. */
 static void give_on(struct giver *g)
 {
@@ -251,11 +256,17 @@ static void forgot(struct request *r)
     }
 }
 
-/* All of an answer has been taken. */
+/* A closed giver notes nothing new: a pass that gave every noted key completely was the last. */
+static bool is_drained(const struct giver *g)
+{
+    return g->call.job->step == STEP_REST && g->cursor.n == 0 && g->complete == g->pass;
+}
+
+/* All of an answer has been taken. Clients do not wait for the last notes to be deleted: at worst those keys are given again. */
 static void given(struct giver *g)
 {
     struct table_keys *k = g->call.job;
-    if (g->note_count == 0) {
+    if (g->note_count == 0 || is_drained(g)) {
         give_on(g);
         return;
     }
@@ -409,7 +420,10 @@ static void gave(struct request *r)
     take(g, &in, records.count);
     buf_clear(&g->notes);
     g->note_count = result_next(&in, &notes) ? notes.count : 0;
-    for (uint64_t i = 0; i < g->note_count && result_next(&in, &note); i++) buf_put_lp(&g->notes, note.bytes);
+    for (uint64_t i = 0; i < g->note_count && result_next(&in, &note); i++) {
+        buf_put_lp(&g->notes, note.bytes);
+        g->complete += handover_note_ends_key(note.bytes);
+    }
     if (g->taking == 0) given(g);
 }
 
@@ -424,15 +438,26 @@ static void told_given(struct request *r)
     give_part(c->giver);
 }
 
+/* Was the pass that has just ended the last of this step? */
+static bool is_last_pass(const struct giver *g)
+{
+    switch (g->call.job->step) {
+    case STEP_COPY: return g->pass <= LITTLE || g->pass >= g->last_pass; /* at this pace it gets no smaller */
+    case STEP_CATCH_UP: return true;
+    default: return is_drained(g);
+    }
+}
+
 /* The next part, or the end of a pass. After the first one whoever drives this next goes on with what was noted. */
 static void give(struct giver *g)
 {
     struct table_keys *k = g->call.job;
     bool came_round = g->busy && g->cursor.n == 0, whole = came_round && !g->noted;
     if (came_round) {
-        g->little = g->noted && g->pass <= (k->step == STEP_REST ? 0 : LITTLE);
+        g->little = g->noted && is_last_pass(g);
+        g->last_pass = g->noted ? g->pass : UINT64_MAX;
         g->noted = true;
-        g->pass = 0;
+        g->pass = g->complete = 0;
     }
     if (whole && k->step == STEP_COPY && !k->failed)
         tell(k, &g->call, k->givers_rows, &g->at, HANDOVER_GIVEN, 0, told_given);
@@ -442,7 +467,7 @@ static void give(struct giver *g)
 static void give_part(struct giver *g)
 {
     struct table_keys *k = g->call.job;
-    if (k->failed || k->abandoned || g->little || (k->step == STEP_REST && too_slow(k))) {
+    if (k->failed || k->abandoned || g->little) {
         g->busy = false;
         free_takes(g);
         go(k);
@@ -484,12 +509,44 @@ static void again(struct table_keys *k)
 {
     for (size_t i = 0; i < k->giver_count; i++) {
         k->givers[i].little = gathers(&k->givers[i]) && MUTATION("one_replica_gives");
-        k->givers[i].pass = 0;
+        k->givers[i].pass = k->givers[i].complete = 0;
+        k->givers[i].last_pass = UINT64_MAX;
         buf_clear(&k->givers[i].cursor);
     }
 }
 
 /* ---- steps ---- */
+
+static uint64_t now_of(const struct table_keys *k) { return env_now_ns(k->driver->env); }
+
+static void next_run(struct table_keys *k) { k->run = k->term * RUNS_PER_TERM + ++k->driver->runs; }
+
+static void put_off(struct table_keys *k)
+{
+    k->pause_from_ns = now_of(k) + REOPENED_NS;
+    if (++k->in_vain == QUIET_TRIES)
+        diag(DIAG_WARN, "repartition.waits table=%u commit_ms=%llu pass_ms=%llu", k->table,
+             (unsigned long long)(k->probe_ns / NS_PER_MS), (unsigned long long)(k->catch_up_ns / NS_PER_MS));
+}
+
+/* Aborts the cutover. Only where it is certain that the catalog has not let the two change places for this run. */
+static void reopen(struct table_keys *k)
+{
+    ASSERT(k->closed && !k->left);
+    env_timer_stop(&k->deadline);
+    k->closed = false;
+    k->failed = true;
+    k->driver->stats.reopened++;
+    put_off(k);
+    next_run(k);
+    for (size_t i = 0; i < k->giver_count; i++)
+        tell(k, &k->givers[i].reopen, k->givers_rows, &k->givers[i].at, HANDOVER_NOTING, 0, round_answered);
+}
+
+static void on_deadline(struct env_timer *timer)
+{
+    if (!MUTATION("cutover_without_deadline")) reopen(CONTAINER_OF(timer, struct table_keys, deadline));
+}
 
 /* True: the catalog has done it. If it refuses, it has moved on: the job is made anew by what it says then. */
 static void catalog_answered(struct request *r)
@@ -498,7 +555,11 @@ static void catalog_answered(struct request *r)
     struct table_keys *k = c->job;
     struct reader in = reader_of(r->result);
     struct result first;
-    if (r->status == ST_OK && result_next(&in, &first) && first.tag == 'e') k->abandoned = true;
+    if (r->status == ST_OK && result_next(&in, &first) && first.tag == 'e') {
+        if (k->closed)
+            reopen(k); /* cancelled; or another run drives it, and has fenced this one wherever it closed a giver */
+        k->abandoned = true;
+    }
     if (answered(c, &in, &first)) k->next = 1;
     go(k);
 }
@@ -508,6 +569,11 @@ static bool recorded(struct table_keys *k, enum repartition how)
     struct call *c = &k->takers[0];
     if (k->next == 1 || k->running != 0 || k->failed) return k->next == 1;
     catalog_op_repartition_step(&new_body(c, k)->request.body, k->successor, how, k->run);
+    if (k->step == STEP_PROBE && k->in_vain >= QUIET_TRIES)
+        buf_printf(
+            &c->request.body,
+            "the cutover would pause clients for more than %llu ms: it is retried until it is quicker, or the setting repartition-pause allows more",
+            (unsigned long long)(k->driver->pause_max_ns / NS_PER_MS));
     submit(c, TABLE_CATALOG, &(struct point){0}, CATALOG_REPARTITION_STEP, catalog_answered);
     return false;
 }
@@ -521,12 +587,12 @@ static void give_up(struct table_keys *k)
     submit(c, TABLE_CATALOG, &(struct point){0}, CATALOG_REPARTITION_STEP, catalog_answered);
 }
 
-static uint64_t now_of(const struct table_keys *k) { return env_now_ns(k->driver->env); }
-
 static void enter(struct table_keys *k, enum step step)
 {
     k->step = step;
     k->next = 0;
+    k->entered_ns = now_of(k);
+    if (step == STEP_COPY || step == STEP_CATCH_UP || step == STEP_REST) again(k);
 }
 
 static void wait(struct table_keys *k, uint64_t ns)
@@ -539,26 +605,37 @@ static void wait(struct table_keys *k, uint64_t ns)
 /* From the beginning, with a higher run. What was given is not given again. */
 static void restart(struct table_keys *k)
 {
-    struct repartitioner *d = k->driver;
-    /* Once the catalog was asked to let them change places, only it knows whether they have. */
-    bool closed = k->step >= STEP_CLOSE && k->step < STEP_CHANGE;
     for (size_t i = 0; i < k->giver_count; i++) { /* those that rest have no request under way */
         env_timer_stop(&k->givers[i].rest);
         k->givers[i].busy = false;
         free_takes(&k->givers[i]);
     }
-    k->failed = false;
-    k->run = d->term * RUNS_PER_TERM + ++d->runs;
+    k->failed = k->closed = false; /* if CHANGE failed, only the catalog knows who has the keys: CONFIRM asks it */
+    next_run(k);
     if (k->left || k->step >= STEP_UNDO) k->next = 0;
-    else enter(k, closed ? STEP_REOPEN : STEP_CONFIRM);
-    if (!closed) {
-        d->stats.restarted++;
-        wait(k, RETRY_NS);
-        return;
-    }
-    d->stats.reopened++;
-    k->in_vain++;
-    k->pause_from_ns = now_of(k) + REOPENED_NS;
+    else enter(k, STEP_CONFIRM);
+    k->driver->stats.restarted++;
+    wait(k, RETRY_NS);
+}
+
+/* What follows CATCH_UP. That took about as long as CLOSE and REST will, and PROBE as long as any one commit. */
+static enum step judge_rehearsal(struct table_keys *k)
+{
+    uint64_t half = k->driver->pause_max_ns / 2, before = k->catch_up_ns;
+    k->catch_up_ns = now_of(k) - k->entered_ns;
+    if (k->catch_up_ns + k->probe_ns <= half && FINAL_COMMITS * k->probe_ns <= half) return STEP_CLOSE;
+    if (k->catch_up_ns < before - before / 4) return STEP_PROBE; /* the backlog shrinks */
+    put_off(k);
+    return STEP_COPY;
+}
+
+static void begin_cutover(struct table_keys *k)
+{
+    k->closed = true;
+    k->closed_ns = now_of(k);
+    k->closed_ts = 0;
+    env_timer_start(&k->deadline, k->driver->pause_max_ns / 2);
+    diag(DIAG_INFO, "repartition.closing table=%u", k->table);
 }
 
 static void changed(struct table_keys *k)
@@ -568,7 +645,23 @@ static void changed(struct table_keys *k)
     s->switched++;
     s->pause_ns = MAX(s->pause_ns, pause);
     k->left = true;
+    k->closed = false;
     diag(DIAG_INFO, "repartition.done table=%u pause_ms=%llu", k->table, (unsigned long long)(pause / NS_PER_MS));
+}
+
+/* Concludes the step that is done, and returns the next. */
+static enum step conclude(struct table_keys *k)
+{
+    switch (k->step) {
+    case STEP_COPY: k->catch_up_ns = UINT64_MAX; break;
+    case STEP_PROBE: k->probe_ns = now_of(k) - k->entered_ns; break;
+    case STEP_CATCH_UP: return judge_rehearsal(k);
+    case STEP_OPEN: env_timer_stop(&k->deadline); break; /* from here on the catalog decides */
+    case STEP_CHANGE: changed(k); break;
+    case STEP_AFTER: return STEP_DROP;
+    default: break;
+    }
+    return k->step + 1;
 }
 
 /* The step is done, and the next one begins. False: it waits. */
@@ -576,17 +669,18 @@ static bool advance(struct table_keys *k)
 {
     bool done = false;
     switch (k->step) {
-    case STEP_REOPEN: done = told_givers(k, HANDOVER_NOTING); break;
-    case STEP_CONFIRM: done = recorded(k, REPARTITION_FILLING); break;
+    case STEP_CONFIRM:
+    case STEP_PROBE: done = recorded(k, REPARTITION_FILLING); break;
     case STEP_NOTE: done = told_givers(k, HANDOVER_NOTING); break;
     case STEP_BEGIN: done = told_takers(k, HANDOVER_TAKING, 0); break;
     case STEP_COPY:
         done = gave_all(k);
         if (!done || now_of(k) >= k->pause_from_ns) break;
-        again(k); /* they were closed a moment ago: what is noted meanwhile is given */
+        again(k); /* a cutover was put off a moment ago: what is noted meanwhile is given */
         wait(k, LULL_NS);
         return false;
     case STEP_CLOSE: done = told_givers(k, HANDOVER_CLOSED); break;
+    case STEP_CATCH_UP:
     case STEP_REST: done = gave_all(k); break;
     case STEP_OPEN: done = told_takers(k, HANDOVER_OPEN, k->closed_ts); break;
     case STEP_CHANGE: done = recorded(k, REPARTITION_DONE); break;
@@ -597,16 +691,9 @@ static bool advance(struct table_keys *k)
     case STEP_FORGET: done = forgotten(k); break;
     case STEP_DROP: k->abandoned = recorded(k, REPARTITION_NONE); return false;
     }
-    /* Nobody waits for long: they are opened again, and it is tried another time. Once the catalog was asked, it decides. */
-    if (k->step >= STEP_CLOSE && k->step < STEP_CHANGE && too_slow(k)) k->failed = true;
     if (!done || k->failed) return false;
-    enum step next = k->step == STEP_AFTER ? STEP_DROP : k->step + 1;
-    if (next == STEP_COPY || next == STEP_REST) again(k);
-    if (next == STEP_CLOSE) {
-        k->closed_ns = now_of(k);
-        k->closed_ts = 0;
-    }
-    if (k->step == STEP_CHANGE) changed(k);
+    enum step next = conclude(k);
+    if (next == STEP_CLOSE) begin_cutover(k);
     enter(k, next);
     if (next == STEP_AFTER) wait(k, AFTER_NS);
     return next != STEP_AFTER;
@@ -619,6 +706,7 @@ static void job_free(struct table_keys *k)
         env_timer_stop(&g->rest);
         free_takes(g);
         buf_deinit(&g->call.request.body);
+        buf_deinit(&g->reopen.request.body);
         buf_deinit(&g->cursor);
         buf_deinit(&g->notes);
     }
@@ -636,6 +724,7 @@ static void go(struct table_keys *k)
     if (k->going) return; /* the caller is at it */
     k->going = true;
     while (!k->abandoned) {
+        if (k->failed && k->closed && k->step != STEP_CHANGE) reopen(k);
         if (k->failed && k->running == 0 && k->reason.n != 0) give_up(k);
         else if (k->failed && k->running == 0) restart(k);
         if (k->failed || now_of(k) < k->wait_ns || !advance(k)) break;
@@ -688,7 +777,9 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     k->from = giver->is.by;
     k->by = taker->is.by;
     k->shown_all = giver->is.conflicts == CONFLICTS_SIBLINGS;
-    k->run = d->term * RUNS_PER_TERM + ++d->runs;
+    k->term = d->term;
+    next_run(k);
+    env_timer_init(gate_loop(d->gate), &k->deadline, on_deadline);
     k->step = k->left ? STEP_TELL : successor->repartition == REPARTITION_GIVEN_UP ? STEP_UNDO : STEP_CONFIRM;
     k->givers = mem_zalloc((k->giver_count + 1) * sizeof *k->givers);
     k->takers = mem_zalloc((k->taker_count + 1) * sizeof *k->takers);
@@ -714,18 +805,21 @@ static struct table_keys *job_of(struct repartitioner *d, uint32_t successor)
 static void abandon(struct table_keys *k)
 {
     k->abandoned = true;
+    env_timer_stop(&k->deadline);
     if (k->running == 0 && !k->going) job_free(k);
 }
 
-void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_t term)
+void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_t term, uint64_t pause_max_ns)
 {
     struct link *next;
+    d->pause_max_ns = pause_max_ns;
     for (struct link *l = list_first(&d->jobs); l != NULL; l = next) {
         next = list_next(&d->jobs, l);
         struct table_keys *k = CONTAINER_OF(l, struct table_keys, link);
         const struct catalog_table *t = catalog_table(c, k->successor);
         bool given_up = t != NULL && t->repartition == REPARTITION_GIVEN_UP && k->step < STEP_UNDO;
-        if (term != d->term || t == NULL || given_up) abandon(k);
+        if (k->closed) continue; /* a cutover is brought to its end, one way or the other: clients wait */
+        if (term != k->term || t == NULL || given_up) abandon(k);
     }
     d->term = term;
     for (size_t i = 0; term != 0 && i < c->table_count; i++)

@@ -4,8 +4,8 @@
  * Purpose:   a table that is to be partitioned in another way has a successor in the catalog (model/catalog.h). Where meta leads, the
  *            driver has the partitions of the one give their keys to those of the other (model/kv_handover.h), and when little is left,
  *            closes the one, lets the two change places, and has the former dropped. docs/decisions/0026-repartition.md.
- * Pauses:    clients wait from the closing to the change. If that takes longer than REPARTITION_PAUSE_NS the partitions are opened
- *            again, and it is tried once more later; a table that can't be so quick, having many partitions, gets more time by and by.
+ * Pauses:    clients wait during the cutover, for pause_max_ns at most. It is rehearsed first, and aborted if it is late; both are
+ *            repeated until it succeeds. Only a failure of the driver or of meta in those milliseconds makes clients wait longer.
  * Failures:  whatever fails is tried again with a higher run, so that nothing late can harm; so does the next leader of meta.
  * Threading: the gate's shard. */
 #ifndef CAIRN_SESSION_REPARTITION_H
@@ -14,16 +14,12 @@
 #include "model/catalog.h"
 #include "session/gate.h"
 
-#define REPARTITION_PAUSE_NS  (60 * NS_PER_MS)
-#define REPARTITION_TRIES     4u /* … as often; then they may take twice as long, and so on … */
-#define REPARTITION_DOUBLINGS 4u /* … up to so many times */
-
 struct repartitioner;
 
 struct repartitioner *repartition_new(struct gate *g);
 /* The catalog as it is now, and the term in which meta leads here; 0: it does not. Call it whenever one of them changes, and now and
  * then. */
-void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_t term);
+void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_t term, uint64_t pause_max_ns);
 /* Begins nothing any more. Requests may be under way until gate_stop has ended them, after which it can be freed (NULL is fine). */
 void repartition_stop(struct repartitioner *d);
 void repartition_free(struct repartitioner *d);

@@ -1,0 +1,136 @@
+/* cutover_test.c - a repartition pauses clients for 100 ms at most: also if a node stalls, it is cancelled, or the network is slow.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sim/net.h"
+#include "sim/propose_test_util.h"
+#include "sim/rig_test_util.h"
+
+enum { GIVERS = 6, TAKERS = 9, SEEDS = 3 };
+
+#define PAUSE_NS (100 * NS_PER_MS)
+
+struct bed {
+    struct rig g;
+    struct sim_server *driver;
+    uint64_t closed_ns[GIVERS], longest_ns; /* of the givers that the driver's node leads */
+};
+
+static const struct catalog_table *table(struct bed *b)
+{
+    return catalog_table(cluster_catalog(b->g.c), TABLE_DEFAULT);
+}
+static bool is_done(struct bed *b) { return table(b)->rows != TABLE_DEFAULT; }
+static bool was_closed(struct bed *b) { return b->longest_ns != 0; }
+static const struct catalog_table *successor(struct bed *b)
+{
+    return catalog_successor(cluster_catalog(b->g.c), table(b));
+}
+static bool says_why(struct bed *b) { return strstr(successor(b)->refused, "repartition-pause") != NULL; }
+static bool is_undone(struct bed *b) { return successor(b) == NULL && !is_done(b); }
+
+static void run_until(struct bed *b, bool (*reached)(struct bed *b))
+{
+    for (unsigned ms = 0; ms < 30000 && !reached(b); ms++) {
+        world_run(b->g.w, NS_PER_MS);
+        for (unsigned i = 0; i < GIVERS; i++) {
+            const struct replica *r = replica_on(b->driver, PARTITION_META + 1 + i);
+            bool closed = r != NULL && replica_leads(r) && r->counters.handover.state == HANDOVER_CLOSED;
+            b->closed_ns[i] = closed ? b->closed_ns[i] + NS_PER_MS : 0;
+            b->longest_ns = MAX(b->longest_ns, b->closed_ns[i]);
+        }
+    }
+    assert_true(reached(b));
+}
+
+static void begin(struct bed *b, uint64_t seed)
+{
+    struct buf body = {0};
+    *b = (struct bed){0};
+    rig_init_with(&b->g, seed, 5 * NS_PER_MS, 100, 1, GIVERS);
+    b->driver = &b->g.c->servers[leader_of(&b->g, PARTITION_META)];
+    struct table_definition d = table(b)->is;
+    d.partitions = TAKERS;
+    catalog_op_repartition(&body, BYTES_LIT("default"), 0, &d, NULL, 0);
+    assert_int_equal(propose(b->g.c, b->driver, CATALOG_REPARTITION, &body), 'i');
+}
+
+static bool end(struct bed *b, uint64_t pause_ns)
+{
+    bool good = ends_well(&b->g) && was_closed(b) && b->longest_ns <= pause_ns;
+    print_message("closed for at most %.0f ms\n", (double)b->longest_ns / 1e6);
+    rig_deinit(&b->g);
+    return good;
+}
+
+static void test_no_request_waits_longer(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct bed b;
+        begin(&b, seed);
+        size_t first = b.g.history.count;
+        run_until(&b, is_done);
+        world_run(b.g.w, NS_PER_S);
+        for (size_t i = first; i < b.g.history.count; i++) {
+            const struct sim_record *r = &b.g.history.records[i];
+            uint64_t until = r->outcome == SIM_OPEN ? world_now_ns(b.g.w) : r->return_ns;
+            assert_true(until <= r->invoke_ns + PAUSE_NS);
+        }
+        assert_true(end(&b, PAUSE_NS));
+    }
+}
+
+static bool others_reopen_when_a_node_stalls(uint64_t seed)
+{
+    struct bed b;
+    begin(&b, seed);
+    run_until(&b, was_closed);
+    world_pause(b.g.c->servers[(b.driver->index + 1) % 3].machine, 4 * PAUSE_NS);
+    run_until(&b, is_done);
+    return end(&b, PAUSE_NS);
+}
+
+static void test_a_node_stalls(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(others_reopen_when_a_node_stalls(seed));
+#ifdef CAIRN_MUTATIONS
+    bool seen = false;
+    for (uint64_t seed = 1; seed <= 10 && !seen; seed++)
+        seen = caught("cutover_without_deadline", others_reopen_when_a_node_stalls, seed);
+    assert_true(seen);
+#endif
+}
+
+static void test_cancelled_while_closed(void **state)
+{
+    struct bed b;
+    begin(&b, 1);
+    run_until(&b, was_closed);
+    world_pause(b.g.c->servers[(b.driver->index + 1) % 3].machine, PAUSE_NS / 5); /* so that the cancel comes first */
+    struct proposal p = {.gate = b.driver->node->shards[0].gate};
+    p.request = (struct request){
+        .kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_REPARTITION_CANCEL, .done = proposed};
+    catalog_op_table_drop(&p.request.body, BYTES_LIT("default"), 0);
+    world_call(world_loop(b.driver->machine, 0), proposal_submit, &p);
+    run_until(&b, is_undone);
+    buf_deinit(&p.request.body);
+    assert_true(end(&b, PAUSE_NS));
+}
+
+static void test_too_slow_waits_for_a_higher_limit(void **state)
+{
+    struct bed b;
+    begin(&b, 1);
+    net_options(b.g.w)->latency_ns = 15 * NS_PER_MS;
+    run_until(&b, says_why);
+    assert_false(was_closed(&b));
+    b.driver->node->shards[0].options.repartition_pause_ns = NS_PER_S;
+    run_until(&b, is_done);
+    assert_true(end(&b, NS_PER_S));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_no_request_waits_longer), cmocka_unit_test(test_a_node_stalls),
+        cmocka_unit_test(test_cancelled_while_closed), cmocka_unit_test(test_too_slow_waits_for_a_higher_limit)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
