@@ -413,6 +413,15 @@ void sim_cluster_disturb(struct sim_cluster *c, bool on)
     }
 }
 
+/* Or a node would stay fenced. Forward only: timestamps have followed the clock that is furthest ahead. */
+static void synchronize_clocks(struct sim_cluster *c)
+{
+    int64_t ahead_ms = INT64_MIN;
+    for (unsigned i = 0; i < c->count; i++) ahead_ms = MAX(ahead_ms, world_clock_error_ms(c->servers[i].machine));
+    for (unsigned i = 0; i < c->count; i++)
+        world_clock_jump(c->servers[i].machine, ahead_ms - world_clock_error_ms(c->servers[i].machine));
+}
+
 void sim_cluster_heal(struct sim_cluster *c)
 {
     c->disturbing = false;
@@ -431,5 +440,6 @@ void sim_cluster_heal(struct sim_cluster *c)
         world_clock_drift(s->machine, 0);
         if (!s->gone && !world_running(s->machine)) server_restart_later(s, NS_PER_MS);
     }
+    synchronize_clocks(c);
     admin_undrain(c);
 }

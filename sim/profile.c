@@ -371,7 +371,7 @@ void sim_profile_limits(enum sim_profile p, struct rng *rng, struct host_limits 
 {
     switch (p) {
     case PROFILE_EXPIRY: l->sweep_ns = rng_chance(rng, 2) ? 0 : 10 * NS_PER_S; break;
-    case PROFILE_CLOCKS: l->sweep_ns = 0; break;
+    case PROFILE_CLOCKS: l->sweep_ns = l->clock_probation_ns = 0; break;
     case PROFILE_HASHES: l->sweep_ns = 50 * NS_PER_MS + rng_below(rng, 200 * NS_PER_MS); break;
     case PROFILE_FIGURE8: l->raft.append_bytes_max = 64; break; /* an entry a message */
     case PROFILE_CHURN: l->raft.append_bytes_max = 256 + (uint32_t)rng_below(rng, 512); break;

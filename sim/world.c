@@ -304,6 +304,12 @@ void world_clock_drift(struct sim_node *n, int64_t ppm)
     n->clock_rate = (uint64_t)((int64_t)(1LL << 32) + (int64_t)(1LL << 32) / 1000000 * ppm);
 }
 
+int64_t world_clock_error_ms(const struct sim_node *n)
+{
+    uint64_t now = n->world->now;
+    return (int64_t)(node_wall_ns(n, now) - now - WALL_EPOCH_MS * NS_PER_MS) / (int64_t)NS_PER_MS;
+}
+
 void world_clock_jump(struct sim_node *n, int64_t delta_ms)
 {
     n->wall_offset_ns += delta_ms * (int64_t)NS_PER_MS;

@@ -90,6 +90,8 @@ struct sim_node *world_node(struct world *w, unsigned id);
 void world_clock_drift(struct sim_node *n, int64_t ppm);
 /* Moves the wall clock; the monotonic one never jumps. */
 void world_clock_jump(struct sim_node *n, int64_t delta_ms);
+/* How far its wall clock is ahead of the world's. */
+int64_t world_clock_error_ms(const struct sim_node *n);
 
 /* ---- processes ---- */
 

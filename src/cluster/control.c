@@ -692,6 +692,7 @@ struct plan_input control_planning(struct control *c)
 static void health_changed(void *ctx, uint64_t node_id, const struct swim_health *now)
 {
     struct control *c = ctx;
+    if (node_id == c->options.node_id) c->options.clock_off(c->options.ctx, now->troubles & SWIM_CLOCK);
     c->plan_wanted = true;
     hurry(c);
 }

@@ -41,6 +41,8 @@ struct control_options {
     void (*leader)(void *ctx, uint64_t partition_id, store_addr_t leader, uint64_t term);
     /* So many partitions of the cluster send rows to new copies now: they share the bound on copying. */
     void (*copying)(void *ctx, uint32_t partitions);
+    /* This node's own health has changed: is its clock beyond the bound? */
+    void (*clock_off)(void *ctx, bool off);
     /* Proposes a catalog op; body is borrowed. The outcome comes through the catalog. */
     void (*propose)(void *ctx, uint16_t opcode, struct bytes body);
     void *ctx;

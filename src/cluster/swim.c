@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "base/status.h"
+#include "env/clock_guard.h"
 
 enum kind { PING = 1, ACK, ASK, MISS };
 
@@ -45,8 +46,7 @@ enum {
 #define ANSWER_MAX_NS    (2 * NS_PER_S)
 #define LATE_NS          (100 * NS_PER_MS) /* of a tick: nothing unusual */
 #define LATE_SUM_NS      (500 * NS_PER_MS)
-#define LATE_SHARE       8 /* a loop that is late for more than one part in so many is slow in the end */
-#define CLOCK_OFF_MS     500
+#define LATE_SHARE       8            /* a loop that is late for more than one part in so many is slow in the end */
 #define WALL_MAX_MS      (1ull << 46) /* what an HLC can hold (base/hlc.h): no clock says more */
 #define FAR_US           (250 * 1000)
 #define FAR_FACTOR       4
@@ -141,7 +141,7 @@ void swim_reason(const struct swim_health *h, char *out, size_t max)
     } texts[] = {{SWIM_DISK, "its disk stalls"},
                  {SWIM_LOOP, "it runs late"},
                  {SWIM_FAR, "its network is slow"},
-                 {SWIM_CLOCK, "its clock is off"}};
+                 {SWIM_CLOCK, "its clock is off (fenced)"}};
     size_t n = 0;
     ASSERT(max != 0);
     out[0] = 0;
@@ -294,14 +294,26 @@ static int64_t median(int64_t *v, unsigned n)
     return llabs(v[(n - 1) / 2]) < llabs(v[n / 2]) ? v[(n - 1) / 2] : v[n / 2];
 }
 
-/* How far most clocks, this one among them, are from this one. */
-static int64_t clock_off_ms(const struct swim *s)
+/* Is this node's wall clock outvoted? That fences it (docs/decisions/0045-clock-fence.md), so it takes a majority of the cluster, or
+ * of the sample in a large one, who agree with each other and are not outvoted themselves. The verdict holds until as many live nodes
+ * agree with this one as contradict it; a node that hears nobody learns nothing new. */
+static bool clock_is_off(const struct swim *s, bool was_off)
 {
-    int64_t v[SAMPLES + 1] = {0};
-    unsigned n = 1;
-    for (unsigned i = 0; i < s->sample_count; i++)
-        if (s->samples[i].offset_ms != SWIM_UNKNOWN) v[n++] = s->samples[i].offset_ms;
-    return median(v, n);
+    int64_t against[SAMPLES];
+    size_t n = 0, agree = 0, fenced = 0, majority = MIN(s->count, (size_t)SAMPLES + 1) / 2 + 1;
+    for (unsigned i = 0; i < s->sample_count; i++) {
+        const struct member *m = member_of(s, s->samples[i].node_id);
+        int64_t offset_ms = s->samples[i].offset_ms;
+        if (m == NULL || m->is.verdict != ALIVE || m->around >= AROUND_MAX || offset_ms == SWIM_UNKNOWN) continue;
+        if (llabs(offset_ms) <= (was_off ? CLOCK_BOUND_MS / 2 : CLOCK_BOUND_MS)) agree++;
+        else if (m->is.troubles & SWIM_CLOCK) fenced++;
+        else against[n++] = offset_ms;
+    }
+    if (was_off) return s->count > 1 && (n > agree || agree + fenced == 0);
+    qsort(against, n, sizeof *against, by_value);
+    for (size_t i = 0; i + majority <= n; i++)
+        if (against[i + majority - 1] - against[i] <= CLOCK_BOUND_MS) return true;
+    return false;
 }
 
 static int64_t answers_take_us(const struct swim *s, bool theirs)
@@ -318,10 +330,10 @@ static int64_t answers_take_us(const struct swim *s, bool theirs)
 static uint8_t own_troubles(const struct swim *s, uint64_t *out_about)
 {
     uint8_t had = s->members[0].is.troubles, has = s->felt;
-    int64_t off = llabs(clock_off_ms(s)), mine = answers_take_us(s, false), theirs = answers_take_us(s, true);
+    int64_t mine = answers_take_us(s, false), theirs = answers_take_us(s, true);
     /* What has begun ends well below where it began. */
     if (s->late_sum_ns >= (had & SWIM_LOOP ? 1 : LATE_SUM_NS)) has |= SWIM_LOOP;
-    if (off > (had & SWIM_CLOCK ? CLOCK_OFF_MS / 2 : CLOCK_OFF_MS)) has |= SWIM_CLOCK;
+    if (clock_is_off(s, had & SWIM_CLOCK)) has |= SWIM_CLOCK;
     if (theirs != 0 && mine > FAR_US && mine > FAR_FACTOR * theirs) has |= SWIM_FAR;
     *out_about = 0;
     for (size_t i = 1; i < s->count && *out_about == 0; i++)
@@ -500,7 +512,7 @@ static void on_answer(struct swim *s, uint64_t now, uint64_t wall_ms, struct mem
                             .offset_ms = SWIM_UNKNOWN,
                             .mine_us = (int64_t)(took / NS_PER_US),
                             .theirs_us = their_rtt_us != 0 ? their_rtt_us : SWIM_UNKNOWN};
-    if (passed_ms < CLOCK_OFF_MS / 2 && their_wall_ms < WALL_MAX_MS)
+    if (passed_ms < CLOCK_BOUND_MS / 2 && their_wall_ms < WALL_MAX_MS)
         sample.offset_ms = (int64_t)(their_wall_ms - wall_ms + passed_ms / 2);
     put_sample(s, &sample);
 }

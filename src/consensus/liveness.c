@@ -63,7 +63,8 @@ size_t liveness_due(struct liveness *l, uint64_t now_ns, struct liveness_beat *o
                                           .sent_ns = now_ns,
                                           .asker_boot = l->options.boot_count,
                                           .limit = l->limit_wanted,
-                                          .asks = !l->disk_stalled};
+                                          .asks = !l->disk_stalled,
+                                          .clock_off = l->clock_off};
     }
     return n;
 }
@@ -121,6 +122,7 @@ static bool on_request(struct liveness *l, uint64_t now_ns, const struct livenes
     }
     if (in->sent_ns <= p->for_sent_ns && p->for_sent_ns != 0) return false;
     p->for_sent_ns = in->sent_ns;
+    p->clock_off = in->clock_off;
     p->last_heard_ns = now_ns;
     if (now_ns >= p->for_until_ns) lapse(p);
     if (in->asks) {
@@ -179,6 +181,7 @@ hlc_t liveness_want_limit(struct liveness *l, hlc_t limit)
 }
 
 void liveness_disk_stalled(struct liveness *l, bool stalled) { l->disk_stalled = stalled; }
+void liveness_clock_off(struct liveness *l, bool off) { l->clock_off = off; }
 void liveness_resting(struct liveness *l, bool resting) { l->resting = resting; }
 
 void liveness_sync_took(struct liveness *l, uint64_t ns)
@@ -250,14 +253,15 @@ uint64_t liveness_silent_until(const struct liveness *l)
     return l->options.start_ns + l->options.lease_ns;
 }
 
-/* version u8 = 1 | flags u8 (1 reply, 2 asks) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
+/* version u8 = 1 | flags u8 (1 reply, 2 asks, 4 clock off) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
  * u64 */
-enum { BEAT_VERSION = 1, BEAT_REPLY = 1, BEAT_ASKS = 2 };
+enum { BEAT_VERSION = 1, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4 };
 
 void liveness_encode(const struct liveness_beat *b, struct buf *out)
 {
     buf_put_u8(out, BEAT_VERSION);
-    buf_put_u8(out, (uint8_t)((b->reply ? BEAT_REPLY : 0) | (b->asks ? BEAT_ASKS : 0)));
+    buf_put_u8(
+        out, (uint8_t)((b->reply ? BEAT_REPLY : 0) | (b->asks ? BEAT_ASKS : 0) | (b->clock_off ? BEAT_CLOCK_OFF : 0)));
     buf_put_u64(out, b->from);
     buf_put_u64(out, b->to);
     buf_put_u64(out, b->sent_ns);
@@ -272,13 +276,15 @@ bool liveness_decode(struct bytes in, struct liveness_beat *out)
     uint8_t version = reader_u8(&r);
     uint8_t flags = reader_u8(&r);
     struct liveness_beat b = {.reply = (flags & BEAT_REPLY) != 0, .asks = (flags & BEAT_ASKS) != 0};
+    b.clock_off = (flags & BEAT_CLOCK_OFF) != 0;
     b.from = reader_u64(&r);
     b.to = reader_u64(&r);
     b.sent_ns = reader_u64(&r);
     b.asker_boot = reader_u64(&r);
     b.epoch = reader_u64(&r);
     b.limit = reader_u64(&r);
-    if (!reader_done(&r) || version != BEAT_VERSION || (flags & ~(BEAT_REPLY | BEAT_ASKS)) != 0) return false;
+    if (!reader_done(&r) || version != BEAT_VERSION || (flags & ~(BEAT_REPLY | BEAT_ASKS | BEAT_CLOCK_OFF)) != 0)
+        return false;
     *out = b;
     return true;
 }

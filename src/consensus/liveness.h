@@ -57,6 +57,7 @@ struct liveness_beat {
     uint64_t epoch;      /* reply: the epoch of the support given; 0: none given */
     hlc_t limit;         /* request: the limit asked for; reply: the limit acknowledged */
     bool asks;           /* request: false says "I am here, but my disk is stalled: give me no support" */
+    bool clock_off;      /* request: "my clock is fenced: hand me no leadership" */
 };
 
 struct liveness_peer {
@@ -76,6 +77,7 @@ struct liveness_peer {
     uint64_t rtt_ns; /* of the last echo */
     uint64_t next_beat_ns;
     unsigned groups;     /* how many local groups have a member there; 0: no heartbeats */
+    bool clock_off;      /* by its latest heartbeat */
     bool lapse_untold;   /* our support lapsed in liveness_step; liveness_expire will tell */
     uint64_t told_epoch; /* the support that liveness_changes last told of; 0: none */
 };
@@ -88,7 +90,7 @@ struct liveness {
     hlc_t bound_durable; /* on our disk: at or above every limit that we acknowledged or use ourselves */
     hlc_t
         acknowledged; /* the highest limit that we acknowledged since we opened; before: the bound that was on disk then */
-    bool disk_stalled, resting;
+    bool disk_stalled, clock_off, resting;
     uint64_t sync_ns; /* how long the log's syncs took lately, at worst: elections allow for it */
 };
 
@@ -118,6 +120,8 @@ void liveness_bound_durable(struct liveness *l, hlc_t bound);
  * that must be made durable here for it (0: it is already): a store counts its own limit only up to its durable bound. */
 hlc_t liveness_want_limit(struct liveness *l, hlc_t limit);
 void liveness_disk_stalled(struct liveness *l, bool stalled);
+/* The node's clock is fenced: its replicas campaign last, and its heartbeats say so. Leases use no wall clock, and go on. */
+void liveness_clock_off(struct liveness *l, bool off);
 /* Nothing is asked of this store just now: bounds are asked for further ahead. */
 void liveness_resting(struct liveness *l, bool resting);
 /* How long the latest sync of the log took. The longest counts, and is forgotten slowly: an election whose votes can't be

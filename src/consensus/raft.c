@@ -415,7 +415,8 @@ void raft_support_lost(struct raft *r, uint64_t now_ns, store_addr_t store, bool
     if (r->promise.leader != 0 && r->promise.store == store && raft_vote_bound(r, r->id))
         return; /* it is back already */
     r->leader_heard_ns = 0;
-    r->election_ns = now_ns + (urgent ? raft_vote_turn_ns(r, store) : raft_random_below(r, raft_election_timeout(r)));
+    if (urgent) raft_vote_timer(r, raft_vote_turn_ns(r, store), 0);
+    else raft_vote_timer(r, 0, raft_election_timeout(r));
     raft_check(r);
 }
 

@@ -20,6 +20,8 @@ uint64_t raft_election_timeout(const struct raft *r)
 
 void raft_vote_timer(struct raft *r, uint64_t least_ns, uint64_t random_ns)
 {
+    /* With a fenced clock it lets all others try first. It must try in the end: it may have the only log that can win. */
+    if (r->liveness->clock_off) least_ns += 2 * raft_election_timeout(r);
     r->election_ns = r->now_ns + least_ns + raft_random_below(r, random_ns);
 }
 

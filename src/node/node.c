@@ -133,6 +133,23 @@ static void copying_heard(void *ctx, uint32_t partitions)
         node_on_shard(n, i, shard_copying, mem_copy(&partitions, sizeof partitions));
 }
 
+static void fence_shard(struct shard *s, void *arg)
+{
+    bool off = *(bool *)arg;
+    mem_free(arg);
+    if (off == s->clock.fenced) return;
+    if (s->index == 0)
+        diag(off ? DIAG_ERROR : DIAG_INFO, "node.clock node=%llu fenced=%d",
+             (unsigned long long)s->node->identity.node_id, off);
+    clock_guard_fence(&s->clock, off);
+}
+
+static void clock_judged(void *ctx, bool off)
+{
+    struct node *n = ctx;
+    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, fence_shard, mem_copy(&off, sizeof off));
+}
+
 static void proposal_done(struct request *r)
 {
     buf_deinit(&r->body);
@@ -180,6 +197,7 @@ void node_make_control(struct node *n, struct catalog *first)
                                       .saved = saved,
                                       .leader = leader_heard,
                                       .copying = copying_heard,
+                                      .clock_off = clock_judged,
                                       .propose = propose,
                                       .ctx = n};
     n->repartitioner = repartition_new(n->shards[0].gate);

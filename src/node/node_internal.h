@@ -42,6 +42,7 @@ struct shard {
     bool opened;             /* and may have replicas */
     struct catalog *catalog; /* as last published here: where requests go, and what leaders do */
     struct catalog *saved;   /* the last of them that is on disk: which replicas are here */
+    struct clock_guard clock;
     struct env_timer tick;
     uint64_t stats_ns;
     uint64_t ask_ns;           /* when leaders that the gate has forgotten may be asked for again */

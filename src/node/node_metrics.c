@@ -129,6 +129,8 @@ static void put_process(struct shard *s, const struct node_report *r, struct buf
                (unsigned long long)s->node->identity.node_id, s->node->shard_count);
     head(out, "cairn_healthy", "gauge", "1 if the node serves, else 0 (see /health)");
     put(out, "cairn_healthy", "", r->unhealthy[0] == 0);
+    head(out, "cairn_clock_fenced", "gauge", "1 while its clock is too far off to lead or coordinate");
+    put(out, "cairn_clock_fenced", "", s->clock.fenced);
     head(out, "cairn_meta_leader", "gauge", "1 if this node leads the meta group");
     put(out, "cairn_meta_leader", "", r->meta_leads);
     head(out, "cairn_uptime_seconds", "gauge", "since the node was started");

@@ -306,6 +306,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
     char dir[512];
     snprintf(dir, sizeof dir, "%s/store-%u", n->dir, store);
     struct host_options options = {.loop = s->loop,
+                                   .clock = &s->clock,
                                    .mesh = s->mesh,
                                    .dir = dir,
                                    .node_id = n->identity.node_id,
@@ -908,6 +909,7 @@ static void on_tick(struct env_timer *timer)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
                               s->options.repartition_pause_ns);
     }
+    clock_guard_wall_ms(&s->clock); /* a step's probation begins now, also on an idle shard */
     if (s->resp != NULL) resp_door_tick(s->resp);
     if (now >= s->stats_ns) {
         s->stats_ns = now + NS_PER_S;
@@ -964,6 +966,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
 {
     *s = (struct shard){.node = n, .index = index, .loop = loop, .options = n->options};
     s->stats = mem_zalloc(n->shard_count * sizeof *s->stats);
+    clock_guard_init(&s->clock, n->env, n->options.limits.clock_probation_ns);
     struct mesh_options mesh = {.loop = loop,
                                 .shard = index,
                                 .shard_count = n->shard_count,
@@ -981,6 +984,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .ctx = s};
     s->mesh = mesh_new(&mesh);
     struct gate_options gate = {.loop = loop,
+                                .clock = &s->clock,
                                 .mesh = s->mesh,
                                 .shard = index,
                                 .requests_max = 262144,

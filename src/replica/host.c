@@ -65,6 +65,7 @@ void host_limits_default(struct host_limits *l)
         .lease_ns = 600 * NS_PER_MS,
         .drift_ns = 20 * NS_PER_MS,
         .beat_ns = 100 * NS_PER_MS,
+        .clock_probation_ns = 10 * NS_PER_S,
         .hlc_ahead_ms = 1000,
         .stall_ns = 2 * NS_PER_S,
         .sweep_ns = NS_PER_S,
@@ -321,7 +322,7 @@ static void want_bound(struct host *h, hlc_t bound)
  * ahead, and all that expires with it would live longer. (Found by `cairn sim --profile expiry --seed 4`.) */
 static void raise_limit(struct host *h)
 {
-    hlc_t wall = hlc_from_ms(env_wall_ms(h->env));
+    hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
     hlc_t limit = MAX(wall + hlc_from_ms(h->limits.hlc_ahead_ms), h->clock.last + hlc_from_ms(LIMIT_ROOM_MS));
     want_bound(h, liveness_want_limit(&h->liveness, limit));
 }
@@ -442,6 +443,17 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
 
 /* ---- time ---- */
 
+/* The fence reaches rafts and peers through the liveness; leaders hand over when they are reconciled. */
+static void look_at_clock(struct host *h)
+{
+    struct replica *r;
+    bool fenced = h->options.clock->fenced;
+    if (fenced == h->liveness.clock_off) return;
+    liveness_clock_off(&h->liveness, fenced);
+    for (size_t i = 0; fenced && host_each_replica(h, &i, &r);)
+        if (replica_leads(r)) h->options.changed(h->options.ctx, r);
+}
+
 static void look_for_stall(struct host *h, uint64_t now)
 {
     uint64_t started = log_sync_started_ns(h->log);
@@ -488,6 +500,7 @@ static void tick(struct host *h)
     struct liveness_beat beats[32];
     raise_limit(h);
     look_for_stall(h, now);
+    look_at_clock(h);
     for (size_t n; (n = liveness_due(&h->liveness, now, beats, ARRAY_COUNT(beats))) > 0;) {
         for (size_t i = 0; i < n; i++) send_beat(h, &beats[i]);
         if (n < ARRAY_COUNT(beats)) break;

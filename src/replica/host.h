@@ -15,6 +15,7 @@
 
 #include "base/status.h"
 #include "consensus/raft.h"
+#include "env/clock_guard.h"
 #include "env/env.h"
 #include "mesh/mesh.h"
 #include "replica/hot.h"
@@ -50,6 +51,7 @@ struct host_limits {
     uint64_t flush_ns;           /* … or after this long */
     uint64_t keep_entries_bytes; /* of log kept for slow followers beyond what is flushed */
     uint64_t lease_ns, drift_ns, beat_ns;
+    uint64_t clock_probation_ns;  /* of a step of the wall clock: longer than the failure detector takes */
     uint64_t hlc_ahead_ms;        /* how far the limit is asked ahead of now */
     uint64_t stall_ns;            /* a sync that takes longer: give up leadership */
     uint64_t sweep_ns;            /* between looks for expired keys and garbage; 0: never */
@@ -64,6 +66,7 @@ void host_limits_default(struct host_limits *l);
 #define ACCEPT_LOSS_ALL UINT64_MAX
 
 struct host_options {
+    struct clock_guard *clock; /* the shard's */
     struct env_loop *loop;
     struct mesh *mesh;
     const char *dir; /* of this store; exists */

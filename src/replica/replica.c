@@ -640,6 +640,26 @@ static void change_config(struct replica *r, const struct raft_view *view, const
     host_wake(r);
 }
 
+/* The live voter with the longest log; one with a fenced clock only if there is no other. 0: none. */
+static uint64_t successor(const struct replica *r, const struct raft_config *config, uint64_t now)
+{
+    uint64_t best = 0, best_rank = 0;
+    for (size_t i = 0; i < config->count; i++) {
+        const struct raft_member *m = &config->members[i];
+        const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
+        struct raft_progress p;
+        if (m->replica_id == r->replica_id || !(m->roles & RAFT_VOTER) || peer == NULL || peer->from_until_ns <= now)
+            continue;
+        if (rebuild_unfit(r, m->replica_id, now) || !raft_peer_progress(r->raft, m->replica_id, &p) || p.snapshotting)
+            continue;
+        uint64_t rank = peer->clock_off ? 0 : p.match + 1;
+        if (best != 0 && rank <= best_rank) continue;
+        best = m->replica_id;
+        best_rank = rank;
+    }
+    return best;
+}
+
 enum reconciled replica_reconcile(struct replica *r, const struct raft_config *wanted, uint64_t preferred)
 {
     struct raft_view view;
@@ -663,17 +683,19 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
         change_config(r, &view, &next, now);
         return RECONCILED_NOT_YET;
     }
-    enum reconciled done = !as_wanted(view.config, wanted)                ? RECONCILED_NOT_YET
-                           : preferred != 0 && preferred != r->replica_id ? RECONCILED_MEMBERS
-                                                                          : RECONCILED_ALL;
+    bool fenced = r->host->liveness.clock_off && view.config->count > 1;
+    if (fenced) preferred = successor(r, view.config, now);
+    enum reconciled done = !as_wanted(view.config, wanted)                            ? RECONCILED_NOT_YET
+                           : fenced || (preferred != 0 && preferred != r->replica_id) ? RECONCILED_MEMBERS
+                                                                                      : RECONCILED_ALL;
     if (preferred != 0 && preferred != r->replica_id && now >= r->transfer_retry_ns &&
         config_has_role(view.config, preferred, RAFT_VOTER) && !rebuild_unfit(r, preferred, now)) {
         const struct raft_member *m = raft_config_find(view.config, preferred);
         const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
         struct raft_progress p;
         /* Only to one that is there and has everything: a transfer costs a moment without a leader. */
-        if (peer == NULL || peer->from_until_ns <= now || !raft_peer_progress(r->raft, preferred, &p) ||
-            p.match < view.commit)
+        if (peer == NULL || peer->from_until_ns <= now || peer->clock_off ||
+            !raft_peer_progress(r->raft, preferred, &p) || p.match < view.commit)
             return done;
         r->transfer_retry_ns = now + TRANSFER_AGAIN_NS;
         if (raft_transfer(r->raft, now, preferred, &err) == ST_OK) host_wake(r);
@@ -685,22 +707,11 @@ bool replica_hand_over(struct replica *r)
 {
     struct raft_view view;
     struct error err = {0};
-    uint64_t now = host_now(r->host), best = 0, best_match = 0;
+    uint64_t now = host_now(r->host);
     raft_view(r->raft, &view);
     if (view.role != RAFT_LEADER) return false;
     if (view.transferring) return true;
-    for (size_t i = 0; i < view.config->count; i++) {
-        const struct raft_member *m = &view.config->members[i];
-        const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
-        struct raft_progress p;
-        if (m->replica_id == r->replica_id || !(m->roles & RAFT_VOTER) || peer == NULL || peer->from_until_ns <= now)
-            continue;
-        if (rebuild_unfit(r, m->replica_id, now) || !raft_peer_progress(r->raft, m->replica_id, &p) || p.snapshotting)
-            continue;
-        if (best != 0 && p.match <= best_match) continue;
-        best = m->replica_id;
-        best_match = p.match;
-    }
+    uint64_t best = successor(r, view.config, now);
     if (best == 0 || raft_transfer(r->raft, now, best, &err) != ST_OK) return false;
     host_wake(r);
     return true;

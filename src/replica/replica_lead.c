@@ -183,7 +183,7 @@ static hlc_t read_timestamp(struct replica *r)
     struct host *h = r->host;
     hlc_t floor = MAX(ahead_ts(r), r->read_ts); /* what is in flight was stamped above both */
     if (in_flight(r)) return floor;
-    hlc_t now = MAX(hlc_from_ms(env_wall_ms(h->env)), h->clock.last);
+    hlc_t now = MAX(hlc_from_ms(clock_guard_wall_ms(h->options.clock)), h->clock.last);
     hlc_t limit = raft_hlc_limit(r->raft, host_now(h));
     r->read_ts = MAX(MIN(now, limit), floor);
     hlc_see(&h->clock, r->read_ts);
@@ -270,7 +270,7 @@ static bool propose_batch(struct replica *r)
     uint64_t index, term;
     uint64_t now = host_now(h);
     hlc_t limit = raft_hlc_limit(r->raft, now);
-    hlc_t wall = hlc_from_ms(env_wall_ms(h->env));
+    hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     hlc_t first = MAX(MAX(wall, h->clock.last + 1), r->last_ts + 1);
     if (first + qs->batch_timestamps > limit) {

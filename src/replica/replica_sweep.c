@@ -121,7 +121,7 @@ static bool raise_watermark(struct replica *r)
 {
     const struct op_counters *c = &r->counters;
     struct buf body = {0};
-    uint64_t now_ms = env_wall_ms(r->host->env);
+    uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
     uint64_t target_ms = now_ms > c->retention_ms ? now_ms - c->retention_ms : 0;
     bool changed = r->retention_known && r->wanted_retention_ms != c->retention_ms;
     bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(c->retention_ms));

@@ -68,7 +68,7 @@ static struct op op_of(const struct request *r)
         .semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
 }
 
-static hlc_t now_of(const struct agreed *a) { return hlc_from_ms(env_wall_ms(a->env)); }
+static hlc_t now_of(const struct agreed *a) { return hlc_from_ms(clock_guard_wall_ms(gate_clock(a->gate))); }
 
 /* A register keeps results of PAXOS_RESULT_MAX bytes. Of a longer one it keeps a hash: then it is known whether the one that was computed
  * last is that of the value that was chosen. */
@@ -344,6 +344,10 @@ static void begin(struct seat *s)
     struct request *r = first_of(s);
     if (env_now_ns(s->all->env) >= r->deadline_ns) {
         end_first(s, ST_UNAVAILABLE, (struct bytes){0}, "others that wait for the same keys took too long");
+        return;
+    }
+    if (gate_clock(s->all->gate)->fenced && !renews(r)) { /* reads too: the proposer's clock expires keys */
+        end_first(s, ST_UNAVAILABLE, (struct bytes){0}, CLOCK_FENCED_TEXT);
         return;
     }
     start(s, r->op_flags & OP_READ ? PAXOS_GET : PAXOS_WRITE);

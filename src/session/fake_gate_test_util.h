@@ -22,6 +22,7 @@
 
 struct gate {
     struct env_loop *loop;
+    struct clock_guard clock; /* only `fenced` is used */
     unsigned partitions;
     struct memory_view views[FAKE_PARTITIONS_MAX];
     struct memory_view meta, tables[FAKE_TABLES_MAX]; /* tables: by id; those that there are */
@@ -215,6 +216,7 @@ static inline const struct gate_partition *fake_table_partition(struct gate *g, 
     return catalog_table(g->catalog, table) != NULL ? &p : NULL;
 }
 
+struct clock_guard *gate_clock(struct gate *g) { return &g->clock; }
 uint64_t gate_self(const struct gate *g) { return g != NULL ? 1 : 0; }
 
 void gate_map(struct gate *g, uint32_t table, struct gate_map *out)

@@ -1331,6 +1331,7 @@ static struct table_map *map_of(struct gate *g, uint32_t table)
     return t;
 }
 
+struct clock_guard *gate_clock(struct gate *g) { return g->options.clock; }
 uint64_t gate_self(const struct gate *g) { return g->node_id; }
 
 void gate_map(struct gate *g, uint32_t table, struct gate_map *out)

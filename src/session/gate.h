@@ -20,6 +20,7 @@
 #include "base/hlc.h"
 #include "base/list.h"
 #include "base/status.h"
+#include "env/clock_guard.h"
 #include "env/env.h"
 #include "table/level.h"
 #include "table/place.h"
@@ -109,6 +110,7 @@ struct gate_map {
 /* Borrowed until the loop's next turn, or until GATE_MAPS other tables were asked for. */
 void gate_map(struct gate *g, uint32_t table, struct gate_map *out);
 #define GATE_MAPS 8u
+struct clock_guard *gate_clock(struct gate *g);
 uint64_t gate_self(const struct gate *g); /* this node's id */
 /* The partition of a point, NULL while the map is not there yet. */
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at);
@@ -154,6 +156,7 @@ struct mesh;
 struct mesh_frame;
 
 struct gate_options {
+    struct clock_guard *clock; /* the shard's */
     struct env_loop *loop;
     struct mesh *mesh;
     uint16_t shard;

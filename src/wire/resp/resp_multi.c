@@ -371,6 +371,8 @@ static bool check(struct resp_conn *c, const struct rule *rule, const struct byt
     else if (rule->answer == REPLAY &&
              (argc != 4 || !command_word(argv[2], "replay") || !bytes_to_u64(argv[3], out_number) || *out_number == 0))
         resp_put_errorf(out, "ERR say CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR");
+    else if ((rule->writes || rule->answer == REPLAY) && gate_clock(c->door->gate)->fenced)
+        resp_put_status(out, true, ST_UNAVAILABLE, CLOCK_FENCED_TEXT);
     else return true;
     return false;
 }
