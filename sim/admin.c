@@ -5,6 +5,7 @@
 
 #include "base/diag.h"
 #include "sim/cluster_internal.h"
+#include "sim/profile.h"
 
 #define AGAIN_NS (300 * NS_PER_MS)
 
@@ -220,7 +221,10 @@ bool admin_replication(struct sim_cluster *c, const char *mode)
     static const char *const modes[] = {"raft",           "primary:sync",        "primary:sync:2",
                                         "primary:sync:3", "primary:semi-sync:1", "primary:semi-sync:2"};
     char body[80];
-    snprintf(body, sizeof body, "{\"name\": \"default\", \"replication\": \"%s\"}",
+    bool pairs = c->options.profile == PROFILE_PAIRS;
+    if (pairs && mode == NULL) mode = rng_chance(world_rng(c->world), 5) ? "primary:semi-sync:1" : "primary:sync";
+    snprintf(body, sizeof body, "{\"name\": \"default\", %s\"replication\": \"%s\"}",
+             pairs ? "\"replicas\": \"2\", " : "",
              mode != NULL ? mode : modes[rng_below(world_rng(c->world), ARRAY_COUNT(modes))]);
     return once(c, "PATCH", body, "/api/tables");
 }

@@ -85,6 +85,7 @@ static void keep_counters(struct sim_server *s)
             t->torn += x.log.batches_torn;
             t->scrubs += x.scrubs;
             t->stalls += x.stalls;
+            t->takeovers += x.takeovers;
             t->prefetches += x.prefetches;
             t->apply_fetches += x.apply_fetches;
             t->applied_off += x.applied_off;

@@ -108,10 +108,11 @@ bool sim_cluster_lost_told(struct sim_cluster *c);
 
 struct sim_cluster_counters {
     uint64_t faults[FAULT_COUNT], starts, node_failures, elections, snapshots_sent, snapshots_installed, duplicates,
-        conflicts, reads_lease, reads_index, reads_near, damaged, torn, scrubs, stalls, removals, removals_refused,
-        revived, catalogs_fetched, beyond_damage, beyond_served, beyond_stopped, beyond_recovered, prefetches,
-        apply_fetches, applied_off, past_facts, past_confirmed, past_over, elections_checked, splits, merges,
-        handed_over, repartitioned, reopened, weak_writes, weak_in_doubt, lost, lost_before_ns_max, closed_ns_max;
+        conflicts, reads_lease, reads_index, reads_near, damaged, torn, scrubs, stalls, takeovers, removals,
+        removals_refused, revived, catalogs_fetched, beyond_damage, beyond_served, beyond_stopped, beyond_recovered,
+        prefetches, apply_fetches, applied_off, past_facts, past_confirmed, past_over, elections_checked, splits,
+        merges, handed_over, repartitioned, reopened, weak_writes, weak_in_doubt, lost, lost_before_ns_max,
+        closed_ns_max;
 };
 /* Adds up what the nodes that run count themselves, and what ended ones had counted. */
 void sim_cluster_counters(struct sim_cluster *c, struct sim_cluster_counters *out);

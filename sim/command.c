@@ -607,8 +607,9 @@ static void print_totals(const struct totals *t)
                ", asked again after that %" PRIu64 "\n",
                t->multis.written, t->multis.open, t->multis.read, t->multis.missed, t->multis.deleted,
                t->multis.conflicts, t->multis.audits, t->multis.altered, t->multis.turned_away);
-    printf("partitions: replicas split %" PRIu64 ", merged %" PRIu64 ", requests handed over %" PRIu64 "\n",
-           t->cluster.splits, t->cluster.merges, t->cluster.handed_over);
+    printf("partitions: replicas split %" PRIu64 ", merged %" PRIu64 ", requests handed over %" PRIu64
+           ", takeovers %" PRIu64 "\n",
+           t->cluster.splits, t->cluster.merges, t->cluster.handed_over, t->cluster.takeovers);
     printf("repartitioned %" PRIu64 ", closed in vain %" PRIu64 ", closed for at most %" PRIu64 " ms\n",
            t->cluster.repartitioned, t->cluster.reopened, (uint64_t)(t->cluster.closed_ns_max / NS_PER_MS));
     if (t->cluster.beyond_damage != 0)
@@ -646,6 +647,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"report of an election", c->elections_checked, 100, UINT32_MAX}, /* the text of it is what moves go by */
         {"snapshot", c->snapshots_installed, 100, UINT32_MAX},
         {"scrub", c->scrubs, 100, UINT32_MAX},
+        {"takeover by one of two replicas", c->takeovers, 1000, ALL_FAULTS},
         {"disk stall that cost leadership", c->stalls, 100, 1u << FAULT_DISK_STALL},
         {"read under a lease", c->reads_lease, 100, UINT32_MAX},
         {"read by an index", c->reads_index, 100, ALL_FAULTS},

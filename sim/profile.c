@@ -14,7 +14,7 @@ const char *sim_profile_name(enum sim_profile p)
         "none",      "leases",    "restarts",     "pauses", "clocks",  "expiry", "elections", "repeats", "churn",
         "transfers", "members",   "damage",       "power",  "caches",  "hashes", "watches",   "copies",  "figure8",
         "catalogs",  "snapshots", "repartitions", "splits", "streams", "tables", "merges",    "levels",  "replication",
-        "changes",   "losses",    "async",        "locks",  "multi",   "paxos"};
+        "changes",   "losses",    "async",        "locks",  "multi",   "paxos",  "pairs"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -34,6 +34,7 @@ enum sim_profile sim_profile_of_seed(uint64_t seed)
     if (drawn >> 48 < 0x1000) return PROFILE_STREAMS; /* one in sixteen each: other clients than all others have */
     if (drawn >> 48 < 0x2000) return PROFILE_TABLES;
     if (drawn >> 48 < 0x3000) return PROFILE_LEVELS;
+    if (drawn >> 48 < 0x3400) return PROFILE_PAIRS;
     if (drawn >> 48 < 0x4000) return drawn & 1 ? PROFILE_REPLICATION : PROFILE_ASYNC;
     if (drawn >> 48 < 0x4800) return PROFILE_CHANGES;
     if (drawn >> 48 < 0x5000) return PROFILE_LOCKS;
@@ -321,6 +322,13 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->moves = MOVE_REPLICATION;
         c->partitions = 1 + (unsigned)rng_below(rng, 3);
         c->faults = only(c->faults, PRIMARY_FAULTS);
+        break;
+    case PROFILE_PAIRS: /* no disk is lost or damaged: at times it has the only replica */
+        k->think_ns = 20 * NS_PER_MS;
+        c->moves = rng_chance(rng, 4) ? MOVE_ASYNC : MOVE_REPLICATION;
+        c->partitions = 1 + (unsigned)rng_below(rng, 3);
+        c->fault_every_ns = rng_between(rng, NS_PER_S, 4 * NS_PER_S);
+        c->faults = only(c->faults, c->moves == MOVE_ASYNC ? ASYNC_FAULTS : PRIMARY_FAULTS | MULTI_FAULTS);
         break;
     case PROFILE_LEVELS:
         busy_clients(k);

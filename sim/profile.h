@@ -46,6 +46,7 @@ enum sim_profile {
     PROFILE_LOCKS, /* holders of locks that vanish, rest and write late, beside the other clients (locks.h) */
     PROFILE_MULTI, /* a table whose replicas all take writes (multis.h), while they are cut off from each other */
     PROFILE_PAXOS, /* the clients work in a table whose replicas agree on each write first */
+    PROFILE_PAIRS, /* the default table has a primary and one secondary, which take over from each other */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

@@ -69,6 +69,7 @@ tenant_open_end             tables
 unassigned_unheard          tables
 sync_set_shrunk_silently    replication
 semi_sync_degrades          replication
+takeover_granted_twice      pairs
 loss_not_told               async
 promised_before_sync        async
 loss_of_another_time        async

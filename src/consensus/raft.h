@@ -329,6 +329,12 @@ enum status raft_change(struct raft *r, uint64_t now_ns, const struct raft_confi
  * ST_BUSY: somebody leads, or did a moment ago. Nobody can take it back. */
 enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64_t floor, struct bytes ops,
                          struct error *err);
+/* Could this replica go on as the only voter, and lose nothing? It can if it is one of two voters, and so part of every quorum, its log
+ * is whole, and nobody leads or holds its promise. The other voter may find the same: an arbiter must choose one of them
+ * (docs/decisions/0046-takeover.md). out_epoch: of the last configuration that it knows to be committed. */
+bool raft_can_take_over(struct raft *r, uint64_t now_ns, uint64_t *out_epoch);
+/* It can, and was chosen at `epoch`: appends a configuration in which all others are learners, and campaigns. */
+void raft_take_over(struct raft *r, uint64_t now_ns, uint64_t epoch);
 /* Leader only: hands leadership to a voter once it has the whole log. Proposals are refused (ST_BUSY) and the lease is off
  * meanwhile. If it fails after TIMEOUT_NOW was sent, the leader's lease stays off for the rest of its term, since the target may
  * yet campaign with voters that were told not to honour their promises: it steps down and asks to be elected anew at once. */

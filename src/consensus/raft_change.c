@@ -126,6 +126,59 @@ void raft_change_committed(struct raft *r)
     else if (!raft_is_voter(r) && r->transfer_to == 0) raft_transfer_away(r);
 }
 
+/* Without being leader, in a term that no leader has: appends a configuration whose only voter it is. It elects itself at the next tick. */
+static void go_on_alone(struct raft *r, const struct raft_config *alone, const char *why)
+{
+    struct buf b = {0};
+    raft_config_encode(alone, &b);
+    struct entry *e = entry_new(ENTRY_CONF, r->log.last_index + 1, r->term, r->log.last_ts, buf_view(&b));
+    raft_log_append(&r->log, e);
+    raft_config_push(r, e->index, e->term, alone);
+    entry_unref(e);
+    buf_deinit(&b);
+    ASSERT(raft_sole_voter(r));
+    r->election_ns = r->now_ns;
+    raft_event(r, why);
+    raft_check(r);
+}
+
+/* ---- when one of two voters is lost ---- */
+
+/* Of a joint configuration only the incoming voters count: they can leave it without the outgoing ones. */
+static bool in_every_quorum(const struct raft_config *c, uint64_t id)
+{
+    const struct raft_member *self = raft_config_find(c, id);
+    unsigned voters = 0;
+    for (unsigned i = 0; i < c->count; i++) voters += (c->members[i].roles & RAFT_VOTER) != 0;
+    return self != NULL && (self->roles & RAFT_VOTER) != 0 && voters <= 2;
+}
+
+bool raft_can_take_over(struct raft *r, uint64_t now_ns, uint64_t *out_epoch)
+{
+    ASSERT(r->started && now_ns >= r->now_ns);
+    r->now_ns = now_ns;
+    if (r->role == RAFT_LEADER || r->leader != 0 || r->suspect || r->unfit || raft_sole_voter(r)) return false;
+    if (raft_vote_silent(r) || raft_vote_bound(r, r->id)) return false;
+    for (uint32_t i = 0; i < r->config_count; i++) /* any of them may be the one that others act on */
+        if (!in_every_quorum(&r->configs[i].config, r->id)) return false;
+    *out_epoch = r->configs[0].config.epoch;
+    return true;
+}
+
+void raft_take_over(struct raft *r, uint64_t now_ns, uint64_t epoch)
+{
+    struct raft_config alone;
+    uint64_t committed_epoch;
+    bool can = raft_can_take_over(r, now_ns, &committed_epoch);
+    raft_config_copy(&alone, raft_config_now(r));
+    ASSERT(can && epoch > alone.epoch);
+    alone.epoch = epoch;
+    for (unsigned i = 0; i < alone.count; i++)
+        alone.members[i].roles = alone.members[i].replica_id == r->id ? RAFT_VOTER : RAFT_LEARNER;
+    raft_become_follower(r, r->term + 1, 0, 0); /* nobody leads that term: it would have needed our vote */
+    go_on_alone(r, &alone, "took_over");
+}
+
 /* ---- when a majority is lost for good ---- */
 
 #define RECOVERY_TERMS (UINT64_C(1) << 20) /* elections that the others can't have had without this replica */
@@ -149,7 +202,6 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
     if (r->role == RAFT_LEADER || (r->leader != 0 && (heard || raft_vote_bound(r, r->id))))
         return error_set(err, ST_BUSY, "replica %" PRIu64 " leads: no majority is lost",
                          r->role == RAFT_LEADER ? r->id : r->leader);
-    struct buf b = {0};
     const struct raft_config *now = raft_config_now(r);
     struct raft_config alone = {.epoch = epoch,
                                 .floor = floor,
@@ -167,14 +219,6 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
         raft_log_append(&r->log, first);
         entry_unref(first);
     }
-    raft_config_encode(&alone, &b);
-    struct entry *e = entry_new(ENTRY_CONF, r->log.last_index + 1, r->term, r->log.last_ts, buf_view(&b));
-    raft_log_append(&r->log, e);
-    raft_config_push(r, e->index, e->term, &alone);
-    entry_unref(e);
-    buf_deinit(&b);
-    r->election_ns = now_ns;
-    raft_event(r, "recovered");
-    raft_check(r);
+    go_on_alone(r, &alone, "recovered");
     return ST_OK;
 }

@@ -237,6 +237,7 @@ bool catalog_split_child(const struct catalog_partition *p, struct catalog_parti
     out->preferred = 0;
     out->split = (struct catalog_split){0};
     out->recovered = (struct catalog_recovery){0};
+    out->takeover = (struct catalog_takeover){0};
     for (size_t i = 0; i < p->count; i++) {
         out->replicas[i].replica_id = p->split.replica_ids[i];
         out->replicas[i].initial = 0; /* its group does not begin with an empty log */
@@ -440,6 +441,7 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
 #define REPLICA_BEHIND      64
 #define PARTITION_HELD      1
 #define PARTITION_RECOVERED 2
+#define PARTITION_TAKEOVER  4
 
 static void put_recovery(const struct catalog_recovery *x, struct buf *out)
 {
@@ -479,8 +481,13 @@ void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
     }
     point_put(&p->first_hi, out);
     buf_put_u64(out, p->parent);
-    buf_put_u8(out, (uint8_t)((p->held ? PARTITION_HELD : 0) | (p->recovered.epoch != 0 ? PARTITION_RECOVERED : 0)));
+    buf_put_u8(out, (uint8_t)((p->held ? PARTITION_HELD : 0) | (p->recovered.epoch != 0 ? PARTITION_RECOVERED : 0) |
+                              (p->takeover.epoch != 0 ? PARTITION_TAKEOVER : 0)));
     if (p->recovered.epoch != 0) put_recovery(&p->recovered, out);
+    if (p->takeover.epoch != 0) {
+        buf_put_u64(out, p->takeover.epoch);
+        buf_put_u64(out, p->takeover.replica_id);
+    }
     buf_put_u64(out, p->gained);
     buf_put_u8(out, p->by_hand);
     buf_put_u64(out, p->merge.with);
@@ -540,7 +547,11 @@ bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
     uint8_t flags = reader_u8(r);
     p->held = (flags & PARTITION_HELD) != 0;
     if (flags & PARTITION_RECOVERED) p->recovered = get_recovery(r);
-    if (flags > (PARTITION_HELD | PARTITION_RECOVERED)) return false;
+    if (flags & PARTITION_TAKEOVER) {
+        p->takeover.epoch = reader_u64(r);
+        p->takeover.replica_id = reader_u64(r);
+    }
+    if (flags > (PARTITION_HELD | PARTITION_RECOVERED | PARTITION_TAKEOVER)) return false;
     p->gained = reader_u64(r);
     p->by_hand = reader_u8(r) != 0;
     p->merge.with = reader_u64(r);

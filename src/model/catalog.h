@@ -51,6 +51,7 @@ enum catalog_opcode {
     CATALOG_MERGE,
     CATALOG_TABLE_FULL,
     CATALOG_ASSIGN,
+    CATALOG_TAKEOVER,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -146,6 +147,12 @@ struct catalog_recovery {
     uint64_t replica_id;   /* 0: no copy was left, and it began anew, empty */
     uint64_t index, at_ms; /* of the last entry that the copy had */
 };
+/* The latest grant to one of two voters to go on without the other (docs/decisions/0046-takeover.md). */
+struct catalog_takeover {
+    uint64_t
+        epoch; /* at which it was given; 0: none ever was. It is void once the group's configuration has this epoch */
+    uint64_t replica_id;
+};
 struct catalog_partition {
     uint64_t id, epoch;
     uint32_t table;        /* catalog_table.rows of the table that it is of */
@@ -161,6 +168,7 @@ struct catalog_partition {
     struct catalog_split split;
     struct catalog_merge merge;
     struct catalog_recovery recovered;
+    struct catalog_takeover takeover;
 };
 /* Of a directory table (table/tenant.h): it has partitions of its own. That is wanted; the planner splits until it is so. */
 struct catalog_tenant {
@@ -357,6 +365,10 @@ void catalog_op_split_end(struct buf *out, uint64_t expected_epoch, uint64_t par
 /* A step of the merge of a partition with the one behind it. */
 void catalog_op_merge(struct buf *out, uint64_t expected_epoch, uint64_t partition_id, enum catalog_merge_step step);
 void catalog_op_move(struct buf *out, uint64_t expected_epoch, uint64_t partition_id, enum catalog_move what);
+/* May a replica get the grant, and its request for it. committed_epoch: of the last configuration that it knows to be committed. */
+bool catalog_may_take_over(const struct catalog_partition *p, uint64_t replica_id, uint64_t committed_epoch);
+void catalog_op_takeover(struct buf *out, uint64_t expected_epoch, uint64_t partition_id, uint64_t replica_id,
+                         uint64_t committed_epoch);
 /* People give up nodes, and a majority of the copies of these partitions: of each one copy goes on alone. `note` says who did it;
  * it is kept as the setting CATALOG_RECOVERIES followed by the new epoch. */
 struct catalog_choice {

@@ -48,6 +48,7 @@ enum status change_run_split_end(struct change *c, struct reader *r);
 void change_take_places(struct catalog_partition *p, const struct catalog_partition *right, uint64_t epoch);
 void change_delete_partition(struct change *c, uint64_t id);
 enum status change_run_merge(struct change *c, struct reader *r);
+enum status change_run_takeover(struct change *c, struct reader *r);
 enum status change_run_move(struct change *c, struct reader *r);
 
 /* ---- catalog_op_recover.c ---- */

@@ -80,12 +80,37 @@ enum status change_run_partition(struct change *c, struct reader *r)
     p.merge = old.merge;
     p.held = old.held;
     p.recovered = old.recovered;
+    p.takeover = old.takeover;
     note_roles_before(&p, &old);
     /* Ids are given here, in order, and never again: new replicas stand at the end. */
     for (size_t i = 0; i < p.count; i++) {
         if (p.replicas[i].replica_id == 0) p.replicas[i].replica_id = c->head.next_replica++;
         else if (p.replicas[i].replica_id >= c->head.next_replica) return change_malformed(c);
     }
+    return changed(c, &p);
+}
+
+bool catalog_may_take_over(const struct catalog_partition *p, uint64_t replica_id, uint64_t committed_epoch)
+{
+    bool member = false, taken = p->takeover.replica_id != replica_id && committed_epoch < p->takeover.epoch;
+    for (size_t i = 0; i < p->count; i++) member |= p->replicas[i].replica_id == replica_id && !p->replicas[i].left;
+    return member && committed_epoch >= p->recovered.epoch && (!taken || MUTATION("takeover_granted_twice"));
+}
+
+enum status change_run_takeover(struct change *c, struct reader *r)
+{
+    uint64_t expected = reader_u64(r), id = reader_u64(r), replica_id = reader_u64(r), committed_epoch = reader_u64(r);
+    struct catalog_partition p;
+    bool known;
+    if (!reader_done(r)) return change_malformed(c);
+    enum status st = read_partition(c, id, expected, &p, &known);
+    if (st != ST_OK || !known) return st;
+    if (!catalog_may_take_over(&p, replica_id, committed_epoch)) {
+        result_error(c->out, "DENIED partition %llu may have gone on without replica %llu", (unsigned long long)id,
+                     (unsigned long long)replica_id);
+        return ST_OK;
+    }
+    p.takeover = (struct catalog_takeover){c->head.epoch + 1, replica_id};
     return changed(c, &p);
 }
 

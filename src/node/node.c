@@ -156,7 +156,7 @@ static void proposal_done(struct request *r)
     mem_free(r);
 }
 
-static void propose_for(struct node *n, uint16_t opcode, struct bytes body, uint64_t timeout_ns)
+void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns)
 {
     struct request *r = mem_zalloc(sizeof *r);
     *r = (struct request){.kind = REQUEST_WRITE,
@@ -165,10 +165,14 @@ static void propose_for(struct node *n, uint16_t opcode, struct bytes body, uint
                           .timeout_ns = timeout_ns,
                           .done = proposal_done};
     buf_put_bytes(&r->body, body);
-    gate_submit(n->shards[0].gate, r);
+    gate_submit(s->gate, r);
 }
 
-static void propose(void *ctx, uint16_t opcode, struct bytes body) { propose_for(ctx, opcode, body, NS_PER_S); }
+static void propose(void *ctx, uint16_t opcode, struct bytes body)
+{
+    struct node *n = ctx;
+    shard_propose(&n->shards[0], opcode, body, NS_PER_S);
+}
 
 void node_tell_lost(struct node *n, const struct catalog_loss *l)
 {
@@ -177,7 +181,7 @@ void node_tell_lost(struct node *n, const struct catalog_loss *l)
     if (!catalog_loss_is_news(control_catalog(n->control), l)) return;
     catalog_loss_add_times(control_catalog(n->control), &whole);
     catalog_op_loss(&body, &whole);
-    propose_for(n, CATALOG_SETTING, buf_view(&body), 60 * NS_PER_S); /* it is said once */
+    shard_propose(&n->shards[0], CATALOG_SETTING, buf_view(&body), 60 * NS_PER_S); /* it is said once */
     buf_deinit(&body);
 }
 

@@ -115,7 +115,9 @@ void shard_go(struct shard *s,
               void *unused); /* once all stores are open, and the identity says so: opens the replicas */
 void shard_set_catalog(struct shard *s, void *arg);   /* takes the reference to a catalog over */
 void shard_catalog_saved(struct shard *s, void *arg); /* likewise */
-void shard_copying(struct shard *s, void *arg);       /* a uint32_t: how many partitions of the cluster copy rows */
+/* A catalog op whose outcome is learned from the catalog. */
+void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns);
+void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitions of the cluster copy rows */
 void shard_close(struct shard *s);
 void shard_free(struct shard *s);
 struct replica *shard_replica(struct shard *s, uint64_t partition_id);

@@ -161,6 +161,7 @@ static enum status make_catalog(struct restoring *r)
         p->merge = (struct catalog_merge){0};
         p->recovered = (struct catalog_recovery){0};
         p->preferred = 0;
+        p->takeover = (struct catalog_takeover){0};
         p->count = 1;
         p->held = false;
         p->replicas[0] = (struct catalog_replica){.replica_id = r->parts[i].new_replica_id,

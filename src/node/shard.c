@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "cluster/move.h"
 #include "node/node_internal.h"
+#include "replica/takeover.h"
 #include "session/repartition.h"
 #include "table/place.h"
 
@@ -745,6 +746,15 @@ static bool goes_on_alone(struct replica *r, const struct catalog_partition *p)
     return true;
 }
 
+static bool takes_over(struct shard *s, struct replica *r, const struct catalog_partition *p)
+{
+    struct buf ask = {0};
+    bool under_way = takeover_step(r, p, &ask);
+    if (ask.n != 0) shard_propose(s, CATALOG_TAKEOVER, buf_view(&ask), NS_PER_S);
+    buf_deinit(&ask);
+    return under_way;
+}
+
 static bool opens(const struct shard *s)
 {
     for (size_t k = 0; k < s->host_count; k++)
@@ -759,7 +769,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     struct catalog_partition p;
     if (!catalog_partition(s->catalog, partition_id, &p)) return RECONCILED_ALL;
     if (r == NULL) return p.recovered.epoch != 0 && opens(s) ? RECONCILED_MEMBERS : RECONCILED_ALL;
-    if (goes_on_alone(r, &p)) return RECONCILED_NOT_YET;
+    if (goes_on_alone(r, &p) || takes_over(s, r, &p)) return RECONCILED_NOT_YET;
     if (!replica_leads(r)) return RECONCILED_ALL;
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
     if (t != NULL) replica_want_retention(r, t->is.retention_ms);

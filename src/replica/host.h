@@ -208,9 +208,9 @@ struct host_stats {
     uint64_t visits;        /* replicas that ticks looked at */
     uint64_t proposals, ops_applied, reads_lease, reads_index, reads_fetched, reads_ahead, elections, snapshots_sent,
         snapshots_installed, duplicates_answered, forgotten_refused, conflicts, scrubs, scrub_mismatches, rebuilt,
-        passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped, apply_waits, apply_fetches,
-        applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near, nears_asked, lost_entries,
-        weak_writes, weak_in_doubt, leftovers;
+        takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped, apply_waits,
+        apply_fetches, applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near, nears_asked,
+        lost_entries, weak_writes, weak_in_doubt, leftovers;
 };
 void host_stats(struct host *h, struct host_stats *out);
 

@@ -188,9 +188,10 @@ struct replica {
     struct long_run *long_run; /* an entry whose rows are being written, some a turn */
     char *stopped_text;        /* why; NULL: it never was */
     uint64_t rebuild_at_ns, rebuild_ask_ns;
-    uint64_t pass_at_ns; /* when it may next pass over entries */
-    struct unfit *unfit; /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
-    char *damage_text;   /* what was found wrong with its log when it was opened; NULL: nothing */
+    uint64_t pass_at_ns;  /* when it may next pass over entries */
+    uint64_t takeover_ns; /* one of two voters, leaderless: when it asks the catalog (takeover.h); else 0 */
+    struct unfit *unfit;  /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
+    char *damage_text;    /* what was found wrong with its log when it was opened; NULL: nothing */
     uint64_t durable_applied; /* as of the last flush */
     uint64_t bytes;           /* about what its rows take on disk, as of then */
 
