@@ -18,6 +18,8 @@ add_compile_options(-Wall -Wextra -Werror -Wshadow -Wvla -Wno-unused-parameter -
                     $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>
                     -fno-strict-aliasing -fno-omit-frame-pointer -march=x86-64-v2)
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
+# gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-mstringop-strategy=libcall>)
 add_compile_definitions(_GNU_SOURCE CAIRN_VERSION="${PROJECT_VERSION}" $<$<BOOL:${CAIRN_MUTATIONS}>:CAIRN_MUTATIONS>)
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
