@@ -19,6 +19,7 @@
 #include "model/result.h"
 #include "replica/host.h"
 #include "session/agreed.h"
+#include "session/gate_internal.h"
 
 #define TICK_NS          (10 * NS_PER_MS)
 #define RETRY_TICK_NS    NS_PER_MS /* while requests wait to be retried … */
@@ -41,20 +42,6 @@ enum flight_state {
     FLIGHT_HERE, /* with a replica of this shard */
     FLIGHT_SENT, /* over the mesh */
     FLIGHT_WAIT, /* to be sent again at retry_ns */
-};
-
-/* What a gate knows of a partition. Who leads is known from news and from answers; that a request was not answered says
- * nothing about it, so then the leader is only doubted: others are asked, and the map goes on naming it. */
-struct place {
-    uint64_t partition_id;
-    uint64_t session, next_sequence;
-    hlc_t since;         /* what the partition has said that it has forgotten up to (op.since) */
-    struct list writes;  /* flights with an id, by rising sequence */
-    store_addr_t leader; /* 0: unknown */
-    uint64_t term;       /* of the newest news; 0: none */
-    bool own;            /* that news was of a replica on this node */
-    bool doubted;        /* the leader did not answer: requests go to the members in turn */
-    unsigned rotate;     /* which member to ask when nobody knows */
 };
 
 /* A request under way. */
@@ -84,52 +71,6 @@ struct flight {
     bool abandoned;                /* `here` is with a replica, but the request was answered */
     struct buf op;
     size_t body_n; /* not 0: op was made of the request's body, of so many bytes */
-};
-
-/* Times of which the rows of a table lack something that clients were told of (struct catalog_loss). */
-struct gap {
-    uint32_t rows;
-    hlc_t after, until;
-};
-
-struct gate {
-    struct gate_options options;
-    struct env *env;
-    uint64_t node_id;
-    struct catalog *catalog;
-    uint32_t session_tag;
-    struct gap *gaps;
-    size_t gap_count;
-    struct map places;                     /* partition id → struct place */
-    uint64_t gone_forgotten;               /* of so many partitions that are no more there is none (catalog_gone) */
-    struct map flights;                    /* id → struct flight */
-    struct list all, sent, waiting, early; /* early: the catalog has no partition for them yet (by queue) */
-    struct list awaits, awaits_sent;       /* as all and sent, of REQUEST_AWAIT */
-    struct list near_sent;                 /* as sent, of those that went to near copies */
-    struct env_task answer;                /* answers what could be answered at once */
-    struct list answered;                  /* flights, by queue */
-    struct env_timer tick;                 /* runs while there are requests */
-    bool stopped;
-    uint64_t id_next, life;
-    struct map attempts; /* target << 1 | bulk → how many were sent there by that lane */
-    struct rng rng;
-    struct flight *pool;
-    size_t pool_count;
-    struct gate_stats stats;
-    struct agreed *agreed; /* requests to tables whose replicas agree on each write */
-    bool any_agree;        /* the catalog has some */
-    /* the map as doors see it */
-    uint64_t map_version; /* rises when something in it changes */
-    struct gate_node *map_nodes;
-    size_t map_node_count;
-    uint64_t map_nodes_version;
-    struct table_map {
-        uint32_t table;
-        uint64_t version, used; /* version: g->map_version when it was made; 0: never */
-        struct gate_partition *partitions;
-        size_t count, leaderless;
-    } maps[GATE_MAPS];
-    uint64_t map_uses;
 };
 
 struct env_loop *gate_loop(struct gate *g) { return g->options.loop; }
@@ -237,76 +178,6 @@ static void retry_later(struct flight *f, uint64_t now)
     list_push_back(&g->waiting, &f->queue);
     g->stats.retries++;
     tick_for_retry(f, now);
-}
-
-/* ---- where to ---- */
-
-static struct place *place_for(struct gate *g, uint64_t partition_id)
-{
-    struct place *p = map_get(&g->places, partition_id);
-    if (p != NULL) return p;
-    p = mem_zalloc(sizeof *p);
-    p->partition_id = partition_id;
-    p->session = env_random_u64(g->env);
-    p->next_sequence = 1;
-    list_init(&p->writes);
-    map_set(&g->places, partition_id, p);
-    return p;
-}
-
-static void learn_leader(struct gate *g, struct place *p, store_addr_t leader)
-{
-    p->doubted = false;
-    if (p->leader == leader) return;
-    p->leader = leader;
-    g->map_version++;
-}
-
-/* Who to ask: the leader as last heard; else the members in turn. 0: none. */
-static store_addr_t choose(struct gate *g, struct place *p, const struct request *r)
-{
-    struct replica *here = p->leader == 0 ? g->options.local(g->options.ctx, p->partition_id) : NULL;
-    if (here != NULL) learn_leader(g, p, replica_leader_store(here));
-    if (p->leader != 0 && !p->doubted) return p->leader;
-    struct catalog_partition c;
-    /* Not in the catalog yet: a split has just made it, where the partition is that had the point. */
-    bool known = catalog_partition(g->catalog, p->partition_id, &c) ||
-                 catalog_partition_of(g->catalog, r->rows, &r->at, &c);
-    return known && c.count != 0 ? c.replicas[p->rotate++ % c.count].store : 0;
-}
-
-/* How far a node is: by its zone and region, then by what messages to it take. Those that take about the same are equal. */
-static uint64_t distance(const struct gate *g, uint64_t node_id)
-{
-    const struct catalog_node *self = catalog_node(g->catalog, g->node_id), *n = catalog_node(g->catalog, node_id);
-    uint64_t rtt_ns;
-    if (n == NULL || n->state == NODE_REMOVED || !mesh_reaches(g->options.mesh, node_id, &rtt_ns)) return UINT64_MAX;
-    bool region = self != NULL && strcmp(self->site.region, n->site.region) == 0;
-    bool zone = region && strcmp(self->site.zone, n->site.zone) == 0;
-    unsigned steps = 0; /* each twice as far as the one before */
-    for (uint64_t ns = rtt_ns; ns > NS_PER_MS / 2; ns /= 2) steps++;
-    return (zone ? 0u : region ? 1u : 2u) * 64u + steps;
-}
-
-/* Who may answer instead of the leader: a copy on this node, else the nearest, in turn if there are several. 0: none is known. */
-static store_addr_t choose_near(const struct flight *f)
-{
-    struct gate *g = f->gate;
-    struct catalog_partition p = {0};
-    store_addr_t nearest[RAFT_MEMBERS_MAX];
-    uint64_t least = UINT64_MAX;
-    size_t n = 0;
-    if (!catalog_partition(g->catalog, f->place->partition_id, &p)) return 0;
-    for (size_t i = 0; i < p.count; i++) {
-        if (p.replicas[i].roles == 0) continue;
-        uint64_t node = store_addr_node(p.replicas[i].store);
-        if (node == g->node_id) return p.replicas[i].store;
-        uint64_t far = distance(g, node);
-        if (far < least) n = 0;
-        least = MIN(least, far);
-        if (far == least && far != UINT64_MAX) nearest[n++] = p.replicas[i].store;
-    }
-    return n != 0 ? nearest[f->place->rotate++ % n] : 0;
 }
 
 /* ---- tables that were repartitioned ---- */
@@ -456,7 +327,7 @@ static void on_handed_over(struct flight *f, struct bytes result)
     if (known) {
         r->rows = rows;
         r->at = a.at;
-        f->place = place_for(f->gate, id);
+        f->place = gate_place(f->gate, id);
         f->gained = gained;
     }
     if (link_linked(&f->order)) link_remove(&f->order); /* so that it gets another number */
@@ -483,7 +354,7 @@ static bool follow(struct flight *f, uint64_t partition_id, uint64_t gained)
 {
     if (gained <= f->gained) return false;
     f->gained = gained;
-    f->place = place_for(f->gate, partition_id);
+    f->place = gate_place(f->gate, partition_id);
     return true;
 }
 
@@ -493,7 +364,7 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     struct place *p = f->place;
     uint64_t now = env_now_ns(g->env);
     if (st == ST_OK) {
-        if (f->target != 0 && !f->near) learn_leader(g, p, f->target);
+        if (f->target != 0 && !f->near) gate_learn_leader(g, p, f->target);
         if (is_forgotten(f, result)) {
             on_forgotten(f, result);
         } else if (is_handed_over(result)) {
@@ -513,12 +384,6 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;
     }
-    if (st == ST_UNAVAILABLE && result.n != 0 && !f->unknown) { /* the only copy is lost; the replica says how */
-        char why[300];
-        snprintf(why, sizeof why, "%.*s", (int)MIN(result.n, sizeof why - 1), (const char *)result.p);
-        finish(f, ST_UNAVAILABLE, (struct bytes){0}, why);
-        return;
-    }
     if (st == ST_INVALID) {
         finish(f, ST_INVALID, (struct bytes){0}, "the op is malformed");
         return;
@@ -533,14 +398,14 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         return;
     }
     if (st == ST_UNAVAILABLE && !f->unknown) { /* nobody else can have it, and it won't come back by waiting */
-        char why[256];
+        char why[300];
         snprintf(why, sizeof why, "%.*s", (int)MIN(result.n, sizeof why - 1),
                  result.n != 0 ? (const char *)result.p : "");
         finish(f, ST_UNAVAILABLE, (struct bytes){0}, why);
         return;
     }
     if (st == ST_NOT_LEADER && leader != 0 && leader != f->target) {
-        learn_leader(g, p, leader);
+        gate_learn_leader(g, p, leader);
         if (f->request->attempts < 8) {
             unqueue(f);
             dispatch(f);
@@ -549,7 +414,7 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     } else if (st == ST_NOT_LEADER && p->leader == f->target) {
         /* This answer may be older than the news that it leads; of a replica on this node there will be news if it does not. */
         if (p->own) p->doubted = true;
-        else learn_leader(g, p, 0);
+        else gate_learn_leader(g, p, 0);
     }
     retry_later(f, now);
 }
@@ -716,9 +581,9 @@ static void dispatch(struct flight *f)
     if (r->attempts++ != 0) look_again(f);
     f->near = f->near || wants_any_copy(f);
     f->asked = f->place->partition_id;
-    f->target = f->near ? choose_near(f) : 0;
+    f->target = f->near ? gate_choose_near(g, f->place) : 0;
     f->near = f->target != 0;
-    if (!f->near) f->target = choose(g, f->place, r);
+    if (!f->near) f->target = gate_choose(g, f->place, r);
     if (f->target == 0) {
         retry_later(f, now);
         return;
@@ -846,7 +711,7 @@ static bool find_place(struct flight *f)
     f->misfit = (uint8_t)aim(g, r);
     uint64_t id;
     if (!catalog_route(g->catalog, r->rows, &r->at, &id, &f->gained)) return false;
-    f->place = place_for(g, id);
+    f->place = gate_place(g, id);
     encode_op(f);
     return true;
 }
@@ -1061,13 +926,13 @@ bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point 
 
 void gate_leader(struct gate *g, uint64_t partition_id, uint64_t leader_store, uint64_t term, bool own)
 {
-    struct place *p = place_for(g, partition_id);
+    struct place *p = gate_place(g, partition_id);
     if (term < p->term || (term == p->term && p->own && !own)) return;
     bool same_term = p->term == term;
     p->term = term;
     p->own = own;
     if (p->leader == leader_store && same_term) return; /* it was said before: a doubt stays until somebody answers */
-    learn_leader(g, p, leader_store);
+    gate_learn_leader(g, p, leader_store);
     if (leader_store == 0) return;
     struct link *next;
     struct list again;
@@ -1206,44 +1071,13 @@ static bool forget_places(struct gate *g)
     return all;
 }
 
-static uint32_t tag_of(const struct catalog *c)
-{
-    uint32_t cluster = (uint32_t)hash64(bytes_of(c->cluster_id, sizeof c->cluster_id), 0) | 1u;
-    return cluster << 16 | (uint32_t)(hash_u64(c->lost_epoch) & 0xffff);
-}
-
-uint32_t gate_session_tag(const struct gate *g) { return g->session_tag; }
-
-bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen)
-{
-    for (size_t i = 0; i < g->gap_count; i++)
-        if (g->gaps[i].after < seen && seen <= g->gaps[i].until &&
-            g->gaps[i].rows == catalog_rows_of(g->catalog, table))
-            return true;
-    return false;
-}
-
-static void find_gaps(struct gate *g)
-{
-    const struct catalog *c = g->catalog;
-    struct catalog_partition p;
-    g->gap_count = 0;
-    for (size_t i = 0; i < c->setting_count; i++) {
-        struct catalog_loss l;
-        if (!catalog_loss_of(&c->settings[i], &l) || !catalog_partition(c, l.partition_id, &p)) continue;
-        g->gaps = mem_realloc(g->gaps, (g->gap_count + 1) * sizeof *g->gaps);
-        g->gaps[g->gap_count++] = (struct gap){p.table, l.after, l.until};
-    }
-}
-
 void gate_set_catalog(struct gate *g, struct catalog *c)
 {
     uint64_t since = g->catalog != NULL ? g->catalog->epoch : 0;
     struct catalog_partition q;
     catalog_unref(g->catalog);
     g->catalog = catalog_ref(c);
-    g->session_tag = tag_of(c);
-    find_gaps(g);
+    gate_note_losses(g);
     g->map_version++;
     g->any_agree = false;
     for (size_t i = 0; i < c->table_count; i++) g->any_agree = g->any_agree || definition_agrees(&c->tables[i].is);
@@ -1256,160 +1090,7 @@ void gate_set_catalog(struct gate *g, struct catalog *c)
     retry_early(g);
 }
 
-/* ---- the map as doors see it ---- */
-
-static void split_address(const char *address, struct gate_node *out)
-{
-    const char *colon = strrchr(address, ':');
-    size_t n = colon != NULL ? (size_t)(colon - address) : strlen(address);
-    if (n >= 2 && address[0] == '[' && address[n - 1] == ']') {
-        address++;
-        n -= 2;
-    }
-    n = MIN(n, sizeof out->host - 1);
-    memcpy(out->host, address, n);
-    out->host[n] = 0;
-    uint64_t port = 0;
-    bool good = colon != NULL && bytes_to_u64(bytes_str(colon + 1), &port) && port <= UINT16_MAX;
-    out->port = good ? (uint16_t)port : 0;
-}
-
-static void build_nodes(struct gate *g)
-{
-    const struct catalog *c = g->catalog;
-    g->map_nodes = mem_realloc(g->map_nodes, c->node_count * sizeof *g->map_nodes);
-    g->map_node_count = 0;
-    for (size_t i = 0; i < c->node_count; i++) {
-        if (c->nodes[i].state == NODE_REMOVED) continue;
-        struct gate_node *n = &g->map_nodes[g->map_node_count++];
-        *n = (struct gate_node){.node_id = c->nodes[i].id, .up = true, .self = c->nodes[i].id == g->node_id};
-        split_address(c->nodes[i].address, n);
-    }
-    g->map_nodes_version = g->map_version;
-}
-
-static void build_map(struct gate *g, struct table_map *t, uint32_t table)
-{
-    const struct catalog *c = g->catalog;
-    uint32_t rows = catalog_rows_of(c, table);
-    t->partitions = mem_realloc(t->partitions, (catalog_count_of(c, rows) + 1) * sizeof *t->partitions);
-    t->count = t->leaderless = 0;
-    struct catalog_partition p;
-    for (struct catalog_at at = {0}; catalog_each_of(c, rows, &at, &p);) {
-        struct place *place = place_for(g, p.id);
-        struct gate_partition *m = &t->partitions[t->count++];
-        *m = (struct gate_partition){.partition_id = p.id,
-                                     .table = table,
-                                     .lo = p.lo,
-                                     .hi = p.hi,
-                                     .epoch = p.epoch,
-                                     .leader_node = store_addr_node(place->leader),
-                                     .joins = catalog_joins(c, &p)};
-        t->leaderless += place->leader == 0;
-        for (size_t k = 0; k < p.count; k++)
-            if (p.replicas[k].roles & RAFT_VOTER)
-                m->replica_nodes[m->replica_count++] = store_addr_node(p.replicas[k].store);
-    }
-    t->table = table;
-    t->version = g->map_version;
-}
-
-/* The table's, or in the place of the one that was not asked for for longest. */
-static struct table_map *map_of(struct gate *g, uint32_t table)
-{
-    struct table_map *t = &g->maps[0];
-    for (size_t i = 0; i < GATE_MAPS; i++) {
-        struct table_map *m = &g->maps[i];
-        if (m->version != 0 && m->table == table) {
-            t = m;
-            break;
-        }
-        if (m->used < t->used) t = m;
-    }
-    t->used = ++g->map_uses;
-    if (t->version != g->map_version || t->table != table) build_map(g, t, table);
-    return t;
-}
-
-struct clock_guard *gate_clock(struct gate *g) { return g->options.clock; }
-uint64_t gate_self(const struct gate *g) { return g->node_id; }
-
-void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
-{
-    *out = (struct gate_map){.self_node = g->node_id};
-    if (g->catalog == NULL) return;
-    const struct table_map *t = map_of(g, table);
-    if (g->map_nodes_version != g->map_version) build_nodes(g);
-    out->nodes = g->map_nodes;
-    out->node_count = g->map_node_count;
-    out->partitions = t->partitions;
-    out->partition_count = t->count;
-    out->leaderless = t->leaderless;
-    out->epoch = g->catalog->epoch;
-}
-
-const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at)
-{
-    struct gate_map map;
-    gate_map(g, table, &map);
-    size_t lo = 0, hi = map.partition_count;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        if (point_compare(&map.partitions[mid].hi, at) <= 0) lo = mid + 1;
-        else hi = mid;
-    }
-    return lo < map.partition_count && point_compare(&map.partitions[lo].lo, at) <= 0 ? &map.partitions[lo] : NULL;
-}
-
-bool gate_leads(struct gate *g, uint32_t table, const struct point *at)
-{
-    const struct gate_partition *p = gate_partition_of(g, table, at);
-    return p != NULL && p->leader_node == g->node_id;
-}
-
-bool gate_knows_who(struct gate *g, const struct request *r)
-{
-    const struct catalog_table *t = gate_table(g, r->table);
-    const struct gate_partition *p = gate_partition_of(g, r->table, &r->at);
-    uint64_t who = r->consistency.got.node_id;
-    bool knows = who == 0 || who == g->node_id;       /* on this node */
-    if (t == NULL || t->rows != r->rows) return true; /* it has other partitions now */
-    for (unsigned i = 0; p != NULL && i < p->replica_count; i++) knows = knows || p->replica_nodes[i] == who;
-    return knows;
-}
-
-uint32_t gate_region(const struct gate *g, uint64_t node_id)
-{
-    const struct catalog_node *n = g->catalog != NULL ? catalog_node(g->catalog, node_id != 0 ? node_id : g->node_id)
-                                                      : NULL;
-    return n != NULL ? crc32c(0, n->site.region, strlen(n->site.region)) : 0;
-}
-
-uint64_t gate_epoch(const struct gate *g) { return g->catalog != NULL ? g->catalog->epoch : 0; }
-
-const struct catalog_table *gate_table(struct gate *g, uint32_t id)
-{
-    return g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;
-}
-
-const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
-{
-    return g->catalog != NULL ? catalog_table_named(g->catalog, name) : NULL;
-}
-
-const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
-{
-    for (size_t n = g->catalog != NULL ? g->catalog->table_count : 0; *at < n;) {
-        const struct catalog_table *t = &g->catalog->tables[(*at)++];
-        if (t->successor_of == 0) return t;
-    }
-    return NULL;
-}
-
-bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out)
-{
-    return catalog_each_tenant(g->catalog, t, at, out);
-}
+/* ---- the node, for doors ---- */
 
 void gate_info(struct gate *g, const char *section, struct buf *out) { g->options.info(g->options.ctx, section, out); }
 

@@ -1,0 +1,192 @@
+/* gate_map.c - the catalog as doors see it: tables, partitions with their leaders, and what sessions have lost.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "session/gate_internal.h"
+
+/* ---- losses ---- */
+
+static uint32_t tag_of(const struct catalog *c)
+{
+    uint32_t cluster = (uint32_t)hash64(bytes_of(c->cluster_id, sizeof c->cluster_id), 0) | 1u;
+    return cluster << 16 | (uint32_t)(hash_u64(c->lost_epoch) & 0xffff);
+}
+
+uint32_t gate_session_tag(const struct gate *g) { return g->session_tag; }
+
+bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen)
+{
+    for (size_t i = 0; i < g->gap_count; i++)
+        if (g->gaps[i].after < seen && seen <= g->gaps[i].until &&
+            g->gaps[i].rows == catalog_rows_of(g->catalog, table))
+            return true;
+    return false;
+}
+
+void gate_note_losses(struct gate *g)
+{
+    const struct catalog *c = g->catalog;
+    struct catalog_partition p;
+    g->session_tag = tag_of(c);
+    g->gap_count = 0;
+    for (size_t i = 0; i < c->setting_count; i++) {
+        struct catalog_loss l;
+        if (!catalog_loss_of(&c->settings[i], &l) || !catalog_partition(c, l.partition_id, &p)) continue;
+        g->gaps = mem_realloc(g->gaps, (g->gap_count + 1) * sizeof *g->gaps);
+        g->gaps[g->gap_count++] = (struct gap){p.table, l.after, l.until};
+    }
+}
+
+/* ---- the map as doors see it ---- */
+
+static void split_address(const char *address, struct gate_node *out)
+{
+    const char *colon = strrchr(address, ':');
+    size_t n = colon != NULL ? (size_t)(colon - address) : strlen(address);
+    if (n >= 2 && address[0] == '[' && address[n - 1] == ']') {
+        address++;
+        n -= 2;
+    }
+    n = MIN(n, sizeof out->host - 1);
+    memcpy(out->host, address, n);
+    out->host[n] = 0;
+    uint64_t port = 0;
+    bool good = colon != NULL && bytes_to_u64(bytes_str(colon + 1), &port) && port <= UINT16_MAX;
+    out->port = good ? (uint16_t)port : 0;
+}
+
+static void build_nodes(struct gate *g)
+{
+    const struct catalog *c = g->catalog;
+    g->map_nodes = mem_realloc(g->map_nodes, c->node_count * sizeof *g->map_nodes);
+    g->map_node_count = 0;
+    for (size_t i = 0; i < c->node_count; i++) {
+        if (c->nodes[i].state == NODE_REMOVED) continue;
+        struct gate_node *n = &g->map_nodes[g->map_node_count++];
+        *n = (struct gate_node){.node_id = c->nodes[i].id, .up = true, .self = c->nodes[i].id == g->node_id};
+        split_address(c->nodes[i].address, n);
+    }
+    g->map_nodes_version = g->map_version;
+}
+
+static void build_map(struct gate *g, struct table_map *t, uint32_t table)
+{
+    const struct catalog *c = g->catalog;
+    uint32_t rows = catalog_rows_of(c, table);
+    t->partitions = mem_realloc(t->partitions, (catalog_count_of(c, rows) + 1) * sizeof *t->partitions);
+    t->count = t->leaderless = 0;
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each_of(c, rows, &at, &p);) {
+        struct place *place = gate_place(g, p.id);
+        struct gate_partition *m = &t->partitions[t->count++];
+        *m = (struct gate_partition){.partition_id = p.id,
+                                     .table = table,
+                                     .lo = p.lo,
+                                     .hi = p.hi,
+                                     .epoch = p.epoch,
+                                     .leader_node = store_addr_node(place->leader),
+                                     .joins = catalog_joins(c, &p)};
+        t->leaderless += place->leader == 0;
+        for (size_t k = 0; k < p.count; k++)
+            if (p.replicas[k].roles & RAFT_VOTER)
+                m->replica_nodes[m->replica_count++] = store_addr_node(p.replicas[k].store);
+    }
+    t->table = table;
+    t->version = g->map_version;
+}
+
+/* The table's, or in the place of the one that was not asked for for longest. */
+static struct table_map *map_of(struct gate *g, uint32_t table)
+{
+    struct table_map *t = &g->maps[0];
+    for (size_t i = 0; i < GATE_MAPS; i++) {
+        struct table_map *m = &g->maps[i];
+        if (m->version != 0 && m->table == table) {
+            t = m;
+            break;
+        }
+        if (m->used < t->used) t = m;
+    }
+    t->used = ++g->map_uses;
+    if (t->version != g->map_version || t->table != table) build_map(g, t, table);
+    return t;
+}
+
+struct clock_guard *gate_clock(struct gate *g) { return g->options.clock; }
+uint64_t gate_self(const struct gate *g) { return g->node_id; }
+
+void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
+{
+    *out = (struct gate_map){.self_node = g->node_id};
+    if (g->catalog == NULL) return;
+    const struct table_map *t = map_of(g, table);
+    if (g->map_nodes_version != g->map_version) build_nodes(g);
+    out->nodes = g->map_nodes;
+    out->node_count = g->map_node_count;
+    out->partitions = t->partitions;
+    out->partition_count = t->count;
+    out->leaderless = t->leaderless;
+    out->epoch = g->catalog->epoch;
+}
+
+const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at)
+{
+    struct gate_map map;
+    gate_map(g, table, &map);
+    size_t lo = 0, hi = map.partition_count;
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2;
+        if (point_compare(&map.partitions[mid].hi, at) <= 0) lo = mid + 1;
+        else hi = mid;
+    }
+    return lo < map.partition_count && point_compare(&map.partitions[lo].lo, at) <= 0 ? &map.partitions[lo] : NULL;
+}
+
+bool gate_leads(struct gate *g, uint32_t table, const struct point *at)
+{
+    const struct gate_partition *p = gate_partition_of(g, table, at);
+    return p != NULL && p->leader_node == g->node_id;
+}
+
+bool gate_knows_who(struct gate *g, const struct request *r)
+{
+    const struct catalog_table *t = gate_table(g, r->table);
+    const struct gate_partition *p = gate_partition_of(g, r->table, &r->at);
+    uint64_t who = r->consistency.got.node_id;
+    bool knows = who == 0 || who == g->node_id;       /* on this node */
+    if (t == NULL || t->rows != r->rows) return true; /* it has other partitions now */
+    for (unsigned i = 0; p != NULL && i < p->replica_count; i++) knows = knows || p->replica_nodes[i] == who;
+    return knows;
+}
+
+uint32_t gate_region(const struct gate *g, uint64_t node_id)
+{
+    const struct catalog_node *n = g->catalog != NULL ? catalog_node(g->catalog, node_id != 0 ? node_id : g->node_id)
+                                                      : NULL;
+    return n != NULL ? crc32c(0, n->site.region, strlen(n->site.region)) : 0;
+}
+
+uint64_t gate_epoch(const struct gate *g) { return g->catalog != NULL ? g->catalog->epoch : 0; }
+
+const struct catalog_table *gate_table(struct gate *g, uint32_t id)
+{
+    return g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;
+}
+
+const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
+{
+    return g->catalog != NULL ? catalog_table_named(g->catalog, name) : NULL;
+}
+
+const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
+{
+    for (size_t n = g->catalog != NULL ? g->catalog->table_count : 0; *at < n;) {
+        const struct catalog_table *t = &g->catalog->tables[(*at)++];
+        if (t->successor_of == 0) return t;
+    }
+    return NULL;
+}
+
+bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out)
+{
+    return catalog_each_tenant(g->catalog, t, at, out);
+}
