@@ -7,14 +7,12 @@
 
 #include "base/mem.h"
 #include "session/changes.h"
+#include "sim/caller.h"
 #include "sim/heap.h"
-#include "sim/history_line.h"
-#include "sim/reply.h"
 
-#define KEYS       10
-#define TOKENS_MAX 4096
-#define SETTLE_NS  (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
-#define TABLE      "followed"
+#define KEYS      10
+#define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
+#define TABLE     "followed"
 
 enum role { AUDITOR, WRITER, FOLLOWER };
 /* What a follower asks for. */
@@ -50,12 +48,8 @@ struct worker {
     unsigned number;
     enum role role;
     enum step step;
-    struct env_loop *loop;
-    struct env_stream *stream;
-    bool connected, using, sent;
-    struct buf in;
-    struct env_timer think, timeout;
-    struct history_line line;
+    struct caller caller;
+    bool sent;
     uint64_t invoke_ns;
     hlc_t upto;
     struct events seen;
@@ -111,22 +105,12 @@ static void think(struct worker *w)
 {
     struct rng *rng = &w->all->rng;
     w->step = NOTHING;
-    env_timer_stop(&w->timeout);
-    env_timer_start(&w->think, rng_between(rng, NS_PER_MS, w->role == WRITER ? 50 * NS_PER_MS : 10 * NS_PER_MS));
-}
-
-static void drop_connection(struct worker *w)
-{
-    if (w->stream != NULL) env_stream_close(w->stream);
-    w->stream = NULL;
-    w->connected = w->using = false;
-    buf_clear(&w->in);
+    caller_rest(&w->caller, rng_between(rng, NS_PER_MS, w->role == WRITER ? 50 * NS_PER_MS : 10 * NS_PER_MS));
 }
 
 /* It has ended without an answer; sent: it may have been done all the same. */
 static void end_unknown(struct worker *w, bool sent)
 {
-    history_silence(&w->line, now(w));
     if (w->step == WRITE && w->sets && sent) w->all->perhaps[w->key]++;
     think(w);
 }
@@ -136,12 +120,12 @@ static enum step next_step(struct worker *w)
     struct sim_followers *all = w->all;
     if (w->role == AUDITOR) {
         if (!all->made) return MAKE;
-        if (!w->using) return USE;
+        if (!w->caller.table_chosen) return USE;
         if (all->begin == 0) return w->upto == 0 ? BEGIN : TRY;
         return all->finishing && !all->ended && now(w) > all->quiet_ns + SETTLE_NS ? FOLLOW : NOTHING;
     }
     if (all->begin == 0 || (w->role == WRITER && all->finishing)) return NOTHING;
-    if (!w->using) return USE;
+    if (!w->caller.table_chosen) return USE;
     return w->role == WRITER ? WRITE : FOLLOW;
 }
 
@@ -192,8 +176,7 @@ static void send_step(struct worker *w)
     case NOTHING: ASSERT(false);
     }
     w->sent = true;
-    history_asked(&w->line, buf_view(&b), now(w));
-    env_stream_write(w->stream, buf_view(&b));
+    caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
 }
 
@@ -224,7 +207,7 @@ static void on_error(struct worker *w, struct bytes text)
     if (w->step == TRY || w->step == BEGIN) w->upto = 0; /* a partition keeps its history only since then */
     else if (w->step != USE && !there)
         found(all, "a follower's command was answered -%.*s", (int)MIN(text.n, 150), (const char *)text.p);
-    if (w->step == USE) drop_connection(w); /* a node that has not heard of the table */
+    if (w->step == USE) caller_hang_up(&w->caller); /* a node that has not heard of the table */
     think(w);
 }
 
@@ -274,7 +257,7 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
     }
     switch (w->step) {
     case MAKE: all->made = true; break;
-    case USE: w->using = true; break;
+    case USE: w->caller.table_chosen = true; break;
     case BEGIN: changes_take_time(t[1].text, &w->upto); break;
     case TRY:
         all->begin = w->upto;
@@ -291,78 +274,33 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
 
 /* ---- the connection ---- */
 
-static void on_data(struct env_stream *s, void *ctx, struct bytes data)
-{
-    static struct token tokens[TOKENS_MAX];
-    struct worker *w = ctx;
-    size_t used, n;
-    (void)s;
-    buf_put_bytes(&w->in, data);
-    if (w->step == NOTHING || (n = reply_parse(buf_view(&w->in), tokens, TOKENS_MAX, &used)) == 0) return;
-    history_told(&w->line, bytes_of(w->in.p, used), now(w));
-    on_reply(w, tokens, n);
-    if (w->stream != NULL) buf_consume(&w->in, used);
-}
+static void on_told(void *ctx, const struct caller_reply *reply) { on_reply(ctx, reply->tokens, reply->count); }
 
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
+static void on_lost(void *ctx)
 {
     struct worker *w = ctx;
-    (void)s;
-    (void)st;
-    (void)text;
-    drop_connection(w);
-    if (w->step != NOTHING) end_unknown(w, w->sent);
-}
-
-static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-
-static void on_connected(struct env_stream *s, void *ctx, enum status st)
-{
-    struct worker *w = ctx;
-    (void)s;
-    w->connected = st == ST_OK;
-    if (st != ST_OK) drop_connection(w);
-    think(w); /* what is to be done first on a new connection is another thing */
-}
-
-static void on_timeout(struct env_timer *timer)
-{
-    struct worker *w = CONTAINER_OF(timer, struct worker, timeout);
-    drop_connection(w);
     end_unknown(w, w->sent);
 }
 
-static void on_think(struct env_timer *timer)
+static void on_ready(void *ctx) { send_step(ctx); }
+
+static void on_wake(void *ctx)
 {
-    struct worker *w = CONTAINER_OF(timer, struct worker, think);
+    struct worker *w = ctx;
     struct sim_followers *all = w->all;
-    if (w->stream != NULL && rng_chance(&all->rng, 50)) drop_connection(w);
+    if (rng_chance(&all->rng, 50)) caller_hang_up(&w->caller);
     w->step = next_step(w);
     if (w->step == NOTHING) {
-        env_timer_start(&w->think, 100 * NS_PER_MS);
+        caller_rest(&w->caller, 100 * NS_PER_MS);
         return;
     }
     if (!all->finishing) all->quiet_ns = now(w) + all->options.timeout_ns;
     w->sent = false;
-    env_timer_start(&w->timeout, all->options.timeout_ns);
-    if (w->stream == NULL) {
-        unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
-        w->stream = env_connect(w->loop, all->options.addresses[i], &events, w, on_connected);
-    } else if (w->connected) {
-        send_step(w);
-    }
+    unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
+    caller_begin(&w->caller, all->options.addresses[i], all->options.timeout_ns);
 }
 
-static void worker_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
-{
-    struct worker *w = ctx;
-    (void)env;
-    (void)loop_count;
-    w->loop = loops[0];
-    env_timer_init(w->loop, &w->think, on_think);
-    env_timer_init(w->loop, &w->timeout, on_timeout);
-    think(w);
-}
+static const struct caller_events events = {.wake = on_wake, .ready = on_ready, .reply = on_told, .lost = on_lost};
 
 /* ---- in the end ---- */
 
@@ -450,8 +388,8 @@ struct sim_followers *sim_followers_new(struct world *w, const struct sim_follow
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "f%u", i + 1);
         *one = (struct worker){.all = all, .number = i, .role = workers[i].role};
-        one->line = (struct history_line){.out = options->history, .workload = "changes", .process = i};
-        world_start(world_node_new(w, host), 1, worker_main, one);
+        one->caller.line = (struct history_line){.out = options->history, .workload = "changes", .process = i};
+        caller_start(&one->caller, w, host, &events, one);
     }
     return all;
 }

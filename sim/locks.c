@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sim/caller.h"
 #include "sim/heap.h"
-#include "sim/history_line.h"
 
 #define WORKERS   8               /* the first half share the lock, the others the semaphore */
 #define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
@@ -48,12 +48,8 @@ struct worker {
     struct sim_locks *all;
     unsigned number, lock;
     enum step step;
-    struct env_loop *loop;
-    struct env_stream *stream;
-    bool connected, sent, waits;
-    struct buf in;
-    struct env_timer think, timeout;
-    struct history_line line;
+    struct caller caller;
+    bool sent, waits;
     uint64_t invoke_ns, token, floor; /* floor: the highest token known when it asked */
     size_t writing;                   /* in all->written */
     unsigned audit;
@@ -187,23 +183,13 @@ static void think(struct worker *w)
     uint64_t ttl_ns = w->all->ttl_ms * NS_PER_MS;
     bool rests = w->token != 0 && rng_chance(rng, 15); /* and does not know how long it was away */
     w->step = NOTHING;
-    env_timer_start(&w->think,
-                    rests ? rng_between(rng, ttl_ns / 2, 2 * ttl_ns) : rng_between(rng, 2 * NS_PER_MS, ttl_ns / 20));
-}
-
-static void drop_connection(struct worker *w)
-{
-    if (w->stream != NULL) env_stream_close(w->stream);
-    w->stream = NULL;
-    w->connected = false;
-    buf_clear(&w->in);
+    caller_rest(&w->caller,
+                rests ? rng_between(rng, ttl_ns / 2, 2 * ttl_ns) : rng_between(rng, 2 * NS_PER_MS, ttl_ns / 20));
 }
 
 /* The step has ended without an answer; sent: it may have been done all the same. */
 static void end_unknown(struct worker *w, bool sent)
 {
-    history_silence(&w->line, now(w));
-    env_timer_stop(&w->timeout);
     if ((w->step == WRITE || w->step == FAR) && !sent) w->all->written[w->writing].refused = true;
     think(w);
 }
@@ -266,8 +252,7 @@ static void send_step(struct worker *w)
     }
     buf_printf(&b, "\r\n"); /* an inline command */
     w->sent = true;
-    history_asked(&w->line, buf_view(&b), now(w));
-    env_stream_write(w->stream, buf_view(&b));
+    caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
 }
 
@@ -310,68 +295,33 @@ static void on_reply(struct worker *w, char type, struct bytes text)
         w->all->finished = w->audit == ARRAY_COUNT(locks) + LOGS;
         break;
     }
-    env_timer_stop(&w->timeout);
     think(w);
 }
 
 /* ---- the connection ---- */
 
-static void on_data(struct env_stream *s, void *ctx, struct bytes data)
+static void on_told(void *ctx, const struct caller_reply *reply)
 {
-    struct worker *w = ctx;
-    buf_put_bytes(&w->in, data);
-    const uint8_t *end = memchr(w->in.p, '\n', w->in.n);
-    if (w->step == NOTHING || end == NULL) return;
-    char type = (char)w->in.p[0];
-    size_t head = (size_t)(end + 1 - w->in.p), used = head;
-    struct bytes text = bytes_of(w->in.p + 1, head - 3);
-    int64_t n;
-    if ((type == '$' || type == '*') && bytes_to_i64(text, &n)) {
-        text = (struct bytes){0};
-        used += n >= 0 ? (size_t)n + 2 : 0;
-        if (w->in.n < used) return;
-        if (n >= 0) text = bytes_of(w->in.p + head, (size_t)n);
-    }
-    history_told(&w->line, bytes_of(w->in.p, used), now(w));
-    on_reply(w, type, text);
-    if (w->stream != NULL) buf_consume(&w->in, used);
+    const struct token *t = reply->tokens;
+    bool nil = t->type == '$' && reply->raw.p[1] == '-';
+    on_reply(ctx, t->type, nil ? (struct bytes){0} : t->text);
 }
 
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
+static void on_lost(void *ctx)
 {
     struct worker *w = ctx;
-    drop_connection(w);
-    if (w->step != NOTHING) end_unknown(w, w->sent);
-}
-
-static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-
-static void on_connected(struct env_stream *s, void *ctx, enum status st)
-{
-    struct worker *w = ctx;
-    if (st != ST_OK) {
-        drop_connection(w);
-        if (w->step != NOTHING) end_unknown(w, false);
-        return;
-    }
-    w->connected = true;
-    if (w->step != NOTHING) send_step(w);
-}
-
-static void on_timeout(struct env_timer *timer)
-{
-    struct worker *w = CONTAINER_OF(timer, struct worker, timeout);
-    drop_connection(w);
     end_unknown(w, w->sent);
 }
 
-static void on_think(struct env_timer *timer)
+static void on_ready(void *ctx) { send_step(ctx); }
+
+static void on_wake(void *ctx)
 {
-    struct worker *w = CONTAINER_OF(timer, struct worker, think);
+    struct worker *w = ctx;
     struct sim_locks *all = w->all;
     w->step = next_step(w);
     if (w->step == NOTHING) {
-        env_timer_start(&w->think, 100 * NS_PER_MS);
+        caller_rest(&w->caller, 100 * NS_PER_MS);
         return;
     }
     if (!all->finishing) all->quiet_ns = now(w) + SETTLE_NS;
@@ -380,24 +330,12 @@ static void on_think(struct env_timer *timer)
     w->waits = rng_chance(&all->rng, 2);
     w->sent = false;
     if (w->step == WRITE || w->step == FAR) begin_write(w);
-    env_timer_start(&w->timeout, all->options.timeout_ns);
-    if (w->stream != NULL && rng_chance(&all->rng, 50)) drop_connection(w);
-    if (w->stream == NULL) {
-        unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
-        w->stream = env_connect(w->loop, all->options.addresses[i], &events, w, on_connected);
-    } else if (w->connected) {
-        send_step(w);
-    }
+    if (rng_chance(&all->rng, 50)) caller_hang_up(&w->caller);
+    unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
+    caller_begin(&w->caller, all->options.addresses[i], all->options.timeout_ns);
 }
 
-static void worker_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
-{
-    struct worker *w = ctx;
-    w->loop = loops[0];
-    env_timer_init(w->loop, &w->think, on_think);
-    env_timer_init(w->loop, &w->timeout, on_timeout);
-    think(w);
-}
+static const struct caller_events events = {.wake = on_wake, .ready = on_ready, .reply = on_told, .lost = on_lost};
 
 struct sim_locks *sim_locks_new(struct world *w, const struct sim_locks_options *options)
 {
@@ -411,8 +349,8 @@ struct sim_locks *sim_locks_new(struct world *w, const struct sim_locks_options 
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "h%u", i + 1);
         *one = (struct worker){.all = all, .number = i, .lock = i >= WORKERS / 2 && i < WORKERS};
-        one->line = (struct history_line){.out = options->history, .workload = "locks", .process = i};
-        world_start(world_node_new(w, host), 1, worker_main, one);
+        one->caller.line = (struct history_line){.out = options->history, .workload = "locks", .process = i};
+        caller_start(&one->caller, w, host, &events, one);
     }
     return all;
 }

@@ -10,15 +10,13 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv_build_stream.h"
+#include "sim/caller.h"
 #include "sim/heap.h"
-#include "sim/history_line.h"
-#include "sim/reply.h"
 #include "sim/set_owner.h"
 
-#define TOKENS_MAX 4096
-#define ACKS_MAX   64
-#define SETTLE_NS  (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
-#define NOBODY     UINT32_MAX
+#define ACKS_MAX  64
+#define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
+#define NOBODY    UINT32_MAX
 
 enum role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER };
 static const enum role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,   CONSUMER,
@@ -78,13 +76,9 @@ struct worker {
     uint32_t number;
     enum role role;
     enum step step;
-    struct env_loop *loop;
-    struct env_stream *stream;
-    bool connected, sent;
-    bool making, using; /* this connection was asked to make the table; has chosen it */
-    struct buf in;
-    struct env_timer think, timeout;
-    struct history_line line;
+    struct caller caller;
+    bool sent;
+    bool making;                   /* this connection was asked to make the table */
     uint64_t invoke_ns, unsure_ns; /* until then a claim of its own may be under way that it was not told the end of */
     struct id last;                /* READER, AUDITOR: read up to there */
     bool created, missed; /* CONSUMER: the group is there; entries may have been given to it that it does not know of */
@@ -196,23 +190,13 @@ static void think(struct worker *w)
 {
     struct sim_streams *all = w->all;
     w->step = NOTHING;
-    env_timer_start(&w->think,
-                    rng_between(&all->rng, 2 * NS_PER_MS, w->role == PRODUCER ? 60 * NS_PER_MS : 20 * NS_PER_MS));
-}
-
-static void drop_connection(struct worker *w)
-{
-    if (w->stream != NULL) env_stream_close(w->stream);
-    w->stream = NULL;
-    w->connected = w->using = false;
-    buf_clear(&w->in);
+    caller_rest(&w->caller,
+                rng_between(&all->rng, 2 * NS_PER_MS, w->role == PRODUCER ? 60 * NS_PER_MS : 20 * NS_PER_MS));
 }
 
 /* The step has ended without an answer; sent: it may have been done all the same. */
 static void end_unknown(struct worker *w, bool sent)
 {
-    history_silence(&w->line, now(w));
-    env_timer_stop(&w->timeout);
     if (w->step == ADD && !sent) w->all->added[w->added_at].refused = true;
     if (w->step == COUNT && !sent) w->all->begun--;
     if (w->step == MEMBER && sent) set_owner_unsure(&w->set);
@@ -273,7 +257,7 @@ static unsigned table_of(const struct worker *w)
 
 static bool must_choose(const struct worker *w)
 {
-    return !w->using && w->role != PLAIN_OWNER && (w->all->dealt || table_of(w) != DEALT_TABLE);
+    return !w->caller.table_chosen && w->role != PLAIN_OWNER && (w->all->dealt || table_of(w) != DEALT_TABLE);
 }
 
 /* Before anything else on a connection: its table. */
@@ -290,8 +274,7 @@ static void send_use(struct worker *w)
     else
         put_command(&b, "TABLE CREATE %s partitioning %s partitions %u", table_names[t], partitionings[t],
                     all->partitions);
-    history_asked(&w->line, buf_view(&b), now(w));
-    env_stream_write(w->stream, buf_view(&b));
+    caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
 }
 
@@ -333,8 +316,7 @@ static void send_step(struct worker *w)
     case NOTHING: ASSERT(false);
     }
     w->sent = true;
-    history_asked(&w->line, buf_view(&b), now(w));
-    env_stream_write(w->stream, buf_view(&b));
+    caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
 }
 
@@ -458,7 +440,6 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
     if (w->step == AGAIN && entries == 20) w->missed = true; /* there may be more */
     if (w->role == AUDITOR) on_audited(w, t, entries);
     w->all->finished = w->all->audited && w->all->summed;
-    env_timer_stop(&w->timeout);
     think(w);
 }
 
@@ -470,60 +451,28 @@ static void on_used(struct worker *w, const struct token *t)
     bool refused = t->type == '-';
     bool may_be = t->text.n > 2 && t->text.p[0] == 'U' && t->text.p[1] == 'N'; /* UNAVAILABLE, UNKNOWN */
     if (refused && (!w->making || may_be)) {
-        drop_connection(w);
+        caller_hang_up(&w->caller);
         end_unknown(w, false);
         return;
     }
     w->all->made[table_of(w)] = true;
-    w->using = !w->making;
+    w->caller.table_chosen = !w->making;
     send_step(w);
 }
 
-static void on_data(struct env_stream *s, void *ctx, struct bytes data)
+static void on_told(void *ctx, const struct caller_reply *reply)
 {
-    static struct token tokens[TOKENS_MAX];
-    struct worker *w = ctx;
-    size_t used, n;
-    (void)s;
-    buf_put_bytes(&w->in, data);
-    if (w->step == NOTHING || (n = reply_parse(buf_view(&w->in), tokens, TOKENS_MAX, &used)) == 0) return;
-    history_told(&w->line, bytes_of(w->in.p, used), now(w));
-    if (must_choose(w)) on_used(w, tokens);
-    else on_reply(w, tokens, n);
-    if (w->stream != NULL) buf_consume(&w->in, used);
+    if (must_choose(ctx)) on_used(ctx, reply->tokens);
+    else on_reply(ctx, reply->tokens, reply->count);
 }
 
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
+static void on_lost(void *ctx)
 {
     struct worker *w = ctx;
-    (void)s;
-    (void)st;
-    (void)text;
-    drop_connection(w);
-    if (w->step != NOTHING) end_unknown(w, w->sent);
-}
-
-static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-
-static void on_connected(struct env_stream *s, void *ctx, enum status st)
-{
-    struct worker *w = ctx;
-    (void)s;
-    if (st != ST_OK) {
-        drop_connection(w);
-        if (w->step != NOTHING) end_unknown(w, false);
-        return;
-    }
-    w->connected = true;
-    if (w->step != NOTHING) send_step(w);
-}
-
-static void on_timeout(struct env_timer *timer)
-{
-    struct worker *w = CONTAINER_OF(timer, struct worker, timeout);
-    drop_connection(w);
     end_unknown(w, w->sent);
 }
+
+static void on_ready(void *ctx) { send_step(ctx); }
 
 static void begin_add(struct worker *w)
 {
@@ -539,13 +488,13 @@ static void begin_add(struct worker *w)
     all->added[w->added_at] = (struct added){.value = all->value, .invoke_ns = w->invoke_ns};
 }
 
-static void on_think(struct env_timer *timer)
+static void on_wake(void *ctx)
 {
-    struct worker *w = CONTAINER_OF(timer, struct worker, think);
+    struct worker *w = ctx;
     struct sim_streams *all = w->all;
     w->step = next_step(w);
     if (w->step == NOTHING) {
-        env_timer_start(&w->think, 100 * NS_PER_MS);
+        caller_rest(&w->caller, 100 * NS_PER_MS);
         return;
     }
     if (!all->finishing) all->quiet_ns = now(w) + all->options.timeout_ns;
@@ -554,26 +503,12 @@ static void on_think(struct env_timer *timer)
     if (w->step == ADD) begin_add(w);
     if (w->step == COUNT) all->begun++;
     if (w->step == SUM) w->floor = MAX(all->counted, all->sum);
-    env_timer_start(&w->timeout, all->options.timeout_ns);
-    if (w->stream != NULL && rng_chance(&all->rng, 50)) drop_connection(w);
-    if (w->stream == NULL) {
-        unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
-        w->stream = env_connect(w->loop, all->options.addresses[i], &events, w, on_connected);
-    } else if (w->connected) {
-        send_step(w);
-    }
+    if (rng_chance(&all->rng, 50)) caller_hang_up(&w->caller);
+    unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
+    caller_begin(&w->caller, all->options.addresses[i], all->options.timeout_ns);
 }
 
-static void worker_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
-{
-    struct worker *w = ctx;
-    (void)env;
-    (void)loop_count;
-    w->loop = loops[0];
-    env_timer_init(w->loop, &w->think, on_think);
-    env_timer_init(w->loop, &w->timeout, on_timeout);
-    think(w);
-}
+static const struct caller_events events = {.wake = on_wake, .ready = on_ready, .reply = on_told, .lost = on_lost};
 
 /* ---- in the end ---- */
 
@@ -655,8 +590,8 @@ struct sim_streams *sim_streams_new(struct world *w, const struct sim_streams_op
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "w%u", i + 1);
         *one = (struct worker){.all = all, .number = i, .role = roles[i]};
-        one->line = (struct history_line){.out = options->history, .workload = "streams", .process = i};
-        world_start(world_node_new(w, host), 1, worker_main, one);
+        one->caller.line = (struct history_line){.out = options->history, .workload = "streams", .process = i};
+        caller_start(&one->caller, w, host, &events, one);
     }
     return all;
 }

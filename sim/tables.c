@@ -10,9 +10,9 @@
 
 #include "base/mem.h"
 #include "replica/host_internal.h"
+#include "sim/caller.h"
 #include "sim/cluster_internal.h"
 #include "sim/heap.h"
-#include "sim/history_line.h"
 
 #define KEYS       6 /* names[] */
 #define TENANTS    2
@@ -53,15 +53,9 @@ struct edge {
 
 struct owner {
     struct sim_tables *all;
-    struct sim_node *machine;
-    struct env_loop *loop;
-    struct env_stream *stream;
-    struct env_timer think, timeout;
-    struct history_line line;
-    struct buf in;
+    struct caller caller;
     unsigned number;
     uint8_t state, step, command;
-    bool chosen;        /* the connection works on the table */
     bool ordered;       /* by what was last shown of it */
     bool directory;     /* likewise */
     bool own[TENANTS];  /* which have partitions of their own … */
@@ -189,23 +183,15 @@ static bool read_answer(struct reader *r, struct answer *out)
 static void think(struct owner *o)
 {
     o->step = STEP_NONE;
-    env_timer_stop(&o->timeout);
-    env_timer_start(&o->think, 5 * NS_PER_MS + rng_below(&o->all->rng, 60 * NS_PER_MS));
-}
-
-static void hang_up(struct owner *o)
-{
-    if (o->stream != NULL) env_stream_close(o->stream);
-    o->stream = NULL;
-    o->chosen = false;
-    buf_clear(&o->in);
+    caller_rest(&o->caller, 5 * NS_PER_MS + rng_below(&o->all->rng, 60 * NS_PER_MS));
 }
 
 static void send(struct owner *o, const char *line)
 {
-    history_asked(&o->line, bytes_str(line), world_now_ns(o->all->world));
-    env_stream_write(o->stream, bytes_str(line));
-    env_stream_write(o->stream, BYTES_LIT("\r\n"));
+    struct buf b = {0};
+    buf_printf(&b, "%s\r\n", line);
+    caller_send(&o->caller, buf_view(&b));
+    buf_deinit(&b);
 }
 
 static void send_create(struct owner *o)
@@ -301,7 +287,7 @@ static void send_command(struct owner *o)
         send(o, line);
         return;
     }
-    if (!o->chosen) {
+    if (!o->caller.table_chosen) {
         o->step = STEP_CHOOSE;
         snprintf(line, sizeof line, database(o) ? "SELECT %s" : "TABLE USE %s", o->name + (database(o) ? 2 : 0));
         send(o, line);
@@ -436,8 +422,8 @@ static void on_answer(struct owner *o, const struct answer *a)
     bool refused = a->type == '-' && (starts(a->text, "UNAVAILABLE") || starts(a->text, "OVERLOADED"));
     refused = refused || (a->type == '-' && o->limited && o->command == COMMAND_SET && starts(a->text, "OOM"));
     if (o->step == STEP_CHOOSE) {
-        o->chosen = a->type == '+';
-        if (!o->chosen && !refused && !starts(a->text, "UNKNOWN")) found(o, "it can't be used: ", a->text);
+        o->caller.table_chosen = a->type == '+';
+        if (!o->caller.table_chosen && !refused && !starts(a->text, "UNKNOWN")) found(o, "it can't be used: ", a->text);
     } else if (o->command == COMMAND_TABLE) {
         on_table_answer(o, a);
     } else if (o->command == COMMAND_ALTER) {
@@ -475,78 +461,52 @@ static void on_answer(struct owner *o, const struct answer *a)
     if (o->state == OWNER_WORK && (k->open_count == OPEN_MAX || (!o->all->finishing && rng_chance(&o->all->rng, 60)))) {
         o->state = OWNER_DROP;
         o->epoch = 0;
-        hang_up(o);
+        caller_hang_up(&o->caller);
     }
-    if (rng_chance(&o->all->rng, 8)) hang_up(o); /* another node */
+    if (rng_chance(&o->all->rng, 8)) caller_hang_up(&o->caller); /* another node */
     think(o);
 }
 
 /* No answer will come. */
-static void on_silence(struct owner *o)
+static void on_lost(void *ctx)
 {
+    struct owner *o = ctx;
     struct key *k = &o->keys[o->key];
-    hang_up(o);
-    history_silence(&o->line, world_now_ns(o->all->world));
     o->vague = o->vague || (o->step == STEP_COMMAND && o->command == COMMAND_ASSIGN);
     if (o->step == STEP_COMMAND && o->command == COMMAND_SET) {
         k->open[k->open_count++] = o->value;
         o->all->counters.open++;
         if (k->open_count == OPEN_MAX) o->state = OWNER_DROP, o->epoch = 0;
     }
-    if (o->step != STEP_NONE) think(o);
+    think(o);
 }
 
 /* ---- the connection ---- */
 
-static void on_data(struct env_stream *s, void *ctx, struct bytes data)
+static void on_told(void *ctx, const struct caller_reply *reply)
+{
+    struct answer a;
+    struct reader r = reader_of(reply->raw);
+    bool whole = read_answer(&r, &a);
+    ASSERT(whole);
+    on_answer(ctx, &a);
+}
+
+static void on_ready(void *ctx) { send_command(ctx); }
+
+static void on_wake(void *ctx)
 {
     struct owner *o = ctx;
-    struct answer a;
-    buf_put_bytes(&o->in, data);
-    struct reader r = reader_of(buf_view(&o->in));
-    if (o->step == STEP_NONE || !read_answer(&r, &a)) return;
-    history_told(&o->line, bytes_of(o->in.p, (size_t)(r.p - o->in.p)), world_now_ns(o->all->world));
-    buf_clear(&o->in);
-    on_answer(o, &a);
-}
-
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text) { on_silence(ctx); }
-
-static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-
-static void on_connected(struct env_stream *s, void *ctx, enum status st)
-{
-    if (st == ST_OK) send_command(ctx);
-    else on_silence(ctx);
-}
-
-static void on_timeout(struct env_timer *timer) { on_silence(CONTAINER_OF(timer, struct owner, timeout)); }
-
-static void on_think(struct env_timer *timer)
-{
-    struct owner *o = CONTAINER_OF(timer, struct owner, think);
     struct sim_cluster *c = o->all->cluster;
     if (o->state == OWNER_DONE) return;
-    env_timer_start(&o->timeout, TIMEOUT_NS);
-    if (o->stream != NULL) {
-        send_command(o);
-        return;
-    }
     o->step = STEP_CONNECT;
     unsigned i = (unsigned)rng_below(&o->all->rng, *sim_cluster_address_count(c));
-    o->stream = env_connect(o->loop, sim_cluster_addresses(c)[i], &events, o, on_connected);
+    caller_begin(&o->caller, sim_cluster_addresses(c)[i], TIMEOUT_NS);
 }
 
 /* ---- all of them ---- */
 
-static void owner_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
-{
-    struct owner *o = ctx;
-    o->loop = loops[0];
-    env_timer_init(o->loop, &o->think, on_think);
-    env_timer_init(o->loop, &o->timeout, on_timeout);
-    think(o);
-}
+static const struct caller_events events = {.wake = on_wake, .ready = on_ready, .reply = on_told, .lost = on_lost};
 
 struct sim_tables *sim_tables_new(struct world *w, struct sim_cluster *c, unsigned owners, FILE *history)
 {
@@ -560,11 +520,10 @@ struct sim_tables *sim_tables_new(struct world *w, struct sim_cluster *c, unsign
         char host[16];
         struct owner *o = &t->owners[i];
         *o = (struct owner){.all = t, .number = i};
-        o->line = (struct history_line){.out = history, .workload = "tables", .process = i};
+        o->caller.line = (struct history_line){.out = history, .workload = "tables", .process = i};
         snprintf(host, sizeof host, "t%u", i + 1);
         snprintf(o->name, sizeof o->name, database(o) ? "db%u" : "t%u", i + 1);
-        o->machine = world_node_new(w, host);
-        world_start(o->machine, 1, owner_main, o);
+        caller_start(&o->caller, w, host, &events, o);
     }
     return t;
 }
