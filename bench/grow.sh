@@ -86,6 +86,10 @@ phase_begin
 sleep "$seconds"
 phase_end "six nodes"
 phase_begin
+for i in 3 4 5; do # all are drained first, so that nothing moves from one of them to another
+    wait_until 20 "$cairn" node drain "${id[i]}" --no-wait --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not be drained"
+done
+wait_until 300 rests || fail "the three are not drained"
 for i in 3 4 5; do
     wait_until 20 "$cairn" node decommission "${id[i]}" --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not leave"
 done

@@ -322,7 +322,7 @@ cairn=$as_user expect 1 "'locked/data': Permission denied" serve --listen 127.0.
 expect 1 "/proc/nothing" serve --listen 127.0.0.1:0 --data /proc/nothing/here
 
 # ---- tables ----
-if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity 200; then
+if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity 200 --repartition-pause 10s; then
     at="127.0.0.1:$port"
     says "$at .* eu/a  *200 " node list --address "$at"
     says "table 'orders' is there.*hash-of *until:/.*partitions *3" table create orders --partitions 3 --hash-of until:/ --address "$at"

@@ -17,6 +17,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "cluster/busy.h"
 #include "cluster/control_copy.h"
 #include "cluster/leads.h"
 #include "cluster/plan_full.h"
@@ -78,6 +79,8 @@ struct control {
         uint64_t since_ns;
     } pairs[PAIRS_MAX]; /* neighbours that could be merged */
     size_t pair_count;
+    struct throttle throttle;
+    struct busy busy;
     uint64_t spread_ns;     /* leaders are not spread again before */
     uint64_t pairs_ns;      /* when they are looked at next */
     uint64_t full_ns;       /* … and tables with limits */
@@ -320,6 +323,7 @@ static void lead(struct control *c, uint64_t term)
     if (term == c->led_term) return;
     c->led_term = term;
     leads_deinit(&c->reports);
+    busy_deinit(&c->busy);
     leads_init(&c->reports, term, false);
     map_deinit(&c->freed_heard);
     leads_deinit(&c->leaders);
@@ -491,7 +495,7 @@ static void hear_lead(struct control *c, uint64_t node, const struct plan_report
         struct plan_report leader = {
             .partition_id = said->partition_id, .term = said->term, .leader = said->leader, .copies = said->copies};
         struct plan_report now = *said;
-        if (known != NULL) now.busy = leads_busy(known, said);
+        now.busy = busy_hear(&c->busy, said->partition_id, said->busy);
         if (known != NULL) look_for_loss(c, known, said);
         c->plan_wanted |= leads_put(&c->reports, &now);
         leads_put(&c->leaders, &leader);
@@ -840,22 +844,32 @@ static void look_for_full(struct control *c)
     }
 }
 
+static bool reaches(void *ctx, uint64_t node_id)
+{
+    const struct control *c = ctx;
+    uint64_t rtt_ns;
+    return node_id == c->options.node_id || mesh_reaches(c->options.mesh, node_id, &rtt_ns);
+}
+
 static size_t move_replicas(struct control *c)
 {
     /* A plan looks at every partition: of many, it does more at a time. */
     size_t max = PLAN_STEPS_MAX + catalog_count(c->catalog) / 16 + MIN(c->catalog->map.unplaced, NEW_MAX);
     struct plan_change *steps = mem_alloc(max * sizeof *steps);
     struct plan_input in = control_planning(c);
+    uint64_t now = c->throttle.now_ns = env_now_ns(c->env);
+    in.throttle = &c->throttle;
+    in.reaches = reaches;
     size_t n = plan_next(&in, steps, max);
-    uint64_t now = env_now_ns(c->env);
     bool spread = false;
     for (size_t i = 0; i < n; i++) {
         const struct plan_change *s = &steps[i];
-        /* The next ones by what the leaders of these say then: at first they know of no load, and seem idle. */
+        /* The next ones when these have taken effect. */
         if (s->why == PLAN_LEAD && s->from_node != 0) {
             if (now < c->spread_ns) continue;
             spread = true;
         }
+        throttle_charge(&c->throttle, s->throttled_as, s->rest_ns);
         if (s->why >= PLAN_LEAVE && s->why != PLAN_LEAD)
             diag(DIAG_INFO, "plan.change partition=%llu why=\"%s\" from=%llu to=%llu bytes=%llu",
                  (unsigned long long)s->to.id, plan_why_text(s->why), (unsigned long long)s->from_node,
@@ -891,7 +905,8 @@ static void make_plans(struct control *c)
     n += step_merges(c);
     n += move_replicas(c);
     n += begin_splits(c);
-    c->plan_wanted = n != 0; /* what is proposed may be lost, and there may be more */
+    /* What is proposed may be lost, and there may be more. */
+    c->plan_wanted = n != 0 || !throttle_admits(&c->throttle, THROTTLE_BALANCE, 1);
     uint64_t ended = env_now_ns(c->env);
     c->planned_ns = ended + PLAN_REST * (ended - began);
 }
@@ -910,6 +925,7 @@ static void on_tick(struct env_timer *timer)
     if (c->saved_epoch < c->catalog->epoch && !c->saving) save(c); /* it failed the last time */
     /* Plans follow from the catalog, from what leaders said, and from how the nodes do. */
     if (c->led_term != 0) look_for_lost(c);
+    c->plan_wanted |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
     if (c->plan_wanted && may_plan(c) && env_now_ns(c->env) >= c->planned_ns) make_plans(c);
     look_for_pairs(c);
     look_for_full(c);
@@ -967,6 +983,7 @@ struct control *control_new(const struct control_options *options, struct catalo
     c->saved_epoch = first->epoch;
     c->rows_unknown = true;
     leads_init(&c->led, env_random_u64(c->env) | 1, false);
+    c->throttle.spread_ns = options->move_spread_ns;
     leads_init(&c->reports, 0, false);
     leads_init(&c->leaders, 0, true);
     c->reload.run = on_reload;
@@ -1009,6 +1026,7 @@ void control_free(struct control *c)
     catalog_unref(c->catalog);
     leads_deinit(&c->led);
     leads_deinit(&c->reports);
+    busy_deinit(&c->busy);
     leads_deinit(&c->leaders);
     forget_merges(c);
     for (size_t i = 0; map_each(&c->peers, &i, &id, &value);) mem_free(value);

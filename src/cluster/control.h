@@ -31,6 +31,7 @@ struct control_options {
     uint64_t report_ns;        /* between reports */
     struct plan_bounds split;  /* beyond these partitions are split */
     uint64_t merge_after_ns;   /* neighbours that have had less than half of that for so long are merged; 0: none */
+    uint64_t move_spread_ns;   /* cluster/throttle.h */
     uint64_t replace_after_ns; /* copies on a node that is down for so long are made elsewhere; 0: never */
     struct replica *(*meta)(void *ctx); /* partition 1's replica, NULL if it is not here */
     /* A newer catalog is here; take a reference to keep it. */

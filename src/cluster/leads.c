@@ -4,8 +4,6 @@
 
 #include "base/mem.h"
 
-#define BUSY_FALLS 8 /* by such a part at most with each report, which come once a second */
-
 struct item {
     struct link link;
     uint64_t changed;
@@ -102,12 +100,6 @@ bool leads_put(struct leads *l, const struct plan_report *news)
     }
     buf_deinit(&more);
     return !same;
-}
-
-uint64_t leads_busy(const struct plan_report *known, const struct plan_report *said)
-{
-    if (said->busy == 0) return 0;
-    return MAX(said->busy, known->busy - known->busy / BUSY_FALLS);
 }
 
 bool leads_lost(struct leads *l, uint64_t partition_id)

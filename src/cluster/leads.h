@@ -36,10 +36,6 @@ void leads_init(struct leads *l, uint64_t run, bool brief);
 void leads_deinit(struct leads *l);
 /* False: it says nothing new. */
 bool leads_put(struct leads *l, const struct plan_report *news);
-/* How busy a partition is taken for, by what was known and what is said now. A new leader knows only what it was asked for since it
- * leads: taken for idle, its node would be given others. So this falls slowly, but at once if nobody asks for anything: that is the
- * last that is heard. */
-uint64_t leads_busy(const struct plan_report *known, const struct plan_report *said);
 /* Whoever led it leads no more. False: nobody did. */
 bool leads_lost(struct leads *l, uint64_t partition_id);
 /* Takes it out, unheard: for what is no more. */

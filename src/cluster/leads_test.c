@@ -166,20 +166,9 @@ static void test_malformed(void **state)
     buf_deinit(&b);
 }
 
-static void test_a_new_leader_is_not_idle(void **state)
-{
-    struct plan_report known = {.busy = 8000}, said = {.busy = 500};
-    assert_int_equal(leads_busy(&known, &said), 7000);
-    said.busy = 9000;
-    assert_int_equal(leads_busy(&known, &said), 9000);
-    said.busy = 0;
-    assert_int_equal(leads_busy(&known, &said), 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_changes), cmocka_unit_test(test_another_run),
-                                       cmocka_unit_test(test_bad_network), cmocka_unit_test(test_malformed),
-                                       cmocka_unit_test(test_a_new_leader_is_not_idle)};
+                                       cmocka_unit_test(test_bad_network), cmocka_unit_test(test_malformed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

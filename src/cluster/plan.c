@@ -8,7 +8,8 @@
 #include "cluster/move.h"
 #include "cluster/use.h"
 
-#define TARGETS_MAX 20 /* nodes looked at for each copy */
+#define TARGETS_MAX 20  /* nodes looked at for each copy */
+#define LEADER_GAIN 0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
 
 /* A copy that would be better elsewhere. */
 struct even_move {
@@ -22,6 +23,7 @@ struct even_move {
 struct planning {
     const struct plan_input *in;
     struct use use;
+    struct throttle throttle; /* the caller's, with the changes of this plan */
     /* of the table whose partitions are looked at */
     const struct catalog_table *base;
     /* those that may get something for the sake of use: the least used, and the least used of each zone */
@@ -221,6 +223,29 @@ static bool is_full(const struct planning *p, const struct use_node *n)
            (n->arriving >= PLAN_LARGE_ARRIVALS && n->arriving_size >= PLAN_ARRIVAL_BYTES);
 }
 
+/* May a change that could wait be made now? If so, it counts as made. */
+static bool admit(struct step *s, enum throttle_kind kind)
+{
+    struct planning *p = s->p;
+    if (p->in->throttle == NULL) return true;
+    /* A new leader has not counted requests yet, but its partition's share of CPU time is known (busy.h). */
+    double load = MAX(s->w.load, p->use.load * s->w.busy / MAX(p->use.busy, 1));
+    uint64_t rest_ns = throttle_rest_ns(&p->throttle, kind, load, p->use.load, p->use.count);
+    if (!throttle_admits(&p->throttle, kind, rest_ns)) return false;
+    throttle_charge(&p->throttle, kind, rest_ns);
+    s->out->throttled_as = kind;
+    s->out->rest_ns = rest_ns;
+    return true;
+}
+
+/* Replacing a replica that works can wait; replacing one that does not, or adding one (NULL), is a repair. */
+static bool can_wait(const struct planning *p, const struct catalog_replica *m)
+{
+    if (m == NULL || p->in->throttle == NULL) return false;
+    const struct use_node *n = holder_of(p, m);
+    return n != NULL ? n->health == PLAN_ALIVE : p->in->reaches(p->in->ctx, node_of(m));
+}
+
 /* Will a node be able to have a copy of the partition soon: when one that is leaving it has gone, or when the node is heard again? */
 static bool will_have_place(const struct planning *p, const struct catalog_partition *q)
 {
@@ -240,7 +265,8 @@ static struct use_node *next_place(struct step *s, const struct catalog_replica 
 {
     const struct catalog_partition *q = &s->out->to;
     struct use_node *n = q->count < RAFT_MEMBERS_MAX ? use_best(&s->p->use, q, but, s->w) : NULL;
-    *out_wait = n != NULL ? is_full(s->p, n) : will_have_place(s->p, q);
+    if (n == NULL) *out_wait = will_have_place(s->p, q);
+    else *out_wait = is_full(s->p, n) || (can_wait(s->p, but) && !admit(s, THROTTLE_MOVE));
     s->p->waits = s->p->waits || *out_wait;
     return *out_wait ? NULL : n;
 }
@@ -385,6 +411,7 @@ static bool remove_surplus(struct step *s)
 /* Leaders: each partition prefers one of its voters. Is there a better one, and why? */
 struct choice {
     uint64_t replica_id;
+    const struct catalog_replica *was; /* preferred so far; NULL: no voter is */
     struct use_node *from, *to;
     enum plan_why why;
     double gain;
@@ -395,8 +422,8 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
     *out = (struct choice){.why = PLAN_LEAD};
     if (only_voter(q) != NULL) return false;
     for (size_t i = 0; i < q->count; i++)
-        if (q->replicas[i].roles == RAFT_VOTER && q->replicas[i].replica_id == q->preferred)
-            out->from = holder_of(p, &q->replicas[i]);
+        if (q->replicas[i].roles == RAFT_VOTER && q->replicas[i].replica_id == q->preferred) out->was = &q->replicas[i];
+    if (out->was != NULL) out->from = holder_of(p, out->was);
     if (out->from != NULL && (!out->from->stays || out->from->health == PLAN_LOST)) out->why = PLAN_HANDOVER;
     bool must = out->from == NULL || out->why == PLAN_HANDOVER;
     if (!must && q->id == PARTITION_META) return false; /* all plans would begin anew there */
@@ -419,6 +446,7 @@ static bool choose_leader(struct step *s)
 {
     struct choice c;
     if (!find_leader(s->p, &s->out->to, s->w, &c)) return false;
+    if (can_wait(s->p, c.was) && !admit(s, c.gain > 0 ? THROTTLE_BALANCE : THROTTLE_HANDOVER)) return false;
     s->out->to.preferred = c.replica_id;
     use_lead(&s->p->use, c.to, s->w, 1);
     if (c.from != NULL) use_lead(&s->p->use, c.from, s->w, -1);
@@ -527,11 +555,14 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
         if (from == NULL ||
             (use_size(from) < p->least_size + USE_GAIN_MIN && use_busy(from) < p->least_busy + USE_BUSY_SLACK))
             continue;
+        bool leads = q->replicas[i].replica_id == q->preferred;
+        if (leads && q->id == PARTITION_META) continue; /* as in find_leader */
         struct even_move *best = &p->moves[from - p->use.nodes];
         unsigned crowd = use_crowd(&p->use, q, &q->replicas[i], from->zone);
         for (size_t k = 0; k < p->target_count; k++) {
             struct use_node *to = p->targets[k];
             double gain = to != from ? use_gain(from, to, w) : 0;
+            if (leads && w.busy > 0) gain *= LEADER_GAIN;
             if (gain <= best->gain || to->barred || has_node(q, to->id)) continue;
             if (use_crowd(&p->use, q, &q->replicas[i], to->zone) > crowd) continue;
             *best = (struct even_move){q->id, w, i, to, gain};
@@ -544,7 +575,7 @@ static bool even_out(struct step *s, const struct even_move *m)
     struct catalog_partition *q = &s->out->to;
     struct catalog_replica *goes = &q->replicas[m->replica];
     const struct use_node *from = holder_of(s->p, goes);
-    if (!use_may_get(m->to) || is_full(s->p, m->to)) return false;
+    if (!use_may_get(m->to) || is_full(s->p, m->to) || !admit(s, THROTTLE_MOVE)) return false;
     s->out->gain = m->gain;
     if (wanted_members(q) > 1) take_replica(s, goes);
     else q->preferred = 0; /* the new copy must exist first; then there is one too many, on the fuller node */
@@ -677,6 +708,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
     size_t n = 0;
+    if (in->throttle != NULL) p.throttle = *in->throttle;
     use_count(&p.use, in);
     find_targets(&p);
     p.moves = mem_zalloc((p.use.count + 1) * sizeof *p.moves);

@@ -12,6 +12,7 @@
 #define CAIRN_CLUSTER_PLAN_H
 
 #include "base/map.h"
+#include "cluster/throttle.h"
 #include "model/catalog.h"
 
 /* What a partition's leader last said. */
@@ -46,6 +47,9 @@ struct plan_input {
     enum plan_health (*health)(void *ctx, uint64_t node_id);
     void *ctx;
     const struct map *freed; /* ids of replicas whose nodes say that nothing is left of them; NULL: all that left */
+    const struct throttle *throttle; /* NULL: no change waits for the sake of requests */
+    bool (*reaches)(void *ctx,
+                    uint64_t node_id); /* with a throttle; of nodes that were removed, which have no health */
 };
 
 enum plan_why {
@@ -68,9 +72,11 @@ const char *plan_why_text(enum plan_why why);
 struct plan_change {
     struct catalog_partition to; /* as it should be next; its epoch is the one expected. New replicas have id 0 */
     enum plan_why why;
-    uint64_t from_node, to_node; /* of the copy, or of the leader; 0: none */
-    uint64_t bytes;              /* to be copied, about */
-    double gain;                 /* PLAN_EVEN, PLAN_LEAD: what use_gain said */
+    uint64_t from_node, to_node;     /* of the copy, or of the leader; 0: none */
+    uint64_t bytes;                  /* to be copied, about */
+    double gain;                     /* PLAN_EVEN, PLAN_LEAD: what use_gain said */
+    enum throttle_kind throttled_as; /* for throttle_charge, if the change is made */
+    uint64_t rest_ns;
 };
 
 #define PLAN_MOVES_MAX      32 /* partitions whose members change at a time */

@@ -111,6 +111,51 @@ static void test_new_partitions_get_all_copies_at_once(void **state)
     bed_deinit(&b);
 }
 
+static bool reaches(void *ctx, uint64_t node_id) { return health(ctx, node_id) == PLAN_ALIVE; }
+
+/* How many replicas one plan moves off a removed node that leads nothing, at that time and with that load on each partition. */
+static size_t throttled_moves(struct bed *b, struct throttle *t, uint64_t now_s, uint64_t load)
+{
+    struct plan_change next[PARTITIONS];
+    struct plan_input in = {b->catalog, &b->heard, health, b, .throttle = t, .reaches = reaches};
+    size_t moves = 0;
+    for (size_t i = 0; i < PARTITIONS; i++)
+        ((struct plan_report *)map_get(&b->reports, b->partitions[i].id))->load = load;
+    hear_all(&b->heard, &b->reports);
+    t->now_ns = now_s * NS_PER_S;
+    for (size_t i = 0, n = plan_next(&in, next, PARTITIONS); i < n; i++) {
+        throttle_charge(t, next[i].throttled_as, next[i].rest_ns);
+        moves += next[i].why == PLAN_LEAVE;
+    }
+    return moves;
+}
+
+static void test_moves_wait_for_requests_and_repairs_do_not(void **state)
+{
+    struct bed b;
+    struct throttle t = {.spread_ns = 24 * NS_PER_S};
+    bed_init(&b, 4, 3);
+    b.catalog->node_count = 3;
+    settle(&b);
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        struct catalog_partition *p = &b.partitions[i];
+        const struct catalog_replica *leader = &p->replicas[store_addr_node(p->replicas[0].store) == 3];
+        p->preferred = leader->replica_id;
+        ((struct plan_report *)map_get(&b.reports, p->id))->leader = leader->store;
+    }
+    put_partitions(b.catalog, b.partitions, PARTITIONS);
+    b.catalog->node_count = 4;
+    b.catalog->nodes[2].state = NODE_REMOVED;
+    assert_int_equal(throttled_moves(&b, &t, 10, 5), PARTITIONS);
+    assert_int_equal(throttled_moves(&b, &t, 20, 5000), 1);
+    assert_int_equal(throttled_moves(&b, &t, 21, 5000), 0);
+    assert_int_equal(throttled_moves(&b, &t, 22, 5000), 1);
+    assert_int_equal(throttled_moves(&b, &t, 22, 0), PARTITIONS);
+    b.dead = 3;
+    assert_int_equal(throttled_moves(&b, &t, 22, 5000), PARTITIONS);
+    bed_deinit(&b);
+}
+
 static void expect_members(const struct bed *b, unsigned voters, unsigned learners)
 {
     for (size_t i = 0; i < PARTITIONS; i++) {
@@ -474,6 +519,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_new_partitions_get_all_copies_at_once),
+        cmocka_unit_test(test_moves_wait_for_requests_and_repairs_do_not),
         cmocka_unit_test(test_tenants_have_their_places),
         cmocka_unit_test(test_copies_on_all_nodes),
         cmocka_unit_test(test_full_groups),

@@ -58,7 +58,8 @@ static void number_sites(struct use *u, const struct catalog *c)
 static struct use_weight weight_of(const struct plan_report *r)
 {
     return (struct use_weight){.size = USE_COPY_BYTES + (r != NULL ? (double)r->bytes : 0),
-                               .busy = r != NULL ? (double)r->busy : 0};
+                               .busy = r != NULL ? (double)r->busy : 0,
+                               .load = r != NULL ? (double)r->load : 0};
 }
 
 struct use_weight use_weight(const struct use *u, uint64_t partition_id, const struct plan_report *r)
@@ -66,7 +67,8 @@ struct use_weight use_weight(const struct use *u, uint64_t partition_id, const s
     struct use_weight w = weight_of(r);
     const struct use_weight *along = u->along.count != 0 ? map_get(&u->along, partition_id) : NULL;
     if (along == NULL) return w;
-    return (struct use_weight){.size = w.size + along->size, .busy = w.busy + along->busy};
+    return (struct use_weight){
+        .size = w.size + along->size, .busy = w.busy + along->busy, .load = w.load + along->load};
 }
 
 bool use_is_led(const struct plan_input *in, const struct plan_report *r)
@@ -101,6 +103,8 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         n->arriving_size += w.size;
     }
     u->moving += gets;
+    u->load += w.load;
+    u->busy += w.busy;
     bool may_change = !follows && !q->held && q->merge.with == 0 && q->split.at.slot == 0;
     u->leaders_leave = u->leaders_leave || (led_away && others && settled && may_change);
 }
@@ -150,6 +154,7 @@ static void goes_along(struct use *u, const struct catalog *c, const struct cata
     if (sum == NULL) map_set(&u->along, id, sum = mem_zalloc(sizeof *sum));
     sum->size += w.size;
     sum->busy += w.busy;
+    sum->load += w.load;
 }
 
 void use_count(struct use *u, const struct plan_input *in)

@@ -21,6 +21,7 @@
 struct use_weight {
     double size; /* bytes */
     double busy; /* us a second */
+    double load; /* reads a second */
 };
 
 /* What leaders are asked for: those of a node, of a zone, of a region. */
@@ -68,6 +69,7 @@ struct use {
     unsigned moving;                        /* partitions that get a copy now */
     uint64_t taken[2 * TABLE_REPLICAS_MAX]; /* nodes that the partition looked at must not go to */
     unsigned taken_count;
+    double load, busy;  /* of all partitions */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
 };
 

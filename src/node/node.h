@@ -32,6 +32,7 @@ struct node_options {
         merge_after_ns; /* neighbours that together had less than half of both for so long are merged; 0: by hand only */
     struct catalog_site site;      /* told to the catalog at each start */
     uint64_t repartition_pause_ns; /* the longest that the cutover of a repartition may make clients wait */
+    uint64_t move_spread_ns;       /* cluster/throttle.h */
     uint64_t replace_after_ns;     /* copies on a node that is silent for so long are made elsewhere; 0: never */
     uint64_t compare_ns;           /* between two comparisons of replicas of multi tables */
     bool redirects;                /* MOVED on all Redis connections */

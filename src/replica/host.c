@@ -523,6 +523,8 @@ static void tick(struct host *h)
     uint64_t next = MIN(liveness_next_ns(&h->liveness, now), due_first(h) != NULL ? due_first(h)->due_ns : UINT64_MAX);
     prefetch_pump(h);
     if (h->parked_count != 0) split_unpark(h);
+    pace_tick(&h->copies_out, now);
+    pace_tick(&h->copies_in, now);
     request_tick(h, now);
     near_tick(h, now);
     disk_read_tick(h, now);

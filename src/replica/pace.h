@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    copying takes disk, network and processors that requests need. The pace hears how long syncs of the log and writes take,
- *             and how late the loop is. What is usual is learned; while it is clearly longer the rate is halved, ten times a second,
+ *             and how late the loop is. What is usual is learned; while it is 1.5 times that the rate is halved, ten times a second,
  *             else it rises by a quarter. It never falls below PACE_FLOOR (or the bound, if that is lower): a cluster that is busy for good must be able to
  *             grow, and what has lost a copy needs a new one soon.
  *             A store that has become slower for good is the usual one after some minutes.
@@ -21,7 +21,8 @@ struct pace {
     uint64_t bound; /* bytes a second at most; 0: none */
     uint64_t rate;  /* at present */
     int64_t credit; /* bytes that may go now; below 0: what went ahead of time */
-    uint64_t refilled_ns, judged_ns;
+    uint64_t refilled_ns, judged_ns, copying_until_ns;
+    bool held_back; /* pace_may has said no since it was last judged */
     struct {
         uint64_t usual_ns;   /* 0: not known yet */
         uint64_t sum, count; /* since it was last judged */
@@ -31,6 +32,7 @@ struct pace {
 void pace_init(struct pace *p, uint64_t now_ns);
 void pace_set_bound(struct pace *p, uint64_t bytes_per_s);
 void pace_heard(struct pace *p, enum pace_signal s, uint64_t took_ns);
+void pace_tick(struct pace *p, uint64_t now_ns); /* also while nothing is copied: that is when the usual is learned */
 /* May some more go? Then say how much it was: the larger, the longer until the next may. */
 bool pace_may(struct pace *p, uint64_t now_ns);
 void pace_took(struct pace *p, uint64_t bytes);

@@ -63,8 +63,29 @@ static void test_makes_way(void **state)
     for (unsigned s = 0; s < PACE_SIGNALS; s++) makes_way((enum pace_signal)s);
 }
 
+static void idle(struct pace *p, uint64_t *now, unsigned seconds, uint64_t took_ns)
+{
+    for (uint64_t until = *now + seconds * NS_PER_S; *now < until; *now += STEP_NS) {
+        pace_heard(p, heard, took_ns);
+        pace_tick(p, *now);
+    }
+}
+
+/* Neither a fast copy nor a bulk load of some time ago says what requests can bear now. */
+static void test_compares_with_the_time_just_before(void **state)
+{
+    struct pace p;
+    uint64_t now = 5;
+    pace_init(&p, now);
+    copied(&p, &now, 10, 50 * NS_PER_MS);
+    idle(&p, &now, 60, 50 * NS_PER_MS);
+    idle(&p, &now, 15, 4 * NS_PER_MS);
+    assert_true(copied(&p, &now, 5, 8 * NS_PER_MS) <= 6 * PACE_FLOOR);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_bound), cmocka_unit_test(test_makes_way)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_bound), cmocka_unit_test(test_makes_way),
+                                       cmocka_unit_test(test_compares_with_the_time_just_before)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

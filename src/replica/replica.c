@@ -353,6 +353,8 @@ static void role_changed(struct replica *r)
             for (r->began = view.last_index; r->began > 0 && raft_term_at(r->raft, r->began) == view.term;) r->began--;
             r->began_ts = view.config->acks == RAFT_ACKS_LEADER ? ahead_end_of(r, r->began) : 0;
             r->host->stats.elections++;
+            r->load = (struct load){.time.began_ns = host_now(r->host)}; /* as a follower it saw no requests */
+            r->told.busy = r->told.busy_n = 0;
             /* Who hands over because he stops does not want it back at once. */
             r->transfer_retry_ns = host_now(r->host) + TRANSFER_AGAIN_NS;
             spare_replay(r);

@@ -5,6 +5,7 @@
 # SPDX-License-Identifier: Apache-2.0
 source "$(dirname "$0")/lib.sh"
 begin elastic
+node_options+=(--move-spread 3s) # moves overlap, so that a kill hits some
 plan() { "$cairn" rebalance --explain --json --address "${address[$1]}" 2>/dev/null; }
 moves() { plan 0 | grep -qE '"moving": ?[1-9]'; }
 rests() { # nothing moves, and nothing will
