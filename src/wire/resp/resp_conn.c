@@ -651,7 +651,6 @@ static bool execute_slot(struct resp_conn *c, const struct command *command, con
         return true;
     }
     resp_level_ask(c, &level, r);
-    if (c->session.receipts) cmd->receipt = resp_receipt_begin(c);
     /* At a lower level each node serves reads: clients that don't know where the keys of AT are need not follow. */
     bool anywhere = !cmd->write && level.kind != LEVEL_STRONG;
     if (!anywhere && (d->config.redirects || c->capa_redirect) && resp_conn_moved(c, at, !cmd->write, &cmd->reply)) {
@@ -664,15 +663,13 @@ static bool execute_slot(struct resp_conn *c, const struct command *command, con
         if (gate_read_now(d->gate, r, &d->scratch)) {
             struct buf *out = resp_conn_out(c);
             resp_level_got(c, r);
-            if (c->session.receipts) {
-                resp_receipt_add(&cmd->receipt, r);
-                resp_receipt_end(c, &cmd->receipt, c->proto, out);
-            }
+            if (c->session.receipts) resp_receipt_now(c, r, out);
             resp_put_result(out, c->proto, buf_view(&d->scratch));
             cmd_give(cmd);
             return true;
         }
     }
+    if (c->session.receipts) cmd->receipt = resp_receipt_begin(c);
     if (cmd->write) resp_conn_wrote(c, at);
     pending_push(c, cmd, sizeof *cmd + r->body.n);
     slot_enter(c, cmd);

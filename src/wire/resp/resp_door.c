@@ -141,6 +141,7 @@ void resp_door_free(struct resp_door *d)
     while (d->spare_count != 0) buf_deinit(&d->spares[--d->spare_count]);
     buf_deinit(&d->scratch);
     buf_deinit(&d->nowhere);
+    for (size_t i = 0; i < ARRAY_COUNT(d->receipt_texts); i++) buf_deinit(&d->receipt_texts[i].text);
     mem_free(d);
 }
 

@@ -136,35 +136,50 @@ static void put_who(const struct resp_receipt *is, struct buf *out)
     resp_put_bulk_str(out, "timestamp");
 }
 
-/* … and from there on. */
+/* Its last number: copies, or stale-ms. */
+static int64_t amount_of(const struct resp_receipt *is)
+{
+    if (is->write) return is->got.copies;
+    return is->got.stale_ns != UINT64_MAX ? (int64_t)((is->got.stale_ns + NS_PER_MS - 1) / NS_PER_MS) : -1;
+}
+
+/* A receipt from its timestamp on. */
 static void put_how_new(const struct resp_receipt *is, struct buf *out)
 {
-    const struct receipt *got = &is->got;
-    resp_put_int(out, (int64_t)got->ts);
+    resp_put_int(out, (int64_t)is->got.ts);
     resp_put_bulk_str(out, is->write ? "copies" : "stale-ms");
-    if (is->write) resp_put_int(out, got->copies);
-    else resp_put_int(out, got->stale_ns != UINT64_MAX ? (int64_t)((got->stale_ns + NS_PER_MS - 1) / NS_PER_MS) : -1);
+    resp_put_int(out, amount_of(is));
 }
 
 enum { RECEIPT_PAIRS = 6 };
 
-/* The reply before it most likely had the same: making it anew would cost more than all the rest of a receipt. */
-static struct bytes who_text(struct resp_receipt_text *t, const struct resp_receipt *is)
+static bool same_who(const struct resp_receipt *a, const struct resp_receipt *b)
 {
-    const struct level *a = &is->asked, *b = &t->is.asked;
-    const struct receipt *got = &is->got, *was = &t->is.got;
-    if (t->n == 0 || a->kind != b->kind || a->within_ns != b->within_ns || a->entries != b->entries ||
-        got->level != was->level || got->node_id != was->node_id || got->follower != was->follower) {
-        struct buf text = {0};
-        buf_printf(&text, "|%u\r\n", RECEIPT_PAIRS);
-        put_who(is, &text);
-        ASSERT(text.n <= sizeof t->text);
-        memcpy(t->text, text.p, text.n);
-        t->n = text.n;
-        t->is = *is;
-        buf_deinit(&text);
+    return a->got.node_id == b->got.node_id && a->got.follower == b->got.follower && a->got.level == b->got.level &&
+           a->write == b->write && a->asked.kind == b->asked.kind && a->asked.within_ns == b->asked.within_ns &&
+           a->asked.entries == b->asked.entries;
+}
+
+/* Reads of a partition have the same receipt until its next write, or the next millisecond; then only its end changes. */
+static struct bytes attribute_of(struct resp_door *d, const struct resp_receipt *is)
+{
+    size_t who = (3 * is->got.node_id + (is->write ? 2u : is->got.follower)) % RECEIPT_WHO_WAYS;
+    size_t time = (is->got.ts + hlc_ms(is->got.ts)) % RECEIPT_TIME_WAYS;
+    struct resp_receipt_text *t = &d->receipt_texts[who * RECEIPT_TIME_WAYS + time];
+    int64_t amount = amount_of(is);
+    if (!same_who(is, &t->is)) {
+        buf_clear(&t->text);
+        buf_printf(&t->text, "|%u\r\n", RECEIPT_PAIRS);
+        put_who(is, &t->text);
+        t->who_bytes = t->text.n;
+    } else if (is->got.ts == t->is.got.ts && amount == t->amount) {
+        return buf_view(&t->text);
     }
-    return bytes_of(t->text, t->n);
+    t->text.n = t->who_bytes;
+    put_how_new(is, &t->text);
+    t->is = *is;
+    t->amount = amount;
+    return buf_view(&t->text);
 }
 
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out)
@@ -172,8 +187,17 @@ void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int pr
     if (is->number == 0) return;
     if (is->number >= c->session.last.number) c->session.last = *is; /* commands on other slots may have ended before */
     if (proto < 3 || is->got.node_id == 0) return;
-    buf_put_bytes(out, who_text(&c->door->receipt_text, is));
-    put_how_new(is, out);
+    buf_put_bytes(out, attribute_of(c->door, is));
+}
+
+void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *out)
+{
+    struct resp_receipt *is = &c->session.last;
+    is->number = resp_receipt_begin(c).number;
+    is->write = false;
+    is->asked = r->consistency.level;
+    is->got = r->consistency.got;
+    if (c->proto >= 3 && is->got.node_id != 0) buf_put_bytes(out, attribute_of(c->door, is));
 }
 
 void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)

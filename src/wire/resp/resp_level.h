@@ -23,12 +23,17 @@ struct resp_receipt {
     struct receipt got;
 };
 
-/* The first part of the receipt that a door wrote last, in RESP3. */
+/* A receipt that a door wrote lately, in RESP3. Formatting one anew would add a tenth to the cost of a near read. */
 struct resp_receipt_text {
     struct resp_receipt is;
-    size_t n; /* 0: there was none */
-    char text[240];
+    int64_t amount;   /* its last number */
+    struct buf text;  /* empty: there was none */
+    size_t who_bytes; /* of the text up to the timestamp */
 };
+enum {
+    RECEIPT_WHO_WAYS = 9,
+    RECEIPT_TIME_WAYS = 64
+}; /* a door keeps one for each hash of who answered, and of the timestamp */
 
 /* What a connection keeps. Zero: strong, and a session that has seen nothing. */
 struct resp_session {
@@ -55,6 +60,8 @@ void resp_level_got(struct resp_conn *c, const struct request *r);
 struct resp_receipt resp_receipt_begin(struct resp_conn *c);
 void resp_receipt_add(struct resp_receipt *is, const struct request *r);
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out);
+/* All three, for a read that was answered at once. */
+void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *out);
 /* The catalog is new, or the connection's table is another. False: writes of its session may be lost, and the error is written. */
 bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t);
 
