@@ -3,24 +3,26 @@
 # read the result, and what is not fair about it.
 # SPDX-License-Identifier: Apache-2.0
 #
-#   bench/compare.sh [--quick | --full] [--keys N] [--seconds S] [--rounds N] [--kills N] [--port P] [--only LIST] [--rows LIST]
+#   bench/compare.sh [--quick | --full] [--keys N] [--seconds S] [--rounds N] [--kills N] [--port P] [--only LIST] [--rows LIST] [--modes]
 #
 #   --quick     3 rounds of 1 s, 200,000 keys, 1 kill: about 5 minutes        --full   4 rounds of 3 s: about 15 (default)
 #   --keys      different keys [1000000]                                      --rounds  of each measurement [4]
 #   --seconds   of each measurement [3]                                       --kills   of the leader [3]
 #   --port      the first of 40 ports on loopback [17400]
 #   --only      of cairn,etcd,redis [all]                                 --rows    of write-64,mix-64,… [all]
+#   --modes     instead: writes in each mode of replication beside etcd and Redis, and reads at each level of consistency
 #
 # A system that does not start, or a run that fails, is named in the table; the others go on. What is printed and all single
 # results (JSON, a line each) stay in build/bench/. Every process started here is ended again, by its number.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
-keys=1000000 seconds=3 rounds=4 kills=3 tries=5 port=17400 only=cairn,etcd,redis rows= value=256
+keys=1000000 seconds=3 rounds=4 kills=3 tries=5 port=17400 only=cairn,etcd,redis rows= modes= value=256
 while (($# > 0)); do
     case $1 in
     --quick) keys=200000 seconds=1 rounds=3 kills=1 tries=3 ;;
     --full) ;;
+    --modes) modes=yes kills=0 ;;
     --keys) keys=$2; shift ;;
     --seconds) seconds=$2; shift ;;
     --rounds) rounds=$2; shift ;;
@@ -28,7 +30,7 @@ while (($# > 0)); do
     --port) port=$2; shift ;;
     --only) only=$2; shift ;;
     --rows) rows=$2; shift ;;
-    *) sed -n '6,15s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    *) sed -n '6,16s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
     esac
     shift
 done
@@ -272,6 +274,7 @@ run() {
     case $column in
     cairn-leader) measure "$1" "$3" "$column" cairn "${resp[@]}" --address "$cairn_nodes" --route leader ;;
     cairn-any) measure "$1" "$3" "$column" cairn "${resp[@]}" --address "$cairn_nodes" ;;
+    cairn-*) measure "$1" "$3" "$column" cairn "${resp[@]}" --address "$cairn_nodes" --table "${column#cairn-}" ;;
     redis) measure "$1" "$3" "$column" redis "${resp[@]}" --address "$(address $((10 + redis_primary)))" --wait 1 ;;
     etcd-*)
         to=$etcd_members
@@ -415,6 +418,43 @@ gap_redis() {
     done
 }
 
+# ---- modes of replication ----
+
+# A table and a column for each.
+create_modes() {
+    local name options
+    while read -r name options; do
+        # shellcheck disable=SC2086
+        "$cairn" table create "$name" --address "$(address 1)" $options >/dev/null || return 1
+        columns+=("cairn-$name")
+    done <<'END'
+raft          --replication raft
+raft-weak     --replication raft --consistency weak
+sync          --replication primary:sync
+semi-sync-1   --replication primary:semi-sync:1
+async         --replication primary:async
+multi-one     --replication multi --consistency one
+multi-quorum  --replication multi --consistency quorum
+multi-all     --replication multi --consistency all
+paxos         --replication multi --conflicts paxos
+paxos-fast    --replication multi --conflicts paxos:fast
+paxos-classic --replication multi --conflicts paxos:classic
+END
+    until_true 120 cairn_well
+}
+
+compare_modes() {
+    local reads=
+    columns=(redis etcd-leader etcd-any)
+    if has cairn && [[ -z $rows || ,$rows, == *,levels,* ]]; then # first: the nodes have nothing else to do yet
+        say "reads at each level"
+        reads=$(python3 bench/levels.py "$((port + 1)),$((port + 2)),$((port + 3))" "$(members cairn | paste -sd,)" $((10 * rounds)) 16)
+    fi
+    if has cairn && ! create_modes; then give_up cairn "could not create its tables"; fi
+    all_rounds writes "write-1 1 1 0" "write-64 64 1 0"
+    { python3 bench/table.py "$results" --modes; printf '\n%s\n\n' "$reads"; "$cairn" demo distance; } | tee "build/bench/$stamp.md"
+}
+
 # ---- all of it ----
 
 [[ -x $cairn ]] || { say "build/cairn is not there: ./dev build"; exit 1; }
@@ -430,7 +470,7 @@ record "{\"row\":\"settings\",\"keys\":$keys,\"seconds\":$seconds,\"rounds\":$ro
 \"memory_gib\":$(awk '/^MemTotal/{printf "%.0f", $2/1048576}' /proc/meminfo),\"kernel\":\"$(uname -r)\",\
 \"file_system\":\"$(stat -f -c %T "$work")\",\"date\":\"$(date -u +%FT%TZ)\"}"
 
-singles
+[[ -n $modes ]] || singles
 for system in cairn etcd redis; do
     [[ ,$only, == *,$system,* ]] || continue
     say "$system: starting three nodes"
@@ -439,6 +479,7 @@ for system in cairn etcd redis; do
         give_up $system "did not start"
         continue
     fi
+    [[ -z $modes ]] || continue # all begin empty
     say "$system: $keys keys of $value bytes"
     at=${EPOCHREALTIME/[.,]/}
     if fill $system >"$work/out" 2>"$work/err" || fill $system >"$work/out" 2>"$work/err"; then
@@ -471,6 +512,10 @@ all_rounds() {
         done
     done
 }
+if [[ -n $modes ]]; then
+    compare_modes
+    exit
+fi
 # Reads first, then what writes.
 all_rounds reads "read-64 64 1 100" "read-256 256 1 100" "read-64x16 64 16 100"
 all_rounds writes "write-1 1 1 0" "write-64 64 1 0" "write-256 256 1 0" "write-64x16 64 16 0" "mix-64 64 1 50"

@@ -4,7 +4,8 @@
 """levels.py PORT,… PID,… ROUNDS DEPTH [WORD]
 
 Reads 1,000 keys through all nodes in turn, DEPTH commands under way. All kinds, or those with WORD in their names, take turns in each round. Prints microseconds for a read, of
-all nodes together: the lower quartile of the rounds, the median, and the range."""
+all nodes together: the lower quartile of the rounds, the median, and the range; for receipts the median of what they
+added within a round."""
 import os
 import socket
 import statistics
@@ -63,16 +64,18 @@ def main():
     kinds = {kind: first for kind, first in kinds.items() if sys.argv[5:] == [] or sys.argv[5] in kind}
     took = {kind: [] for kind in kinds}
     for n in range(rounds + 1):
-        for kind, first in kinds.items():
+        for kind, first in list(kinds.items())[::1 if n % 2 else -1]:  # no kind always follows the same one
             count = READS // (4 if kind in ASK_LEADER else 1) // len(ports)
             before = cpu_ns(pids)
             for port in ports:
                 read_keys(port, count, depth, first)
             if n != 0:  # the first one warms up
                 took[kind].append((cpu_ns(pids) - before) / count / len(ports) / 1000)
-    for kind, t in took.items():
-        t.sort()
-        print(f"| {kind} | {t[len(t) // 4]:.2f} | {statistics.median(t):.2f} | {t[0]:.2f} to {t[-1]:.2f} |")
+    print("| read: CPU us | lower quartile | median | rounds | receipts add |\n| --- | --- | --- | --- | --- |")
+    for kind, each in took.items():
+        t, plain = sorted(each), kind.removesuffix(", with receipts")
+        added = f"{statistics.median(a / b - 1 for a, b in zip(each, took[plain])):+.1%}" if plain != kind and plain in took else ""
+        print(f"| {kind} | {t[len(t) // 4]:.2f} | {statistics.median(t):.2f} | {t[0]:.2f} to {t[-1]:.2f} | {added} |")
 
 
 if __name__ == "__main__":

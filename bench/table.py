@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""table.py RESULTS.jsonl: the table of bench/compare.sh, in Markdown. Figures are medians of rounds."""
+"""table.py RESULTS.jsonl [--modes]: the table of bench/compare.sh, in Markdown. Figures are medians of rounds."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import sys
@@ -105,6 +105,22 @@ def print_load(x, row, title):
         title = ""
 
 
+def print_modes(x):
+    line("writes", "1 client: p50 ms", "p99 ms", "64 clients: a second", "rounds", "p50 ms", "p99 ms", "CPU us a write", "note")
+    line(*["---"] * 9)
+    rows = ("write-1", "write-64")
+    for column in dict.fromkeys(r["column"] for r in x.all if r["row"] in rows):
+        def latencies(row):
+            return [ms(x.value(row, column, "result", "all", p)) if x.good(row, column) else "" for p in ("p50_us", "p99_us")]
+        runs = x.good("write-64", column)
+        rates = [r["result"]["all"]["per_second"] for r in runs] or [0]
+        cpu_us = [r["server_cores"] / rate * 1e6 for r, rate in zip(runs, rates)] or [0]
+        bad = [failure(r) for row in rows for r in x.of(row, column) if r not in x.good(row, column)]
+        line(NAMES.get(column, column.replace("cairn-", "Cairn, ")), *latencies("write-1"), f"{median(rates):,.0f}",
+             f"{min(rates):,.0f} to {max(rates):,.0f}", *latencies("write-64"), f"{median(cpu_us):.0f}",
+             f"{len(bad)} runs failed: {bad[-1]}" if bad else "")
+
+
 def print_figure(title, values, show, target=None):
     """values: system to (figure, note); less is better. target: what Cairn's figure must be below."""
     cairn = values.get("cairn")
@@ -165,6 +181,9 @@ def main():
     for r in x.of("failed"):
         print(f"**{NAMES[r['system']]}: {r['error']}**")
     print()
+    if sys.argv[2:] == ["--modes"]:
+        print_modes(x)
+        return
     line("measured", "system", "figure", "p50 ms", "p99 ms", "cores: servers / generator", "times", "target", "rounds", "note")
     line(*["---"] * 10)
     for row, title in LOADS:
