@@ -156,8 +156,8 @@ static void take_item(struct sim_multis *all, const char *command, const struct 
     } else if (is_of(command, "SIBLINGS v", &key)) {
         for (size_t i = 2; i < n; i++) mark(all, &all->values, t[i].text); /* behind the context */
     } else if (is_of(command, "CONFLICTS v", &key)) {
-        for (size_t i = 3; i < n; i += 4) mark(all, &all->values, t[i].text); /* *3, when, value, field */
-        all->counters.conflicts += (n - 1) / 4;
+        for (size_t i = 3; i < n; i += 5) mark(all, &all->values, t[i].text); /* *4, when, value, field, type */
+        all->counters.conflicts += (n - 1) / 5;
     } else if (is_of(command, "GET c", &key)) {
         all->totals[key] = 0;
         (void)bytes_to_i64(t[0].text, &all->totals[key]);

@@ -1,7 +1,7 @@
 /* crdt.c - see crdt.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   nothing (never written), or: format u8 (1) | actors u8 | actors × (actor varint, ts u64), by actor
+ *   nothing (never written), or: format u8 (2) | actors u8 | actors × (actor varint, ts u64), by actor
  *   | entries, by kind, name and dot: kind u8, actor u8 (its place above), ts u64, lp name, lp value */
 #include "model/crdt.h"
 
@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 
-enum { FORMAT = 1, LOST_NAME = 16 };
+enum { FORMAT = 2, LOST_KIND_AT = 16, LOST_NAME = 17 };
 
 int crdt_dot_compare(const struct crdt_dot *a, const struct crdt_dot *b)
 {
@@ -72,19 +72,35 @@ static bool fits(uint8_t kind, struct bytes name, struct bytes value)
     case CRDT_MEMBER: return value.n == 0;
     case CRDT_FIELD: return true;
     case CRDT_FLAG: return name.n == 0 && value.n == 0;
-    case CRDT_LOST: return name.n >= LOST_NAME;
     default: return false;
     }
 }
 
+struct crdt_entry crdt_lost(const struct crdt_entry *e)
+{
+    ASSERT(e->kind == CRDT_LOST && e->name.n >= LOST_NAME);
+    const uint8_t *p = e->name.p;
+    return (struct crdt_entry){
+        p[LOST_KIND_AT], {get_be64(p), get_be64(p + 8)}, bytes_of(p + LOST_NAME, e->name.n - LOST_NAME), e->value};
+}
+
+static bool lost_fits(const struct crdt_entry *e)
+{
+    if (e->name.n < LOST_NAME) return false;
+    const struct crdt_entry was = crdt_lost(e);
+    bool counts = was.kind == CRDT_LOST;
+    return counts == (was.dot.ts == 0) && fits(counts ? CRDT_COUNT : was.kind, was.name, was.value);
+}
+
 static bool entry_valid(const struct crdt *c, const struct crdt_entry *e)
 {
-    return fits(e->kind, e->name, e->value) && e->dot.ts != 0 && crdt_has_seen(c, &e->dot);
+    return (e->kind == CRDT_LOST ? lost_fits(e) : fits(e->kind, e->name, e->value)) && e->dot.ts != 0 &&
+           crdt_has_seen(c, &e->dot);
 }
 
 static bool change_valid(const struct crdt_change *change)
 {
-    if (!change->removes) return change->kind != CRDT_LOST && fits(change->kind, change->name, change->value);
+    if (!change->removes) return fits(change->kind, change->name, change->value);
     return change->kind >= CRDT_VALUE && change->kind <= CRDT_LOST;
 }
 
@@ -281,6 +297,7 @@ static void lose(struct making *m, const struct crdt_entry *e, size_t bytes)
     size_t at = m->names.n;
     buf_put_be64(&m->names, e->dot.ts);
     buf_put_be64(&m->names, e->dot.actor);
+    buf_put_u8(&m->names, e->kind);
     buf_put_bytes(&m->names, e->name);
     const struct bytes name = bytes_of(m->names.p + at, m->names.n - at);
     keep_lost(m, &(struct crdt_entry){CRDT_LOST, m->w->dot, name, e->value});
@@ -288,11 +305,24 @@ static void lose(struct making *m, const struct crdt_entry *e, size_t bytes)
 
 static int by_order(const void *a, const void *b) { return compare(a, b); }
 
-/* Of the latest conflicts so many are kept; these are the last entries, by time. */
+/* Of the latest conflicts so many are kept; these are the last entries, by time. The others become one entry that counts them. */
 static void put_lost(struct making *m)
 {
+    static const uint8_t name[LOST_NAME] = {[LOST_KIND_AT] = CRDT_LOST}; /* it sorts first */
+    uint8_t value[8];
+    uint64_t dropped = 0;
+    size_t i = 0;
     if (m->lost_count > 1) qsort(m->lost, m->lost_count, sizeof *m->lost, by_order);
-    for (size_t i = m->lost_count - MIN(m->lost_count, CRDT_LOST_MAX); i < m->lost_count; i++)
+    for (; m->lost_count > CRDT_LOST_MAX && i < m->lost_count; i++) {
+        bool counts = crdt_lost(&m->lost[i]).kind == CRDT_LOST;
+        if (!counts && m->lost_count - i < CRDT_LOST_MAX) break;
+        /* Concurrent counts have their past in common: their sum would double with each merge. */
+        dropped = counts ? MAX(dropped, get_u64(m->lost[i].value.p)) : dropped + 1;
+    }
+    put_u64(value, dropped);
+    const struct crdt_entry count = {CRDT_LOST, m->w->dot, bytes_of(name, sizeof name), bytes_of(value, sizeof value)};
+    if (i != 0) put_entry(&m->seen, &count, m->out);
+    for (; i < m->lost_count; i++)
         if (i + 1 == m->lost_count || compare(&m->lost[i], &m->lost[i + 1]) != 0)
             put_entry(&m->seen, &m->lost[i], m->out);
 }
@@ -329,9 +359,9 @@ static int64_t merge_changes(struct making *m, struct bytes in)
             differ += change->removes ? 1 : -1;
         }
         bool valued = e.kind == CRDT_VALUE || e.kind == CRDT_FIELD;
-        bool hidden = e.kind != shown || (more && compare_names(&e, &next) == 0);
+        bool hidden = (e.kind != shown && e.kind != CRDT_LOST) || (valued && more && compare_names(&e, &next) == 0);
         if (supersedes(m->w, change, &e)) {
-            if (hidden && valued && m->w->shown == NULL && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
+            if (hidden && m->w->shown == NULL && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
         } else if (e.kind == CRDT_LOST) {
             keep_lost(m, &e);
         } else {

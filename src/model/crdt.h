@@ -11,8 +11,9 @@
  *               field    of a map, with a value that is as above
  *               flag     as a member without a name: set and cleared at once, it is set
  *             Merging takes nothing away that nobody has seen. Which sibling is shown is the reader's matter: the newest dot (last
- *             writer wins), or all. A write that supersedes a value which nobody may have been shown, as a newer sibling or
- *             something of another kind was there, keeps it as a *lost* entry: the conflict record, of the latest CRDT_LOST_MAX.
+ *             writer wins), or all. A write that supersedes an entry which nobody may have been shown, as a newer sibling or
+ *             something of another kind was there, keeps it as a *lost* entry: the conflict record, of the latest CRDT_LOST_MAX
+ *             and a count of the older ones.
  * Actors:     replicas, by ids that are never given again: not even to the same replica, once it has lost anything. An actor makes its
  *             writes one after another, each from all it has, and keeps the value before it sends it.
  * Encoding:   equal values have equal bytes, so replicas can be compared by hashes. Borrowed by whoever reads it.
@@ -42,7 +43,7 @@ struct crdt_dot {
 struct crdt_entry {
     uint8_t kind; /* enum crdt_kind */
     struct crdt_dot dot;
-    struct bytes name;  /* of a member or field; CRDT_LOST: BE: its ts u64, its actor u64, then a field's name */
+    struct bytes name;  /* of a member or field; CRDT_LOST: BE: its ts u64, its actor u64, its kind u8, its name */
     struct bytes value; /* of a value or field; a count: i64, 8 bytes */
 };
 
@@ -54,6 +55,8 @@ struct crdt {
 };
 bool crdt_read(struct bytes in, struct crdt *out); /* no bytes: never written */
 bool crdt_next(struct crdt *c, struct crdt_entry *out);
+/* The entry that a CRDT_LOST one was. Of kind CRDT_LOST again: its value, as a count's, says how many the record had no room for. */
+struct crdt_entry crdt_lost(const struct crdt_entry *e);
 bool crdt_has_seen(const struct crdt *c, const struct crdt_dot *dot);
 int crdt_dot_compare(const struct crdt_dot *a, const struct crdt_dot *b); /* by time, then actor */
 

@@ -232,6 +232,31 @@ static void test_kinds(void **state)
     assert_false(crdt_conflicts(buf_view(&w.at[0])));
 }
 
+/* The other way round: what a newer plain value hid is recorded, whatever its kind; beyond the record's room it is counted. */
+static void test_hidden_kinds(void **state)
+{
+    enum { MEMBERS = CRDT_LOST_MAX + 10 };
+    unsigned kinds[CRDT_LOST + 1] = {0};
+    struct crdt c;
+    reset();
+    for (unsigned i = 0; i < MEMBERS; i++) member(0, (const char[]){(char)('0' + i), 0}, false);
+    w.clock[1] = w.clock[2] = 1000;
+    add(1, 5);
+    change(2, (struct crdt_change){.kind = CRDT_FLAG});
+    w.clock[3] = 2000;
+    put(3, "newest");
+    for (unsigned i = 0; i < 3; i++) pull(3, i);
+    put(3, "next");
+    put(3, "last");
+    assert_true(crdt_read(buf_view(&w.at[3]), &c));
+    for (struct crdt_entry e; crdt_next(&c, &e);)
+        if (e.kind == CRDT_LOST)
+            kinds[crdt_lost(&e).kind] += crdt_lost(&e).kind == CRDT_LOST ? (unsigned)get_u64(e.value.p) : 1;
+    assert_true(kinds[CRDT_VALUE] == 0 && kinds[CRDT_COUNT] == 1 && kinds[CRDT_FLAG] == 1);
+    assert_int_equal(kinds[CRDT_MEMBER] + kinds[CRDT_LOST], MEMBERS);
+    assert_int_equal(crdt_count(buf_view(&w.at[3]), CRDT_LOST), CRDT_LOST_MAX);
+}
+
 /* Many changes at once do what they do one after another. */
 static void test_many_at_once(void **state)
 {
@@ -349,9 +374,9 @@ static int clean(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_values), cmocka_unit_test(test_sets_and_flags),
-                                       cmocka_unit_test(test_counts), cmocka_unit_test(test_maps),
-                                       cmocka_unit_test(test_kinds),  cmocka_unit_test(test_many_at_once),
-                                       cmocka_unit_test(test_random), cmocka_unit_test(test_mutations)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_values),       cmocka_unit_test(test_sets_and_flags), cmocka_unit_test(test_counts),
+        cmocka_unit_test(test_maps),         cmocka_unit_test(test_kinds),          cmocka_unit_test(test_many_at_once),
+        cmocka_unit_test(test_hidden_kinds), cmocka_unit_test(test_random),         cmocka_unit_test(test_mutations)};
     return cmocka_run_group_tests(tests, NULL, clean);
 }

@@ -194,6 +194,7 @@ static void end_first(struct seat *s, enum status st, struct bytes result, const
     s->again_ns = 0;
     env_timer_stop(&s->timer);
     r->consistency.got = (struct receipt){.level = LEVEL_STRONG,
+                                          .coordinator = true,
                                           .copies = r->kind == REQUEST_WRITE ? s->client.proposer.quorums.set[0].accept
                                                                              : 0,
                                           .node_id = gate_self(a->gate),

@@ -89,6 +89,11 @@ bool level_valid(const struct level *l)
            (l->kind == LEVEL_BOUNDED || (l->within_ns == 0 && l->entries == 0));
 }
 
+const char *receipt_role(const struct receipt *r)
+{
+    return r->coordinator ? "coordinator" : r->follower ? "follower" : "leader";
+}
+
 void receipt_show(const struct receipt *r, const struct level *asked, char *out, size_t max)
 {
     char wanted[LEVEL_TEXT_MAX], got[LEVEL_TEXT_MAX], stale[24] = "unknown";
@@ -99,7 +104,7 @@ void receipt_show(const struct receipt *r, const struct level *asked, char *out,
     if (r->stale_ns != UINT64_MAX)
         snprintf(stale, sizeof stale, "%llu", (unsigned long long)((r->stale_ns + NS_PER_MS - 1) / NS_PER_MS));
     snprintf(out, max, "asked=%s; got=%s; node=%llu; role=%s; timestamp=%llu; stale-ms=%s", wanted, got,
-             (unsigned long long)r->node_id, r->follower ? "follower" : "leader", (unsigned long long)r->ts, stale);
+             (unsigned long long)r->node_id, receipt_role(r), (unsigned long long)r->ts, stale);
 }
 
 /* ---- what replication gives ---- */

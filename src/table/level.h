@@ -58,6 +58,7 @@ enum status level_given(enum replication by, const struct level *l, struct error
 struct receipt {
     uint8_t level;    /* enum level_kind */
     bool follower;    /* who answered does not lead the partition */
+    bool coordinator; /* … coordinated a request to a multi table, where nobody leads */
     uint8_t copies;   /* of a write: so many disks had it when it was answered; 0: of a read */
     uint64_t node_id; /* who answered */
     hlc_t
@@ -66,6 +67,7 @@ struct receipt {
         stale_ns; /* what was read was the newest at most so long before it was answered; UINT64_MAX: nobody knows */
 };
 
+const char *receipt_role(const struct receipt *r);
 /* For people and headers: "asked=bounded:1s; got=strong; node=2; role=leader; timestamp=…; stale-ms=0". */
 void receipt_show(const struct receipt *r, const struct level *asked, char *out, size_t max);
 

@@ -853,7 +853,8 @@ void cmd_at(struct resp_conn *c, const struct bytes *argv, size_t argc)
     const struct command *command = command_find(argv[2]);
     if (level_parse(argv[1], &level, &err) != ST_OK) {
         resp_put_errorf(resp_conn_out(c), "ERR %s", err.text);
-    } else if (command != NULL && command->scope != SCOPE_SLOT && command->scope != SCOPE_FANOUT) {
+    } else if (command != NULL && command->scope != SCOPE_SLOT && command->scope != SCOPE_FANOUT &&
+               (command->scope != SCOPE_DOOR || resp_door_handler(command)->run != cmd_multi_key)) {
         resp_put_errorf(resp_conn_out(c), "ERR AT is for commands with keys, not for '%s'", command->name);
     } else {
         c->session.once = &level;

@@ -132,7 +132,7 @@ static void put_who(const struct resp_receipt *is, struct buf *out)
     resp_put_bulk_str(out, "node");
     resp_put_int(out, got->node_id != UINT64_MAX ? (int64_t)got->node_id : -1);
     resp_put_bulk_str(out, "role");
-    resp_put_bulk_str(out, got->follower ? "follower" : "leader");
+    resp_put_bulk_str(out, receipt_role(got));
     resp_put_bulk_str(out, "timestamp");
 }
 
@@ -156,8 +156,8 @@ enum { RECEIPT_PAIRS = 6 };
 static bool same_who(const struct resp_receipt *a, const struct resp_receipt *b)
 {
     return a->got.node_id == b->got.node_id && a->got.follower == b->got.follower && a->got.level == b->got.level &&
-           a->write == b->write && a->asked.kind == b->asked.kind && a->asked.within_ns == b->asked.within_ns &&
-           a->asked.entries == b->asked.entries;
+           a->got.coordinator == b->got.coordinator && a->write == b->write && a->asked.kind == b->asked.kind &&
+           a->asked.within_ns == b->asked.within_ns && a->asked.entries == b->asked.entries;
 }
 
 /* Reads of a partition have the same receipt until its next write, or the next millisecond; then only its end changes. */

@@ -128,25 +128,25 @@ static void put_siblings(struct bytes value, struct buf *out)
     buf_deinit(&hex);
 }
 
-/* A lost entry's name: when it was written, by whom, and of a hash its field. */
-enum { LOST_FIELD_AT = 16 };
-static struct bytes lost_field(const struct crdt_entry *e)
-{
-    return bytes_of(e->name.p + LOST_FIELD_AT, e->name.n - LOST_FIELD_AT);
-}
-
-/* Of each that lost: when it was written (ms since 1970), its value, and of a hash its field. */
+/* Of each that lost: when it was written (ms since 1970), its value, its field or member, and its type. */
 static void put_conflicts(struct bytes value, struct buf *out)
 {
+    static const char *const types[] = {[CRDT_VALUE] = "string", [CRDT_COUNT] = "counter", [CRDT_MEMBER] = "set",
+                                        [CRDT_FIELD] = "hash",   [CRDT_FLAG] = "flag",     [CRDT_LOST] = "dropped"};
     struct crdt c;
+    char text[24];
     (void)crdt_read(value, &c);
     resp_put_array(out, crdt_count(value, CRDT_LOST));
     for (struct crdt_entry e; crdt_next(&c, &e);) {
         if (e.kind != CRDT_LOST) continue;
-        resp_put_array(out, 3);
-        resp_put_int(out, (int64_t)hlc_ms(get_be64(e.name.p)));
+        e = crdt_lost(&e);
+        if (e.kind == CRDT_COUNT || e.kind == CRDT_LOST)
+            e.value = bytes_of(text, i64_to_text((int64_t)get_u64(e.value.p), text));
+        resp_put_array(out, 4);
+        resp_put_int(out, (int64_t)hlc_ms(e.dot.ts));
         resp_put_bulk(out, e.value);
-        resp_put_bulk(out, lost_field(&e));
+        resp_put_bulk(out, e.name);
+        resp_put_bulk_str(out, types[e.kind]);
     }
 }
 
@@ -213,6 +213,7 @@ static void end_receipt(struct asked *a, const struct multi_answer *got)
     is->asked = a->level;
     if (got->status == ST_OK && !got->refused)
         is->got = (struct receipt){.level = a->level.kind,
+                                   .coordinator = true,
                                    .copies = (uint8_t)got->copies,
                                    .node_id = gate_self(cmd->door->gate),
                                    .ts = got->ts,
@@ -254,16 +255,16 @@ static void on_lost(void *ctx, const struct multi_answer *got)
     }
     (void)crdt_read(got->value, &c);
     while (left != 0 && crdt_next(&c, &e)) left -= e.kind == CRDT_LOST;
-    if (left != 0) {
+    if (left != 0 || crdt_lost(&e).kind == CRDT_LOST) {
         resp_put_errorf(&a->cmd->reply, "ERR there is no conflict %llu of this key: CONFLICTS lists them, from 1",
                         (unsigned long long)a->number);
         end(a);
         return;
     }
     struct error err;
-    struct bytes field = lost_field(&e);
-    bool plain = field.n == 0 && crdt_kind(got->value) != CRDT_FIELD;
-    const struct crdt_change again = {.kind = plain ? CRDT_VALUE : CRDT_FIELD, .name = field, .value = e.value};
+    e = crdt_lost(&e);
+    bool plain = e.kind == CRDT_VALUE;
+    const struct crdt_change again = {.kind = e.kind, .name = e.name, .value = e.value};
     const struct kv_merge_write w = {.changes = &again,
                                      .count = 1,
                                      .how = plain && a->conflicts == CONFLICTS_SIBLINGS ? KV_MERGE_ALONE

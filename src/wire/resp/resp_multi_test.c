@@ -114,12 +114,12 @@ static void test_conflicts(void **state)
     while (b.gate.waiting_count != 0) fake_gate_answer(&b.gate, 0, ST_UNAVAILABLE, false);
     assert_said(s, "+OK\r\n");
     /* Whoever asks all sees both; the newer one is shown. The next write records the other. */
-    ask_all(&b, s, "at all siblings k\r\n", "-ERR AT is for commands with keys, not for 'siblings'\r\n");
+    assert_answer(&b, s, "at all siblings k\r\n", "*3\r\n$", "\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask_all(&b, s, "consistency all\r\nget k\r\n", "+OK\r\n$1\r\nb\r\n");
     assert_answer(&b, s, "siblings k\r\n", "*3\r\n$", "\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask_all(&b, s, "set k c get\r\n", "$1\r\nb\r\n");
     assert_answer(&b, s, "siblings k\r\n", "*2\r\n$", "\r\n$1\r\nc\r\n");
-    assert_answer(&b, s, "conflicts k\r\n", "*1\r\n*3\r\n:", "$1\r\na\r\n$0\r\n\r\n");
+    assert_answer(&b, s, "conflicts k\r\n", "*1\r\n*4\r\n:", "$1\r\na\r\n$0\r\n\r\n$6\r\nstring\r\n");
     ask_all(&b, s, "conflicts k replay 2\r\n",
             "-ERR there is no conflict 2 of this key: CONFLICTS lists them, from 1\r\n");
     ask_all(&b, s, "conflicts k replay\r\n",
@@ -146,21 +146,39 @@ static void write_two(struct bed *b, struct fake_stream *s)
     ask_all(b, s, "consistency all\r\n", "+OK\r\n");
 }
 
+/* Two writes, the second at a replica that has not seen the first. */
+static void write_apart(struct bed *b, struct fake_stream *s, const char *first, const char *second)
+{
+    say(s, first);
+    fake_settle(&b->env);
+    fake_gate_answer(&b->gate, 0, ST_OK, true);
+    lose(b, 1);
+    lose(b, 2);
+    say(s, second);
+    fake_settle(&b->env);
+    lose(b, 0);
+    settle_all(b);
+}
+
+/* A counter that a concurrent SET hid is recorded, and can be had back. */
+static void test_hidden_counter(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    write_apart(&b, s, "at one incrby k 42\r\n", "at one set k v\r\n");
+    assert_said(s, ":42\r\n+OK\r\n");
+    assert_answer(&b, s, "at all del k\r\nconflicts k\r\n", ":1\r\n*1\r\n*4\r\n", "42\r\n$0\r\n\r\n$7\r\ncounter\r\n");
+    ask_all(&b, s, "conflicts k replay 1\r\nincr k\r\n", "+OK\r\n:43\r\n");
+    end(&b, s);
+}
+
 /* Set on one replica while another clears it later, unaware of that: it is set. */
 static void test_flags(void **state)
 {
     struct bed b;
     struct fake_stream *s = begin(&b);
     ask_all(&b, s, "table alter m conflicts merge\r\ngetbit f 0\r\nsetbit f 0 1\r\n", "+OK\r\n:0\r\n:0\r\n");
-    say(s, "at one setbit f 0 1\r\n");
-    fake_settle(&b.env);
-    fake_gate_answer(&b.gate, 0, ST_OK, true);
-    lose(&b, 1);
-    lose(&b, 2);
-    say(s, "at one setbit f 0 0\r\n");
-    fake_settle(&b.env);
-    lose(&b, 0);
-    settle_all(&b);
+    write_apart(&b, s, "at one setbit f 0 1\r\n", "at one setbit f 0 0\r\n");
     assert_said(s, ":1\r\n:1\r\n");
     ask_all(&b, s, "at all getbit f 0\r\nat all get f\r\n", ":1\r\n$1\r\n\x80\r\n");
     ask_all(&b, s, "setbit f 0 0\r\nat all getbit f 0\r\nsetbit f 0 0\r\n", ":1\r\n:0\r\n:0\r\n");
@@ -283,9 +301,9 @@ static void test_too_few(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),         cmocka_unit_test(test_conflicts),
-                                       cmocka_unit_test(test_too_few),       cmocka_unit_test(test_flags),
-                                       cmocka_unit_test(test_paxos_quorums), cmocka_unit_test(test_policies),
-                                       cmocka_unit_test(test_fences),        cmocka_unit_test(test_first_command)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts), cmocka_unit_test(test_too_few),
+        cmocka_unit_test(test_hidden_counter), cmocka_unit_test(test_flags),     cmocka_unit_test(test_paxos_quorums),
+        cmocka_unit_test(test_policies),       cmocka_unit_test(test_fences),    cmocka_unit_test(test_first_command)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
