@@ -41,6 +41,7 @@ struct shard {
     size_t host_count;
     bool opened;             /* and may have replicas */
     struct catalog *catalog; /* as last published here: where requests go, and what leaders do */
+    uint64_t new_replicas;   /* next_replica of the first one that knew of this start; 0: none yet */
     struct catalog *saved;   /* the last of them that is on disk: which replicas are here */
     struct clock_guard clock;
     struct env_timer tick;

@@ -495,6 +495,8 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .from_split = p->parent != 0,
                                 .reshaped = p->gained != 0};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
+    spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
+    if (p->recovered.replica_id == 0) spec.term_min = p->recovered.epoch; /* rises by CATALOG_RECOVERY_JUMP */
     want_acks(table, &first); /* for its first write; if they were altered since, the log tells */
     enum status st = host_open_replica(h, &spec, &err);
     if (st == ST_EXISTS) host_drop_replica(h, p->id); /* an older replica of the partition: it has to go first */
@@ -683,6 +685,9 @@ void shard_set_catalog(struct shard *s, void *arg)
     bound_copies(s);
     if (MUTATION("replicas_by_unsaved_catalog")) reconcile_replicas(s);
     const struct catalog_node *self = catalog_node(c, s->node->identity.node_id);
+    if (s->new_replicas == 0 && self != NULL &&
+        lineage_compare(&s->node->identity.lineage, self->incarnation) == LINEAGE_SAME)
+        s->new_replicas = c->next_replica;
     if (s->index == 0 && self != NULL) node_judge(s->node, self->incarnation);
     /* Until its groups have left it behind its copies count: entries may be on it and on one more only. */
     if (s->index == 0 && self != NULL && self->state == NODE_REMOVED && !holds_copies(c, self->id))

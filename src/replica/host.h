@@ -118,6 +118,9 @@ struct replica_spec {
     bool reshaped;         /* it got places since it was founded: its log from the beginning is for nobody new */
     bool closed;           /* only if it has rows here: its neighbour is to take them over */
     const struct raft_config *first_config;
+    /* A group that replaces a lost one starts above that one's terms: gates and the planner ignore leaders of older terms. */
+    uint64_t term_min;
+    bool is_new; /* its id was given after this node started: whatever the log had lost by then was not its own */
 };
 enum status host_open_replica(struct host *h, const struct replica_spec *spec, struct error *err);
 size_t host_opening(const struct host *h); /* how many are being opened */

@@ -263,7 +263,7 @@ static enum status open_raft(struct host *h, struct replica *r, const struct rep
     if (r->applied == 0 && r->applied_config.n == 0 && spec->first_config != NULL)
         replica_set_applied_config(r, spec->first_config);
     replica_applied_config(r, &state.config);
-    if (on_disk == NULL && unknown != NULL) {
+    if (on_disk == NULL && unknown != NULL && !spec->is_new) {
         /* Records are gone and nothing says whose: this replica may have had some. As new it could vote a second time, and
          * a partition's first replica would take itself for the only voter of an empty group. */
         state.suspect = true;
@@ -277,6 +277,10 @@ static enum status open_raft(struct host *h, struct replica *r, const struct rep
         state.base_term = on_disk->base_term;
         state.suspect = on_disk->suspect;
         state.damaged = on_disk->damaged;
+    }
+    if (state.term < spec->term_min) {
+        state.term = spec->term_min;
+        state.vote = 0;
     }
     uint64_t last = on_disk != NULL ? on_disk->last_index : 0;
     if (r->applied < state.base_index && !state.damaged)
