@@ -205,13 +205,29 @@ bool admin_split_middle(struct sim_cluster *c, uint64_t partition_id)
     return once(c, "POST", "", "/api/partitions/split?id=%" PRIu64, partition_id);
 }
 
-/* Into another number of partitions; or what is under way is given up. */
+static const struct catalog_table *find_multi(const struct catalog *x)
+{
+    for (size_t i = 0; x != NULL && i < x->table_count; i++)
+        if (x->tables[i].is.by.kind == EVERYWHERE && x->tables[i].successor_of == 0) return &x->tables[i];
+    return NULL;
+}
+
+/* Into another number of partitions; or what is under way is given up. Of the multi table if there is one, which may get another number
+ * of replicas instead; else of the default table. */
 bool admin_repartition(struct sim_cluster *c)
 {
     struct rng *rng = world_rng(c->world);
-    char body[80];
-    if (rng_chance(rng, 4)) return once(c, "DELETE", "", "/api/repartition?name=default");
-    snprintf(body, sizeof body, "{\"name\": \"default\", \"partitions\": %u}", 1 + (unsigned)rng_below(rng, 8));
+    const struct catalog_table *multi = find_multi(cluster_catalog(c));
+    const char *name = multi != NULL ? multi->is.name : "default";
+    char body[160];
+    if (rng_chance(rng, 4)) return once(c, "DELETE", "", "/api/repartition?name=%s", name);
+    if (multi != NULL && !rng_chance(rng, 3)) {
+        snprintf(body, sizeof body, "{\"name\": \"%s\", \"replicas\": %u%s}", name,
+                 1 + (unsigned)rng_below(rng, MIN(cluster_members(c), 5)),
+                 definition_agrees(&multi->is) ? ", \"quorums\": \"majority\"" : "");
+        return once(c, "PATCH", body, "/api/tables");
+    }
+    snprintf(body, sizeof body, "{\"name\": \"%s\", \"partitions\": %u}", name, 1 + (unsigned)rng_below(rng, 8));
     return once(c, "POST", body, "/api/repartition");
 }
 

@@ -1,4 +1,5 @@
 /* alter_test.c - a table becomes a multi table, and one with leaders again; what can't be there is named, and changes nothing.
+ * A multi table gets other numbers of replicas and partitions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/rig_test_util.h"
 #include "sim/talk_test_util.h"
@@ -9,6 +10,18 @@ struct bed {
     struct world *w;
     struct talk t[NODES + 1];
 };
+
+static void begin(struct bed *b, uint64_t seed)
+{
+    *b = (struct bed){.w = world_new(seed)};
+    struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 2};
+    struct sim_cluster *c = sim_cluster_new(b->w, &options);
+    world_run(b->w, 8 * NS_PER_S);
+    assert_true(sim_cluster_ready(c));
+    for (unsigned i = 0; i < NODES; i++) b->t[i].address = sim_cluster_addresses(c)[i];
+    world_start(world_node_new(b->w, "client"), 1, talk_main, b->t);
+    world_run(b->w, NS_PER_S);
+}
 
 static void expect(struct bed *b, unsigned node, const char *command, const char *answer)
 {
@@ -39,14 +52,8 @@ static void write_at_once(struct bed *b)
 static void test_there_and_back(void **state)
 {
     for (uint64_t seed = 1; seed <= 2; seed++) {
-        struct bed b = {.w = world_new(seed)};
-        struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 2};
-        struct sim_cluster *c = sim_cluster_new(b.w, &options);
-        world_run(b.w, 8 * NS_PER_S);
-        assert_true(sim_cluster_ready(c));
-        for (unsigned i = 0; i < NODES; i++) b.t[i].address = sim_cluster_addresses(c)[i];
-        world_start(world_node_new(b.w, "client"), 1, talk_main, b.t);
-        world_run(b.w, NS_PER_S);
+        struct bed b;
+        begin(&b, seed);
         expect(&b, 0, "TABLE CREATE t PARTITIONS 3", "+OK\r\n");
         for (unsigned i = 0; i < NODES; i++) expect(&b, i, "TABLE USE t", "+OK\r\n");
         expect(&b, 0, "SET n 5", "+OK\r\n");
@@ -72,8 +79,55 @@ static void test_there_and_back(void **state)
     }
 }
 
+enum { KEYS = 600 /* more than a page in each of two sets */ };
+
+static void count_up(struct bed *b, unsigned keys, const char *answer)
+{
+    for (unsigned i = 0; i < keys; i++) assert_string_equal(ask(b->w, &b->t[i % NODES], "INCR k%u", i), answer);
+}
+
+/* Siblings, counters and deletions stay what they are. */
+static void test_other_sets(void **state)
+{
+    struct bed b;
+    begin(&b, 1);
+    expect(&b, 0, "TABLE CREATE t REPLICATION multi REPLICAS 2 CONFLICTS siblings", "+OK\r\n");
+    for (unsigned i = 0; i < NODES; i++) expect(&b, i, "TABLE USE t", "+OK\r\n");
+    count_up(&b, KEYS, ":1\r\n");
+    write_at_once(&b);
+    expect(&b, 0, "DEL k599", ":1\r\n");
+    alter(&b, "TABLE ALTER t REPLICAS 3", "replicas\r\n$1\r\n3\r\n");
+    expect(&b, 1, "DBSIZE", ":600\r\n");
+    world_run(b.w, AGAIN_S * NS_PER_S);
+    alter(&b, "TABLE REPARTITION t PARTITIONS 5", "partitions\r\n$1\r\n5\r\n");
+    for (unsigned i = 0; i < NODES; i++) expect(&b, i, "CONSISTENCY one", "+OK\r\n");
+    expect(&b, 2, "DBSIZE", ":600\r\n");
+    expect(&b, 2, "GET v", "-CONFLICT 2 values were written at once: SIBLINGS shows them\r\n");
+    count_up(&b, KEYS - 1, ":2\r\n");
+    world_free(b.w);
+}
+
+/* Registers go through two handovers without being touched in between; one is longer than a row. */
+static void test_other_acceptors(void **state)
+{
+    struct bed b;
+    begin(&b, 1);
+    expect(&b, 0, "TABLE CREATE t REPLICATION multi REPLICAS 1 CONFLICTS paxos:fast", "+OK\r\n");
+    for (unsigned i = 0; i < NODES; i++) expect(&b, i, "TABLE USE t", "+OK\r\n");
+    count_up(&b, 30, ":1\r\n");
+    expect(&b, 0, "SETRANGE long 199999 x", ":200000\r\n");
+    alter(&b, "TABLE ALTER t REPLICAS 3 QUORUMS prepare:1,accept:3", "prepare:1,accept:3");
+    world_run(b.w, AGAIN_S * NS_PER_S);
+    assert_int_equal(ask(b.w, &b.t[0], "TABLE ALTER t REPLICAS 2", 0)[0], '-'); /* fewer than have to accept */
+    alter(&b, "TABLE REPARTITION t PARTITIONS 3", "partitions\r\n$1\r\n3\r\n");
+    count_up(&b, 30, ":2\r\n");
+    expect(&b, 1, "APPEND long y", ":200001\r\n");
+    world_free(b.w);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_there_and_back)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_there_and_back), cmocka_unit_test(test_other_sets),
+                                       cmocka_unit_test(test_other_acceptors)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,7 +50,7 @@ enum sim_fault {
     FAULT_CORRUPT_FILE,   /* a sector of the identity or of the kept catalog rots */
     FAULT_CORRUPT_ENGINE, /* … of the engine's files */
     FAULT_SPLIT,          /* an operator splits a partition, or takes that back; over HTTP */
-    FAULT_REPARTITION,    /* … has the default table partitioned anew, or gives that up */
+    FAULT_REPARTITION,    /* … has a table partitioned anew, or gives that up */
     FAULT_MERGE,          /* … or has two merged */
     FAULT_DRAIN,          /* … drains a node, or takes that back */
     FAULT_COUNT

@@ -405,6 +405,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
         .count = 8, .think_ns = 23 * NS_PER_MS, .timeout_ns = 8 * NS_PER_S, .objects = 8, .ops_per_object = 60};
     enum sim_profile profile = o->profile_given ? o->profile : sim_profile_of_seed(o->seed);
     sim_profile_apply(profile, w, &cluster_options, &client_options);
+    bool alters = profile == PROFILE_MULTI && rng_chance(rng, 3);
+    if (alters) cluster_options.faults &= ~(1u << FAULT_REPARTITION); /* a table is handed over once a minute at most */
     if (o->nodes != 0) cluster_options.nodes = o->nodes;
     /* One copy of everything: damaged storage is beyond the budget. */
     if (cluster_options.nodes < 3 || o->beyond) cluster_options.faults &= ~DAMAGE_FAULTS;
@@ -455,7 +457,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                                                                 .address_count = client_options.address_count,
                                                                 .timeout_ns = client_options.timeout_ns,
                                                                 .history = history,
-                                                                .alters = rng_chance(world_rng(w), 3)});
+                                                                .alters = alters});
     struct others others = {streams, tables, levels, followers, locks, multis};
     bool clocks_right = !(cluster_options.faults & (1u << FAULT_CLOCK_JUMP | 1u << FAULT_CLOCK_DRIFT)) &&
                         profile != PROFILE_CLOCKS;

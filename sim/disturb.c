@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "replica/host_internal.h"
 #include "sim/cluster_internal.h"
+#include "sim/profile.h"
 
 static struct rng *rng_of(struct sim_cluster *c) { return world_rng(c->world); }
 
@@ -379,6 +380,10 @@ static void next_fault(void *ctx)
     c->planned = false;
     cluster_check_slots(c);
     if (!c->disturbing) return;
+    /* Handovers of replica sets are among what these profiles are for. */
+    bool of_sets = c->options.profile == PROFILE_MULTI || c->options.profile == PROFILE_PAXOS;
+    if (of_sets && c->options.faults >> FAULT_REPARTITION & 1 && rng_chance(rng_of(c), 12))
+        c->counters.faults[FAULT_REPARTITION] += admin_repartition(c);
     /* Rare ones once in a while only: they say much, but they also end what else would be seen. */
     static const uint8_t weights[FAULT_COUNT] = {8, 8, 2, 6, 6, 3, 4, 6, 3, 5, 3, 4, 2, 3, 3, 1,
                                                  2, 2, 3, 3, 2, 3, 2, 2, 2, 2, 2, 2, 6, 2, 6, 3};

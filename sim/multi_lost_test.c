@@ -17,22 +17,24 @@
 #include "sim/recovery.h"
 #include "table/place.h"
 
-enum { NODES = 5, REPLICAS = 3 };
+enum { NODES = 5, REPLICAS = 3, SETS = 2 };
 
 struct rig {
     struct world *w;
     struct sim_cluster *c;
-    struct sim_server *at[REPLICAS]; /* where the table's replicas are */
+    struct sim_server *at[SETS * REPLICAS]; /* where the table's replicas are */
+    uint64_t since;                         /* recoveries after this epoch are counted */
 };
 
-static void rig_init(struct rig *g, uint64_t seed)
+static void rig_init(struct rig *g, uint64_t seed, unsigned nodes)
 {
-    struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 1, .compare_ns = 300 * NS_PER_MS};
+    struct sim_cluster_options options = {
+        .nodes = nodes, .shards = 1, .partitions = SETS, .compare_ns = 300 * NS_PER_MS};
     *g = (struct rig){.w = world_new(seed)};
     g->c = sim_cluster_new(g->w, &options);
 }
 
-/* Finds the replicas of the clients' table. How many join? out_anew: so many began anew, now or before. */
+/* Finds the replicas of the clients' table. How many join? out_anew: so many began anew. */
 static unsigned look(struct rig *g, const char *table, unsigned *out_anew)
 {
     const struct catalog *c = cluster_catalog(g->c);
@@ -43,12 +45,19 @@ static unsigned look(struct rig *g, const char *table, unsigned *out_anew)
     *out_anew = 0;
     for (struct catalog_at at = {0}; catalog_each_of(c, t->rows, &at, &p); count++) {
         joining += catalog_joins(c, &p);
-        *out_anew += p.recovered.epoch != 0;
+        *out_anew += p.recovered.epoch > g->since;
         for (unsigned i = 0; p.count != 0 && i < g->c->count; i++)
             if (g->c->servers[i].node_id == store_addr_node(p.replicas[0].store)) g->at[count] = &g->c->servers[i];
     }
-    assert_int_equal(count, REPLICAS);
+    assert_int_equal(count, SETS * REPLICAS);
     return joining;
+}
+
+static unsigned replicas_on(const struct rig *g, const struct sim_server *s)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(g->at); i++) n += g->at[i] == s;
+    return n;
 }
 
 /* A replica's node is lost with its disk; people give it up, and another one takes the replica's place until it counts. */
@@ -56,21 +65,23 @@ static void replace(struct rig *g, const char *table, unsigned which)
 {
     struct recover_plan plan;
     char why[300] = "";
-    unsigned before, anew;
-    assert_int_equal(look(g, table, &before), 0);
+    unsigned anew;
+    assert_int_equal(look(g, table, &anew), 0);
+    g->since = cluster_catalog(g->c)->epoch;
     struct sim_server *lost = g->at[which];
+    unsigned had = replicas_on(g, lost);
     server_crash(lost, SIM_POWER_LOSS);
     lost->removal = REMOVAL_DONE;
     server_gone(lost);
     world_run(g->w, 3 * NS_PER_S); /* writes go on, on the two that are left */
     if (!sim_recover(g->c, false, &plan, why, sizeof why)) fail_msg("%s", why);
     assert_int_equal(plan.lost_count, 1);
-    assert_int_equal(plan.empty, 1);
+    assert_int_equal(plan.empty, had);
     recover_plan_deinit(&plan);
-    for (int i = 0; i < 600 && (look(g, table, &anew) != 0 || anew == before); i++) world_run(g->w, 100 * NS_PER_MS);
+    for (int i = 0; i < 600 && (look(g, table, &anew) != 0 || anew == 0); i++) world_run(g->w, 100 * NS_PER_MS);
     assert_int_equal(look(g, table, &anew), 0);
-    assert_int_equal(anew, before + 1);
-    assert_ptr_not_equal(g->at[which], lost);
+    assert_int_equal(anew, had);
+    assert_int_equal(replicas_on(g, lost), 0);
 }
 
 static void rig_deinit(struct rig *g)
@@ -106,10 +117,27 @@ static void end_well(struct rig *g, struct sim_multis *multis, uint64_t seed)
 static void replaced(uint64_t seed)
 {
     struct rig g;
-    rig_init(&g, seed);
+    rig_init(&g, seed, NODES);
     struct sim_multis *multis = begin_writing(&g);
+    unsigned anew;
+    assert_int_equal(look(&g, "multis", &anew), 0);
+    server_crash(g.at[0], SIM_KILL); /* so that it is lost in a later term than its first */
+    server_restart_later(g.at[0], 100 * NS_PER_MS);
+    world_run(g.w, 3 * NS_PER_S);
     replace(&g, "multis", 0);
     end_well(&g, multis, seed);
+}
+
+/* Near its end, which need not be in the last segment: that may be a spare one. */
+static void damage_log(struct sim_server *s)
+{
+    unsigned hits = 0;
+    for (unsigned segment = 16; segment != 0 && hits < 30; segment--) {
+        char name[40];
+        snprintf(name, sizeof name, "/log/%016x.seg", segment);
+        for (int i = 0; i < 60; i++) hits += sim_disk_corrupt_end(s->machine, name, 400, NULL, 0, NULL);
+    }
+    assert_true(hits >= 30);
 }
 
 /* The log of a replica goes bad, which nobody else has. What is left of it is not gone on from: the others fill a new one. */
@@ -117,24 +145,24 @@ static void damaged(uint64_t seed)
 {
     struct rig g;
     struct recover_plan plan;
-    char why[300] = "", path[256];
-    uint64_t offset;
+    char why[300] = "";
     unsigned anew;
-    rig_init(&g, seed);
+    rig_init(&g, seed, seed % 2 != 0 ? REPLICAS : NODES); /* with three nodes the new one shares the damaged log */
     struct sim_multis *multis = begin_writing(&g);
     assert_int_equal(look(&g, "multis", &anew), 0);
     server_crash(g.at[0], SIM_KILL);
     g.at[0]->damaged = true;
-    for (int i = 0; i < 60; i++) sim_disk_corrupt_end(g.at[0]->machine, "/log/", 400, path, sizeof path, &offset);
+    damage_log(g.at[0]);
     server_restart_later(g.at[0], 100 * NS_PER_MS);
     world_run(g.w, 5 * NS_PER_S);
     if (!sim_recover(g.c, false, &plan, why, sizeof why)) fail_msg("%s", why);
     assert_int_equal(plan.lost_count, 0);
-    assert_int_equal(plan.empty, 1);
+    size_t emptied = plan.empty;
+    assert_in_range(emptied, 1, replicas_on(&g, g.at[0]));
     recover_plan_deinit(&plan);
     for (int i = 0; i < 600 && (look(&g, "multis", &anew) != 0 || anew == 0); i++) world_run(g.w, 100 * NS_PER_MS);
     assert_int_equal(look(&g, "multis", &anew), 0);
-    assert_int_equal(anew, 1);
+    assert_int_equal(anew, emptied);
     end_well(&g, multis, seed);
 }
 
@@ -153,7 +181,7 @@ static bool agreed(uint64_t seed)
     struct rig g;
     struct history history = {0};
     struct history_sum sum = {0};
-    rig_init(&g, seed);
+    rig_init(&g, seed, NODES);
     struct sim_clients_options options = {.count = 6,
                                           .addresses = sim_cluster_addresses(g.c),
                                           .address_count = sim_cluster_address_count(g.c),

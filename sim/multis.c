@@ -26,7 +26,7 @@
 /* Before the first: till then a node may ask another replica than its own, as that did not answer; and all of them the same one. */
 #define QUIET_NS    (6 * NS_PER_S)
 
-enum step { NOTHING, CREATE, ADD, READ_SET, COUNT, SET, MAKE, DELETE, LOOK, ALTER, AUDIT };
+enum step { NOTHING, CREATE, ADD, READ_SET, COUNT, SET, MAKE, DELETE, LOOK, LIST, ALTER, AUDIT };
 
 /* A member that was added, or a plain value. */
 struct written {
@@ -258,6 +258,7 @@ static enum step next_step(struct worker *w)
     if (!all->made) return w->number == 0 ? CREATE : NOTHING;
     if (w->number == 0 && all->options.alters && !all->altered && all->members.n >= all->alters_at) return ALTER;
     enum step step = steps[rng_below(&all->rng, ARRAY_COUNT(steps))];
+    if (step == LOOK && !all->options.alters && rng_chance(&all->rng, 3)) return LIST;
     if (step == MAKE && all->deleted_n == DELETED_MAX) return ADD;
     if (step == MAKE && w->has_own) return DELETE;
     return step == LOOK && all->deleted_n == 0 ? ADD : step;
@@ -297,6 +298,7 @@ static void send_step(struct worker *w)
     case MAKE: buf_printf(&b, "SET d%u.%u here", w->number, w->own); break;
     case DELETE: buf_printf(&b, "DEL d%u.%u", w->number, w->own); break;
     case LOOK: buf_printf(&b, "EXISTS d%u.%u", all->deleted[w->key].worker, all->deleted[w->key].own); break;
+    case LIST: buf_printf(&b, "KEYS d%u.*", w->number); break;
     case AUDIT:
         (void)audit_item(all, all->item, item, sizeof item);
         buf_printf(&b, "%s", item);
@@ -333,6 +335,26 @@ static void on_members(struct worker *w, const struct token *t, size_t n)
         found(all, "a quorum was asked for set s%u, and does not have member %zu, which a quorum had acknowledged",
               w->key, i);
     }
+}
+
+static unsigned times_listed(const struct worker *w, unsigned own, const struct token *t, size_t n)
+{
+    char key[32];
+    unsigned times = 0;
+    snprintf(key, sizeof key, "d%u.%u", w->number, own);
+    for (size_t i = 1; i < n; i++) times += bytes_equal(t[i].text, bytes_str(key));
+    return times;
+}
+
+/* The worker's own keys, which nobody else changes. */
+static void on_keys(struct worker *w, const struct token *t, size_t n)
+{
+    struct sim_multis *all = w->all;
+    if (w->has_own && times_listed(w, w->own, t, n) != 1)
+        found(all, "KEYS does not list d%u.%u once", w->number, w->own);
+    for (unsigned i = 0; i < all->deleted_n; i++)
+        if (all->deleted[i].worker == w->number && times_listed(w, all->deleted[i].own, t, n) != 0)
+            found(all, "KEYS lists d%u.%u, which was deleted", w->number, all->deleted[i].own);
 }
 
 static void next_node(struct sim_multis *all)
@@ -411,6 +433,7 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
         all->altered = true;
         all->counters.altered++;
         break;
+    case LIST: on_keys(w, t, n); break;
     case AUDIT: on_item(w, t, n); break;
     case NOTHING: ASSERT(false);
     }

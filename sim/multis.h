@@ -4,7 +4,7 @@
  * Purpose:   beside the clients of client.h some processes write to a table with `replication multi`, through any node: members of sets,
  *            counters, plain values, and keys that they delete again.
  * Checked:   with quorums for reads and writes, a read has every member whose write was acknowledged before it began, and a deleted key
- *            stays deleted. In the end each replica, read alone, has the same; all members are there; counters have what was
+ *            stays deleted, also for KEYS. In the end each replica, read alone, has the same; all members are there; counters have what was
  *            acknowledged, and at most what was asked for. And each plain value that was written is there, or in the conflict
  *            record, or was answered to whoever replaced it; but for as many as there were writes without an answer.
  *            The table may become one with leaders meanwhile, or be one at first: nothing of that is lost either. (But conflicts end there,

@@ -69,6 +69,9 @@ static uint32_t only(uint32_t faults, uint32_t bits) { return faults & bits; }
     (F(KILL) | F(POWER) | F(STOP) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(CUT_BRIDGE) | F(ISOLATE) | F(RESET) | F(PAUSE) | \
      F(DISK_SLOW) | F(DISK_STALL) | F(FRAME_DROP) | F(FRAME_REPEAT) | F(FRAME_DELAY))
 
+/* Nodes come and go, and a multi table gets other replica sets. */
+#define LAYOUT_FAULTS (F(ADD_NODE) | F(DRAIN) | F(REMOVE_NODE) | F(REPARTITION))
+
 static const char *draw_paxos(struct rng *rng)
 {
     return (const char *[]){"paxos", "paxos:fast", "paxos:classic"}[rng_below(rng, 3)];
@@ -345,10 +348,10 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
     /* Each replica of a multi table is a partition with one copy: no disk is lost, for a new replica has nothing to be made of. */
     case PROFILE_MULTI:
         k->think_ns = 200 * NS_PER_MS;
-        c->partitions = 1;
+        c->partitions = MIN(c->partitions, 3); /* new tables have as many */
         c->fault_every_ns = rng_between(rng, 200 * NS_PER_MS, 1500 * NS_PER_MS);
         c->compare_ns = rng_between(rng, 500 * NS_PER_MS, 3 * NS_PER_S);
-        c->faults = only(c->faults, MULTI_FAULTS);
+        c->faults = only(c->faults, MULTI_FAULTS | LAYOUT_FAULTS);
         if (!rng_chance(rng, 3)) break;
         /* No node ends, and replicas are not compared: hints alone bring them together. */
         c->compare_ns = 3600 * NS_PER_S;
@@ -360,9 +363,9 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         k->objects = 4;
         k->conflicts = draw_paxos(rng);
         draw_quorums(rng, c, k);
-        c->partitions = 1;
+        c->partitions = MIN(c->partitions, 2);
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
-        c->faults = only(c->faults, PAXOS_FAULTS);
+        c->faults = only(c->faults, PAXOS_FAULTS | LAYOUT_FAULTS);
         break;
     case PROFILE_LOSSES: c->beyond_budget = true; break;
     case PROFILE_TABLES:

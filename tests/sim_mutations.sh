@@ -80,6 +80,9 @@ sibling_lost                multi
 conflict_not_recorded       multi
 tombstone_purged_early      multi
 one_replica_gives           multi
+one_replica_takes           multi
+scan_trusts_one_replica     multi
+last_register_wins          paxos
 paxos_promise_not_persisted paxos
 paxos_oldest_value_taken    paxos
 paxos_outcomes_ignored      paxos

@@ -63,8 +63,8 @@ static bool is_filled(const struct cluster *c, const struct recover_plan *p, con
     const json_t *t = find(json_object_get(c->seen, "tables"), "id", q->table);
     bool others = false;
     for (size_t i = 0; i < p->count; i++)
-        others = others || (p->partitions[i].table == q->table && p->partitions[i].state != RECOVER_EMPTY);
-    return q->state == RECOVER_EMPTY && others && strcmp(text(t, "partitioning"), "everywhere") == 0;
+        others = others || (recover_same_set(&p->partitions[i], q) && p->partitions[i].state != RECOVER_EMPTY);
+    return q->state == RECOVER_EMPTY && others && strcmp(text(t, "replication"), "multi") == 0;
 }
 
 static void print_partition(const struct cluster *c, const struct recover_plan *p, const struct recover_partition *q)

@@ -254,7 +254,8 @@ static void print_partition(const struct cluster *c, const json_t *p, const json
     const json_t *t = find(json_object_get(c->seen, "tables"), "id", num(p, "table"));
     char slots[64], keys[32] = "?";
     bool meta = num(p, "table") == 0;
-    snprintf(slots, sizeof slots, "%" PRIu64 "-%" PRIu64, num(p, "slot_first"), num(p, "slot_last"));
+    const json_t *set = json_object_get(p, "replica_set"), *has = set != NULL ? set : p;
+    snprintf(slots, sizeof slots, "%" PRIu64 "-%" PRIu64, num(has, "slot_first"), num(has, "slot_last"));
     if (json_object_get(p, "from") != NULL)
         snprintf(slots, sizeof slots, "%.24s–%.24s", text(p, "from"), text(p, "to")); /* "a"–"m" */
     if (lead != NULL) cli_thousands(num(lead, "keys"), keys);
@@ -302,17 +303,20 @@ static void print_tables(const struct cluster *c)
            "keys");
     json_array_foreach(tables, i, t)
     {
-        uint64_t count = 0, led = 0, keys = 0;
+        uint64_t count = 0, led = 0, keys = 0, keys_before = 0, led_before = 0;
         char name[80], db[16], replicas[16], number[32], text_of_keys[34];
         json_array_foreach(partitions, k, p)
         {
             if (num(p, "table") != num(t, "id")) continue;
             const json_t *lead = leading(c, num(p, "id"));
-            count++;
-            led += lead != NULL;
-            if (strncmp(text(t, "replication"), "multi", 5) == 0)
-                keys = MAX(keys, num(lead, "keys")); /* each has all */
-            else keys += num(lead, "keys");
+            const json_t *set = json_object_get(p, "replica_set"); /* counts as one, by its fullest replica */
+            if (set == NULL || num(set, "number") == count) {
+                count++;
+                keys_before = keys;
+                led_before = led;
+            }
+            if (lead != NULL) led = led_before + 1;
+            keys = MAX(keys, keys_before + num(lead, "keys"));
         }
         /* Nobody who answers knows how many there are in a partition without a leader. */
         snprintf(text_of_keys, sizeof text_of_keys, "%s%s", led == 0 && count != 0 ? "?" : cli_thousands(keys, number),

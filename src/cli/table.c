@@ -261,7 +261,9 @@ static uint64_t keys_of(const struct cluster *c, uint64_t table)
         json_array_foreach(json_object_get(c->nodes[i].status, "replicas"), k,
                            r) if (num(r, "table") == table && strcmp(text(r, "role"), "leader") == 0)
             keys += num(r, "keys");
-    return keys;
+    /* Each replica of a multi table leads itself. */
+    const json_t *t = find(json_object_get(c->seen, "tables"), "id", table);
+    return strcmp(text(t, "replication"), "multi") == 0 ? keys / MAX(num(t, "replicas"), 1) : keys;
 }
 
 /* Shows how far it is until it has ended. */
@@ -291,9 +293,7 @@ static int follow(const char *name)
         if (load_cluster(options.address, &c) == EXIT_OK) {
             ask_all(&c, STATUS_PATH);
             char copied[32], all[32];
-            /* Each replica of a multi table has all keys. */
-            uint64_t each = strcmp(text(t, "replication"), "multi") == 0 ? MAX(num(t, "partitions"), 1) : 1;
-            uint64_t keys = keys_of(&c, num(t, "id")) / each;
+            uint64_t keys = keys_of(&c, num(t, "id"));
             printf("\r%s of %s keys are in their new partitions ", cli_thousands(MIN(keys_of(&c, next), keys), copied),
                    cli_thousands(keys, all));
             fflush(stdout);

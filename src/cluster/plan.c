@@ -7,6 +7,7 @@
 #include "cluster/leads.h"
 #include "cluster/move.h"
 #include "cluster/use.h"
+#include "table/replica_sets.h"
 
 #define TARGETS_MAX 20  /* nodes looked at for each copy */
 #define LEADER_GAIN 0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
@@ -33,6 +34,7 @@ struct planning {
     struct even_move *moves; /* the best of each node of use.nodes */
     bool held;               /* all moves rest */
     bool multi;              /* the table whose partitions are looked at is a multi table */
+    bool set_moves;          /* … and another replica of the same set is moving, missing or out of reach */
     bool placed;             /* the partition looked at is not to be anywhere: some nodes are barred */
     bool waits; /* a copy has to come, and can't yet: where it comes counts before anything is evened out */
 };
@@ -468,6 +470,10 @@ static bool is_less_crowded(const struct planning *p, const struct catalog_parti
             const struct use_node *has = holder_of(p, &q->replicas[k]);
             taken += has != NULL && has->zone == z && use_may_get(has);
         }
+        for (unsigned k = 0; k < p->use.taken_count; k++) {
+            const struct use_node *has = use_node(&p->use, p->use.taken[k]);
+            taken += has != NULL && has->zone == z && use_may_get(has);
+        }
         if (p->use.zones[z].usable > taken) return true;
     }
     return false;
@@ -489,7 +495,8 @@ static bool spread(struct step *s)
     }
     struct use_node *to = goes != NULL ? next_place(s, goes, &wait) : NULL;
     if (to == NULL) return false;
-    take_replica(s, goes); /* it is not the only one, or it would share nothing */
+    if (wanted_members(q) > 1) take_replica(s, goes);
+    else q->preferred = 0; /* of a replica set: as in go_home */
     put_replica(s, to);
     s->out->why = PLAN_SPREAD;
     return true;
@@ -564,6 +571,8 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
             double gain = to != from ? use_gain(from, to, w) : 0;
             if (leads && w.busy > 0) gain *= LEADER_GAIN;
             if (gain <= best->gain || to->barred || has_node(q, to->id)) continue;
+            /* Local quorums of a multi table overlap only while its replicas stay in their regions. */
+            if (p->multi && (use_is_taken(&p->use, to->id) || to->region != from->region)) continue;
             if (use_crowd(&p->use, q, &q->replicas[i], to->zone) > crowd) continue;
             *best = (struct even_move){q->id, w, i, to, gain};
         }
@@ -617,8 +626,8 @@ static bool next_step(struct step *s, bool done)
     }
     return (done && (drop_removed(s) || (s->p->use.leaders_leave && choose_leader(s)))) || leave(s, done) ||
            ((done || wanted_members(q) < 2) && add_replica(s)) ||
-           (done &&
-            (remove_surplus(s) || promote(s) || go_home(s) || (!s->p->placed && spread(s)) || choose_leader(s)));
+           (done && (remove_surplus(s) || promote(s) || go_home(s) ||
+                     (!s->p->placed && !s->p->set_moves && spread(s)) || choose_leader(s)));
 }
 
 static void init_step(struct step *s, struct planning *p, const struct catalog_partition *q,
@@ -641,18 +650,26 @@ static struct even_move *best_move(struct planning *p)
     return best;
 }
 
-/* At most one copy from each node in a plan, the best first. */
-static size_t move_evenly(struct planning *p, struct plan_change *out, size_t max)
+/* Are they the same partition, or replicas of one set of a multi table? */
+static bool same_keys(const struct catalog *c, const struct catalog_partition *a, const struct catalog_partition *b)
+{
+    const struct catalog_table *t = a->table == b->table ? catalog_table_of_rows(c, a->table) : NULL;
+    if (t == NULL || t->is.by.kind != EVERYWHERE) return a->id == b->id;
+    return sets_of_slot(t->is.by, a->lo.slot) == sets_of_slot(t->is.by, b->lo.slot);
+}
+
+/* Adds to the n changes of a plan at most one copy from each node, the best first. Returns how many it has then. */
+static size_t move_evenly(struct planning *p, struct plan_change *out, size_t n, size_t max)
 {
     struct even_move *m;
-    size_t n = 0;
     for (; n < max && (m = best_move(p)) != NULL; m->to = NULL) {
         struct step s;
         struct catalog_partition q;
         struct plan_report report;
         bool twice = false; /* two nodes would give a copy of the same partition */
-        for (size_t i = 0; i < n; i++) twice = twice || out[i].to.id == m->partition_id;
-        if (twice || !catalog_partition(p->in->catalog, m->partition_id, &q)) continue;
+        if (!catalog_partition(p->in->catalog, m->partition_id, &q)) continue;
+        for (size_t i = 0; i < n; i++) twice = twice || same_keys(p->in->catalog, &out[i].to, &q);
+        if (twice) continue;
         init_step(&s, p, &q, leads_get(p->in->reports, q.id, &report), m->w, 0, &out[n]);
         if (!even_out(&s, m)) continue;
         p->use.moving++;
@@ -677,25 +694,29 @@ static void keep_home(struct planning *p, const struct catalog_table *t, const s
     for (size_t i = 0; may < wanted && i < p->use.count; i++) p->use.nodes[i].barred = false;
 }
 
-/* The replicas of a multi table are partitions of their own, each with one copy: no two of them on a node. In a cluster
- * that was restored they are at first: the first one stays. */
-static void stay_apart(struct planning *p, const struct catalog_partition *q, const struct plan_change *planned,
-                       size_t n)
+/* The replicas of a multi table's set are partitions of their own: no two of them on a node, and they count as neighbours in a zone. In a
+ * cluster that was restored all are on one node: the first one stays. A replica that moves depends on two nodes, so moves that can wait
+ * are made while the rest of its set is well. */
+static void stay_apart(struct planning *p, const struct catalog_table *t, const struct catalog_partition *q,
+                       const struct plan_change *planned, size_t n)
 {
     const struct catalog *c = p->in->catalog;
     struct catalog_partition other;
     p->use.taken_count = 0;
-    if (!p->multi) return;
-    for (struct catalog_at at = {0}; catalog_each_of(c, q->table, &at, &other);)
-        for (size_t i = 0; other.id != q->id && i < other.count; i++) {
+    p->set_moves = false;
+    for (unsigned replica = 0; p->multi && replica < sets_replicas(t->is.by); replica++) {
+        const struct point at = sets_point(t->is.by, sets_of_slot(t->is.by, q->lo.slot), replica);
+        if (!catalog_partition_of(c, q->table, &at, &other) || other.id == q->id) continue;
+        for (size_t k = 0; k < n; k++)
+            if (planned[k].to.id == other.id) other = planned[k].to;
+        p->set_moves = p->set_moves || other.count != 1 || !plan_all_there(p->in, &other) || catalog_joins(c, &other);
+        for (size_t i = 0; i < other.count; i++) {
             use_take(&p->use, node_of(&other.replicas[i]));
             if (other.id > q->id || !has_node(q, node_of(&other.replicas[i]))) continue;
             struct use_node *both = holder_of(p, &other.replicas[i]);
             if (both != NULL) both->barred = p->placed = true;
         }
-    for (size_t k = 0; k < n; k++)
-        for (size_t i = 0; planned[k].to.table == q->table && i < planned[k].to.count; i++)
-            use_take(&p->use, node_of(&planned[k].to.replicas[i]));
+    }
 }
 
 size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max)
@@ -722,7 +743,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
         }
         keep_home(&p, t, &q, wanted);
-        stay_apart(&p, &q, out, n);
+        stay_apart(&p, t, &q, out, n);
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
         struct use_weight w = use_weight(&p.use, q.id, r);
         if (q.count == 0) {
@@ -744,12 +765,12 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
                 continue;
             }
         }
-        if (done && !held && !p.multi && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
+        if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
             q.count < RAFT_MEMBERS_MAX && p.use.moving < PLAN_MOVES_MAX)
             consider(&p, &q, w);
     }
     p.use.taken_count = 0;
-    if (!p.waits && !p.use.leaders_leave) n += move_evenly(&p, out + n, max - n);
+    if (!p.waits && !p.use.leaders_leave) n = move_evenly(&p, out, n, max);
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;

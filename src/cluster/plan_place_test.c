@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/plan_test_util.h"
+#include "table/replica_sets.h"
 #include "table/tenant.h"
 
 enum { TABLE = 2, PARTITIONS = 6 };
@@ -385,6 +386,52 @@ static void test_without_leader(void **state)
     bed_deinit(&b);
 }
 
+static void make_multi(struct bed *b, unsigned sets)
+{
+    b->catalog->tables[0].is.by = sets_partitioner(sets, PARTITIONS / sets);
+    for (unsigned i = 0; i < PARTITIONS; i++) {
+        b->partitions[i].lo = point_of_slot(i * SLOTS / PARTITIONS);
+        b->partitions[i].hi = point_of_slot((i + 1) * SLOTS / PARTITIONS);
+    }
+}
+
+/* Of two sets of three replicas: each is in so many zones, and together they are on so many nodes. */
+static void expect_sets(struct bed *b, int zones, int nodes)
+{
+    unsigned in[2] = {0}, on[2] = {0};
+    settle(b);
+    expect_members(b, 1, 0);
+    for (size_t i = 0; i < PARTITIONS; i++) {
+        uint64_t node = store_addr_node(b->partitions[i].replicas[0].store);
+        assert_int_equal(b->catalog->nodes[node - 1].state, NODE_UP);
+        on[i / 3] |= 1u << node;
+        in[i / 3] |= 1u << (b->catalog->nodes[node - 1].site.zone[0] - 'a');
+    }
+    for (size_t set = 0; set < 2; set++) {
+        assert_int_equal(__builtin_popcount(on[set]), 3);
+        assert_int_equal(__builtin_popcount(in[set]), zones);
+    }
+    assert_int_equal(__builtin_popcount(on[0] | on[1]), nodes);
+}
+
+/* Replica sets spread over zones and nodes as these join, and leave one that is drained. */
+static void test_multi_spreads(void **state)
+{
+    struct bed b;
+    bed_init(&b, 6, 3);
+    make_multi(&b, 2);
+    for (size_t i = 0; i < 6; i++) b.catalog->nodes[i].site.zone[0] = "aabcbc"[i];
+    b.catalog->node_count = 3;
+    expect_sets(&b, 2, 3);
+    b.catalog->node_count = 4;
+    expect_sets(&b, 3, 4);
+    b.catalog->node_count = 6;
+    expect_sets(&b, 3, 6);
+    b.catalog->nodes[2].state = NODE_DRAINING;
+    expect_sets(&b, 3, 5);
+    bed_deinit(&b);
+}
+
 /* The replicas of a multi table, each a partition with one copy, are all on the one node of a restored cluster: they part as others join. */
 static void test_multi_parts(void **state)
 {
@@ -392,7 +439,7 @@ static void test_multi_parts(void **state)
     bed_init(&b, PARTITIONS, 1);
     b.catalog->node_count = 1;
     settle(&b);
-    b.catalog->tables[0].is.by = (struct partitioner){EVERYWHERE, PARTITIONS};
+    make_multi(&b, 1);
     for (unsigned nodes = 1; nodes <= PARTITIONS; nodes += nodes == 1 ? 2 : 3) {
         uint64_t on = 0;
         b.catalog->node_count = nodes;
@@ -528,6 +575,7 @@ int main(void)
         cmocka_unit_test(test_without_leader),
         cmocka_unit_test(test_leader_of_meta),
         cmocka_unit_test(test_multi_parts),
+        cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_drained),

@@ -210,6 +210,11 @@ unsigned use_crowd(const struct use *u, const struct catalog_partition *q, const
         same_zone += n->zone == zone;
         same_region += n->region == u->zones[zone].region;
     }
+    for (unsigned i = 0; i < u->taken_count; i++) {
+        const struct use_node *n = use_node(u, u->taken[i]);
+        same_zone += counts(n) && n->zone == zone;
+        same_region += counts(n) && n->region == u->zones[zone].region;
+    }
     return same_zone * (RAFT_MEMBERS_MAX + 1) + same_region;
 }
 
@@ -232,7 +237,7 @@ double use_price(const struct use_node *n, struct use_weight w, bool there)
            price(use_busy(n), n->per_busy, n->capacity, w.busy, there);
 }
 
-static bool is_taken(const struct use *u, uint64_t node_id)
+bool use_is_taken(const struct use *u, uint64_t node_id)
 {
     for (unsigned i = 0; i < u->taken_count; i++)
         if (u->taken[i] == node_id) return true;
@@ -247,7 +252,7 @@ struct use_node *use_best(const struct use *u, const struct catalog_partition *q
     double best_price = 0;
     for (size_t i = 0; i < u->count; i++) {
         struct use_node *n = &u->nodes[i];
-        if (!use_may_get(n) || n->barred || has_node(q, n->id) || is_taken(u, n->id)) continue;
+        if (!use_may_get(n) || n->barred || has_node(q, n->id) || use_is_taken(u, n->id)) continue;
         unsigned crowd = use_crowd(u, q, but, n->zone);
         double its_price = use_price(n, w, false);
         if (best != NULL && (crowd > best_crowd || (crowd == best_crowd && its_price >= best_price))) continue;

@@ -67,7 +67,7 @@ struct use {
     uint32_t zone_count, region_count;
     struct map along;                       /* partition → struct use_weight of those that go where it goes */
     unsigned moving;                        /* partitions that get a copy now */
-    uint64_t taken[2 * TABLE_REPLICAS_MAX]; /* nodes that the partition looked at must not go to */
+    uint64_t taken[2 * TABLE_REPLICAS_MAX]; /* nodes with other replicas of the set that is looked at */
     unsigned taken_count;
     double load, busy;  /* of all partitions */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
@@ -80,9 +80,10 @@ static inline struct use_node *use_node(const struct use *u, uint64_t node_id)
 {
     return node_id <= CATALOG_NODES_MAX ? u->by_id[node_id] : NULL;
 }
+bool use_is_taken(const struct use *u, uint64_t node_id);
 static inline void use_take(struct use *u, uint64_t node_id)
 {
-    if (u->taken_count < 2 * TABLE_REPLICAS_MAX) u->taken[u->taken_count++] = node_id;
+    if (!use_is_taken(u, node_id) && u->taken_count < 2 * TABLE_REPLICAS_MAX) u->taken[u->taken_count++] = node_id;
 }
 static inline bool use_may_get(const struct use_node *n) { return n->stays && n->health == PLAN_ALIVE; }
 
@@ -95,7 +96,7 @@ void use_add(struct use_node *n, struct use_weight w, int copies);
 void use_lead(struct use *u, struct use_node *n, struct use_weight w, int leaders);
 
 /* How crowded a copy of the partition would stand in that zone: others in the same zone count more than any number in the same
- * region. `but` (may be NULL) is not counted, nor are copies that will not stay. */
+ * region. `but` (may be NULL) is not counted, nor are copies that will not stay; nodes that are `taken` are. */
 unsigned use_crowd(const struct use *u, const struct catalog_partition *q, const struct catalog_replica *but,
                    uint32_t zone);
 /* By how much a copy raises the sum of squares of all uses, there or to come there. */

@@ -5,6 +5,7 @@
 
 #include "consensus/paxos.h"
 #include "consensus/paxos_record.h"
+#include "consensus/paxos_tally.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -53,6 +54,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(bytes_equal(buf_view(&again), bytes_of(data, size)));
         paxos_record_change(&record, &(struct paxos_outcome){.id = size}, record.data);
     }
+    buf_clear(&again);
+    if (paxos_tally_add(bytes_of(data, size), 0, &r, &again)) ASSERT(paxos_register_load(buf_view(&again), &got));
     buf_clear(&again);
     if (paxos_register_decode(bytes_of(data, size), &got)) {
         paxos_register_encode(&got, &again);

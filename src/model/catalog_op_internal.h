@@ -92,6 +92,9 @@ bool change_has_tenants(const struct catalog *maps, const struct catalog_table *
 /* All replicas take writes from now on, or one no more: then it has other partitions, too. What was not given is as in a new table. */
 enum status change_replication(struct change *c, const struct catalog *maps, const struct catalog_table *t,
                                const struct table_definition *to, uint32_t given);
+/* Hands the table over to a multi table as d says, with so many replica sets. */
+enum status change_replica_sets(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                                struct table_definition d, unsigned sets);
 enum status change_run_repartition(struct change *c, struct reader *r);
 enum status change_run_repartition_step(struct change *c, struct reader *r);
 enum status change_run_repartition_cancel(struct change *c, struct reader *r);

@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "model/catalog_op_internal.h"
 #include "model/result.h"
+#include "table/replica_sets.h"
 
 static bool has_parts(const struct catalog_table *t) { return is_dealt(t->is.by) && t->is.by.kind != EVERYWHERE; }
 
@@ -56,13 +57,49 @@ static void add_successor(struct change *c, const struct catalog *maps, const st
     result_int(c->out, (int64_t)c->head.epoch);
 }
 
+/* A replica that replaces a lost one has forgotten its votes, which the handover of registers counts. */
+static enum status find_joining(struct change *c, const struct catalog *maps, const struct catalog_table *t, bool *out)
+{
+    struct catalog *settings = catalog_new();
+    struct catalog_partition p;
+    enum status st = change_read_kinds(c, CATALOG_KIND_SETTING, CATALOG_KIND_SETTING, settings);
+    *out = false;
+    for (struct catalog_at at = {0}; st == ST_OK && !*out && catalog_each_of(maps, t->rows, &at, &p);)
+        *out = catalog_joins(settings, &p);
+    catalog_unref(settings);
+    return st;
+}
+
+enum status change_replica_sets(struct change *c, const struct catalog *maps, const struct catalog_table *t,
+                                struct table_definition d, unsigned sets)
+{
+    struct error err = {0};
+    bool refused = false, joining = false;
+    d.by = (struct partitioner){.kind = EVERYWHERE};
+    d.partitions = sets;
+    if (d.replicas == 0) return change_malformed(c);
+    if (definition_check(&d, &err) != ST_OK) {
+        result_error(c->out, "DENIED %s", err.text);
+        return ST_OK;
+    }
+    enum status st = definition_agrees(&d) ? find_joining(c, maps, t, &joining) : ST_OK;
+    if (st == ST_OK) st = change_check_multi(c, &d, &refused);
+    if (st != ST_OK || refused) return st;
+    definition_lay_out(&d, sets);
+    if (joining)
+        result_error(c->out, "DENIED a lost replica of table '%s' is being replaced: try again when that is done",
+                     d.name);
+    else add_successor(c, maps, t, &d, (struct reader){0});
+    return ST_OK;
+}
+
 enum status change_replication(struct change *c, const struct catalog *maps, const struct catalog_table *t,
                                const struct table_definition *to, uint32_t given)
 {
     const struct catalog_table *usual = catalog_table(maps, TABLE_DEFAULT);
     struct table_definition d = t->is;
     struct error err = {0};
-    bool multi = to->by.kind == EVERYWHERE, refused = false;
+    bool multi = to->by.kind == EVERYWHERE;
     d.by = (struct partitioner){.kind = multi ? EVERYWHERE : HASH_TAG};
     d.partitions = d.conflicts = 0;
     d.consistency = (struct level){0};
@@ -81,10 +118,8 @@ enum status change_replication(struct change *c, const struct catalog *maps, con
         result_error(c->out, "DENIED %s", err.text);
         return ST_OK;
     }
-    enum status st = change_check_multi(c, &d, &refused);
-    if (st != ST_OK || refused) return st;
-    d.partitions = multi ? d.replicas : usual != NULL ? usual->is.partitions : 1;
-    if (multi) d.by.argument = d.replicas;
+    d.partitions = usual != NULL ? usual->is.partitions : 1;
+    if (multi) return change_replica_sets(c, maps, t, d, MIN(d.partitions, SETS_MAX));
     add_successor(c, maps, t, &d, (struct reader){0});
     return ST_OK;
 }
@@ -101,8 +136,12 @@ enum status change_run_repartition(struct change *c, struct reader *r)
     enum status st = change_read_maps_and_tenants(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *t = change_find_table(c, maps, name, epoch);
-    if (t != NULL && (t->is.by.kind == EVERYWHERE || d.by.kind == EVERYWHERE)) {
-        result_error(c->out, "DENIED each replica of a multi table has all keys: alter its replication instead");
+    if (t != NULL && t->is.by.kind == EVERYWHERE && d.by.kind == HASH_TAG) {
+        st = change_replica_sets(c, maps, t, t->is, d.partitions != 0 ? d.partitions : sets_count(t->is.by));
+    } else if (t != NULL && (t->is.by.kind == EVERYWHERE || d.by.kind == EVERYWHERE)) {
+        result_error(
+            c->out,
+            "DENIED a multi table is partitioned by the hash of the tag: only the number of its partitions can be changed");
     } else if (t != NULL) {
         struct table_definition next = t->is;
         next.by = d.by;
@@ -110,7 +149,7 @@ enum status change_run_repartition(struct change *c, struct reader *r)
         add_successor(c, maps, t, &next, borders);
     }
     catalog_unref(maps);
-    return ST_OK;
+    return st;
 }
 
 /* The table gets the successor's partitions, and the successor the former ones. */

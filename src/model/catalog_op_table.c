@@ -4,6 +4,7 @@
 #include "model/catalog_op_internal.h"
 #include "model/result.h"
 #include "table/place.h"
+#include "table/replica_sets.h"
 
 bool change_refuse_room(struct change *c, const struct catalog *maps, const struct table_definition *d)
 {
@@ -189,12 +190,12 @@ enum status change_run_table_create(struct change *c, struct reader *r)
             catalog_unref(maps);
             return st;
         }
-        if (table.is.by.kind == EVERYWHERE) table.is.partitions = table.is.replicas;
-        if (is_dealt(table.is.by)) {
+        if (table.is.by.kind == EVERYWHERE) {
+            if (!refused) definition_lay_out(&table.is, MIN(table.is.partitions, SETS_MAX));
+        } else if (is_dealt(table.is.by)) {
             uint32_t most = table.is.by.argument != 0 ? table.is.by.argument : TABLE_PARTITIONS_MAX;
             table.is.partitions = MIN(table.is.partitions, most);
-            if (table.is.by.kind == EVERYWHERE) table.is.by.argument = (uint16_t)table.is.partitions;
-            else if (table.is.by.argument == 0) table.is.by.argument = dealt_places(table.is.partitions);
+            if (table.is.by.argument == 0) table.is.by.argument = dealt_places(table.is.partitions);
         }
         if (!refused && !refuse_acks(c, &table.is) && !refuse_create(c, maps, &table.is)) {
             change_add_table(c, maps, &table, catalog_base(maps, &table), borders);
@@ -231,13 +232,13 @@ const struct catalog_table *change_find_table(struct change *c, const struct cat
 static bool refuse_alter_multi(struct change *c, const struct catalog_table *t, const struct table_definition *to,
                                uint32_t given)
 {
-    const uint32_t fixed = 1u << TABLE_OPTION_REPLICAS | 1u << TABLE_OPTION_KEYS_MAX | 1u << TABLE_OPTION_BYTES_MAX;
+    const uint32_t fixed = 1u << TABLE_OPTION_KEYS_MAX | 1u << TABLE_OPTION_BYTES_MAX;
     bool paxos = t->is.conflicts >= CONFLICTS_PAXOS, conflicts = given & 1u << TABLE_OPTION_CONFLICTS;
     bool multi = t->is.by.kind == EVERYWHERE;
     if (multi && given & fixed)
-        result_error(c->out,
-                     "DENIED table '%s' is a multi table: its replicas, keys-max and bytes-max can't be altered",
-                     t->is.name);
+        result_error(c->out, "DENIED table '%s' is a multi table: it has no keys-max and no bytes-max", t->is.name);
+    else if (given & 1u << TABLE_OPTION_QUORUMS && !paxos)
+        result_error(c->out, "DENIED quorums is for multi tables with conflicts paxos, and '%s' is none", t->is.name);
     else if (conflicts && !multi && to->conflicts != 0)
         result_error(c->out, "DENIED table '%s' is no multi table: it has no conflicts", t->is.name);
     else if (conflicts && paxos != (to->conflicts >= CONFLICTS_PAXOS))
@@ -245,6 +246,15 @@ static bool refuse_alter_multi(struct change *c, const struct catalog_table *t, 
                              "another, and copy");
     else return false;
     return true;
+}
+
+/* Quorums of a multi table from before and after such a change need not overlap, so they must not be of the same replicas. */
+static bool needs_new_sets(const struct table_definition *d, const struct table_definition *to, uint32_t given)
+{
+    struct table_definition next = *d;
+    definition_alter(&next, to, given);
+    return d->by.kind == EVERYWHERE &&
+           (next.replicas != d->replicas || memcmp(&next.quorums, &d->quorums, sizeof d->quorums) != 0);
 }
 
 enum status change_run_table_alter(struct change *c, struct reader *r)
@@ -267,6 +277,10 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
         st = change_replication(c, maps, old, &to, given);
     } else if (old != NULL && refuse_alter_multi(c, old, &to, given)) {
         /* the reason is the result */
+    } else if (old != NULL && needs_new_sets(&old->is, &to, given)) {
+        struct table_definition next = old->is;
+        definition_alter(&next, &to, given);
+        if (!refuse_level(c, &next)) st = change_replica_sets(c, maps, old, next, sets_count(old->is.by));
     } else if (old != NULL) {
         struct catalog_table table = *old;
         definition_alter(&table.is, &to, given);

@@ -376,12 +376,13 @@ static void test_other_replication(void **state)
     assert_orders(&b, "raft", 3, "");
     assert_string_equal(step(&b, 4, REPARTITION_FILLING, 8), "8");
     assert_string_equal(step(&b, 4, REPARTITION_DONE, 8), "9");
-    assert_orders(&b, "multi", 1, "");
+    assert_orders(&b, "multi", 4, "");
     assert_string_equal(alter_replication(&b, "raft", "1"),
                         "-DENIED table 'orders' was repartitioned a moment ago: try again in a minute");
     assert_string_equal(step(&b, 4, REPARTITION_NONE, 8), "10");
-    assert_string_equal(repartition(&b, "orders", HASH_TAG, 0),
-                        "-DENIED each replica of a multi table has all keys: alter its replication instead");
+    assert_string_equal(
+        repartition(&b, "orders", ORDERED, 0),
+        "-DENIED a multi table is partitioned by the hash of the tag: only the number of its partitions can be changed");
     assert_string_equal(alter_replication(&b, "primary:sync", "1"), "11"); /* successor: 5 */
     assert_string_equal(step(&b, 5, REPARTITION_FILLING, 9), "12");
     assert_string_equal(step(&b, 5, REPARTITION_DONE, 9), "13");

@@ -32,4 +32,7 @@
 
 /* See kv_build.h for the builders of bodies; the list of opcodes is there too. */
 
+/* Redis's glob: * ? [a-z] [^a] and \ (util.c's stringmatch of Redis 7 decides the odd cases). */
+bool kv_glob(struct bytes pattern, struct bytes text);
+
 #endif

@@ -322,11 +322,11 @@ void kv_build_merge(struct buf *body, struct bytes key, uint64_t fence, struct b
     buf_put_bytes(body, value);
 }
 
-void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, bool deleted, uint64_t count)
+void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, enum kv_page_of which, uint64_t count)
 {
     buf_put_u64(body, first);
     buf_put_u64(body, end);
-    buf_put_u8(body, deleted);
+    buf_put_u8(body, (uint8_t)which);
     buf_put_u64(body, count);
 }
 

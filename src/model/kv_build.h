@@ -112,7 +112,7 @@
  *                                                               value now. An integer below 0: nothing was done, as with MERGE
  *   MERGE           key lp, lp (empty), fence u64, value…       1 if the key's value is another one with that merged into it, else 0;
  *                                                               below 0: not merged, it was put together before the fence rose to that
- *   MERGE_PAGE      first u64, end u64, deleted u8, count u64   keys by hash48, all or only those deleted: array: where to go on (-1:
+ *   MERGE_PAGE      first u64, end u64, which u8, count u64     keys by hash48 (enum kv_page_of): array: where to go on (-1:
  *                                                               nowhere), array of key, its sum (0: not known), …
  *   MERGE_SUMS      lp (empty), level u8, number u16            bulk: a node of the tree of sums; empty: there is nothing below it
  *   MERGE_FENCE     lp (empty)                                  the fence, raised by one
@@ -433,7 +433,8 @@ struct kv_merge_write {
 void kv_build_merge_write(struct buf *body, struct bytes key, uint64_t fence, struct bytes known, struct bytes write);
 void kv_build_merge_changes(struct buf *write, const struct kv_merge_write *w);
 void kv_build_merge(struct buf *body, struct bytes key, uint64_t fence, struct bytes value);
-void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, bool deleted, uint64_t count);
+enum kv_page_of { KV_PAGE_ALL, KV_PAGE_DELETED, KV_PAGE_SHOWN /* those that readers may see */ };
+void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, enum kv_page_of which, uint64_t count);
 void kv_build_merge_sums(struct buf *body, uint8_t level, uint16_t number);
 struct result;
 struct point kv_found_point(const struct result *r); /* as these name them */

@@ -44,6 +44,18 @@ void kv_build_forget(struct buf *body, uint64_t run, uint64_t count)
 
 void kv_build_take(struct buf *body, uint64_t run, uint64_t count) { kv_build_forget(body, run, count); }
 
+void handover_put_register(struct buf *records, struct bytes given, unsigned replica)
+{
+    struct reader r = reader_of(given);
+    struct buf record = {0};
+    buf_put_lp(&record, reader_lp(&r));
+    buf_put_u8(&record, HANDOVER_REGISTER);
+    buf_put_u8(&record, (uint8_t)replica);
+    buf_put_lp(&record, reader_u8(&r) == HANDOVER_MERGED ? reader_lp(&r) : (struct bytes){0});
+    buf_put_lp(records, buf_view(&record));
+    buf_deinit(&record);
+}
+
 /* Is it a replica of a multi table? No other partition whose keys have places of their own is handed over. */
 static bool is_multi(const struct op_view *v) { return v->by.kind == PLACED || v->by.kind == EVERYWHERE; }
 
@@ -664,6 +676,10 @@ static enum status take_record(struct kv_run *run, struct bytes record)
     struct bytes key = reader_lp(&r);
     uint8_t flags = reader_u8(&r);
     struct kv_key k;
+    if (flags == HANDOVER_REGISTER) {
+        uint8_t replica = reader_u8(&r);
+        return kv_register_take(run, key, replica, reader_lp(&r));
+    }
     if (is_multi(v)) {
         bool gathers = v->counters->handover.state != HANDOVER_TAKING;
         return kv_merge_take(run, key, flags & HANDOVER_MERGED ? reader_lp(&r) : (struct bytes){0}, gathers);
@@ -730,7 +746,13 @@ static bool record_fits(struct bytes record, bool multi)
     struct kv_head h = {0};
     struct crdt c;
     bool absent = flags & HANDOVER_ABSENT;
-    if (r.failed || key.n > KV_KEY_MAX || flags > HANDOVER_MERGED || (multi && key.n == 0)) return false;
+    if (r.failed || key.n > KV_KEY_MAX || (multi && key.n == 0)) return false;
+    if (flags == HANDOVER_REGISTER) {
+        reader_u8(&r);
+        reader_lp(&r);
+        return multi && reader_done(&r);
+    }
+    if (flags > HANDOVER_MERGED) return false;
     if (flags == HANDOVER_MERGED) {
         struct bytes value = reader_lp(&r);
         return crdt_read(value, &c) && (multi || names_fit(value)) && reader_done(&r);

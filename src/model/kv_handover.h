@@ -16,7 +16,8 @@
  * Record:    key lp, flags u8 (enum handover_flags), [head lp, elements: rest lp, there u8, [value lp]]. A key with more elements
  *            than fit comes as several records. Heads are as in rows; who takes them gives its own incarnations.
  *            To and from a multi table keys come whole: key lp, HANDOVER_MERGED, value lp (crdt.h). Each of its replicas gives what it
- *            has; all but the first one to that one, which merges it (docs/decisions/0026-repartition.md).
+ *            has; all but the first of a set to that one, which merges it (docs/decisions/0026-repartition.md). Registers are given
+ *            likewise, and taken from each replica as: key lp, HANDOVER_REGISTER, its number in the set u8, value lp.
  * Note:      what of its row follows table, point and space, lp; time u64. There are three kinds (kind u8 …): a key whose head has
  *            changed; one whose elements are all others; an element, by incarnation.
  * Threading: pure. */
@@ -28,9 +29,10 @@
 #define KV_FORGET_MAX 1024u
 
 enum handover_flags {
-    HANDOVER_WHOLE = 1,  /* the first record of a key whose elements all come */
-    HANDOVER_ABSENT = 2, /* there is no such key */
-    HANDOVER_MERGED = 4, /* a value that merges */
+    HANDOVER_WHOLE = 1,    /* the first record of a key whose elements all come */
+    HANDOVER_ABSENT = 2,   /* there is no such key */
+    HANDOVER_MERGED = 4,   /* a value that merges */
+    HANDOVER_REGISTER = 8, /* what one replica has of a register */
 };
 
 void kv_build_handover(struct buf *body, const struct handover *h, hlc_t above);
@@ -41,6 +43,9 @@ void kv_build_take(struct buf *body, uint64_t run, uint64_t count);
 
 /* Of a note in GIVE's answer: does it say that all changes of one key have been given? */
 bool handover_note_ends_key(struct bytes note);
+
+/* Appends (lp) the record that a replica of a table with conflicts paxos gave, as it is taken. */
+void handover_put_register(struct buf *records, struct bytes given, unsigned replica);
 
 /* Can a table without siblings take that record? Else why not, with the key's name. shown_all: there nobody was shown but all values. */
 bool handover_fits(struct bytes record, bool shown_all, struct error *err);

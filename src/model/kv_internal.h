@@ -207,9 +207,6 @@ bool kv_take_when(struct kv_run *run, struct kv_when *out);
 /* The expiry as milliseconds since 1970; false: it is not after now. */
 bool kv_when_ms(const struct kv_run *run, struct kv_when when, uint64_t *out_ms);
 
-/* Redis's glob: * ? [a-z] [^a] and \ (util.c's stringmatch of Redis 7 decides the odd cases). */
-bool kv_glob(struct bytes pattern, struct bytes text);
-
 /* Takes a condition off the body and looks whether it is met (kv_if.c). */
 enum status kv_take_if(struct kv_run *run, bool *out_met, bool *out_malformed);
 /* Is the key a string with that value? It was opened by kv_open. */

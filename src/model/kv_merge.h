@@ -41,6 +41,9 @@ enum status kv_merge_take(struct kv_run *run, struct bytes key, struct bytes val
 /* Would that, with gathers, change anything? */
 enum status kv_merge_lacks(struct kv_run *run, struct bytes key, struct bytes value, bool *out);
 
+/* With conflicts paxos: counts what a former replica has stored of a register (consensus/paxos_tally.h). Results as kv_merge_take. */
+enum status kv_register_take(struct kv_run *run, struct bytes key, unsigned member, struct bytes stored);
+
 /* A key of another table as one that merges (kv_convert.c); equal keys make equal bytes. *out_refusal: why it can't be one, or NULL. */
 enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf *out, const char **out_refusal);
 /* The other way: the key becomes what readers were shown. */

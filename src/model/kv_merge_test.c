@@ -178,7 +178,7 @@ static void test_sums(void **state)
 static uint64_t page(struct kv_bench *b, bool deleted, uint64_t *out_sum)
 {
     struct result v;
-    kv_build_merge_page(&b->body, 0, 1ull << 48, deleted, 100);
+    kv_build_merge_page(&b->body, 0, 1ull << 48, deleted ? KV_PAGE_DELETED : KV_PAGE_ALL, 100);
     struct reader r = reader_of(run_placed(b, KV_MERGE_PAGE, OP_READ));
     assert_true(result_next(&r, &v) && v.tag == 'a' && result_next(&r, &v) && v.number == -1 && result_next(&r, &v));
     uint64_t count = v.count / 2;
@@ -343,7 +343,7 @@ static void test_bad_input(void **state)
     assert_int_equal(write_as(&b, "k", KV_MERGE_KNOWING, BYTES_LIT("what"), set), -1);
     kv_build_merge_sums(&b.body, KV_TREE_LEVELS, 0);
     assert_int_equal(first(run_placed(&b, KV_MERGE_SUMS, OP_READ)).tag, 'e');
-    kv_build_merge_page(&b.body, 1, 1, false, 1);
+    kv_build_merge_page(&b.body, 1, 1, KV_PAGE_ALL, 1);
     assert_int_equal(first(run_placed(&b, KV_MERGE_PAGE, OP_READ)).tag, 'e');
     bench_deinit(&b);
 }

@@ -2,14 +2,16 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each replica is a member of each key's register. What the register keeps is on disk before the answer leaves, as with any op. */
-#include "consensus/paxos.h"
-#include "model/kv_internal.h"
+#include "consensus/paxos_tally.h"
+#include "model/kv_merge.h"
+
+#define NO_REGISTER "ERR this key holds no register"
 
 enum status kv_op_register(struct kv_run *run)
 {
     struct kv_key k;
     struct paxos_message in, answer;
-    struct paxos_register r = paxos_register_new();
+    struct paxos_register r;
     struct bytes key = reader_lp(&run->body), message = reader_bytes(&run->body, reader_left(&run->body));
     bool reads = run->op->opcode == KV_REGISTER_READ;
     if (run->body.failed || key.n == 0 || !paxos_message_decode(message, &in) || in.type == PAXOS_ANSWER ||
@@ -20,8 +22,7 @@ enum status kv_op_register(struct kv_run *run)
     if (st == ST_OK) st = kv_open(run, &k, key);
     if (st == ST_OK && kv_is_string(&k)) st = kv_read(run, &k, 0, kv_length(&k), value);
     if (st != ST_OK) return st;
-    if (!kv_may_be_string(&k) || (value->n != 0 && !paxos_register_decode(buf_view(value), &r)))
-        return kv_error(run, "ERR this key holds no register");
+    if (!kv_may_be_string(&k) || !paxos_register_load(buf_view(value), &r)) return kv_error(run, NO_REGISTER);
     bool changed = paxos_member_step(&r, &in, &answer);
     if (answer.type != 0) {
         paxos_message_encode(&answer, made);
@@ -35,5 +36,20 @@ enum status kv_op_register(struct kv_run *run)
         paxos_register_encode(&r, made);
         kv_set_string(run, &k, buf_view(made), NULL);
     }
+    return ST_OK;
+}
+
+enum status kv_register_take(struct kv_run *run, struct bytes key, unsigned member, struct bytes stored)
+{
+    struct kv_key k;
+    struct paxos_register has;
+    struct buf *tally = kv_temp(run), *next = kv_temp(run);
+    enum status st = kv_open(run, &k, key);
+    if (st == ST_OK) st = kv_merge_load(run, &k, tally);
+    if (st != ST_OK) return st;
+    if (member >= PAXOS_MEMBERS_MAX || !kv_may_be_string(&k) || !paxos_register_load(stored, &has) ||
+        !paxos_tally_add(buf_view(tally), member, &has, next))
+        return kv_error(run, NO_REGISTER);
+    kv_set_string(run, &k, buf_view(next), NULL);
     return ST_OK;
 }

@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "node/node_pages.h"
 #include "table/place.h"
+#include "table/replica_sets.h"
 
 static const char *roles_text(uint8_t roles)
 {
@@ -163,6 +164,19 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
     json_end_array(j);
 }
 
+/* Of a multi table's replica: the slots whose keys it has, as the others of its set do. */
+static void put_replica_set(struct json *j, const struct catalog *c, const struct catalog_partition *p)
+{
+    const struct catalog_table *t = catalog_table_of_rows(c, p->table);
+    if (t == NULL || t->is.by.kind != EVERYWHERE) return;
+    unsigned set = sets_of_slot(t->is.by, p->lo.slot);
+    json_begin_object(j, "replica_set");
+    json_put_u64(j, "number", set);
+    json_put_u64(j, "slot_first", sets_first_slot(t->is.by, set));
+    json_put_u64(j, "slot_last", sets_first_slot(t->is.by, set + 1) - 1);
+    json_end_object(j);
+}
+
 static void put_partitions(struct json *j, struct shard *s, const struct leaders *l)
 {
     const struct catalog *c = s->catalog;
@@ -174,6 +188,7 @@ static void put_partitions(struct json *j, struct shard *s, const struct leaders
         json_put_u64(j, "id", p->id);
         json_put_u64(j, "table", table_id(s, p->table));
         put_interval(j, &p->lo, &p->hi);
+        put_replica_set(j, c, p);
         json_put_u64(j, "epoch", p->epoch);
         json_put_u64(j, "leader_node", leader_of(l, s, p));
         json_put_u64(j, "voters", voters_of(l, p));

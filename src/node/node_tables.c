@@ -33,6 +33,7 @@ uint32_t table_id(const struct shard *s, uint32_t rows)
 void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t)
 {
     const struct catalog_table *next = catalog_successor(c, t);
+    unsigned each = t->is.by.kind == EVERYWHERE ? t->is.replicas : 1; /* to users a replica set is one partition */
     json_begin_object(j, NULL);
     json_put_text(j, "name", t->is.name);
     json_put_u64(j, "id", t->id);
@@ -41,11 +42,11 @@ void put_table(struct json *j, const struct catalog *c, const struct catalog_tab
         char value[80];
         uint64_t number;
         definition_show(&t->is, o, value, sizeof value);
-        if (o == TABLE_OPTION_PARTITIONS) json_put_u64(j, definition_option(o), catalog_count_of(c, t->rows));
+        if (o == TABLE_OPTION_PARTITIONS) json_put_u64(j, definition_option(o), catalog_count_of(c, t->rows) / each);
         else if (parse_number(value, &number)) json_put_u64(j, definition_option(o), number);
         else json_put_text(j, definition_option(o), value);
     }
-    json_put_u64(j, "began-with", t->is.partitions);
+    json_put_u64(j, "began-with", t->is.partitions / each);
     if (t->full != 0) /* it takes no more: the limit that it has reached */
         json_put_text(j, "full",
                       definition_option(t->full & FULL_KEYS ? TABLE_OPTION_KEYS_MAX : TABLE_OPTION_BYTES_MAX));

@@ -202,7 +202,7 @@ static unsigned needed(const json_t *catalog, uint64_t table, size_t replicas)
     size_t i;
     json_array_foreach(json_object_get(catalog, "tables"), i, t)
     {
-        if (num(t, "id") != table || strcmp(text(t, "partitioning"), "everywhere") != 0) continue;
+        if (num(t, "id") != table || strcmp(text(t, "replication"), "multi") != 0) continue;
         struct paxos_sizes q = {0};
         if (strncmp(text(t, "conflicts"), "paxos", strlen("paxos")) != 0) return 1;
         (void)paxos_sizes_parse(text(t, "quorums"), &q, NULL);
@@ -220,7 +220,7 @@ static void begin_anew(struct recover_plan *p, const json_t *catalog)
     const json_t *partitions = json_object_get(catalog, "partitions");
     for (size_t i = 0, end; i < p->count; i = end) {
         unsigned sound = 0, alone = 0;
-        for (end = i; end < p->count && p->partitions[end].table == p->partitions[i].table; end++) {
+        for (end = i; end < p->count && recover_same_set(&p->partitions[end], &p->partitions[i]); end++) {
             const struct recover_partition *q = &p->partitions[end];
             bool joins = json_is_true(json_object_get(json_array_get(partitions, end), "joins"));
             sound += (q->state == RECOVER_LED || q->state == RECOVER_WAITS) && q->copy.last_index != 0 && !joins;
@@ -268,6 +268,7 @@ void recover_plan_make(struct recover_plan *p, json_t *const *statuses, size_t c
     {
         struct recover_partition *out = &p->partitions[p->count++];
         copies[i] = judge(&v, q, out);
+        out->set = num(json_object_get(q, "replica_set"), "number");
         if (i != 0 && was_merged(q, out[-1].id, copies[i - 1])) out->state = RECOVER_MERGED;
         p->waits += out->state == RECOVER_WAITS || has_child(&v, q);
     }

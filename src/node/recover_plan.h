@@ -37,12 +37,18 @@ struct recover_copy {
 
 struct recover_partition {
     uint64_t id, table;
+    uint64_t set; /* of a multi table: the number of its replica set */
     enum recover_state state;
     struct recover_copy copy; /* of RECOVER_ALONE */
     uint64_t sure;            /* entries up to here are known to have been acknowledged, and are there */
     unsigned left, voters;    /* copies that vote, on nodes that answer; and in all */
     uint64_t into;            /* of RECOVER_BACK: the partition that takes its keys back */
 };
+
+static inline bool recover_same_set(const struct recover_partition *a, const struct recover_partition *b)
+{
+    return a->table == b->table && a->set == b->set;
+}
 
 struct recover_plan {
     uint64_t *lost; /* nodes of the cluster that do not answer */

@@ -193,13 +193,12 @@ static void test_multi(void **state)
     static const struct {
         const char *table, *second; /* second: its log, too */
         enum recover_state state, second_state;
-    } cases[] = {{"'partitioning':'everywhere','conflicts':'lww'", "", RECOVER_EMPTY, RECOVER_WAITS},
-                 {"'partitioning':'everywhere','conflicts':'paxos:fast'", "", RECOVER_EMPTY, RECOVER_WAITS},
-                 {"'partitioning':'everywhere','conflicts':'lww'", "'suspect':true,'damaged':'x',", RECOVER_EMPTY,
-                  RECOVER_EMPTY},
-                 {"'partitioning':'everywhere','conflicts':'paxos'", "'suspect':true,'damaged':'x',", RECOVER_ALONE,
-                  RECOVER_ALONE},
-                 {"'partitioning':'hash','conflicts':'none'", "", RECOVER_ALONE, RECOVER_WAITS}};
+    } cases[] = {
+        {"'replication':'multi','conflicts':'lww'", "", RECOVER_EMPTY, RECOVER_WAITS},
+        {"'replication':'multi','conflicts':'paxos:fast'", "", RECOVER_EMPTY, RECOVER_WAITS},
+        {"'replication':'multi','conflicts':'lww'", "'suspect':true,'damaged':'x',", RECOVER_EMPTY, RECOVER_EMPTY},
+        {"'replication':'multi','conflicts':'paxos'", "'suspect':true,'damaged':'x',", RECOVER_ALONE, RECOVER_ALONE},
+        {"'replication':'raft','conflicts':'none'", "", RECOVER_ALONE, RECOVER_WAITS}};
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         struct recover_plan p;
         char partitions[400], copies[600];
@@ -223,12 +222,14 @@ static void test_multi(void **state)
     }
 }
 
-/* Who is being filled still has not all that others lack. */
-static void test_multi_joins(void **state)
+/* A damaged replica goes on as it is if the only other one of its table is so. */
+static void expect_no_help(const char *other)
 {
-    static const char partitions[] =
-        "{'id':2,'table':9,'replicas':[{}]},{'id':3,'table':9,'replicas':[{}],'joins':true}],"
-        "'tables':[{'id':9,'partitioning':'everywhere','conflicts':'lww'}";
+    char partitions[300];
+    snprintf(partitions, sizeof partitions,
+             "{'id':2,'table':9,'replicas':[{}]},{'id':3,'table':9,'replicas':[{}],%s}],"
+             "'tables':[{'id':9,'replication':'multi','conflicts':'lww'}",
+             other);
     static const char copies[] = COPY(2, 7, 3, 90, 80,
                                       "'suspect':true,'damaged':'x'," VOTERS("1")) "," COPY(3, 8, 3, 9, 9, VOTERS("1"));
     struct recover_plan p;
@@ -237,6 +238,12 @@ static void test_multi_joins(void **state)
     assert_int_equal(p.partitions[0].state, RECOVER_ALONE);
     recover_plan_deinit(&p);
     json_decref(s);
+}
+
+static void test_multi_joins(void **state)
+{
+    expect_no_help("'joins':true");               /* it is still being filled */
+    expect_no_help("'replica_set':{'number':1}"); /* it has other keys */
 }
 
 /* Partition 9 was split off 2, and the catalog does not name it yet: what becomes of it is to be looked at again. */

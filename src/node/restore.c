@@ -11,6 +11,7 @@
 #include "node/identity.h"
 #include "replica/restore.h"
 #include "table/place.h"
+#include "table/replica_sets.h"
 
 #define COPY_BYTES (1u << 20)
 #define FILES_MAX  65536u
@@ -89,11 +90,13 @@ static const struct catalog_replica *copy_here(const struct restoring *r, const 
     return NULL;
 }
 
-/* Of a multi table the replica that the checkpoint has, and has whole: all others become equal to it. */
-static const struct catalog_replica *replica_here(const struct restoring *r, uint32_t rows,
-                                                  struct catalog_partition *out)
+/* Of p's replica set the replica that the checkpoint has, and has whole: the others become equal to it. */
+static const struct catalog_replica *replica_here(const struct restoring *r, struct partitioner by,
+                                                  const struct catalog_partition *p, struct catalog_partition *out)
 {
-    for (struct catalog_at at = {0}; catalog_each_of(r->old, rows, &at, out);) {
+    for (unsigned i = 0; i < sets_replicas(by); i++) {
+        const struct point at = sets_point(by, sets_of_slot(by, p->lo.slot), i);
+        if (!catalog_partition_of(r->old, p->table, &at, out)) continue;
         const struct catalog_replica *here = copy_here(r, out);
         if (here != NULL && !catalog_joins(r->old, out)) return here;
     }
@@ -130,11 +133,11 @@ static enum status make_catalog(struct restoring *r)
     for (size_t i = 0; catalog_each(r->old, &at, &q); i++) {
         const struct catalog_table *table = catalog_table_of_rows(c, p->table); /* NULL: the catalog's own */
         bool multi = table != NULL && table->is.by.kind == EVERYWHERE;
-        const struct catalog_replica *here = multi ? replica_here(r, p->table, &whole) : copy_here(r, p);
+        const struct catalog_replica *here = multi ? replica_here(r, table->is.by, p, &whole) : copy_here(r, p);
         if (here == NULL && multi)
             return error_set(
                 r->err, ST_NOT_FOUND,
-                "node %llu had no replica of the multi table '%s' when the checkpoint was made, or one that was "
+                "node %llu had no replica of a partition of the multi table '%s' when the checkpoint was made, or one that was "
                 "being filled: restore from another node's",
                 (unsigned long long)r->info.node_id, table->is.name);
         if (here == NULL)

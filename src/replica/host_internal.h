@@ -12,6 +12,7 @@
 #include "replica/stage.h"
 #include "replica/window.h"
 #include "table/place.h"
+#include "table/replica_sets.h"
 
 /* A message, or the news that entries are durable, waiting for the log to reach `position`. */
 struct after {
@@ -530,10 +531,10 @@ void host_retire(struct replica *r, struct replica *by);
 void host_drop_now(struct replica *r); /* as host_drop_replica, whatever it is waiting for */
 /* The partition's replica here, or that of the one that took it over lately; NULL: neither. */
 struct replica *host_replica_or_heir(const struct host *h, uint64_t partition_id);
-/* Is it one of several replicas of a multi table? Each is a partition with one copy, and has all keys (docs/decisions/0042-multi-tables.md). */
+/* Is it one of several replicas of a multi table? Each is a partition with one voter (table/replica_sets.h). */
 static inline bool replica_has_others(const struct replica *r)
 {
-    return r->by.kind == EVERYWHERE && r->by.argument > 1;
+    return r->by.kind == EVERYWHERE && sets_replicas(r->by) > 1;
 }
 /* Another replica here that has some of these slots of r's table, or whose rows are still being dropped from them; NULL: none. */
 void host_takes_slots(struct replica *r); /* it has others than before */

@@ -12,8 +12,8 @@
 #include "model/kv_build.h"
 #include "model/kv_bundle.h"
 #include "model/result.h"
+#include "session/multi_set.h"
 
-#define ATTEMPT_NS NS_PER_S          /* of one message to one replica */
 #define AGAIN_NS   (400 * NS_PER_MS) /* without enough answers another round is begun */
 #define PAUSE_NS   NS_PER_MS         /* after another proposer was faster; doubled with each attempt … */
 #define PAUSES_MAX 7u                /* … so often */
@@ -36,15 +36,15 @@ struct seat {
     struct agreed *all;
     uint64_t id;      /* in seats */
     struct link link; /* idle or fresh */
-    uint32_t table;
+    struct multi_set set;
     struct buf key;       /* of the register */
     struct list requests; /* the first is being worked at */
     struct paxos_client client;
     struct env_timer timer;
-    uint64_t again_ns;       /* when the client is to be called again; 0: not */
-    unsigned members, parts; /* parts: messages under way */
-    struct buf result;       /* of the last time the op was run, whole */
-    size_t idle_bytes;       /* counted in agreed.idle_bytes, while it is idle */
+    uint64_t again_ns; /* when the client is to be called again; 0: not */
+    unsigned parts;    /* messages under way */
+    struct buf result; /* of the last time the op was run, whole */
+    size_t idle_bytes; /* counted in agreed.idle_bytes, while it is idle */
 };
 
 struct part {
@@ -222,30 +222,23 @@ static void on_part(struct request *r);
 
 /* A replica that was lost and began anew has forgotten what it promised: it counts for nothing until all registers are renewed
  * (multi_renew.h). */
-static bool forgets(const struct seat *s, const struct request *r)
+static bool forgets(const struct seat *s, unsigned member)
 {
-    const struct gate_partition *p = gate_partition_of(s->all->gate, s->table, &r->at);
+    const struct gate_partition *p = multi_set_partition(s->all->gate, &s->set, member);
     return p == NULL || p->joins;
 }
 
 static void send(struct seat *s, unsigned member, const struct paxos_message *m)
 {
     struct agreed *a = s->all;
-    const struct catalog_table *t = gate_table(a->gate, s->table);
     struct buf encoded = {0};
-    if (t == NULL || member >= t->is.by.argument) return; /* it was dropped */
     struct part *p = mem_zalloc(sizeof *p);
     struct request *r = &p->request;
     bool reads = m->type == PAXOS_READ;
     *p = (struct part){.seat = s, .member = member};
-    *r = (struct request){.kind = reads ? REQUEST_READ : REQUEST_WRITE,
-                          .table = s->table,
-                          .at = point_of_slot(dealt_slot(t->is.by, member)),
-                          .opcode = reads ? KV_REGISTER_READ : KV_REGISTER,
-                          .op_flags = OP_PLACED | (reads ? OP_READ : 0),
-                          .timeout_ns = ATTEMPT_NS,
-                          .done = on_part};
-    p->forgets = forgets(s, r);
+    *r = multi_set_request(&s->set, member, reads ? REQUEST_READ : REQUEST_WRITE,
+                           reads ? KV_REGISTER_READ : KV_REGISTER, on_part);
+    p->forgets = forgets(s, member);
     paxos_message_encode(m, &encoded);
     kv_build_key_rest(&r->body, buf_view(&s->key), buf_view(&encoded));
     buf_deinit(&encoded);
@@ -266,17 +259,19 @@ static void act(struct seat *s, const struct paxos_todo *todo)
 {
     struct agreed *a = s->all;
     uint64_t now = env_now_ns(a->env);
-    for (unsigned i = 0; i < s->members && todo->learn && s->client.rounds == PAXOS_FAST; i++) {
+    for (unsigned i = 0; i < s->set.replicas && todo->learn && s->client.rounds == PAXOS_FAST; i++) {
         struct paxos_message m; /* so that the next op may begin there */
         paxos_learn(&s->client.proposer, i, &m);
         send(s, i, &m);
     }
-    for (unsigned i = 0; i < s->members && todo->send; i++) send(s, i, &todo->message);
+    for (unsigned i = 0; i < s->set.replicas && todo->send; i++) send(s, i, &todo->message);
     if (todo->send) s->again_ns = now + AGAIN_NS;
     if (todo->pause) s->again_ns = now + rng_below(&a->rng, PAUSE_NS << MIN(s->client.attempts, PAUSES_MAX)) + 1;
     if (todo->end != PAXOS_RUNNING) on_end(s, todo);
     else if (todo->send || todo->pause) start_timer(s);
 }
+
+static bool follow_handover(struct seat *s);
 
 static void on_part(struct request *r)
 {
@@ -288,7 +283,9 @@ static void on_part(struct request *r)
     struct paxos_message answer;
     struct paxos_todo todo;
     s->parts--;
-    bool counts = r->status == ST_OK && !p->forgets && !forgets(s, r) && gate_knows_who(a->gate, r);
+    if (!a->stopped) (void)follow_handover(s);
+    bool counts = r->status == ST_OK && r->of_rows == s->set.rows && !p->forgets && !forgets(s, p->member) &&
+                  gate_knows_who(a->gate, r);
     if (!a->stopped && counts && result_next(&reader, &v) && v.tag == 'b' && paxos_message_decode(v.bytes, &answer)) {
         paxos_client_step(&s->client, p->member, &answer, &todo);
         if (first_of(s) != NULL) act(s, &todo);
@@ -303,15 +300,10 @@ static void on_part(struct request *r)
 static bool read_local(struct seat *s, struct buf *value, struct paxos_register *out)
 {
     struct agreed *a = s->all;
-    const struct catalog_table *t = gate_table(a->gate, s->table);
     bool found = false;
-    for (unsigned i = 0; t != NULL && i < s->members && !found; i++) {
-        struct request r = {.kind = REQUEST_READ,
-                            .table = s->table,
-                            .at = point_of_slot(dealt_slot(t->is.by, i)),
-                            .opcode = KV_GET,
-                            .op_flags = OP_PLACED | OP_READ};
-        if (!gate_leads(a->gate, s->table, &r.at)) continue;
+    for (unsigned i = 0; i < s->set.replicas && !found; i++) {
+        if (!multi_set_is_here(a->gate, &s->set, i)) continue;
+        struct request r = multi_set_request(&s->set, i, REQUEST_READ, KV_GET, NULL);
         struct buf result = {0};
         struct result v;
         kv_build_key(&r.body, buf_view(&s->key));
@@ -351,6 +343,7 @@ static void begin(struct seat *s)
         end_first(s, ST_UNAVAILABLE, (struct bytes){0}, CLOCK_FENCED_TEXT);
         return;
     }
+    (void)follow_handover(s);
     start(s, r->op_flags & OP_READ ? PAXOS_GET : PAXOS_WRITE);
 }
 
@@ -398,6 +391,7 @@ static void on_timer(struct env_timer *timer)
         give_up(s, "a quorum of the replicas did not agree in time");
     } else if (s->again_ns != 0 && now >= s->again_ns) {
         s->again_ns = 0;
+        if (follow_handover(s)) return;
         paxos_client_again(&s->client, &todo);
         act(s, &todo);
     } else {
@@ -414,20 +408,45 @@ static enum paxos_rounds rounds_of(const struct catalog_table *t)
                                                         : PAXOS_STABLE;
 }
 
+/* Makes the seat a new proposer, for the replica set that has its register now. */
+static void aim(struct seat *s, const struct catalog_table *t)
+{
+    s->set = multi_set_of_key(t, buf_view(&s->key));
+    const struct paxos_sizes q = paxos_sizes_of(t->is.quorums, s->set.replicas);
+    const struct paxos_quorums quorums = {1, {{(1u << s->set.replicas) - 1, q.prepare, q.accept, q.fast}}};
+    paxos_client_init(&s->client, env_random_u64(s->all->env) | 1, &quorums, rounds_of(t));
+}
+
+/* True: the register has been handed over to another set. An op under way goes on there under its id; if the former set had accepted
+ * it, it finds itself in the register's record. */
+static bool follow_handover(struct seat *s)
+{
+    const struct catalog_table *t = gate_table(s->all->gate, s->set.table);
+    if (t == NULL || t->rows == s->set.rows) return false;
+    const struct paxos_op op = s->client.op;
+    bool running = s->client.running;
+    struct paxos_todo todo;
+    paxos_client_deinit(&s->client);
+    aim(s, t);
+    if (!running) return true;
+    paxos_client_begin(&s->client, &op, NULL, &todo);
+    act(s, &todo);
+    return true;
+}
+
 static struct seat *seat_of(struct agreed *a, const struct catalog_table *t, struct bytes key)
 {
     uint64_t id = hash64(key, t->id) | 1;
     struct seat *s;
-    while ((s = map_get(&a->seats, id)) != NULL && (s->table != t->id || !bytes_equal(buf_view(&s->key), key))) id += 2;
+    while ((s = map_get(&a->seats, id)) != NULL && (s->set.table != t->id || !bytes_equal(buf_view(&s->key), key)))
+        id += 2;
     if (s == NULL) {
         s = mem_zalloc(sizeof *s);
-        *s = (struct seat){.all = a, .id = id, .table = t->id, .members = t->is.by.argument};
+        *s = (struct seat){.all = a, .id = id};
         buf_put_bytes(&s->key, key);
         list_init(&s->requests);
         env_timer_init(a->loop, &s->timer, on_timer);
-        const struct paxos_sizes q = paxos_sizes_of(t->is.quorums, s->members);
-        const struct paxos_quorums quorums = {1, {{(1u << s->members) - 1, q.prepare, q.accept, q.fast}}};
-        paxos_client_init(&s->client, env_random_u64(a->env) | 1, &quorums, rounds_of(t));
+        aim(s, t);
         map_set(&a->seats, id, s);
     } else if (list_empty(&s->requests) && link_linked(&s->link)) {
         end_idle(s);

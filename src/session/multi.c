@@ -16,8 +16,7 @@
 #include "model/result.h"
 #include "session/multi_hints.h"
 
-#define ATTEMPT_NS  NS_PER_S /* of one request to one replica */
-#define LOOKING_MAX 64u      /* hints looked after at a time */
+#define LOOKING_MAX 64u /* hints looked after at a time */
 #define REREADS_MAX 4u
 #define SILENT_NS   (5 * NS_PER_S) /* who did not answer is asked last for so long */
 
@@ -25,7 +24,7 @@ struct multi {
     struct gate *gate;
     struct env *env;
     size_t running;
-    /* rows of the table << 8 | place → … as a pointer; none: 0 */
+    /* place_id → … as a pointer; none: 0 */
     struct map fences; /* the fence last heard of */
     struct map silent; /* ms until which it is asked last */
     struct multi_hints hints;
@@ -35,15 +34,16 @@ struct multi {
     struct multi_stats stats;
 };
 
-enum flight_kind { READS = 1, WRITES, HINTED };
+enum flight_kind { READS = 1, WRITES, HINTED, RECONCILES };
 enum flight_step { GATHERING, MAKING, SPREADING };
 
 struct flight {
     struct multi *m;
     uint8_t kind, step; /* step: of a write */
     bool answered, refused;
-    uint32_t table, rows;
-    struct partitioner by;
+    bool handed_over; /* the set has the key no more */
+    struct multi_set set;
+    uint32_t asked; /* bits by place, which is a replica's number in the set: those that are read */
     struct quorum quorum;
     struct quorum_members members;
     uint32_t here;  /* our region */
@@ -74,7 +74,10 @@ struct part {
 
 /* ---- what is known of places ---- */
 
-static uint64_t place_id(const struct flight *f, unsigned place) { return (uint64_t)f->rows << 8 | place; }
+static uint64_t place_id(const struct flight *f, unsigned place)
+{
+    return (uint64_t)f->set.rows << 32 | f->set.number << 8 | place;
+}
 
 static uint64_t known_of(const struct map *m, const struct flight *f, unsigned place)
 {
@@ -105,8 +108,7 @@ static int nearest(const struct flight *f, uint32_t places)
     unsigned best_rank = 0;
     uint64_t self = gate_self(f->m->gate), now_ms = env_now_ns(f->m->env) / NS_PER_MS;
     for (unsigned i = 0; i < f->members.count; i++) {
-        struct point at = point_of_slot(dealt_slot(f->by, i));
-        const struct gate_partition *p = gate_partition_of(f->m->gate, f->table, &at);
+        const struct gate_partition *p = multi_set_partition(f->m->gate, &f->set, i);
         unsigned rank = 1;
         if (!(places >> i & 1)) continue;
         if (p != NULL && p->replica_count != 0 && !p->joins && known_of(&f->m->silent, f, i) <= now_ms)
@@ -129,13 +131,7 @@ static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes 
     p->flight = f;
     p->place = place;
     p->round = f->rereads;
-    r->kind = opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE;
-    r->table = f->table;
-    r->at = point_of_slot(dealt_slot(f->by, place));
-    r->opcode = opcode;
-    r->op_flags = OP_PLACED | (opcode == KV_GET ? OP_READ : 0);
-    r->timeout_ns = ATTEMPT_NS;
-    r->done = on_done;
+    *r = multi_set_request(&f->set, place, opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE, opcode, on_done);
     buf_put_bytes(&r->body, body);
     f->running++;
     f->m->running++;
@@ -146,7 +142,8 @@ static uint32_t all_of(const struct flight *f) { return (1u << f->members.count)
 
 static void get_at_all(struct flight *f)
 {
-    for (unsigned i = 0; i < f->members.count; i++) ask(f, i, KV_GET, buf_view(&f->key));
+    for (unsigned i = 0; i < f->members.count; i++)
+        if (f->asked >> i & 1) ask(f, i, KV_GET, buf_view(&f->key));
 }
 
 static void merge_at_all(struct flight *f, uint32_t places)
@@ -166,7 +163,8 @@ static void make(struct flight *f)
     struct buf body = {0};
     int place = nearest(f, (f->told != 0 ? f->told : all_of(f)) & ~f->tried);
     f->step = MAKING;
-    if (place < 0) return;
+    if (!multi_set_is_current(f->m->gate, &f->set)) f->handed_over = true;
+    if (place < 0 || f->handed_over) return;
     f->tried |= 1u << place;
     kv_build_merge_write(&body, buf_view(&f->key), f->fence[place], buf_view(&f->value), buf_view(&f->write));
     ask(f, (unsigned)place, KV_MERGE_WRITE, buf_view(&body));
@@ -205,17 +203,22 @@ static void answer(struct flight *f, enum status st, const char *text, bool refu
 static void count_place(struct flight *f, unsigned place)
 {
     f->has |= 1u << place;
-    if (quorum_met(&f->quorum, &f->members, f->here, f->has)) answer(f, ST_OK, "", false);
+    if (f->kind != RECONCILES && quorum_met(&f->quorum, &f->members, f->here, f->has)) answer(f, ST_OK, "", false);
 }
 
 static void start_due(struct multi *m);
+static void note_hint(struct multi *m, uint32_t table, struct bytes key);
 
 static void end(struct flight *f)
 {
     struct multi *m = f->m;
-    bool all = f->has == all_of(f), hinted = f->kind == HINTED, sent = f->kind == WRITES && f->step != GATHERING;
+    bool all = f->has == f->asked, hinted = f->kind == HINTED, sent = f->kind == WRITES && f->step != GATHERING;
     unsigned has = (unsigned)__builtin_popcount(f->has), told = (unsigned)__builtin_popcount(f->told | f->has);
     char text[120];
+    if (f->kind == RECONCILES && all) answer(f, ST_OK, "", false);
+    if (f->handed_over)
+        answer(f, ST_INVALID,
+               GATE_OTHER_REPLICATION " not executed: the table's replication has just been changed: ask again", true);
     if (f->kind == WRITES && has != 0) {
         snprintf(text, sizeof text, "%u of %u replicas have it, fewer than were asked for; it will reach the others",
                  has, f->members.count);
@@ -224,7 +227,7 @@ static void end(struct flight *f)
     if (sent) answer(f, ST_UNAVAILABLE, "no replica that answered could make it", false);
     snprintf(text, sizeof text, "%u of %u replicas answered, fewer than were asked for", told, f->members.count);
     answer(f, ST_UNAVAILABLE, text, false);
-    if (sent && !all && !f->refused && !MUTATION("hint_dropped")) multi_hint(m, f->table, buf_view(&f->key));
+    if (sent && !all && !f->refused && !MUTATION("hint_dropped")) note_hint(m, f->set.table, buf_view(&f->key));
     if (all && hinted) hints_done(&m->hints, f->hint, f->hint_number);
     buf_deinit(&f->key);
     buf_deinit(&f->value);
@@ -274,16 +277,6 @@ static bool take_written(struct flight *f, struct reader *r)
     return true;
 }
 
-/* The table is no multi table any more: another one has taken over all that its replicas had. */
-static bool is_over(const struct request *r)
-{
-    const size_t n = sizeof GATE_OTHER_REPLICATION - 1;
-    struct reader in = reader_of(r->result);
-    struct result v;
-    return r->status == ST_OK && result_next(&in, &v) && v.tag == 'e' && v.bytes.n >= n &&
-           memcmp(v.bytes.p, GATE_OTHER_REPLICATION, n) == 0;
-}
-
 static void refuse(struct flight *f, struct bytes error)
 {
     char text[400];
@@ -296,7 +289,9 @@ static void on_written(struct flight *f, unsigned place, const struct request *r
     struct reader result = reader_of(r->result);
     struct result v = {0};
     bool told = r->status == ST_OK && result_next(&result, &v);
-    if (told && v.tag == 'e') {
+    if (multi_set_handed_over(r)) {
+        f->handed_over = true;
+    } else if (told && v.tag == 'e') {
         refuse(f, v.bytes);
     } else if (told && v.tag == 'i' && v.number < 0 && f->rereads < REREADS_MAX) {
         f->rereads++;
@@ -304,6 +299,7 @@ static void on_written(struct flight *f, unsigned place, const struct request *r
         gather(f);
     } else if (told && v.tag == 'a' && take_written(f, &result)) {
         f->step = SPREADING;
+        f->handed_over = false;
         f->home = place;
         merge_at_all(f, all_of(f) & ~(1u << place));
         count_place(f, place);
@@ -335,7 +331,7 @@ static void on_merged(struct flight *f, unsigned place, const struct request *r)
 {
     struct reader result = reader_of(r->result);
     struct result v;
-    if (is_over(r)) { /* the one where the write was made has given it */
+    if (multi_set_handed_over(r)) { /* the value came from a replica of this set: all new ones have it */
         count_place(f, place);
         return;
     }
@@ -377,11 +373,8 @@ static void on_gathered(struct flight *f, unsigned place, const struct request *
 
 static void on_value(struct flight *f, unsigned place, unsigned round, const struct request *r)
 {
-    if (is_over(r) && f->step == GATHERING) {
-        struct reader in = reader_of(r->result);
-        struct result v;
-        (void)result_next(&in, &v);
-        refuse(f, v.bytes);
+    if (multi_set_handed_over(r) && f->step == GATHERING) {
+        f->handed_over = true;
         return;
     }
     if (f->kind == WRITES) { /* what was asked for in an earlier round may be too old */
@@ -402,6 +395,12 @@ static void on_value(struct flight *f, unsigned place, unsigned round, const str
 /* The answers are here: who lacks something gets the whole. */
 static void repair(struct flight *f)
 {
+    if (f->late != 0 && f->rereads < REREADS_MAX) { /* a fence refused the repair */
+        f->rereads++;
+        f->late = f->has = 0;
+        gather(f);
+        return;
+    }
     uint64_t whole = hash64(buf_view(&f->value), 0);
     for (unsigned i = 0; i < f->members.count; i++) {
         if (!(f->has >> i & 1) || f->had[i] == whole) continue;
@@ -417,15 +416,16 @@ static void look_who(struct flight *f, struct request *r)
 {
     struct gate *g = f->m->gate;
     struct quorum_members now;
-    uint32_t here;
     if (r->status == ST_OK && !gate_knows_who(g, r))
         r->status = r->opcode == KV_MERGE_WRITE ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE;
-    if (f->epoch == gate_epoch(g) || !multi_members(g, f->table, &now, &here)) return;
-    if (gate_table(g, f->table)->rows != f->rows) return;
+    if (f->epoch == gate_epoch(g) || !multi_set_is_current(g, &f->set)) return;
+    multi_set_members(g, &f->set, &now);
     f->epoch = gate_epoch(g);
     for (unsigned i = 0; i < f->members.count; i++)
         f->members.member[i].joins = f->members.member[i].joins || now.member[i].joins;
 }
+
+static void follow_handover(struct flight *f);
 
 static void on_done(struct request *r)
 {
@@ -439,80 +439,107 @@ static void on_done(struct request *r)
     else on_merged(f, p->place, r);
     buf_deinit(&r->body);
     mem_free(p);
+    if (f->running == 0 && !f->m->stopped) follow_handover(f);
     if (f->running == 0 && f->kind != WRITES && !f->m->stopped) repair(f);
     if (f->running == 0) end(f);
 }
 
 /* ---- requests ---- */
 
-bool multi_members(struct gate *g, uint32_t table, struct quorum_members *out, uint32_t *out_here)
+/* NULL: this node does not know it, or it is no multi table that merges. */
+static const struct catalog_table *table_of(struct multi *m, uint32_t table)
 {
-    const struct catalog_table *t = gate_table(g, table);
-    if (t == NULL || t->is.by.kind != EVERYWHERE) return false;
-    unsigned joining = 0;
-    *out = (struct quorum_members){.count = t->is.by.argument};
-    *out_here = gate_region(g, 0);
-    for (unsigned i = 0; i < out->count; i++) {
-        struct point at = point_of_slot(dealt_slot(t->is.by, i));
-        const struct gate_partition *p = gate_partition_of(g, table, &at);
-        out->member[i].region = p != NULL && p->replica_count != 0 ? gate_region(g, p->replica_nodes[0]) : 0;
-        out->member[i].joins = p != NULL && p->joins;
-        joining += out->member[i].joins;
-    }
-    for (unsigned i = 0; i < out->count && joining == out->count; i++)
-        out->member[i].joins = false; /* nothing was left */
-    return true;
+    const struct catalog_table *t = gate_table(m->gate, table);
+    return t != NULL && definition_merges(&t->is) ? t : NULL;
 }
 
+/* Directs the flight at the replica set that has its key now. */
+static void aim(struct flight *f, const struct catalog_table *t)
+{
+    struct gate *g = f->m->gate;
+    ASSERT(t != NULL); /* multi_check */
+    ASSERT(f->running == 0);
+    f->set = multi_set_of_key(t, buf_view(&f->key));
+    multi_set_members(g, &f->set, &f->members);
+    f->here = gate_region(g, 0);
+    f->epoch = gate_epoch(g);
+    f->asked = all_of(f);
+    f->told = f->tried = f->has = f->late = 0;
+    f->handed_over = false;
+    buf_clear(&f->value);
+    take_fences(f);
+}
+
+static void start(struct flight *f)
+{
+    if (!is_one(&f->quorum)) {
+        gather(f);
+    } else if (f->kind == WRITES) {
+        make(f);
+    } else {
+        unsigned place = (unsigned)nearest(f, all_of(f));
+        ASSERT(place < QUORUM_MEMBERS_MAX);
+        f->tried = 1u << place;
+        ask(f, place, KV_GET, buf_view(&f->key));
+    }
+}
+
+/* A client's request that the former set has not executed goes to the new one. */
+static void follow_handover(struct flight *f)
+{
+    if (!f->handed_over || f->answered || (f->kind != READS && f->kind != WRITES)) return;
+    const struct catalog_table *t = table_of(f->m, f->set.table);
+    if (t == NULL || t->rows == f->set.rows) return;
+    ASSERT(f->step != SPREADING);
+    aim(f, t);
+    start(f);
+}
+
+static const struct quorum everybody = {QUORUM_ALL, 0};
+
 static struct flight *flight_new(struct multi *m, uint8_t kind, uint32_t table, struct bytes key,
-                                 const struct quorum *q)
+                                 const struct quorum *q, multi_done done, void *ctx)
 {
     struct flight *f = mem_zalloc(sizeof *f);
-    *f = (struct flight){.m = m, .kind = kind, .table = table, .quorum = *q};
-    bool known = multi_members(m->gate, table, &f->members, &f->here);
-    ASSERT(known); /* multi_check */
-    f->by = gate_table(m->gate, table)->is.by;
-    f->epoch = gate_epoch(m->gate);
-    f->rows = gate_table(m->gate, table)->rows;
+    *f = (struct flight){.m = m, .kind = kind, .quorum = *q, .done = done, .ctx = ctx};
     buf_put_bytes(&f->key, key);
-    take_fences(f);
+    aim(f, table_of(m, table));
     return f;
 }
 
-enum status multi_check(struct multi *m, uint32_t table, const struct quorum *q, struct error *err)
+enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, struct error *err)
 {
+    const struct catalog_table *t = table_of(m, table);
     struct quorum_members members;
-    uint32_t here;
-    if (!multi_members(m->gate, table, &members, &here))
-        return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
-    return quorum_check(q, &members, here, err);
+    if (t == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
+    const struct multi_set set = multi_set_of_key(t, key);
+    multi_set_members(m->gate, &set, &members);
+    return quorum_check(q, &members, gate_region(m->gate, 0), err);
 }
 
 void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, multi_done done, void *ctx)
 {
-    struct flight *f = flight_new(m, READS, table, key, q);
-    f->done = done;
-    f->ctx = ctx;
     m->stats.reads++;
-    if (!is_one(q)) {
-        get_at_all(f);
-        return;
-    }
-    int place = nearest(f, all_of(f));
-    f->tried = 1u << place;
-    ask(f, (unsigned)place, KV_GET, key);
+    start(flight_new(m, READS, table, key, q, done, ctx));
 }
 
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
                  const struct quorum *q, multi_done done, void *ctx)
 {
-    struct flight *f = flight_new(m, WRITES, table, key, q);
+    struct flight *f = flight_new(m, WRITES, table, key, q, done, ctx);
     kv_build_merge_changes(&f->write, w);
-    f->done = done;
-    f->ctx = ctx;
     m->stats.writes++;
-    if (is_one(q)) make(f);
-    else gather(f);
+    start(f);
+}
+
+void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,
+                     void *ctx)
+{
+    struct flight *f = flight_new(m, RECONCILES, set->table, key, &everybody, done, ctx);
+    ASSERT(f->set.rows == set->rows);
+    ASSERT(replicas != 0 && (replicas & ~all_of(f)) == 0);
+    f->asked = replicas;
+    start(f);
 }
 
 /* ---- hints ---- */
@@ -520,21 +547,18 @@ void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct
 /* Reads the keys of those that are due from all replicas, which repairs them. */
 static void start_due(struct multi *m)
 {
-    static const struct quorum all = {QUORUM_ALL, 0};
     uint64_t now = env_now_ns(m->env);
     const struct multi_hint *h;
     while (!m->stopped && m->looking < LOOKING_MAX && (h = hints_due(&m->hints, now)) != NULL) {
-        struct quorum_members members;
-        uint32_t here;
-        if (!multi_members(m->gate, h->table, &members, &here)) { /* it was dropped, or is no multi table any more */
+        if (table_of(m, h->table) == NULL) { /* it was dropped, or is no multi table any more */
             hints_drop(&m->hints, h->id);
             continue;
         }
-        struct flight *f = flight_new(m, HINTED, h->table, buf_view(&h->key), &all);
+        struct flight *f = flight_new(m, HINTED, h->table, buf_view(&h->key), &everybody, NULL, NULL);
         f->hint = h->id;
         f->hint_number = h->number;
         m->looking++;
-        get_at_all(f);
+        start(f);
     }
     uint64_t next = hints_next_ns(&m->hints);
     if (m->stopped || next == UINT64_MAX || m->looking == LOOKING_MAX) return;
@@ -543,14 +567,12 @@ static void start_due(struct multi *m)
 
 static void on_retry(struct env_timer *t) { start_due(CONTAINER_OF(t, struct multi, retry)); }
 
-void multi_hint(struct multi *m, uint32_t table, struct bytes key)
+static void note_hint(struct multi *m, uint32_t table, struct bytes key)
 {
     if (m->stopped) return;
     hints_note(&m->hints, table, key, env_now_ns(m->env));
     if (m->retry.due_ns == 0) env_timer_start(&m->retry, HINTS_AGAIN_NS);
 }
-
-size_t multi_hints(const struct multi *m) { return m->hints.by_id.count; }
 
 /* ---- making and ending ---- */
 

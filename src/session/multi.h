@@ -9,6 +9,7 @@
  *            multi_compare.h.
  * Fences:    a replica that has forgotten what was deleted merges nothing that was put together before (model/kv_merge.c). What is sent
  *            to it says which fence was known before the value was read; if that is not the newest, the value is read again.
+ * Handover:  a request that finds the key's replica set handed over before anything was written starts again with the new one.
  * Outcomes:  ST_OUTCOME_UNKNOWN: fewer have it than were asked for, but it was not undone, and will reach all; or who was to make it does not
  *            answer. It is never made twice. ST_UNAVAILABLE: too few replicas were reached, and nothing was done.
  * Threading: the gate's shard. done runs once for each request, never inside the call; also when the gate stops. */
@@ -17,7 +18,7 @@
 
 #include "model/crdt.h"
 #include "model/kv_build.h"
-#include "session/gate.h"
+#include "session/multi_set.h"
 #include "table/quorum.h"
 
 struct multi;
@@ -41,19 +42,17 @@ void multi_stop(struct multi *m);         /* no more repairs are begun */
 void multi_free(struct multi *m);         /* once multi_busy is 0; NULL is fine */
 size_t multi_busy(const struct multi *m); /* requests with the gate */
 
-/* Of a multi table: the replicas as this node knows them, and where it is itself. False: it does not know the table. */
-bool multi_members(struct gate *g, uint32_t table, struct quorum_members *out, uint32_t *out_here);
 /* ST_INVALID: the table has not so many replicas; ST_UNAVAILABLE: this node does not know the table's partitions yet. */
-enum status multi_check(struct multi *m, uint32_t table, const struct quorum *q, struct error *err);
+enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, struct error *err);
 
 /* What is given is copied. */
 void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, multi_done done, void *ctx);
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
                  const struct quorum *q, multi_done done, void *ctx);
 
-/* Some replica may lack something of this key. */
-void multi_hint(struct multi *m, uint32_t table, struct bytes key);
-size_t multi_hints(const struct multi *m); /* that there are */
+/* Makes these replicas (a bit each) of a current set equal in one key. ST_OK: each has what any of them had. */
+void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,
+                     void *ctx);
 
 struct multi_stats {
     uint64_t reads, writes, repairs, hints, hints_done, hints_dropped, fenced;

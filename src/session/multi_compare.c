@@ -1,10 +1,11 @@
 /* multi_compare.c - see multi_compare.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A round walks the tree in depth: `differ` has, for each level of the path that it is on, which children are still to be looked at. Below
+ * A round has one walk for each replica of this node, against another peer each round. A walk goes through the tree
+ * in depth: `differ` has, for each level of the path that it is on, which children are still to be looked at. Below
  * the last level come the keys themselves, page by page.
  *
- * A replica that joins has what another one had once a round with it has ended, and after that no hint is left. */
+ * A replica that joins is walked against each peer in turn. If none of these walks fails, it has what they had. */
 #include "session/multi_compare.h"
 
 #include "base/mem.h"
@@ -13,9 +14,8 @@
 #include "model/result.h"
 #include "session/multi_page.h"
 
-#define PAGE_KEYS  256u
-#define HINTS_MUCH 4096u             /* with so many it waits until some are done … */
-#define PAUSE_NS   (100 * NS_PER_MS) /* … for so long */
+#define PAGE_KEYS   256u
+#define REPAIRS_MAX 64u /* with so many under way the walk waits; a page may add its keys beyond that */
 
 enum { CHILDREN = 16, LEAF_SHIFT = 48 - KV_TREE_BITS };
 
@@ -31,106 +31,82 @@ struct multi_compare {
     struct multi *multi;
     struct env_timer timer;
     uint64_t round_ns;
-    struct side side[2]; /* ours, theirs */
-    unsigned running;
-    bool stopped, walking;
-    bool filling;     /* a round has ended, of a replica here that joins */
-    uint64_t dropped; /* … and so many hints had been dropped when it began */
-    struct map same,
-        since; /* by the table's rows, of those: bits of the places that it has all of; the epoch when the first round began */
-    struct request told; /* to the catalog */
-    bool telling;
-    uint32_t table, turn; /* the last one compared; which other replica is next */
-    uint32_t rows;        /* the table's, when the round began */
-    unsigned place[2];
-    int level; /* KV_TREE_LEVELS: keys */
+    struct side side[2];         /* ours, theirs */
+    unsigned running, repairing; /* requests; keys */
+    bool stopped, failed;        /* failed: this walk has missed something */
+    struct multi_cursor own;
+    unsigned peer; /* the replica that it is compared with */
+    uint32_t round;
+    uint64_t filling_epoch; /* own joins: the catalog's before its first walk; else 0 */
+    struct request told;    /* to the catalog */
+    int level;              /* KV_TREE_LEVELS: keys; -1: through */
     uint16_t node[KV_TREE_LEVELS], differ[KV_TREE_LEVELS];
     uint64_t from, end; /* keys: hash48 */
 };
 
-/* Where does a replica of the table lie that this node leads? -1: nowhere. */
-static int own_place(struct multi_compare *c, const struct catalog_table *t)
-{
-    for (unsigned i = 0; i < t->is.by.argument; i++) {
-        struct point at = point_of_slot(dealt_slot(t->is.by, i));
-        if (gate_leads(c->gate, t->id, &at)) return (int)i;
-    }
-    return -1;
-}
-
-/* The next multi table behind the last one whose replicas merge, and that has one here. */
-static const struct catalog_table *next_table(struct multi_compare *c)
-{
-    const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(c->gate, &i)) != NULL;)
-        if (t->id > c->table && definition_merges(&t->is) && t->is.by.argument > 1 && own_place(c, t) >= 0) return t;
-    return NULL;
-}
-
-/* The table that is compared; NULL: it was dropped, or is another one now. */
-static const struct catalog_table *this_table(struct multi_compare *c)
-{
-    const struct catalog_table *t = gate_table(c->gate, c->table);
-    return t != NULL && t->rows == c->rows && definition_merges(&t->is) ? t : NULL;
-}
-
-/* ---- the walk ---- */
+/* ---- which replicas are compared ---- */
 
 static void ask(struct multi_compare *c);
+static void next_replica(struct multi_compare *c);
 
-static bool joins(struct multi_compare *c, const struct catalog_table *t, unsigned place)
+static void begin_walk(struct multi_compare *c, unsigned peer)
 {
-    const struct point at = point_of_slot(dealt_slot(t->is.by, place));
-    const struct gate_partition *p = gate_partition_of(c->gate, t->id, &at);
-    return p != NULL && p->joins;
-}
-
-static uint64_t hints_dropped(const struct multi_compare *c)
-{
-    struct multi_stats s;
-    multi_stats(c->multi, &s);
-    return s.hints_dropped;
+    c->peer = peer;
+    c->failed = false;
+    c->level = 0;
+    c->node[0] = 0;
+    ask(c);
 }
 
 static void on_told(struct request *r)
 {
     struct multi_compare *c = CONTAINER_OF(r, struct multi_compare, told);
     buf_deinit(&r->body);
-    c->telling = false;
+    c->running--;
+    if (!c->stopped) next_replica(c); /* if it was not heard, the next round does it again */
 }
 
-/* The replica here has all that the other one had. If that is so of all others, it counts from now on. */
-static void filled(struct multi_compare *c, const struct catalog_table *t)
+/* The joining replica has what the peers before this one had. */
+static void fill_from(struct multi_compare *c, unsigned peer)
 {
-    uint32_t same = (uint32_t)(uintptr_t)map_get(&c->same, t->rows);
-    if (hints_dropped(c) != c->dropped) return;
-    same |= 1u << c->place[1] | 1u << c->place[0];
-    map_set(&c->same, t->rows, (void *)(uintptr_t)same);
-    for (unsigned i = 0; i < t->is.by.argument; i++)
-        if (!(same >> i & 1) && !joins(c, t, i)) return;
-    if (c->telling) return;
-    const struct point at = point_of_slot(dealt_slot(t->is.by, c->place[0]));
-    c->telling = true;
-    c->told = (struct request){
-        .kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_SETTING, .done = on_told};
-    catalog_op_filled(&c->told.body, gate_partition_of(c->gate, t->id, &at)->partition_id,
-                      (uint64_t)(uintptr_t)map_get(&c->since, t->rows));
-    gate_submit(c->gate, &c->told);
-    map_remove(&c->same, t->rows); /* if it was not heard, or the replica is lost again, all begins anew */
-    map_remove(&c->since, t->rows);
+    while (peer < c->own.set.replicas && multi_set_joins(c->gate, &c->own.set, peer)) peer++;
+    if (peer < c->own.set.replicas) {
+        begin_walk(c, peer);
+        return;
+    }
+    c->running++;
+    multi_submit_filled(c->gate, &c->own, c->filling_epoch, &c->told, on_told);
 }
 
-static void rest(struct multi_compare *c, bool finished)
+static bool is_compared(const struct table_definition *d) { return definition_merges(d) && d->replicas > 1; }
+
+static void next_replica(struct multi_compare *c)
 {
-    const struct catalog_table *t = this_table(c);
-    c->walking = false;
-    c->filling = finished && t != NULL && joins(c, t, c->place[0]);
-    env_timer_start(&c->timer, c->round_ns);
+    if (!multi_next_here(c->gate, is_compared, &c->own)) {
+        c->round++;
+        env_timer_start(&c->timer, c->round_ns);
+        return;
+    }
+    unsigned replicas = c->own.set.replicas;
+    c->filling_epoch = multi_set_joins(c->gate, &c->own.set, c->own.replica) ? gate_epoch(c->gate) : 0;
+    if (c->filling_epoch != 0) fill_from(c, 0);
+    else begin_walk(c, (c->own.replica + 1 + c->round % (replicas - 1)) % replicas);
+}
+
+static void on_timer(struct env_timer *timer) { next_replica(CONTAINER_OF(timer, struct multi_compare, timer)); }
+
+/* ---- the walk ---- */
+
+static void end_walk(struct multi_compare *c)
+{
+    if (c->filling_epoch != 0 && !c->failed && multi_set_is_current(c->gate, &c->own.set)) fill_from(c, c->peer + 1);
+    else next_replica(c);
 }
 
 /* To what is to be looked at next, if anything is. */
 static void go_on(struct multi_compare *c)
 {
+    if (c->stopped || c->running != 0 || c->repairing >= REPAIRS_MAX) return;
     if (c->level == KV_TREE_LEVELS) {
         if (c->from < c->end) {
             ask(c);
@@ -140,7 +116,7 @@ static void go_on(struct multi_compare *c)
     }
     while (c->level >= 0 && c->differ[c->level] == 0) c->level--;
     if (c->level < 0) {
-        rest(c, true);
+        if (c->repairing == 0) end_walk(c);
         return;
     }
     unsigned child = (unsigned)__builtin_ctz(c->differ[c->level]);
@@ -176,6 +152,20 @@ static bool compare_sums(struct multi_compare *c)
     return true;
 }
 
+static void on_repaired(void *ctx, const struct multi_answer *a)
+{
+    struct multi_compare *c = ctx;
+    c->repairing--;
+    c->failed = c->failed || a->status != ST_OK;
+    go_on(c);
+}
+
+static void repair(struct multi_compare *c, struct bytes key)
+{
+    c->repairing++;
+    multi_reconcile(c->multi, &c->own.set, 1u << c->own.replica | 1u << c->peer, key, on_repaired, c);
+}
+
 static bool compare_keys(struct multi_compare *c)
 {
     struct page a, b;
@@ -183,8 +173,7 @@ static bool compare_keys(struct multi_compare *c)
     uint64_t until = MIN(MIN(a.next, b.next), c->end);
     while (MIN(a.row.at, b.row.at) < until) {
         int order = page_compare(&a.row, &b.row);
-        if (order != 0 || a.row.sum != b.row.sum || a.row.sum == 0)
-            multi_hint(c->multi, c->table, order <= 0 ? a.row.key : b.row.key);
+        if (order != 0 || a.row.sum != b.row.sum || a.row.sum == 0) repair(c, order <= 0 ? a.row.key : b.row.key);
         if (order <= 0) page_step(&a);
         if (order >= 0) page_step(&b);
     }
@@ -196,80 +185,33 @@ static void on_answer(struct request *r)
 {
     struct side *s = CONTAINER_OF(r, struct side, request);
     struct multi_compare *c = s->all;
-    s->ok = r->status == ST_OK;
+    s->ok = r->status == ST_OK && multi_set_is_current(c->gate, &c->own.set) && gate_knows_who(c->gate, r);
     buf_clear(&s->result);
     if (s->ok) buf_put_bytes(&s->result, r->result);
     buf_deinit(&r->body);
     if (--c->running != 0 || c->stopped) return;
     bool keys = c->level == KV_TREE_LEVELS;
-    if (!c->side[0].ok || !c->side[1].ok || !(keys ? compare_keys(c) : compare_sums(c))) rest(c, false);
-    else if (multi_hints(c->multi) > HINTS_MUCH) env_timer_start(&c->timer, PAUSE_NS);
-    else go_on(c);
+    if (!c->side[0].ok || !c->side[1].ok || !(keys ? compare_keys(c) : compare_sums(c))) {
+        c->failed = true;
+        c->level = -1;
+    }
+    go_on(c);
 }
 
 static void ask(struct multi_compare *c)
 {
-    const struct catalog_table *t = this_table(c);
     bool keys = c->level == KV_TREE_LEVELS;
-    if (t == NULL) {
-        rest(c, false);
-        return;
-    }
     for (unsigned i = 0; i < 2; i++) {
         struct side *s = &c->side[i];
         struct request *r = &s->request;
         s->all = c;
-        *r = (struct request){.kind = REQUEST_READ,
-                              .table = t->id,
-                              .at = point_of_slot(dealt_slot(t->is.by, c->place[i])),
-                              .opcode = keys ? KV_MERGE_PAGE : KV_MERGE_SUMS,
-                              .op_flags = OP_READ | OP_PLACED,
-                              .timeout_ns = NS_PER_S,
-                              .done = on_answer};
-        if (keys) kv_build_merge_page(&r->body, c->from, c->end, false, PAGE_KEYS);
+        *r = multi_set_request(&c->own.set, i == 0 ? c->own.replica : c->peer, REQUEST_READ,
+                               keys ? KV_MERGE_PAGE : KV_MERGE_SUMS, on_answer);
+        if (keys) kv_build_merge_page(&r->body, c->from, c->end, KV_PAGE_ALL, PAGE_KEYS);
         else kv_build_merge_sums(&r->body, (uint8_t)c->level, c->node[c->level]);
         c->running++;
         gate_submit(c->gate, r);
     }
-}
-
-/* A round begins, or goes on after a pause. */
-static void on_timer(struct env_timer *timer)
-{
-    struct multi_compare *c = CONTAINER_OF(timer, struct multi_compare, timer);
-    const struct catalog_table *t = this_table(c);
-    if (c->walking) {
-        go_on(c);
-        return;
-    }
-    if (c->filling && multi_hints(c->multi) != 0) {
-        env_timer_start(&c->timer, PAUSE_NS);
-        return;
-    }
-    if (c->filling && t != NULL) filled(c, t);
-    c->filling = false;
-    t = next_table(c);
-    if (t == NULL) { /* from the first one again, with the next other replica */
-        c->table = 0;
-        c->turn++;
-        t = next_table(c);
-    }
-    if (t == NULL) {
-        rest(c, false);
-        return;
-    }
-    unsigned own = (unsigned)own_place(c, t), others = t->is.by.argument - 1u;
-    c->table = t->id;
-    c->rows = t->rows;
-    c->place[0] = own;
-    c->place[1] = (own + 1 + c->turn % others) % t->is.by.argument;
-    c->dropped = hints_dropped(c);
-    if (joins(c, t, own) && map_get(&c->since, t->rows) == NULL)
-        map_set(&c->since, t->rows, (void *)(uintptr_t)gate_epoch(c->gate));
-    c->level = 0;
-    c->node[0] = 0;
-    c->walking = true;
-    ask(c);
 }
 
 /* ---- making and ending ---- */
@@ -294,12 +236,10 @@ void multi_compare_stop(struct multi_compare *c)
 void multi_compare_free(struct multi_compare *c)
 {
     if (c == NULL) return;
-    ASSERT(c->running == 0 && !c->telling);
+    ASSERT(multi_compare_busy(c) == 0);
     env_timer_stop(&c->timer);
     for (unsigned i = 0; i < 2; i++) buf_deinit(&c->side[i].result);
-    map_deinit(&c->same);
-    map_deinit(&c->since);
     mem_free(c);
 }
 
-size_t multi_compare_busy(const struct multi_compare *c) { return c->running + c->telling; }
+size_t multi_compare_busy(const struct multi_compare *c) { return c->running + c->repairing; }

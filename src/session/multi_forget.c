@@ -1,8 +1,10 @@
 /* multi_forget.c - see multi_forget.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- *   RESTING ──timer──► FINDING ──page after page, all replicas──► FENCING ──all──► FORGETTING ──► FINDING, or RESTING at the table's end
- *                         └── nothing was found, or somebody did not answer ──► RESTING */
+ *   RESTING ──timer──► FINDING ──page after page, all replicas──► FENCING ──all──► FORGETTING ──► FINDING, or the next set at this one's end
+ *                         └── nothing was found, or somebody did not answer ──► the next set; after the last one RESTING
+ *
+ * A replica that misses FORGETTING is left alone with the tombstone. Anti-entropy gives it back to the others, and a later round purges it. */
 #include "session/multi_forget.h"
 
 #include "base/mem.h"
@@ -11,6 +13,7 @@
 #include "model/kv_build.h"
 #include "model/result.h"
 #include "session/multi_page.h"
+#include "session/multi_set.h"
 
 #define PAGE_KEYS  512u
 #define FOUND_MAX  4096u /* keys that go at a time */
@@ -34,27 +37,24 @@ struct multi_forget {
     unsigned count, running;
     enum step step;
     bool stopped;
-    uint32_t table;   /* the last one … */
-    uint32_t rows;    /* … and its rows, when that began */
+    struct multi_cursor own;
     uint64_t from;    /* hash48 */
     struct buf found; /* as MERGE_FORGET has them */
     uint64_t found_count;
 };
 
-static const struct catalog_table *next_table(struct multi_forget *f)
-{
-    const struct catalog_table *t;
-    const struct point first = point_of_slot(0);
-    for (size_t i = 0; (t = gate_each_table(f->gate, &i)) != NULL;)
-        if (t->id > f->table && definition_merges(&t->is) && gate_leads(f->gate, t->id, &first)) return t;
-    return NULL;
-}
+static void ask_all(struct multi_forget *f, enum step step);
 
-static void rest(struct multi_forget *f)
+static void next_set(struct multi_forget *f)
 {
-    f->step = RESTING;
     buf_clear(&f->found);
-    f->found_count = 0;
+    f->found_count = f->from = 0;
+    while (multi_next_here(f->gate, definition_merges, &f->own)) {
+        if (f->own.replica != 0) continue;
+        ask_all(f, FINDING);
+        return;
+    }
+    f->step = RESTING;
     env_timer_start(&f->timer, MAX(f->round_ns, REST_TIMES * f->took_ns));
 }
 
@@ -66,29 +66,18 @@ static void ask_all(struct multi_forget *f, enum step step)
 {
     static const uint16_t opcodes[] = {
         [FINDING] = KV_MERGE_PAGE, [FENCING] = KV_MERGE_FENCE, [FORGETTING] = KV_MERGE_FORGET};
-    const struct catalog_table *t = gate_table(f->gate, f->table);
-    if (t == NULL || t->rows != f->rows) { /* it was dropped, or is another one now */
-        rest(f);
-        return;
-    }
     f->step = step;
     f->asked_ns = now_ns(f);
-    f->count = t->is.by.argument;
+    f->count = f->own.set.replicas;
     ASSERT(f->count <= TABLE_REPLICAS_MAX);
     for (unsigned i = 0; i < f->count; i++) {
         struct replica_asked *one = &f->asked[i];
         struct request *r = &one->request;
         bool reads = step == FINDING;
         one->all = f;
-        *r = (struct request){.kind = reads ? REQUEST_READ : REQUEST_WRITE,
-                              .table = t->id,
-                              .at = point_of_slot(dealt_slot(t->is.by, i)),
-                              .opcode = opcodes[step],
-                              .op_flags = OP_PLACED | (reads ? OP_READ : 0),
-                              .timeout_ns = NS_PER_S,
-                              .done = on_answer};
+        *r = multi_set_request(&f->own.set, i, reads ? REQUEST_READ : REQUEST_WRITE, opcodes[step], on_answer);
         if (reads) {
-            kv_build_merge_page(&r->body, f->from, PAGE_END, true, PAGE_KEYS);
+            kv_build_merge_page(&r->body, f->from, PAGE_END, KV_PAGE_DELETED, PAGE_KEYS);
         } else if (step == FENCING) {
             buf_put_lp(&r->body, BYTES_LIT(""));
         } else {
@@ -136,7 +125,7 @@ static void on_found(struct multi_forget *f)
     if (answered) f->took_ns += now_ns(f) - f->asked_ns;
     if (answered && f->found_count != 0 && (end || f->found_count >= FOUND_MAX)) ask_all(f, FENCING);
     else if (answered && !end) ask_all(f, FINDING);
-    else rest(f);
+    else next_set(f);
 }
 
 static bool all_ok(const struct multi_forget *f)
@@ -153,7 +142,7 @@ static void on_forgotten(struct multi_forget *f)
 {
     f->found_count = 0;
     buf_clear(&f->found);
-    if (f->from == PAGE_END) rest(f);
+    if (f->from == PAGE_END) next_set(f);
     else ask_all(f, FINDING);
 }
 
@@ -170,9 +159,9 @@ static void on_answer(struct request *r)
     case FINDING: on_found(f); break;
     case FENCING:
         if (all_ok(f) || MUTATION("tombstone_purged_early")) ask_all(f, FORGETTING);
-        else rest(f);
+        else next_set(f);
         break;
-    case FORGETTING: on_forgotten(f); break; /* who did not answer is told again when it is found again */
+    case FORGETTING: on_forgotten(f); break;
     case RESTING: ASSERT(false);
     }
 }
@@ -180,12 +169,8 @@ static void on_answer(struct request *r)
 static void on_timer(struct env_timer *timer)
 {
     struct multi_forget *f = CONTAINER_OF(timer, struct multi_forget, timer);
-    const struct catalog_table *t = next_table(f);
-    f->table = t != NULL ? t->id : 0;
-    f->rows = t != NULL ? t->rows : 0;
-    f->from = f->took_ns = 0;
-    if (t != NULL) ask_all(f, FINDING);
-    else env_timer_start(&f->timer, f->round_ns);
+    f->took_ns = 0;
+    next_set(f);
 }
 
 struct multi_forget *multi_forget_new(struct gate *g, uint64_t round_ns)

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   RESTING ──a replica here joins──► LISTING ──page──► RENEWING ──its registers──► LISTING the next page, or the next replica
- *              └── all replicas are through ──► TELLING the catalog ──► RESTING
- * What fails is tried again after a pause, from the same page on. */
+ *              └── all replicas are through ──► TELLING the catalog ──► the next replica here that joins, or RESTING
+ * What fails is tried again after a pause, from the same page on; after TRIES_MAX other replicas get their turn. */
 #include "session/multi_renew.h"
 
 #include "base/mem.h"
@@ -11,8 +11,10 @@
 #include "model/catalog.h"
 #include "model/kv_build.h"
 #include "session/multi_page.h"
+#include "session/multi_set.h"
 
 #define PAGE_KEYS 256u
+#define TRIES_MAX 25u
 #define PAUSE_NS  (200 * NS_PER_MS)
 
 enum step { RESTING, LISTING, RENEWING, TELLING };
@@ -29,34 +31,19 @@ struct multi_renew {
     uint64_t round_ns;
     enum step step;
     bool stopped, failed;
-    uint32_t table;
-    unsigned own, other;    /* places: of the replica that joins, and of the one whose registers are renewed */
-    uint64_t epoch;         /* of the catalog when this began */
-    uint64_t from;          /* hash48 of the registers that are next */
-    struct request request; /* LISTING, TELLING */
+    struct multi_cursor own; /* the replica that joins; zeroed between rounds */
+    unsigned other;          /* the one whose registers are renewed */
+    unsigned tries;          /* of this page */
+    uint64_t epoch;          /* of the catalog when this began */
+    uint64_t from;           /* hash48 of the registers that are next */
+    struct request request;  /* LISTING, TELLING */
     struct buf listed;
     struct page page;
     struct renewal renewals[RENEW_MAX];
     unsigned running; /* requests */
 };
 
-static struct point place(const struct catalog_table *t, unsigned i) { return point_of_slot(dealt_slot(t->is.by, i)); }
-
-static bool joins(struct multi_renew *n, const struct catalog_table *t, unsigned i)
-{
-    const struct point at = place(t, i);
-    const struct gate_partition *p = gate_partition_of(n->gate, t->id, &at);
-    return p != NULL && p->joins;
-}
-
-/* The table that is worked at, as long as its replica here joins; else NULL. */
-static const struct catalog_table *table_of(struct multi_renew *n)
-{
-    const struct catalog_table *t = gate_table(n->gate, n->table);
-    if (t == NULL || !joins(n, t, n->own)) return NULL;
-    const struct point at = place(t, n->own);
-    return gate_leads(n->gate, t->id, &at) ? t : NULL;
-}
+static bool joins(struct multi_renew *n, unsigned replica) { return multi_set_joins(n->gate, &n->own.set, replica); }
 
 /* ---- steps ---- */
 
@@ -66,28 +53,42 @@ static void rest(struct multi_renew *n, uint64_t for_ns)
     env_timer_start(&n->timer, for_ns);
 }
 
+static void go_on(struct multi_renew *n);
+
+static void next_replica(struct multi_renew *n)
+{
+    while (multi_next_here(n->gate, definition_agrees, &n->own)) {
+        if (!joins(n, n->own.replica)) continue;
+        n->epoch = gate_epoch(n->gate);
+        n->other = n->tries = 0;
+        n->from = 0;
+        rest(n, 1);
+        return;
+    }
+    rest(n, n->round_ns);
+}
+
+static void next_page(struct multi_renew *n)
+{
+    n->from = n->page.next;
+    n->tries = 0;
+    go_on(n);
+}
+
 static void on_told(struct request *r)
 {
     struct multi_renew *n = CONTAINER_OF(r, struct multi_renew, request);
     buf_deinit(&r->body);
     n->running--;
-    if (n->stopped) return;
-    n->table = 0; /* if it was not heard all is done once more */
-    rest(n, n->round_ns);
+    if (!n->stopped) next_replica(n); /* if it was not heard, the next round does it again */
 }
 
-static void tell(struct multi_renew *n, const struct catalog_table *t)
+static void tell(struct multi_renew *n)
 {
-    const struct point at = place(t, n->own);
     n->step = TELLING;
     n->running++;
-    n->request = (struct request){
-        .kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_SETTING, .done = on_told};
-    catalog_op_filled(&n->request.body, gate_partition_of(n->gate, t->id, &at)->partition_id, n->epoch);
-    gate_submit(n->gate, &n->request);
+    multi_submit_filled(n->gate, &n->own, n->epoch, &n->request, on_told);
 }
-
-static void go_on(struct multi_renew *n);
 
 static void on_renewed(struct request *r);
 
@@ -99,7 +100,7 @@ static void renew(struct multi_renew *n)
         if (one->running) continue;
         *one = (struct renewal){.all = n, .running = true};
         one->request = (struct request){
-            .kind = REQUEST_WRITE, .table = n->table, .opcode = KV_REGISTER, .done = on_renewed};
+            .kind = REQUEST_WRITE, .table = n->own.set.table, .opcode = KV_REGISTER, .done = on_renewed};
         kv_build_key_rest(&one->request.body, n->page.row.key, (struct bytes){0});
         page_step(&n->page);
         n->running++;
@@ -118,9 +119,8 @@ static void on_renewed(struct request *r)
     if (n->stopped) return;
     if (!n->failed) renew(n);
     if (n->running != 0) return;
-    if (!n->failed) n->from = n->page.next;
     if (n->failed) rest(n, PAUSE_NS);
-    else go_on(n);
+    else next_page(n);
 }
 
 static void on_listed(struct request *r)
@@ -138,66 +138,38 @@ static void on_listed(struct request *r)
     n->step = RENEWING;
     n->failed = false;
     renew(n);
-    if (n->running != 0) return;
-    n->from = n->page.next;
-    go_on(n);
+    if (n->running == 0) next_page(n);
 }
 
 /* To the next page, or what comes after the last one. */
 static void go_on(struct multi_renew *n)
 {
-    const struct catalog_table *t = table_of(n);
-    if (t == NULL) {
-        n->table = 0;
-        rest(n, n->round_ns);
+    if (!joins(n, n->own.replica) || !multi_set_is_here(n->gate, &n->own.set, n->own.replica) ||
+        n->tries++ == TRIES_MAX) {
+        next_replica(n);
         return;
     }
     if (n->from >= PAGE_END) {
         n->other++;
         n->from = 0;
     }
-    while (n->other < t->is.by.argument && joins(n, t, n->other)) n->other++;
-    if (n->other >= t->is.by.argument || MUTATION("replaced_votes_at_once")) {
-        tell(n, t);
+    while (n->other < n->own.set.replicas && joins(n, n->other)) n->other++;
+    if (n->other >= n->own.set.replicas || MUTATION("replaced_votes_at_once")) {
+        tell(n);
         return;
     }
     n->step = LISTING;
     n->running++;
-    n->request = (struct request){.kind = REQUEST_READ,
-                                  .table = t->id,
-                                  .at = place(t, n->other),
-                                  .opcode = KV_MERGE_PAGE,
-                                  .op_flags = OP_READ | OP_PLACED,
-                                  .timeout_ns = NS_PER_S,
-                                  .done = on_listed};
-    kv_build_merge_page(&n->request.body, n->from, PAGE_END, false, PAGE_KEYS);
+    n->request = multi_set_request(&n->own.set, n->other, REQUEST_READ, KV_MERGE_PAGE, on_listed);
+    kv_build_merge_page(&n->request.body, n->from, PAGE_END, KV_PAGE_ALL, PAGE_KEYS);
     gate_submit(n->gate, &n->request);
-}
-
-/* Is there a replica here that joins? */
-static bool find(struct multi_renew *n)
-{
-    const struct catalog_table *t;
-    for (size_t i = 0; (t = gate_each_table(n->gate, &i)) != NULL;) {
-        if (!definition_agrees(&t->is)) continue;
-        n->table = t->id;
-        for (n->own = 0; n->own < t->is.by.argument; n->own++)
-            if (table_of(n) != NULL) return true;
-    }
-    n->table = 0;
-    return false;
 }
 
 static void on_timer(struct env_timer *timer)
 {
     struct multi_renew *n = CONTAINER_OF(timer, struct multi_renew, timer);
-    if (n->table == 0 && find(n)) {
-        n->epoch = gate_epoch(n->gate);
-        n->other = 0;
-        n->from = 0;
-    }
-    if (n->table != 0) go_on(n);
-    else rest(n, n->round_ns);
+    if (n->own.set.table != 0) go_on(n);
+    else next_replica(n);
 }
 
 /* ---- making and ending ---- */

@@ -12,6 +12,8 @@
 #include "session/fake_gate_test_util.h"
 #include "session/multi_compare.h"
 #include "session/multi_forget.h"
+#include "session/multi_hints.h"
+#include "session/multi_page.h"
 
 enum { REPLICAS = 3 };
 #define ROUND_NS (10 * NS_PER_S)
@@ -116,8 +118,93 @@ static void test_rests(void **state)
     fake_gate_deinit(&b.gate);
 }
 
+/* ---- a replica that misses something ---- */
+
+/* Answers all requests; those with this opcode do not reach the last replica. */
+static void answer_but(struct bed *b, uint16_t opcode)
+{
+    while (b->gate.waiting_count != 0) {
+        const struct request *r = CONTAINER_OF(list_first(&b->gate.waiting), struct request, link);
+        bool lost = r->opcode == opcode && r->at.slot == (REPLICAS - 1) * SLOTS / REPLICAS;
+        fake_gate_answer(&b->gate, 0, lost ? ST_UNAVAILABLE : ST_OK, !lost);
+    }
+}
+
+/* Writes or deletes two keys, through a coordinator that then ends with its hints. */
+static void write_two(struct bed *b, bool deletes, uint16_t lost)
+{
+    const struct crdt_change change = {.kind = CRDT_VALUE, .removes = deletes};
+    struct multi *m = multi_new(&b->gate);
+    for (const char *key = "ab"; *key != 0; key++)
+        multi_write(m, b->table, bytes_of(key, 1), &(struct kv_merge_write){.changes = &change, .count = 1},
+                    &(struct quorum){QUORUM_MAJORITY, 0}, NULL, NULL);
+    answer_but(b, lost);
+    multi_free(m);
+}
+
+/* The keys that a replica has. */
+static uint64_t count(struct bed *b, unsigned replica, enum kv_page_of which)
+{
+    const struct multi_set set = multi_set_nth(gate_table(&b->gate, b->table), 0);
+    struct request r = multi_set_request(&set, replica, REQUEST_READ, KV_MERGE_PAGE, NULL);
+    struct page page;
+    kv_build_merge_page(&r.body, 0, PAGE_END, which, 100);
+    buf_clear(&b->gate.result);
+    assert_true(gate_read_now(&b->gate, &r, &b->gate.result));
+    assert_true(page_open(&page, buf_view(&b->gate.result)));
+    buf_deinit(&r.body);
+    return page.rows_left + (page.row.at != PAGE_END);
+}
+
+/* Deleted keys remain on one replica in two ways: it misses the deletion, or it misses the purge. One round of anti-entropy mends
+ * either, though its coordinator knows no fence and no hint comes due. */
+static void test_deleted_keys_go(void **state)
+{
+    const uint64_t round_ns = HINTS_AGAIN_NS / 10;
+    struct bed b;
+    begin(&b);
+    write_two(&b, false, 0);
+    write_two(&b, true, KV_MERGE);
+    struct multi *m = multi_new(&b.gate);
+    struct multi_compare *c = multi_compare_new(&b.gate, m, round_ns);
+    assert_int_equal(count(&b, 2, KV_PAGE_SHOWN), 2);
+    fake_sleep(&b.env, round_ns);
+    fake_gate_answer_all(&b.gate);
+    assert_int_equal(count(&b, 2, KV_PAGE_SHOWN), 0);
+
+    struct multi_forget *f = multi_forget_new(&b.gate, round_ns / 2);
+    fake_sleep(&b.env, round_ns / 2);
+    answer_but(&b, KV_MERGE_FORGET);
+    assert_int_equal(count(&b, 0, KV_PAGE_ALL), 0);
+    assert_int_equal(count(&b, 2, KV_PAGE_DELETED), 2);
+    for (int i = 0; i < 2; i++) { /* the tombstones go back to the others; all purge them */
+        fake_sleep(&b.env, round_ns / 2);
+        fake_gate_answer_all(&b.gate);
+    }
+    for (unsigned i = 0; i < REPLICAS; i++) assert_int_equal(count(&b, i, KV_PAGE_ALL), 0);
+    multi_forget_free(f);
+    multi_compare_free(c);
+    multi_free(m);
+    fake_gate_deinit(&b.gate);
+}
+
+static void test_read_repairs_past_a_fence(void **state)
+{
+    struct bed b;
+    begin(&b);
+    write_two(&b, false, KV_MERGE);
+    struct multi *m = multi_new(&b.gate);
+    multi_read(m, b.table, BYTES_LIT("a"), &(struct quorum){QUORUM_MAJORITY, 0}, NULL, NULL);
+    fake_gate_answer_all(&b.gate);
+    assert_int_equal(count(&b, 2, KV_PAGE_SHOWN), 1);
+    multi_free(m);
+    fake_gate_deinit(&b.gate);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_lost_twice), cmocka_unit_test(test_rests)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_lost_twice), cmocka_unit_test(test_rests),
+                                       cmocka_unit_test(test_deleted_keys_go),
+                                       cmocka_unit_test(test_read_repairs_past_a_fence)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,8 +23,9 @@
  *
  * UNDO, after it was given up: givers: NONE, their notes are forgotten, and the takers are dropped.
  *
- * A multi table's partitions are its replicas. One that takes over has each record taken by all of them. One that gives has the first of them
- * gather what the others have: they give to that one, and it alone to the takers; in REST it begins once they have nothing left. */
+ * A multi table's partitions are its replicas. One that takes over has each record taken by all replicas of the key's set. One that gives has
+ * the first replica of each set gather what the others have: they give to that one, and it alone to the takers; in REST it begins once they
+ * have nothing left. Paxos registers can't be merged while they are in use, so there each replica gives to the takers. */
 #include "session/repartition.h"
 
 #include "base/diag.h"
@@ -33,6 +34,7 @@
 #include "model/kv_build.h"
 #include "model/kv_handover.h"
 #include "model/result.h"
+#include "table/replica_sets.h"
 
 #define GIVE_BYTES    (64u << 10)     /* of records in one answer, about */
 #define LITTLE        64              /* records of a pass: the rest is given while clients wait */
@@ -99,6 +101,7 @@ struct table_keys {
     struct repartitioner *driver;
     uint32_t table, successor, givers_rows, takers_rows;
     struct partitioner from, by; /* the givers', the takers' */
+    bool registers;              /* conflicts paxos */
     bool shown_all;              /* siblings: no value may be left out */
     uint64_t term, run;
     enum step step;
@@ -299,12 +302,15 @@ static void taken(struct request *r)
     go(c->job);
 }
 
-/* Another replica of a multi table gives to the first one. */
-static bool gathers(const struct giver *g)
+/* Its number in its replica set; 0 if the table has none. */
+static unsigned replica_of(const struct giver *g)
 {
     const struct table_keys *k = g->call.job;
-    return k->from.kind == EVERYWHERE && g != &k->givers[0];
+    return k->from.kind == EVERYWHERE ? (unsigned)(g - k->givers) % sets_replicas(k->from) : 0;
 }
+
+/* It gives to the first replica of its set. */
+static bool gathers(const struct giver *g) { return replica_of(g) != 0 && !g->call.job->registers; }
 
 /* Which takers get the record: [*lo, *hi). */
 static void takers_of(const struct giver *g, struct bytes record, size_t *out_lo, size_t *out_hi)
@@ -314,6 +320,10 @@ static void takers_of(const struct giver *g, struct bytes record, size_t *out_lo
     struct point at;
     size_t lo = 0, hi = gathers(g) ? 1 : k->taker_count;
     place_of(k->by, reader_lp(&r), &at);
+    if (k->by.kind == EVERYWHERE && !gathers(g)) {
+        lo = (size_t)sets_of_slot(k->by, at.slot) * sets_replicas(k->by);
+        hi = lo + (MUTATION("one_replica_takes") ? 1 : sets_replicas(k->by));
+    }
     while (hi - lo > 1 && k->by.kind != EVERYWHERE) {
         size_t mid = lo + (hi - lo) / 2;
         if (point_compare(&k->takers_at[mid], &at) <= 0) lo = mid;
@@ -350,7 +360,7 @@ static bool all_fit(struct giver *g, struct reader in, uint64_t count)
 {
     struct result record;
     struct error err = {0};
-    if (g->call.job->from.kind != EVERYWHERE || gathers(g)) return true;
+    if (g->call.job->from.kind != EVERYWHERE || g->call.job->by.kind == EVERYWHERE || gathers(g)) return true;
     for (uint64_t i = 0; i < count && result_next(&in, &record); i++) {
         if (handover_fits(record.bytes, g->call.job->shown_all, &err)) continue;
         refuse(g, bytes_str(err.text));
@@ -366,8 +376,8 @@ static void send_records(struct call *c, uint16_t opcode)
     bool there = gathers(g); /* to another replica */
     kv_build_take(&new_body(c, k)->request.body, k->run, c->count);
     buf_put_bytes(&c->request.body, buf_view(&c->records));
-    submit(c, there ? k->givers_rows : k->takers_rows, there ? &k->givers[0].at : &k->takers_at[c - g->takes], opcode,
-           taken);
+    submit(c, there ? k->givers_rows : k->takers_rows, there ? &(g - replica_of(g))->at : &k->takers_at[c - g->takes],
+           opcode, taken);
 }
 
 /* Each taker gets its records in one op. Replicas have nearly all alike: the first time one is asked what it lacks. */
@@ -380,7 +390,8 @@ static void take(struct giver *g, struct reader *in, uint64_t count)
         size_t lo, hi;
         takers_of(g, record.bytes, &lo, &hi);
         for (size_t t = lo; t < hi; t++) {
-            buf_put_lp(&g->takes[t].records, record.bytes);
+            if (k->registers) handover_put_register(&g->takes[t].records, record.bytes, replica_of(g));
+            else buf_put_lp(&g->takes[t].records, record.bytes);
             g->takes[t].count++;
         }
         k->driver->stats.bytes += record.bytes.n;
@@ -480,13 +491,13 @@ static void give_part(struct giver *g)
     submit(&g->call, k->givers_rows, &g->at, KV_GIVE, gave);
 }
 
-/* The first replica of a multi table has the rest once all others have nothing left. */
+/* The first replica of a set has the rest once all others have nothing left. */
 static bool waits_for_others(const struct giver *g)
 {
     const struct table_keys *k = g->call.job;
     bool waits = false;
-    if (k->step != STEP_REST || k->from.kind != EVERYWHERE || g != &k->givers[0]) return false;
-    for (size_t i = 1; i < k->giver_count; i++) waits = waits || !k->givers[i].little || k->givers[i].busy;
+    if (k->step != STEP_REST || k->from.kind != EVERYWHERE || k->registers || replica_of(g) != 0) return false;
+    for (size_t i = 1; i < sets_replicas(k->from); i++) waits = waits || !g[i].little || g[i].busy;
     return waits;
 }
 
@@ -776,6 +787,7 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     k->takers_rows = taker->rows;
     k->from = giver->is.by;
     k->by = taker->is.by;
+    k->registers = definition_agrees(&giver->is);
     k->shown_all = giver->is.conflicts == CONFLICTS_SIBLINGS;
     k->term = d->term;
     next_run(k);

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "table/replica_sets.h"
 
 #define PARTITIONERS                                                                                                 \
     "hash (keys spread over partitions), range (keys in their order), directory (the same, with partitions for "     \
@@ -76,7 +77,7 @@ static const struct {
     [TABLE_OPTION_QUORUMS] = {"quorums",
                               "with conflicts paxos: how many replicas each phase needs. majority, or "
                               "prepare:P,accept:A[,fast:F]",
-                              false},
+                              true},
 };
 
 const char *definition_option(enum table_option o) { return options[o].name; }
@@ -107,13 +108,17 @@ static const struct {
     const char *name;
     uint8_t kind;
 } others[] = {
-    {"single", SINGLE},           {"round-robin", DEALT},     {"salted-counters", SALTED_COUNTERS},
-    {"salted-sets", SALTED_SETS}, {"everywhere", EVERYWHERE},
+    {"single", SINGLE},
+    {"round-robin", DEALT},
+    {"salted-counters", SALTED_COUNTERS},
+    {"salted-sets", SALTED_SETS},
 };
 
-static bool hashes(const struct table_definition *d) { return d->by.kind <= HASH_FIRST; }
+static bool hashes(const struct table_definition *d) { return d->by.kind <= HASH_FIRST || d->by.kind == EVERYWHERE; }
 
-#define ORDERS "a range table hashes nothing: leave hash-of away (together says which keys are never separated)"
+#define MULTI_HASHES "a multi table is partitioned by the hash of the tag: it takes no other partitioning"
+
+#define ORDERS       "a range table hashes nothing: leave hash-of away (together says which keys are never separated)"
 
 static const struct partitioner usual_directory = {DIRECTORY_UNTIL, ':'};
 
@@ -121,6 +126,7 @@ static const struct partitioner usual_directory = {DIRECTORY_UNTIL, ':'};
 static enum status make_directory(struct table_definition *d, uint32_t given, struct error *err)
 {
     if (is_directory(d->by)) return ST_OK;
+    if (d->by.kind == EVERYWHERE) return error_set(err, ST_INVALID, MULTI_HASHES);
     if (given & 1u << TABLE_OPTION_HASH_OF) return error_set(err, ST_INVALID, ORDERS);
     if (place_ordered(d->by) && d->by.kind != ORDERED)
         return error_set(err, ST_INVALID, "together of a directory table is key or tenant");
@@ -130,6 +136,7 @@ static enum status make_directory(struct table_definition *d, uint32_t given, st
 
 static enum status set_partitioning(struct table_definition *d, const char *v, uint32_t given, struct error *err)
 {
+    if (d->by.kind == EVERYWHERE && strcmp(v, "hash") != 0) return error_set(err, ST_INVALID, MULTI_HASHES);
     if (strcmp(v, "directory") == 0) return make_directory(d, given, err);
     if (is_directory(d->by)) /* `tenant` came first */
         return error_set(err, ST_INVALID,
@@ -143,16 +150,12 @@ static enum status set_partitioning(struct table_definition *d, const char *v, u
     }
     if (ordered)
         return error_set(err, ST_INVALID, "together is for range tables: leave it away, or say partitioning range");
-    if (d->by.kind == EVERYWHERE && strcmp(v, "everywhere") != 0)
-        return error_set(err, ST_INVALID, "each replica of a multi table has all keys: leave partitioning away");
     if (strcmp(v, "hash") == 0) return ST_OK;
     for (size_t i = 0; i < ARRAY_COUNT(others); i++) {
         struct partitioner by = {.kind = others[i].kind};
         size_t n = strlen(others[i].name);
         uint64_t places = 0;
-        if (strncmp(v, others[i].name, n) != 0 ||
-            (v[n] != 0 && (v[n] != ':' || !is_dealt(by) || by.kind == EVERYWHERE)))
-            continue;
+        if (strncmp(v, others[i].name, n) != 0 || (v[n] != 0 && (v[n] != ':' || !is_dealt(by)))) continue;
         if (v[n] == ':' && (!parse_number(v + n + 1, &places) || places < 2 || places > PLACES_MAX))
             return error_set(err, ST_INVALID, "partitioning '%.40s': say %s:N, with 2 to %u parts for each key", v,
                              others[i].name, PLACES_MAX);
@@ -169,6 +172,7 @@ static enum status set_hash_of(struct table_definition *d, const char *v, struct
     uint64_t n;
     struct partitioner by = {.kind = HASH_TAG};
     if (place_ordered(d->by)) return error_set(err, ST_INVALID, ORDERS);
+    if (d->by.kind == EVERYWHERE) return strcmp(v, "tag") == 0 ? ST_OK : error_set(err, ST_INVALID, MULTI_HASHES);
     if (!hashes(d)) return error_set(err, ST_INVALID, HASHES_NOTHING);
     if (strncmp(v, "until:", 6) == 0 && strlen(v) == 7) {
         by = (struct partitioner){HASH_UNTIL, (uint8_t)v[6]};
@@ -187,6 +191,7 @@ static enum status set_together(struct table_definition *d, const char *v, uint3
     uint64_t n;
     struct partitioner by = {.kind = ORDERED};
     if (strcmp(v, "none") == 0 && !place_ordered(d->by)) return ST_OK; /* as hashed tables show it */
+    if (d->by.kind == EVERYWHERE) return error_set(err, ST_INVALID, MULTI_HASHES);
     if (is_directory(d->by) || (strcmp(v, "tenant") == 0 && !(given & 1u << TABLE_OPTION_PARTITIONING))) {
         if (strcmp(v, "key") != 0 && strcmp(v, "tenant") != 0)
             return error_set(err, ST_INVALID, "together '%.40s': say key or tenant, in a directory table", v);
@@ -263,24 +268,18 @@ static enum status set_colocated(struct table_definition *d, const char *v, stru
     "raft, primary:sync, primary:sync:N (at least N copies in sync), primary:semi-sync:K (K copies beside the " \
     "leader's), primary:async (the leader's alone) and multi (all replicas take writes) are there"
 
-/* Each replica takes writes, and has all keys. */
-static enum status set_multi(struct table_definition *d, uint32_t given, struct error *err)
+static enum status set_multi(struct table_definition *d, struct error *err)
 {
-    const uint32_t places = 1u << TABLE_OPTION_PARTITIONING | 1u << TABLE_OPTION_HASH_OF | 1u << TABLE_OPTION_TOGETHER;
-    if (d->by.kind != EVERYWHERE && (given & places) != 0)
-        return error_set(err, ST_INVALID,
-                         "each replica of a multi table has all keys: leave partitioning, hash-of and together away");
+    if (d->by.kind != HASH_TAG) return error_set(err, ST_INVALID, MULTI_HASHES);
     d->by = (struct partitioner){.kind = EVERYWHERE};
     return ST_OK;
 }
 
-static enum status set_replication(struct table_definition *d, const char *v, uint32_t given, struct error *err)
+static enum status set_replication(struct table_definition *d, const char *v, struct error *err)
 {
     static const char sync[] = "primary:sync:", semi[] = "primary:semi-sync:";
     uint64_t n = 0;
-    if (strcmp(v, "multi") == 0) return set_multi(d, given, err);
-    if (d->by.kind == EVERYWHERE)
-        return error_set(err, ST_INVALID, "partitioning everywhere is for replication multi: leave one of them away");
+    if (strcmp(v, "multi") == 0) return set_multi(d, err);
     d->acks = d->acks_least = 0;
     if (strcmp(v, "raft") == 0) return ST_OK;
     d->acks = RAFT_ACKS_LEADER;
@@ -387,7 +386,7 @@ static enum status set_value(struct table_definition *d, enum table_option o, co
     case TABLE_OPTION_PARTITIONS: return set_partitions(d, v, err);
     case TABLE_OPTION_DATABASE: return set_database(d, v, err);
     case TABLE_OPTION_COLOCATE_WITH: return set_colocated(d, v, err);
-    case TABLE_OPTION_REPLICATION: return set_replication(d, v, given, err);
+    case TABLE_OPTION_REPLICATION: return set_replication(d, v, err);
     case TABLE_OPTION_REPLICAS: return set_replicas(d, v, err);
     case TABLE_OPTION_CONFLICTS: return set_conflicts(d, v, err);
     case TABLE_OPTION_CONSISTENCY: return level_parse(bytes_str(v), &d->consistency, err);
@@ -441,11 +440,11 @@ enum status definition_check(struct table_definition *d, struct error *err)
     if (d->by.kind == EVERYWHERE) {
         if (d->consistency.kind == LEVEL_STRONG && definition_merges(d))
             d->consistency = level_of_quorum((struct quorum){QUORUM_MAJORITY, 0});
-        if (d->partitions != 0 || d->keys_max != 0 || d->bytes_max != 0 || d->replicas == TABLE_ON_ALL_NODES)
-            return error_set(
-                err, ST_INVALID,
-                "a multi table has a number of replicas, and no partitions, keys-max or bytes-max: leave the "
-                "others away");
+        if (d->keys_max != 0 || d->bytes_max != 0 || d->replicas == TABLE_ON_ALL_NODES || d->colocated[0] != 0)
+            return error_set(err, ST_INVALID,
+                             "a multi table can't have keys-max, bytes-max, colocate-with or replicas all");
+        if (d->partitions > SETS_MAX)
+            return error_set(err, ST_INVALID, "a multi table has at most %u partitions", SETS_MAX);
     } else if (d->conflicts != 0) {
         return error_set(
             err, ST_INVALID,
@@ -473,7 +472,16 @@ enum status definition_check(struct table_definition *d, struct error *err)
     return ST_OK;
 }
 
-#define ALTERABLE "replication, replicas, conflicts, consistency, retention, value-max, keys-max and bytes-max"
+void definition_lay_out(struct table_definition *d, unsigned sets)
+{
+    _Static_assert(SETS_MAX * TABLE_REPLICAS_MAX <= TABLE_PARTITIONS_MAX, "each replica is a partition");
+    d->by = sets_partitioner(sets, d->replicas);
+    d->partitions = sets_places(d->by);
+}
+
+static bool is_laid_out(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->by.argument != 0; }
+
+#define ALTERABLE "replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max and bytes-max"
 
 enum status definition_may_alter(uint32_t given, struct error *err)
 {
@@ -508,6 +516,7 @@ void definition_alter(struct table_definition *d, const struct table_definition 
     }
     if (given & 1u << TABLE_OPTION_REPLICAS) d->replicas = from->replicas;
     if (given & 1u << TABLE_OPTION_CONFLICTS) d->conflicts = from->conflicts;
+    if (given & 1u << TABLE_OPTION_QUORUMS) d->quorums = from->quorums;
     if (given & 1u << TABLE_OPTION_RETENTION) d->retention_ms = from->retention_ms;
     if (given & 1u << TABLE_OPTION_CONSISTENCY) d->consistency = from->consistency;
     if (given & 1u << TABLE_OPTION_VALUE_MAX) d->value_max = from->value_max;
@@ -543,7 +552,7 @@ void definition_show(const struct table_definition *d, enum table_option o, char
         else if (d->by.kind == DIRECTORY_FIRST) snprintf(out, max, "first:%u", (uint8_t)d->by.argument);
         else snprintf(out, max, "none");
         break;
-    case TABLE_OPTION_PARTITIONS: snprintf(out, max, "%u", d->partitions); break;
+    case TABLE_OPTION_PARTITIONS: snprintf(out, max, "%u", is_laid_out(d) ? sets_count(d->by) : d->partitions); break;
     case TABLE_OPTION_DATABASE:
         if (d->database == TABLE_NO_DATABASE) snprintf(out, max, "none");
         else snprintf(out, max, "%u", d->database);
@@ -680,6 +689,14 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u8(out, d->quorums.fast);
 }
 
+static bool places_fit(const struct table_definition *d)
+{
+    if (is_laid_out(d))
+        return d->replicas != 0 && sets_replicas(d->by) == d->replicas && sets_count(d->by) <= SETS_MAX &&
+               sets_places(d->by) == d->partitions;
+    return d->by.argument == 0 || (d->by.argument >= MAX(d->partitions, 2) && d->by.argument <= PLACES_MAX);
+}
+
 bool definition_decode(struct reader *r, struct table_definition *out)
 {
     struct table_definition d, other;
@@ -706,10 +723,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.quorums.prepare = reader_u8(r);
     d.quorums.accept = reader_u8(r);
     d.quorums.fast = reader_u8(r);
-    bool dealt = is_dealt(d.by) && d.partitions <= TABLE_PARTITIONS_MAX &&
-                 (d.by.argument == 0 || (d.by.argument >= d.partitions && d.by.argument <= PLACES_MAX)) &&
-                 (d.by.kind == EVERYWHERE ? d.by.argument == d.partitions && d.partitions <= TABLE_REPLICAS_MAX
-                                          : d.by.argument != 1);
+    bool dealt = is_dealt(d.by) && d.partitions <= TABLE_PARTITIONS_MAX && places_fit(&d);
     bool good = !r->failed && (d.by.kind <= SINGLE || place_ordered(d.by) || dealt) && d.partitions <= SLOTS &&
                 (d.by.kind != SINGLE || d.partitions == 1) && (d.by.kind != HASH_FIRST || d.by.argument != 0) &&
                 (d.by.kind != HASH_UNTIL || d.by.argument < 256) &&

@@ -41,19 +41,19 @@ struct table_definition {
     char name[TABLE_NAME_MAX + 1];
     /* For ever: */
     struct partitioner by; /* is_dealt: how many places there are is known when it is made */
-    uint32_t partitions;   /* that it was made with; 0: as many as usual */
+    uint32_t partitions;   /* that it was made with; 0: as many as usual. See definition_lay_out */
     uint8_t database;      /* Redis's SELECT; TABLE_NO_DATABASE: none */
     char colocated[TABLE_NAME_MAX +
                    1]; /* its partitions are where this table has the same ones; "": they have places of their own */
-    struct paxos_sizes quorums; /* of a table with conflicts paxos */
     /* May be altered: */
     uint8_t replicas; /* wanted copies of each partition; 0: as the default table has */
     uint8_t acks;     /* enum raft_acks: which disks must have a write before it is answered … */
     uint8_t acks_least;
     uint64_t retention_ms;
-    uint8_t conflicts;        /* enum table_conflicts */
-    struct level consistency; /* of reads that ask for none */
-    uint64_t value_max;       /* bytes of the largest value or argument of a command; 0: what the nodes allow */
+    uint8_t conflicts;          /* enum table_conflicts */
+    struct paxos_sizes quorums; /* of a table with conflicts paxos */
+    struct level consistency;   /* of reads that ask for none */
+    uint64_t value_max;         /* bytes of the largest value or argument of a command; 0: what the nodes allow */
     /* Once it has so much, nothing more is taken (plan_full.h); 0: no limit. */
     uint64_t keys_max;
     uint64_t bytes_max; /* that one copy of its rows takes on disk */
@@ -121,6 +121,8 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
                            struct error *err);
 /* Of a new table: what only the whole tells. */
 enum status definition_check(struct table_definition *d, struct error *err);
+/* Fixes the replica sets of a multi table. From then on `partitions` counts the catalog's: one for each replica of each set. */
+void definition_lay_out(struct table_definition *d, unsigned sets);
 /* Does its number of replicas fit its replication and its quorums? ST_INVALID; with replicas 0 that is not known yet. */
 enum status definition_replicas_fit(const struct table_definition *d, struct error *err);
 /* May these be changed in a table that is there? ST_UNSUPPORTED names the first that may not. */

@@ -245,19 +245,23 @@ static void test_multi(void **state)
         const char *options[6];
         const char *shown; /* partitioning, conflicts, consistency; NULL: refused */
     } rows[] = {
-        {{"replication", "multi"}, "everywhere lww quorum"},
-        {{"replication", "multi", "conflicts", "siblings", "consistency", "one"}, "everywhere siblings one"},
-        {{"conflicts", "paxos", "replication", "multi"}, "everywhere paxos strong"},
-        {{"partitioning", "everywhere", "replication", "multi", "replicas", "1"}, "everywhere lww quorum"},
+        {{"replication", "multi"}, "hash lww quorum"},
+        {{"replication", "multi", "conflicts", "siblings", "consistency", "one"}, "hash siblings one"},
+        {{"conflicts", "paxos", "replication", "multi"}, "hash paxos strong"},
+        {{"partitioning", "hash", "replication", "multi", "replicas", "1"}, "hash lww quorum"},
         {{"conflicts", "merge"}, NULL},
         {{"consistency", "quorum"}, NULL},
         {{"replication", "multi", "consistency", "session"}, NULL},
         {{"replication", "multi", "conflicts", "paxos", "consistency", "one"}, NULL},
         {{"replication", "multi", "replicas", "all"}, NULL},
-        {{"replication", "multi", "partitions", "4"}, NULL},
+        {{"replication", "multi", "partitions", "128"}, "hash lww quorum"},
+        {{"replication", "multi", "partitions", "129"}, NULL},
         {{"partitioning", "range", "replication", "multi"}, NULL},
-        {{"replication", "multi", "partitioning", "hash"}, NULL},
-        {{"partitioning", "everywhere:3"}, NULL},
+        {{"replication", "multi", "partitioning", "range"}, NULL},
+        {{"replication", "multi", "together", "key"}, NULL},
+        {{"replication", "multi", "tenant", "first:3"}, NULL},
+        {{"replication", "multi", "hash-of", "first:3"}, NULL},
+        {{"replication", "multi", "hash-of", "tag"}, "hash lww quorum"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         struct table_definition d, back;

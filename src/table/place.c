@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/status.h"
+#include "table/replica_sets.h"
 
 struct bytes key_tag(struct bytes key)
 {
@@ -132,21 +133,23 @@ uint16_t dealt_places(uint32_t partitions)
     return (uint16_t)(partitions * MAX((16 + partitions - 1) / partitions, 2)); /* 16 or more, two in each at least */
 }
 
+static uint32_t places_of(struct partitioner by) { return by.kind == EVERYWHERE ? sets_places(by) : by.argument; }
+
 uint16_t dealt_slot(struct partitioner by, uint32_t place)
 {
-    ASSERT(is_dealt(by) && place < by.argument);
-    return (uint16_t)(place * SLOTS / by.argument);
+    ASSERT(is_dealt(by) && place < places_of(by));
+    return (uint16_t)(place * SLOTS / places_of(by));
 }
 
 uint32_t dealt_place(struct partitioner by, uint16_t slot)
 {
-    return ((uint32_t)slot * by.argument + SLOTS - 1) / SLOTS;
+    return ((uint32_t)slot * places_of(by) + SLOTS - 1) / SLOTS;
 }
 
 bool dealt_has(struct partitioner by, uint16_t slot)
 {
     uint32_t place = is_dealt(by) ? dealt_place(by, slot) : UINT32_MAX;
-    return place < by.argument && dealt_slot(by, place) == slot;
+    return place < places_of(by) && dealt_slot(by, place) == slot;
 }
 
 uint32_t dealt_member(struct partitioner by, struct bytes member)

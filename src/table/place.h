@@ -118,7 +118,7 @@ enum partitioner_kind {
     DEALT = 5,           /* round-robin: streams, their entries dealt in turn */
     SALTED_COUNTERS = 7, /* additions dealt in turn */
     SALTED_SETS = 8,     /* members by their hash */
-    EVERYWHERE = 12,     /* multi tables: all of the key in each place, and a partition with one copy for each */
+    EVERYWHERE = 12,     /* multi tables: all of the key in each place of its replica set (replica_sets.h) */
     PLACED = 255,        /* of no table: an op names the slot of its keys, `argument` */
 };
 struct partitioner {

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/status.h"
 #include "table/place.h"
+#include "table/replica_sets.h"
 
 static void test_slots(void **state)
 {
@@ -205,13 +206,32 @@ static void test_partitioners(void **state)
     }
 }
 
+/* In every layout the sets cover the slots, and a set's replicas lie within its interval. */
+static void test_replica_sets(void **state)
+{
+    for (unsigned sets = 1; sets <= SETS_MAX; sets++)
+        for (unsigned replicas = 1; replicas <= 7; replicas++) {
+            const struct partitioner by = sets_partitioner(sets, replicas);
+            assert_int_equal(sets_first_slot(by, sets), SLOTS);
+            for (unsigned place = 0; place < sets * replicas; place++) {
+                unsigned set = place / replicas;
+                uint16_t slot = sets_point(by, set, place % replicas).slot;
+                assert_int_equal(sets_of_slot(by, (uint16_t)sets_first_slot(by, set)), set);
+                assert_int_equal(sets_of_slot(by, (uint16_t)(sets_first_slot(by, set + 1) - 1)), set);
+                assert_int_equal(sets_of_slot(by, slot), set);
+                assert_int_equal(dealt_place(by, slot), place);
+                assert_true(dealt_has(by, slot) && !dealt_has(by, (uint16_t)(slot + 1)));
+            }
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_slots),      cmocka_unit_test(test_partitioners),
-        cmocka_unit_test(test_rows_parse), cmocka_unit_test(test_range_holds_its_slots),
-        cmocka_unit_test(test_order),      cmocka_unit_test(test_borders_of_rows),
-        cmocka_unit_test(test_points),
+        cmocka_unit_test(test_replica_sets),          cmocka_unit_test(test_slots),
+        cmocka_unit_test(test_partitioners),          cmocka_unit_test(test_rows_parse),
+        cmocka_unit_test(test_range_holds_its_slots), cmocka_unit_test(test_order),
+        cmocka_unit_test(test_borders_of_rows),       cmocka_unit_test(test_points),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,8 +15,8 @@ ask() { # NODE DB COMMAND: the first line of the reply, or a string
     exec 9>&-
     echo "${line%$'\r'}"
 }
-"$cairn" table create carts --replication multi --db 1 --address "${address[0]}" >/dev/null || fail "no multi table"
-"$cairn" table create seats --replication multi --conflicts paxos --db 2 --address "${address[0]}" >/dev/null || fail "no table with paxos"
+"$cairn" table create carts --replication multi --partitions 2 --db 1 --address "${address[0]}" >/dev/null || fail "no multi table"
+"$cairn" table create seats --replication multi --partitions 2 --conflicts paxos --db 2 --address "${address[0]}" >/dev/null || fail "no table with paxos"
 answers() { [[ $(ask "$1" 1 "SADD set $2") == :* && $(ask "$1" 2 "SET seat $2") == +OK ]]; } # NODE WORD
 wait_until 30 answers 0 first || fail "the tables do not serve"
 for i in $(seq $keys); do
@@ -56,12 +56,12 @@ has_all 3
 
 # Others join, and each gets a replica: so one may be lost.
 for i in 4 5; do node_restored "$i" --join "${address[3]}"; done
-apart() { # TABLE: its replicas are on three nodes, and none is on its way
+apart() { # TABLE: the replicas of each of its two sets are on three nodes, and none is on its way
     local s table nodes
     s=$(status_of 3) || return 1
     table=$(grep -oE "\"name\":\"$1\",\"id\":[0-9]+" <<<"$s" | head -1 | grep -oE '[0-9]+$')
     nodes=$(grep -oE "\"table\":$table,[^]]*\"replicas\":\[[^]]*" <<<"$s" | grep -oE '"node":[0-9]+')
-    (($(wc -l <<<"$nodes") == 3 && $(sort -u <<<"$nodes" | wc -l) == 3))
+    (($(wc -l <<<"$nodes") == 6 && $(head -3 <<<"$nodes" | sort -u | wc -l) == 3 && $(tail -3 <<<"$nodes" | sort -u | wc -l) == 3))
 }
 for table in carts seats; do wait_until 90 apart "$table" || fail "the replicas of $table stay on one node"; done
 wait_until 90 whole 3 || fail "the restored cluster is not whole"

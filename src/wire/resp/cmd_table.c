@@ -359,7 +359,8 @@ static void show(struct table_job *j, struct buf *out)
     for (unsigned o = 0; o < TABLE_OPTION_COUNT; o++) {
         char value[80];
         definition_show(&t->is, o, value, sizeof value);
-        if (o == TABLE_OPTION_PARTITIONS) snprintf(value, sizeof value, "%zu", map.partition_count); /* now */
+        if (o == TABLE_OPTION_PARTITIONS && t->is.by.kind != EVERYWHERE)
+            snprintf(value, sizeof value, "%zu", map.partition_count); /* now */
         resp_put_bulk_str(out, definition_option(o));
         resp_put_bulk_str(out, value);
     }

@@ -10,7 +10,7 @@
 
 #define THERE_IS                                                                                                        \
     "GET, SET, GETSET, DEL and EXISTS of one key, INCR, INCRBY, DECR, DECRBY, SADD, SREM, SMEMBERS, SISMEMBER, SCARD, " \
-    "HSET, HDEL, HGET, HGETALL, HLEN, SETBIT, GETBIT, SIBLINGS, RESOLVE and CONFLICTS"
+    "HSET, HDEL, HGET, HGETALL, HLEN, SETBIT, GETBIT, SCAN, KEYS, DBSIZE, SIBLINGS, RESOLVE and CONFLICTS"
 #define WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define ERROR_MERGES                                                                                                    \
     "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one would be lost: " \
@@ -269,7 +269,8 @@ static void on_lost(void *ctx, const struct multi_answer *got)
                                      .count = 1,
                                      .how = plain && a->conflicts == CONFLICTS_SIBLINGS ? KV_MERGE_ALONE
                                                                                         : KV_MERGE_ALL};
-    enum status st = multi_check(a->multi, a->table, &a->quorum, &err); /* the table may have been altered meanwhile */
+    /* The table may have been altered meanwhile. */
+    enum status st = multi_check(a->multi, a->table, buf_view(&a->key), &a->quorum, &err);
     if (st != ST_OK || (plain && a->conflicts == CONFLICTS_MERGE)) {
         if (st != ST_OK) resp_put_status(&a->cmd->reply, true, st, err.text);
         else resp_put_errorf(&a->cmd->reply, ERROR_MERGES);
@@ -388,11 +389,12 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     struct kv_merge_write w = {0};
     struct crdt_change *changes = NULL;
     int64_t more = 0;
+    if (rule == NULL && resp_multi_scan(c, command, argv, argc)) return;
     if (!check(c, rule, argv, argc, &asked.number)) return;
     asked.quorum = level_quorum(&asked.level);
     asked.conflicts = t != NULL ? t->is.conflicts : 0;
     asked.writes = rule->writes;
-    enum status st = multi_check(asked.multi, c->table, &asked.quorum, &err);
+    enum status st = multi_check(asked.multi, c->table, argv[1], &asked.quorum, &err);
     if (st != ST_OK) {
         resp_put_status(resp_conn_out(c), rule->writes, st, err.text);
         return;

@@ -11,5 +11,7 @@
 
 /* Nothing is pending on the connection, and its level is one of quorums. */
 void resp_multi(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
+/* Its part for SCAN, KEYS and DBSIZE. False: it is another command. */
+bool resp_multi_scan(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 
 #endif

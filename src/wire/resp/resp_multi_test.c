@@ -200,7 +200,7 @@ static void test_paxos_quorums(void **state)
     assert_answer(&b, s, "table create p quorums prepare:2,accept:2\r\n", "-ERR quorums is for multi", "\r\n");
     ask_all(&b, s, "table create p replication multi replicas 3 conflicts paxos quorums prepare:3,accept:1\r\n",
             "+OK\r\n");
-    assert_answer(&b, s, "table alter p quorums majority\r\n", "-ERR quorums is fixed", "\r\n");
+    assert_answer(&b, s, "table alter p quorums prepare:2,accept:1\r\n", "-ERR quorums: of 3 members", "\r\n");
     end(&b, s);
 }
 
@@ -299,11 +299,53 @@ static void test_too_few(void **state)
     end(&b, s);
 }
 
+/* A replica that has missed a deletion does not bring the key back into a listing. */
+static void test_listing(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "set a 1\r\nset b 2\r\nsadd c x\r\ndbsize\r\n", "+OK\r\n+OK\r\n:1\r\n:3\r\n");
+    say(s, "at one del b\r\n");
+    fake_settle(&b.env);
+    fake_gate_answer(&b.gate, 0, ST_OK, true);
+    lose(&b, 2);
+    fake_gate_answer_all(&b.gate);
+    assert_said(s, ":1\r\n");
+    ask_all(&b, s, "keys [ab]\r\ndbsize\r\nscan 0 match c\r\n",
+            "*1\r\n$1\r\na\r\n:2\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nc\r\n");
+    ask_all(&b, s, "scan 0 type set\r\n", "-ERR not executed: SCAN of a multi table takes no TYPE\r\n");
+    ask_all(&b, s, "consistency any:4\r\ndbsize\r\nconsistency quorum\r\n",
+            "+OK\r\n-ERR not executed: 4 replicas were asked for; there are not so many\r\n+OK\r\n");
+    say(s, "dbsize\r\n");
+    fake_settle(&b.env);
+    lose(&b, 1);
+    lose(&b, 2);
+    fake_gate_answer_all(&b.gate);
+    assert_said(s, "-UNAVAILABLE not executed: 1 of 3 replicas answered, fewer than were asked for\r\n");
+    end(&b, s);
+}
+
+static void test_layouts_refused(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "table alter m replicas 4\r\n",
+            "-ERR a multi table with 4 replicas needs as many nodes, and there are 3\r\n");
+    ask_all(&b, s, "table repartition m partitions 129\r\n", "-ERR a multi table has at most 128 partitions\r\n");
+    assert_answer(&b, s, "table alter m replicas all\r\n", "-ERR a multi table can't have", "replicas all\r\n");
+    assert_answer(&b, s, "table alter m quorums prepare:3,accept:1\r\n", "-ERR quorums is for", "'m' is none\r\n");
+    assert_answer(&b, s, "table repartition m partitioning range\r\n", "-ERR a multi table is partitioned by the hash",
+                  "");
+    end(&b, s);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts), cmocka_unit_test(test_too_few),
-        cmocka_unit_test(test_hidden_counter), cmocka_unit_test(test_flags),     cmocka_unit_test(test_paxos_quorums),
-        cmocka_unit_test(test_policies),       cmocka_unit_test(test_fences),    cmocka_unit_test(test_first_command)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts),
+                                       cmocka_unit_test(test_too_few),        cmocka_unit_test(test_hidden_counter),
+                                       cmocka_unit_test(test_flags),          cmocka_unit_test(test_paxos_quorums),
+                                       cmocka_unit_test(test_policies),       cmocka_unit_test(test_fences),
+                                       cmocka_unit_test(test_first_command),  cmocka_unit_test(test_listing),
+                                       cmocka_unit_test(test_layouts_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
