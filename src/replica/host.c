@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "store/log_format.h"
+#include "table/definition.h"
 #include "table/place.h"
 
 #define QUIET_NS              (500 * NS_PER_MS) /* between ticks of a store where nothing happens: half of hlc_ahead_ms */
@@ -20,6 +22,9 @@
 #define TURNS_MAX             256
 #define TICKS_MAX             1024
 #define SLOW_DISK_NS_PER_BYTE 100 /* 10 MB/s: what a disk that does not stall may take longer for a large batch */
+
+_Static_assert(REPLICA_OP_BYTES_MAX > TABLE_VALUE_MAX + (1u << 20), "the largest value fits in an op, with its command");
+_Static_assert(LOG_RECORD_BYTES_MAX > REPLICA_OP_BYTES_MAX + 2 * VARINT_MAX, "the largest op fits in a log record");
 
 void host_limits_default(struct host_limits *l)
 {
@@ -48,7 +53,7 @@ void host_limits_default(struct host_limits *l)
         .engine_write_buffer_bytes = 32 << 20,
         .batch_bytes_max = 256 << 10,
         .batch_ops_max = 512,
-        .pending_bytes_max = 640u << 20, /* one value of the largest size has to fit */
+        .pending_bytes_max = REPLICA_OP_BYTES_MAX,
         .apply_bytes_per_turn = 4 << 20,
         .put_bytes_per_turn = 1 << 20,
         .turn_budget = 4 << 20,

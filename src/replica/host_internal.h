@@ -5,6 +5,7 @@
 
 #define MERGED_MAX       64
 #define HOST_BUFFER_KEEP (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
+#define REPLICA_OP_BYTES_MAX (640u << 20) /* encoded, as it is logged */
 
 #include "base/map.h"
 #include "replica/host.h"

@@ -216,6 +216,10 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
     applied_view(r, ahead_ts(r), &counters, &view);
     enum status st = op_evaluate(op, &view, &q->evaluated, &result);
     stage_clear(&h->stage);
+    if (q->evaluated.n > REPLICA_OP_BYTES_MAX) { /* it names the keys once more, so it can outgrow the op */
+        buf_deinit(&q->evaluated);
+        result_error(&result, "ERR not executed: the transaction is too large for one log entry: send it in parts");
+    }
     if (st == ST_NOT_READY) {
         host_fetch(r, buf_view(&h->stage.missing), buf_view(&h->stage.missing_hi));
         *out_wait = true;

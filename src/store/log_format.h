@@ -29,7 +29,7 @@ enum {
     LOG_STATE = 56,
 };
 #define LOG_BATCH_BYTES_MAX  (1u << 30) /* of one batch, as a reader believes it */
-#define LOG_RECORD_BYTES_MAX (1u << 29) /* of one record's data */
+#define LOG_RECORD_BYTES_MAX (768u << 20) /* of one record's data */
 
 static inline uint64_t log_pos(uint64_t segment, uint64_t offset) { return segment << 32 | offset; }
 static inline uint64_t log_pos_segment(uint64_t pos) { return pos >> 32; }

@@ -6,7 +6,8 @@ source "$(dirname "$0")/lib.sh"
 begin large
 mib=100
 ((short)) && mib=70
-node_options=(--shards 2 --partitions 4 --value-max 256MiB --request-timeout 60s)
+mib=${FAULTS_VALUE_MIB:-$mib} # up to 512
+node_options=(--shards 2 --partitions 4 --value-max "${mib}MiB" --request-timeout 60s)
 cluster_start 3
 bytes=$((mib << 20))
 head -c "$bytes" /dev/urandom >"$work/value"
@@ -64,7 +65,7 @@ given_back() { (($(memory VmRSS) - base_memory <= 3 * mib)); }
 wait_until 30 given_back || fail "$(memory VmRSS) MiB are still held, for a value of $mib MiB"
 # Beyond the limit: refused at the door, with the limit.
 exec 7<>"/dev/tcp/${address[1]%:*}/${address[1]##*:}"
-printf '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$268435457\r\n' >&7
+printf '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n' $((bytes + 1)) >&7
 IFS= read -r -t 5 answer <&7
 exec 7>&-
 [[ $answer == -ERR* ]] || fail "a value above --value-max: '$answer'"

@@ -138,7 +138,7 @@ cluster_start() { # COUNT
     local i
     for ((i = 0; i < $1; i++)); do
         node_start "$i"
-        wait_until ${READY_S:-60} grep -q "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
+        wait_until ${READY_S:-60} grep -qs "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
         id[i]=$(sed -nE 's/^cairn .*: node ([0-9]+) is ready on.*/\1/p' "$work/node-$i.log" | head -1)
     done
     wait_until 60 voters_full 0 "$1" || fail "the cluster did not get $1 copies of everything"
