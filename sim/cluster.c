@@ -277,6 +277,7 @@ static void shrink_limits(struct sim_cluster *c)
     l->log.bytes_max = 2 << 20;
     l->log.reserve_bytes = 1 << 20;
     l->log.fill_batch_bytes = 8 << 10;
+    l->log.batch_bytes_max = 64 << 10; /* so that long strings are written by reference */
     l->rows_bytes_max = 1 << 20;
     l->rows_dirty_bytes_max = 256 << 10;
     l->write_rows = rng_chance(rng, 2) ? 1 : 1 + (uint32_t)rng_below(rng, 200);

@@ -84,13 +84,14 @@ static struct log_batch *batch_take(struct log *l)
 static void batch_free(struct log_batch *b)
 {
     if (b == NULL) return;
+    entry_unref(b->large);
     buf_deinit(&b->buf);
     mem_free(b);
 }
 
 static void batch_give(struct log *l, struct log_batch *b)
 {
-    if (l->pool_count >= LOG_POOL_MAX || b->buf.cap > LOG_BUFFER_KEEP) {
+    if (l->pool_count >= LOG_POOL_MAX || b->buf.cap > LOG_BUFFER_KEEP || b->large != NULL) {
         batch_free(b);
         return;
     }
@@ -110,12 +111,13 @@ static bool batch_hold(struct log_batch *b)
 static void batch_release(struct log *l, struct log_batch *b)
 {
     struct log_batch_header *h = &b->header;
-    h->payload_bytes = (uint32_t)(b->buf.n - h->header_bytes);
-    h->bytes = (uint32_t)log_round(b->buf.n, LOG_PAGE);
+    size_t n = b->buf.n + (b->large != NULL ? log_record_size(b->large->size) - LOG_RECORD : 0);
+    h->payload_bytes = (uint32_t)(n - h->header_bytes);
+    h->bytes = (uint32_t)log_round(n, LOG_PAGE);
     h->first_segment = l->first_needed;
     h->bound = l->bound;
     b->end = h->position + h->bytes;
-    buf_reserve(&b->buf, h->bytes - b->buf.n); /* the writer pads it */
+    if (b->large == NULL) buf_reserve(&b->buf, h->bytes - b->buf.n); /* the writer pads it */
     if (b->at_writer) __atomic_store_n(&b->holder, LOG_HELD_BY_NOBODY, __ATOMIC_RELEASE);
 }
 
@@ -216,7 +218,10 @@ static void summary_add(struct log_batch *b, struct replica *r, uint64_t first, 
     log_summary_put(b->buf.p, r->slot, &s);
 }
 
-uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec, uint64_t first, uint64_t last)
+/* `large` is NULL, or the entry that has the record's data. Copying and checksumming that here could hold up the loop for longer
+ * than a lease, so it ends its batch and the writer takes it from where it lies. */
+static uint64_t put(struct log *l, struct replica *r, const struct log_record *rec, struct entry *large, uint64_t first,
+                    uint64_t last)
 {
     size_t size = log_record_size(rec->data.n);
     ASSERT(rec->data.n <= LOG_RECORD_BYTES_MAX);
@@ -231,17 +236,28 @@ uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec,
     }
     if (b == NULL) b = batch_open(l, (uint32_t)size);
     uint64_t pos = b->header.position + b->buf.n;
-    uint8_t *p = buf_extend(&b->buf, size);
-    log_record_put(p, rec);
-    b->header.payload_crc = log_record_seal(p, b->record_seed, b->header.payload_crc); /* while it is in the cache */
+    if (large != NULL) {
+        log_record_put_header(buf_extend(&b->buf, LOG_RECORD), rec);
+        b->large = entry_ref(large);
+    } else {
+        uint8_t *p = buf_extend(&b->buf, size);
+        log_record_put(p, rec);
+        b->header.payload_crc = log_record_seal(p, b->record_seed, b->header.payload_crc); /* while it is cached */
+    }
     b->header.records++;
     if (rec->flags & LOG_RECORD_COPY) b->copied += size;
     if (r != NULL) summary_add(b, r, first, last);
     batch_release(l, b);
+    if (large != NULL) batch_close(l);
     l->ticked = true;
     if (l->tick.due_ns == 0 && !l->booting) env_timer_start(&l->tick, LOG_TICK_NS);
     ask_start(l);
     return pos;
+}
+
+uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec, uint64_t first, uint64_t last)
+{
+    return put(l, r, rec, NULL, first, last);
 }
 
 void log_put_state(struct log *l, struct replica *r, bool copy)
@@ -273,19 +289,23 @@ void log_put_compact(struct log *l, struct replica *r)
     log_put(l, r, &rec, LOG_SUMMARY_COPIES, r->view.last_index);
 }
 
-static const uint8_t *in_batch(const struct log_batch *b, uint64_t pos)
+static struct entry *in_batch(const struct log_batch *b, uint64_t pos)
 {
     if (b == NULL || pos < b->header.position || pos >= b->header.position + b->buf.n) return NULL;
-    return b->buf.p + (pos - b->header.position);
+    size_t at = (size_t)(pos - b->header.position);
+    if (b->large != NULL && at + LOG_RECORD == b->buf.n) return entry_ref(b->large);
+    struct log_record r;
+    log_record_peek(b->buf.p + at, &r);
+    return entry_new(r.kind, r.index, r.term, r.ts, r.data);
 }
 
-const uint8_t *log_unwritten(const struct log *l, uint64_t pos)
+struct entry *log_unwritten(const struct log *l, uint64_t pos)
 {
-    const uint8_t *p = in_batch(l->open, pos);
+    struct entry *e = in_batch(l->open, pos);
     const struct list *closed = &l->closed_batches;
-    for (const struct link *k = list_first(closed); p == NULL && k != NULL; k = list_next(closed, k))
-        p = in_batch(CONTAINER_OF(k, const struct log_batch, link), pos);
-    return p;
+    for (const struct link *k = list_first(closed); e == NULL && k != NULL; k = list_next(closed, k))
+        e = in_batch(CONTAINER_OF(k, const struct log_batch, link), pos);
+    return e;
 }
 
 void log_batch_needed(struct log *l)
@@ -307,7 +327,7 @@ void log_append(struct log *l, uint64_t replica_id, struct entry *const *entries
     ASSERT(entries[0]->index > r->view.base_index && entries[0]->index <= r->view.last_index + 1);
     log_index_cut(l, r, entries[0]->index);
     for (size_t i = 0; i < count; i++) {
-        const struct entry *e = entries[i];
+        struct entry *e = entries[i];
         ASSERT(e->index == r->view.last_index + 1 && e->term >= r->view.last_term);
         struct log_record rec = {.type = LOG_ENTRY,
                                  .kind = e->kind,
@@ -317,7 +337,7 @@ void log_append(struct log *l, uint64_t replica_id, struct entry *const *entries
                                  .ts = e->ts,
                                  .prev_term = r->view.last_term,
                                  .data = entry_data(e)};
-        uint64_t pos = log_put(l, r, &rec, e->index, e->index);
+        uint64_t pos = put(l, r, &rec, e->size > l->limits.batch_bytes_max ? e : NULL, e->index, e->index);
         log_index_add(l, r, e->index, e->term, pos, (uint32_t)log_record_size(e->size));
         if (e->term > r->view.term) { /* as a reader would conclude */
             r->view.term = e->term;
@@ -429,12 +449,32 @@ void log_stats(const struct log *l, struct log_stats *out)
 
 /* ---- writing ---- */
 
-void log_batch_write(struct log_batch *b)
+static enum status write_gathered(struct log_batch *b)
 {
-    struct log_batch_header *h = &b->header;
+    const struct log_batch_header *h = &b->header;
     memset(b->buf.p + b->buf.n, 0, h->bytes - b->buf.n);
     log_batch_header_encode(h, b->seed, b->buf.p);
-    b->status = env_file_write(b->segment->file, log_pos_offset(h->position), b->buf.p, h->bytes, &b->err);
+    return env_file_write(b->segment->file, log_pos_offset(h->position), b->buf.p, h->bytes, &b->err);
+}
+
+static enum status write_with_large(struct log_batch *b)
+{
+    static const uint8_t zeros[LOG_PAGE];
+    struct log_batch_header h = b->header; /* a copy: after a full disk this is done again */
+    struct bytes data = entry_data(b->large);
+    h.payload_crc = log_record_seal_header(b->buf.p + b->buf.n - LOG_RECORD, data, b->record_seed, h.payload_crc);
+    log_batch_header_encode(&h, b->seed, b->buf.p);
+    const struct bytes parts[] = {buf_view(&b->buf), data, bytes_of(zeros, h.bytes - b->buf.n - data.n)};
+    uint64_t offset = log_pos_offset(h.position);
+    enum status st = ST_OK;
+    for (size_t i = 0; i < ARRAY_COUNT(parts) && st == ST_OK; offset += parts[i++].n)
+        if (parts[i].n != 0) st = env_file_write(b->segment->file, offset, parts[i].p, parts[i].n, &b->err);
+    return st;
+}
+
+void log_batch_write(struct log_batch *b)
+{
+    b->status = b->large != NULL ? write_with_large(b) : write_gathered(b);
     b->written = b->status == ST_OK;
 }
 

@@ -75,8 +75,8 @@ void log_close(struct log *l);
 const struct log_replica *log_replica(const struct log *l, uint64_t replica_id);
 bool log_each_replica(const struct log *l, size_t *at, const struct log_replica **out); /* like map_each; without 0 */
 
-/* Appends consecutive entries; the first may replace a suffix. They are copied. A replica that the log does not know
- * begins at index 1, or with log_reset. */
+/* Appends consecutive entries; the first may replace a suffix. They are copied, except that one larger than
+ * batch_bytes_max is referenced until it is durable. A replica that the log does not know begins at index 1, or with log_reset. */
 void log_append(struct log *l, uint64_t replica_id, struct entry *const *entries, size_t count);
 void log_set_vote(struct log *l, uint64_t replica_id, uint64_t term, uint64_t vote);
 /* A snapshot was installed: the replica's entries are void; its log goes on after (index, term). */

@@ -137,11 +137,10 @@ bool log_batch_header_valid(const struct log_batch_header *h, uint32_t seed, con
  * 13  1  entry kind
  * 14  2  flags
  * 16  8  replica id */
-void log_record_put(uint8_t *p, const struct log_record *r)
+void log_record_put_header(uint8_t *p, const struct log_record *r)
 {
-    size_t n = r->data.n;
     put_u64(p, 0);
-    put_u32(p + 8, (uint32_t)n);
+    put_u32(p + 8, (uint32_t)r->data.n);
     p[12] = r->type;
     p[13] = r->kind;
     put_u16(p + 14, r->flags);
@@ -150,16 +149,35 @@ void log_record_put(uint8_t *p, const struct log_record *r)
     put_u64(p + 32, r->term);
     put_u64(p + 40, r->ts);
     put_u64(p + 48, r->prev_term);
+}
+
+void log_record_put(uint8_t *p, const struct log_record *r)
+{
+    size_t n = r->data.n;
+    log_record_put_header(p, r);
     if (n == 0) return;
     put_u64(p + log_record_size(n) - 8, 0); /* the pad; the data comes over it */
     memcpy(p + LOG_RECORD, r->data.p, n);
 }
 
-uint32_t log_record_seal(uint8_t *p, uint32_t record_seed, uint32_t payload_crc)
+static uint32_t seal_header(uint8_t *p, uint32_t data_crc, uint32_t record_seed, uint32_t payload_crc)
 {
-    put_u32(p + 4, crc32c(record_seed, p + LOG_RECORD, log_record_size(get_u32(p + 8)) - LOG_RECORD));
+    put_u32(p + 4, data_crc);
     put_u32(p, crc32c(record_seed, p + 4, LOG_RECORD - 4));
     return crc32c(payload_crc, p, LOG_RECORD);
+}
+
+uint32_t log_record_seal(uint8_t *p, uint32_t record_seed, uint32_t payload_crc)
+{
+    uint32_t crc = crc32c(record_seed, p + LOG_RECORD, log_record_size(get_u32(p + 8)) - LOG_RECORD);
+    return seal_header(p, crc, record_seed, payload_crc);
+}
+
+uint32_t log_record_seal_header(uint8_t *p, struct bytes data, uint32_t record_seed, uint32_t payload_crc)
+{
+    static const uint8_t pad[8];
+    uint32_t crc = crc32c(crc32c(record_seed, data.p, data.n), pad, log_record_size(data.n) - LOG_RECORD - data.n);
+    return seal_header(p, crc, record_seed, payload_crc);
 }
 
 void log_record_peek(const uint8_t *p, struct log_record *out)

@@ -28,7 +28,7 @@ enum {
     LOG_RECORD = 56,
     LOG_STATE = 56,
 };
-#define LOG_BATCH_BYTES_MAX  (1u << 30) /* of one batch, as a reader believes it */
+#define LOG_BATCH_BYTES_MAX  (1u << 30)   /* of one batch, as a reader believes it */
 #define LOG_RECORD_BYTES_MAX (768u << 20) /* of one record's data */
 
 static inline uint64_t log_pos(uint64_t segment, uint64_t offset) { return segment << 32 | offset; }
@@ -122,6 +122,9 @@ static inline size_t log_record_size(size_t data_n) { return LOG_RECORD + log_ro
 void log_record_put(uint8_t *p, const struct log_record *r);
 /* Fills in the record's checksums. Returns the payload's up to here, given that of the records before (first: the seed). */
 uint32_t log_record_seal(uint8_t *p, uint32_t record_seed, uint32_t payload_crc);
+/* The same two for a record whose data does not lie behind its header in memory. */
+void log_record_put_header(uint8_t *p, const struct log_record *r);
+uint32_t log_record_seal_header(uint8_t *p, struct bytes data, uint32_t record_seed, uint32_t payload_crc);
 
 enum log_check { LOG_VALID, LOG_BAD_DATA, LOG_BAD_HEADER };
 /* Decodes one record; out->data is borrowed. LOG_BAD_DATA: the header is right (so is out), the data is not. */

@@ -66,7 +66,8 @@ struct log_batch {
     struct env_job job;
     struct log *log;
     struct link link;
-    struct buf buf; /* header, payload, padding */
+    struct buf buf;      /* header, payload, padding */
+    struct entry *large; /* not NULL: buf ends with the header of its record, and the data is written from the entry */
     struct log_batch_header header;
     uint64_t id;
     bool at_writer;       /* handed over, and not back */
@@ -182,7 +183,8 @@ struct replica *log_replica_new(struct log *l, uint64_t replica_id); /* no recor
 uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec, uint64_t first, uint64_t last);
 void log_put_state(struct log *l, struct replica *r, bool copy);
 void log_put_compact(struct log *l, struct replica *r);
-const uint8_t *log_unwritten(const struct log *l, uint64_t pos); /* a record that is not durable yet; NULL: none */
+/* A reference to the entry at pos, from its batch. NULL: no batch in memory has it. */
+struct entry *log_unwritten(const struct log *l, uint64_t pos);
 void log_batch_needed(struct log *l); /* makes sure that a batch will be written, if with no records */
 void log_kick(struct log *l);         /* the queue may go on */
 void log_fail(struct log *l, enum status st, const char *text);

@@ -11,7 +11,7 @@
 
 struct item {
     struct log_segment *segment;
-    const uint8_t *memory; /* not NULL: it is not written yet, and is taken from its batch */
+    struct entry *memory; /* not NULL: it is not written yet, and is taken from its batch */
     uint64_t offset, term;
     uint32_t size;
 };
@@ -81,13 +81,6 @@ static enum status decode_one(struct read *rd, size_t at, const uint8_t *p)
     return ST_OK;
 }
 
-static struct entry *from_memory(const uint8_t *p)
-{
-    struct log_record r;
-    log_record_peek(p, &r);
-    return entry_new(r.kind, r.index, r.term, r.ts, r.data);
-}
-
 static void read_run(struct env_job *job)
 {
     struct read *rd = CONTAINER_OF(job, struct read, job);
@@ -97,7 +90,7 @@ static void read_run(struct env_job *job)
     for (size_t i = 0; i < rd->count && rd->status == ST_OK;) {
         const struct item *first = &rd->items[i];
         if (first->memory != NULL) {
-            rd->entries[i++] = from_memory(first->memory);
+            rd->entries[i++] = entry_ref(first->memory);
             continue;
         }
         size_t n = 1;
@@ -189,6 +182,7 @@ enum status log_read_now(struct log *l, struct log_read *q, struct error *err)
         if (it->memory == NULL) rd->status = error_set(&rd->err, ST_IO, "the log has failed");
     }
     if (rd->status == ST_OK) read_run(&rd->job);
+    for (size_t i = 0; i < rd->count; i++) entry_unref(rd->items[i].memory);
     enum status st = rd->status;
     if (st != ST_OK) error_set(err, st, "%s", rd->err.text);
     read_end(rd, true);

@@ -355,6 +355,33 @@ static void test_large_record(void **state)
     rig_deinit(&g);
 }
 
+/* An entry larger than a batch is referenced, not copied; sizes around a page's end try every kind of padding. */
+static void test_large_not_copied(void **state)
+{
+    const size_t fills_pages = 16 * LOG_PAGE - LOG_SECTOR - LOG_RECORD;
+    for (size_t size = fills_pages - 9; size <= fills_pages + 9; size++) {
+        struct rig g;
+        rig_init(&g, NULL);
+        rig_open(&g);
+        struct entry *e[] = {entry_make(1, 1, 1, size), entry_make(1, 2, 1, 100)};
+        log_append(g.log, 1, e, 2);
+        assert_int_equal(e[0]->refs, 2);
+        for (int pass = 0; pass < 2; pass++) { /* before it is written, and from the disk */
+            struct reading r = reading_of(1, 1, 3, 1 << 20);
+            assert_int_equal(log_read_now(g.log, &r.q, NULL), ST_OK);
+            assert_int_equal(r.q.count, 2);
+            assert_true(entry_is(r.q.entries[0], 1, 1, 1, size) && entry_is(r.q.entries[1], 1, 2, 1, 100));
+            log_read_release(&r.q);
+            fake_run(g.fake);
+            assert_int_equal(e[0]->refs, 1);
+            rig_reopen(&g);
+        }
+        entry_unref(e[0]);
+        entry_unref(e[1]);
+        rig_deinit(&g);
+    }
+}
+
 /* One replica needs its first entries for ever, the others are compacted: the log stays within its bound, the entries
  * are copied along, and stay right. */
 static void test_reclaim(void **state)
@@ -643,16 +670,27 @@ static void test_random(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_open_empty),     cmocka_unit_test(test_append_reopen),
-        cmocka_unit_test(test_replace_suffix), cmocka_unit_test(test_reset_compact_drop),
-        cmocka_unit_test(test_read),           cmocka_unit_test(test_read_and_close),
-        cmocka_unit_test(test_group_commit),   cmocka_unit_test(test_batches_bounded),
-        cmocka_unit_test(test_many_replicas),  cmocka_unit_test(test_large_record),
-        cmocka_unit_test(test_reclaim),        cmocka_unit_test(test_read_under_reclaim),
-        cmocka_unit_test(test_overfull),       cmocka_unit_test(test_disk_failure),
-        cmocka_unit_test(test_disk_full),      cmocka_unit_test(test_write_full),
-        cmocka_unit_test(test_reserve),        cmocka_unit_test(test_refuses_foreign),
-        cmocka_unit_test(test_idle_mark),      cmocka_unit_test(test_random),
+        cmocka_unit_test(test_open_empty),
+        cmocka_unit_test(test_append_reopen),
+        cmocka_unit_test(test_replace_suffix),
+        cmocka_unit_test(test_reset_compact_drop),
+        cmocka_unit_test(test_read),
+        cmocka_unit_test(test_read_and_close),
+        cmocka_unit_test(test_group_commit),
+        cmocka_unit_test(test_batches_bounded),
+        cmocka_unit_test(test_many_replicas),
+        cmocka_unit_test(test_large_record),
+        cmocka_unit_test(test_large_not_copied),
+        cmocka_unit_test(test_reclaim),
+        cmocka_unit_test(test_read_under_reclaim),
+        cmocka_unit_test(test_overfull),
+        cmocka_unit_test(test_disk_failure),
+        cmocka_unit_test(test_disk_full),
+        cmocka_unit_test(test_write_full),
+        cmocka_unit_test(test_reserve),
+        cmocka_unit_test(test_refuses_foreign),
+        cmocka_unit_test(test_idle_mark),
+        cmocka_unit_test(test_random),
         cmocka_unit_test(test_behind_failed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
