@@ -30,6 +30,11 @@ static bool one_clock_jumps(uint64_t seed)
     assert_int_not_equal(led_by(&d, off), 0);
 
     jump(&d, off, step_ms);
+    if (seed > 2 * NODES) { /* it starts with that clock */
+        server_crash(&d.g.c->servers[off], SIM_KILL);
+        server_restart_later(&d.g.c->servers[off], NS_PER_S);
+        desk_run(&d, 4);
+    }
     desk_run(&d, 4);
     for (unsigned i = 0; i < 300; i++) { /* well beyond the probation */
         assert_true(is_fenced(&d, off) && !is_fenced(&d, other));
@@ -61,9 +66,10 @@ static bool one_clock_jumps(uint64_t seed)
 
 static void test_one_clock_jumps(void **state)
 {
-    for (uint64_t seed = 1; seed <= 6; seed++) assert_true(one_clock_jumps(seed));
+    for (uint64_t seed = 1; seed <= 4 * NODES; seed++) assert_true(one_clock_jumps(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("clock_step_trusted", one_clock_jumps, 1));
+    assert_true(caught("clock_step_trusted", one_clock_jumps, 1 + 2 * NODES));
 #endif
 }
 

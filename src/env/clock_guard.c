@@ -31,6 +31,12 @@ uint64_t clock_guard_wall_ms(struct clock_guard *g)
     return wall_ms;
 }
 
+void clock_guard_compare(struct clock_guard *g, uint64_t wall_ms, uint64_t at_ns)
+{
+    uint64_t own_ms = clock_guard_wall_ms(g), passed_ms = (env_now_ns(g->env) - at_ns) / NS_PER_MS;
+    if (own_ms > wall_ms && own_ms - wall_ms > passed_ms + CLOCK_BOUND_MS) trust(g, wall_ms, at_ns);
+}
+
 void clock_guard_fence(struct clock_guard *g, bool fenced)
 {
     if (g->fenced && !fenced) trust(g, env_wall_ms(g->env), env_now_ns(g->env));

@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * MESH_JOIN:       format u8 | uuid 16 | stores u16 | lp address | lineage | site (model/catalog.h)
- * MESH_JOIN_REPLY: status u8 | lp text (if not ok) | cluster id 16 | node id u64 | lp catalog from 0
+ * MESH_JOIN_REPLY: status u8 | lp text (if not ok) | wall ms u64 | cluster id 16 | node id u64 | lp catalog from 0
  * MESH_WHO:        format u8 | cluster id 16 | node id u64 | lineage
  * MESH_WHO_REPLY:  status u8 (ok; denied: by the catalog it must not start, ever; exists: it must not now, for another process
  *                  answered in its name; busy: another incarnation is heard still, or can't be told from a copy's; stale: the one
- *                  asked is of another cluster, at an address that one of this cluster may have had) | lp text */
+ *                  asked is of another cluster, at an address that one of this cluster may have had) | lp text | wall ms u64 */
 #include <stdio.h>
 
 #include "base/diag.h"
@@ -26,9 +26,34 @@
 #define STILL_HEARD_NS \
     (2 * NS_PER_S) /* the connection of a process that was killed ends at once; of a lost machine it is silent */
 
+/* ---- clocks: a node that starts has no earlier time of its own to check its clock against ---- */
+
+static void ask_clocks(struct node *n)
+{
+    n->asked_ns = env_now_ns(n->env);
+    n->others_wall_ms = 0;
+}
+
+static void put_clock(struct shard *s, struct buf *out)
+{
+    buf_put_u64(out, s->clock.fenced ? 0 : clock_guard_wall_ms(&s->clock));
+}
+
+static void hear_clock(struct node *n, struct reader *r)
+{
+    uint64_t wall_ms = reader_u64(r);
+    n->others_wall_ms = MAX(n->others_wall_ms, wall_ms);
+}
+
+static void open_one(struct shard *s, void *unused)
+{
+    if (s->node->others_wall_ms != 0) clock_guard_compare(&s->clock, s->node->others_wall_ms, s->node->asked_ns);
+    shard_open_stores(s, unused);
+}
+
 static void open_all(struct node *n)
 {
-    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_open_stores, NULL);
+    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, open_one, NULL);
 }
 
 static bool save_start(struct node *n)
@@ -95,6 +120,7 @@ static void on_answer(void *ctx, const struct mesh_frame *f, const char *why_not
         uint8_t status = reader_u8(&r);
         struct bytes text = reader_lp(&r);
         if (status == ST_OK) {
+            hear_clock(n, &r);
             joined(n, &r);
             return;
         }
@@ -127,6 +153,7 @@ static void ask(struct node *n)
     /* A node that has lost its copy of the catalog must not end up in another cluster than its data. */
     if (n->identity.node_id != 0) mesh_set_self(n->shards[0].mesh, n->identity.node_id, n->identity.cluster_id);
     n->joins++;
+    ask_clocks(n);
     buf_put_u8(&body, JOIN_FORMAT);
     buf_put(&body, n->identity.uuid, 16);
     buf_put_u16(&body, n->identity.stores);
@@ -152,6 +179,7 @@ static void answer(struct shard *s, void *conn, enum status st, struct bytes tex
     buf_put_lp(&body, text);
     if (st == ST_OK) {
         struct buf delta = {0};
+        put_clock(s, &body);
         buf_put(&body, s->node->identity.cluster_id, 16);
         buf_put_u64(&body, id);
         catalog_encode(s->catalog, 0, &delta);
@@ -452,6 +480,7 @@ static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why
         uint8_t status = reader_u8(&r);
         struct bytes text = reader_lp(&r);
         n->ask_heard = true;
+        hear_clock(n, &r);
         if (status == ST_BUSY || status == ST_DENIED || status == ST_EXISTS || status == ST_VERSION)
             snprintf(n->ask_text, sizeof n->ask_text, "%.*s", (int)MIN(text.n, sizeof n->ask_text - 1),
                      (const char *)text.p);
@@ -472,6 +501,7 @@ static void ask_others(struct node *n)
     struct buf body = {0};
     choose_asked(n, n->ask_catalog, &asked);
     n->asks++;
+    ask_clocks(n);
     n->ask_busy = n->ask_heard = false;
     buf_put_u8(&body, WHO_FORMAT);
     buf_put(&body, n->identity.cluster_id, 16);
@@ -535,6 +565,7 @@ static void answer_who(struct shard *s, void *conn, enum status st, const char *
     struct buf body = {0};
     buf_put_u8(&body, (uint8_t)st);
     buf_put_lp(&body, bytes_str(why));
+    put_clock(s, &body);
     mesh_answer(s->mesh, conn, MESH_WHO_REPLY, buf_view(&body));
     buf_deinit(&body);
 }

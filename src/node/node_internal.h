@@ -77,6 +77,8 @@ struct node {
     uint16_t port;
     uint64_t started_ns;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;
+    /* When the others were last asked to let this node in, and the latest of their wall clocks (0: none). Written as `identity` is. */
+    uint64_t asked_ns, others_wall_ms;
     unsigned joins;
     unsigned asks, asks_out;     /* rounds, and calls under way, of asking the others whether this start may be */
     bool ask_busy;               /* someone hears another incarnation of this node still */
