@@ -67,6 +67,19 @@ static void test_each_is_lost_in_turn(void **state)
     }
 }
 
+static void test_a_disk_stalls(void **state)
+{
+    static struct pair p;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        pair_init(&p, seed, "primary:sync");
+        sim_disk_stall((seed % 2 != 0 ? p.primary : p.secondary)->machine, 60 * NS_PER_S);
+        console_ask(&p.d.at[p.third], "SET stuck 1", 1);
+        desk_run(&p.d, 5);
+        ask(&p, "INCR n", "2");
+        pair_deinit(&p);
+    }
+}
+
 static void test_promises_stay(void **state)
 {
     static const char *const modes[] = {"primary:sync:2", "primary:semi-sync:1", "raft"};
@@ -88,10 +101,14 @@ static bool stale_replica_waits(uint64_t seed)
 {
     static struct pair p;
     pair_init(&p, seed, "primary:sync");
-    lose(&p, p.primary);
+    /* Cut off, not killed: after a restart it would not know that its configuration is committed, and not even ask. */
+    net_cut_both(p.primary->machine, p.secondary->machine);
+    net_cut_both(p.primary->machine, p.d.g.c->servers[p.third].machine);
+    desk_run(&p.d, 2);
     ask(&p, "INCR n", "2");
     lose(&p, p.secondary);
-    bring_back(&p, p.primary);
+    net_heal_all(p.d.g.w);
+    desk_run(&p.d, 15);
     if (replica_leads(replica_on(p.primary, PARTITION))) return false;
     ask(&p, "GET n", "UNAVAILABLE");
     bring_back(&p, p.secondary);
@@ -111,7 +128,7 @@ static void test_stale_replica_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_is_lost_in_turn),
-                                       cmocka_unit_test(test_promises_stay),
+                                       cmocka_unit_test(test_a_disk_stalls), cmocka_unit_test(test_promises_stay),
                                        cmocka_unit_test(test_stale_replica_waits)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

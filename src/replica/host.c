@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "replica/takeover.h"
 #include "store/log_format.h"
 #include "table/definition.h"
 #include "table/place.h"
@@ -23,7 +24,8 @@
 #define TICKS_MAX             1024
 #define SLOW_DISK_NS_PER_BYTE 100 /* 10 MB/s: what a disk that does not stall may take longer for a large batch */
 
-_Static_assert(REPLICA_OP_BYTES_MAX > TABLE_VALUE_MAX + (1u << 20), "the largest value fits in an op, with its command");
+_Static_assert(REPLICA_OP_BYTES_MAX > TABLE_VALUE_MAX + (1u << 20),
+               "the largest value fits in an op, with its command");
 _Static_assert(LOG_RECORD_BYTES_MAX > REPLICA_OP_BYTES_MAX + 2 * VARINT_MAX, "the largest op fits in a log record");
 
 void host_limits_default(struct host_limits *l)
@@ -483,6 +485,7 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
         raft_tick(r->raft, host_now(h));
         host_wake(r);
     }
+    takeover_tick(r);
     struct raft_view view;
     raft_view(r->raft, &view);
     if (replica_waits(r) || MIN(MIN(r->await_check_ns, r->acks_due_ns), replica_news_due(r)) <= now) host_wake(r);

@@ -25,6 +25,22 @@ static bool is_pair(const struct raft_config *c)
     return c->acks != RAFT_ACKS_MAJORITY && voters <= 2;
 }
 
+void takeover_tick(struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    if (view.role != RAFT_LEADER || view.commit == view.last_index || !is_pair(view.config)) return;
+    for (unsigned i = 0; i < view.config->count; i++) {
+        const struct raft_member *m = &view.config->members[i];
+        const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
+        /* A store whose disk stalls stops asking for support. */
+        if (!(m->roles & RAFT_VOTER) || peer == NULL || peer->for_boot == 0 || peer->for_epoch != 0) continue;
+        raft_step_down(r->raft, host_now(r->host), "secondary_stalled");
+        host_wake(r);
+        return;
+    }
+}
+
 bool takeover_step(struct replica *r, const struct catalog_partition *p, struct buf *out_ask)
 {
     struct raft_view view;

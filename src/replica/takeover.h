@@ -16,5 +16,7 @@
 /* Call when the replica's role or the partition changes, and again soon while it returns true. If it fills out_ask, propose that as
  * CATALOG_TAKEOVER; the proposal may be lost. */
 bool takeover_step(struct replica *r, const struct catalog_partition *p, struct buf *out_ask);
+/* A leader whose only other voter answers but has a stalled disk can commit nothing: it steps down, in order to take over. */
+void takeover_tick(struct replica *r);
 
 #endif
