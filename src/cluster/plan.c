@@ -291,6 +291,7 @@ static bool leave(struct step *s, bool done)
         struct use_node *to = missing && !no_room ? next_place(s, m, &wait) : NULL;
         if (wait || (to == NULL && missing && !removed && !no_room)) continue;
         s->out->why = lost ? PLAN_LOST_COPY : PLAN_LEAVE;
+        use_expect(&s->p->use, q, m, s->w, -1);
         take_replica(s, m);
         if (to != NULL) put_replica(s, to);
         return true;
@@ -486,6 +487,7 @@ static bool spread(struct step *s)
     struct catalog_partition *q = &s->out->to;
     struct catalog_replica *goes = NULL;
     bool wait;
+    if (lasting_members(s->p, q) != wanted_members(q)) return false; /* replacing the one that leaves may be enough */
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
         const struct use_node *n = holder_of(s->p, m);
@@ -770,7 +772,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             consider(&p, &q, w);
     }
     p.use.taken_count = 0;
-    if (!p.waits && !p.use.leaders_leave) n = move_evenly(&p, out, n, max);
+    if (!p.waits && !p.use.leaders_leave && !MUTATION("never_balanced")) n = move_evenly(&p, out, n, max);
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;

@@ -24,6 +24,7 @@ struct bed {
     struct catalog *catalog;
     struct catalog_partition partitions[PARTITIONS_MAX]; /* the catalog gets them with the next plan */
     size_t partition_count;
+    struct catalog_partition before[PARTITIONS_MAX]; /* … the last event */
     struct map map;
     struct leads heard;
     struct plan_report reports[PARTITIONS_MAX];
@@ -217,17 +218,58 @@ static void check_places(struct bed *b)
     }
 }
 
-/* The least that had to be moved to come from there to here: what nodes have more of now. */
+/* If a replica that the partition had before the event is gone from a node that is unusable: the nodes, a bit each, that could have
+ * taken its place without sharing more zones or regions than it does now. Else 0. */
+static uint32_t takers_of(const struct bed *b, size_t at)
+{
+    const struct catalog_partition *was = &b->before[at], *is = &b->partitions[at];
+    struct sites stay = {0}, now = {0};
+    uint32_t holders = 0, takers = 0;
+    for (size_t i = 0; i < is->count; i++) {
+        if (!usable(b, node_of(b, &is->replicas[i]))) return 0;
+        add_site(&now, node_of(b, &is->replicas[i]));
+    }
+    for (size_t i = 0; i < was->count; i++) {
+        const struct catalog_node *n = node_of(b, &was->replicas[i]);
+        if (!usable(b, n)) continue;
+        add_site(&stay, n);
+        holders |= 1u << n->id;
+    }
+    if (was->count != is->count || __builtin_popcount(holders) + 1 != is->count) return 0;
+    for (size_t i = 0; i < b->catalog->node_count; i++) {
+        const struct catalog_node *n = &b->catalog->nodes[i];
+        struct sites with = stay;
+        add_site(&with, n);
+        if (usable(b, n) && __builtin_popcount(with.zones) >= __builtin_popcount(now.zones) &&
+            __builtin_popcount(with.regions) >= __builtin_popcount(now.regions))
+            takers |= 1u << n->id;
+    }
+    return takers & ~holders;
+}
+
+/* A lower bound on the bytes that any plan moves to give each node what it has now. Take any set of nodes: what they have gained was
+ * moved, and so were, besides, the replicas that had to go and that none of them could take. */
 static uint64_t least_moved(struct bed *b, const struct explain_node *before, size_t count)
 {
     struct explain_node after[NODES_MAX];
     struct plan_input in = input(b);
-    uint64_t least = 0;
+    uint64_t least = 0, gained[NODES_MAX + 1] = {0};
+    uint32_t gainers = 0, takers[PARTITIONS_MAX];
     size_t n = explain_nodes(&in, after);
     for (size_t i = 0, k = 0; i < n; i++) {
         while (k < count && before[k].id < after[i].id) k++;
         uint64_t had = k < count && before[k].id == after[i].id ? before[k].bytes : 0;
-        least += after[i].bytes > had ? after[i].bytes - had : 0;
+        if (after[i].bytes <= had) continue;
+        gained[after[i].id] = after[i].bytes - had;
+        gainers |= 1u << after[i].id;
+    }
+    for (size_t i = 0; i < b->partition_count; i++) takers[i] = takers_of(b, i);
+    for (uint32_t set = gainers; set != 0; set = (set - 1) & gainers) {
+        uint64_t bytes = 0;
+        for (unsigned id = 1; id <= NODES_MAX; id++) bytes += set >> id & 1 ? gained[id] : 0;
+        for (size_t i = 0; i < b->partition_count; i++)
+            if (takers[i] != 0 && (takers[i] & set) == 0) bytes += b->reports[i].bytes;
+        least = MAX(least, bytes);
     }
     return least;
 }
@@ -282,17 +324,12 @@ static bool happens(struct bed *b, enum event e)
     }
 }
 
-/* 1.2 times the least, and a partition more: they are moved as a whole. Where copies have few places to choose from, more is needed
- * than the sums say. */
+/* 1.2 times the least, and a partition more: they are moved as a whole. */
 static void check_moved(struct bed *b, const struct explain_node *before, size_t count, const char *event)
 {
-    const struct catalog *c = b->catalog;
     uint64_t least = least_moved(b, before, count), largest = 0;
-    unsigned nodes = 0;
     for (size_t i = 0; i < b->partition_count; i++) largest = MAX(largest, b->reports[i].bytes);
-    for (size_t i = 0; i < c->node_count; i++) nodes += usable(b, &c->nodes[i]);
-    bool free_choice = nodes >= 2u * c->tables[0].is.replicas && b->zones == 1 && !b->loaded;
-    if ((double)b->moved <= (free_choice ? 1.2 : 1.8) * (double)least + (double)largest) return;
+    if ((double)b->moved <= 1.2 * (double)least + (double)largest) return;
     char text[120];
     snprintf(text, sizeof text, "%s: %llu MiB were moved, at least %llu had to be", event,
              (unsigned long long)b->moved >> 20, (unsigned long long)least >> 20);
@@ -309,6 +346,7 @@ static void evolve(struct bed *b)
         struct plan_input in = input(b);
         size_t count = explain_nodes(&in, before);
         b->moved = 0;
+        memcpy(b->before, b->partitions, sizeof b->before);
         if (!happens(b, e)) continue;
         settle(b);
         check_places(b);
@@ -335,7 +373,8 @@ static void test_clusters_evolve(void **state) { assert_string_equal(run(CLUSTER
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"balance_overshoots", "zones_ignored", "silent_is_lost"};
+    static const char *const bugs[] = {"balance_overshoots", "zones_ignored", "silent_is_lost",
+                                       "replicas_share_a_node"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
         const char *what = run(CLUSTERS);

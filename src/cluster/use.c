@@ -79,6 +79,8 @@ bool use_is_led(const struct plan_input *in, const struct plan_report *r)
     return n != NULL && (n->state == NODE_REMOVED || in->health(in->ctx, n->id) == PLAN_ALIVE);
 }
 
+static bool counts(const struct use_node *n) { return n != NULL && n->stays && n->health != PLAN_LOST; }
+
 static void count_partition(struct use *u, const struct catalog_partition *q, const struct plan_report *r, bool led,
                             bool follows)
 {
@@ -90,6 +92,7 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         const struct raft_member *is = r != NULL ? raft_config_find(&r->config, m->replica_id) : NULL;
         settled = settled && (is != NULL ? is->roles : 0) == m->roles;
         if (m->roles == 0) continue;
+        u->leaving += !counts(n);
         if (n == NULL || !n->stays) led_away = led_away || m->replica_id == q->preferred;
         if (n == NULL) continue;
         use_add(n, w, 1);
@@ -108,8 +111,6 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
     bool may_change = !follows && !q->held && q->merge.with == 0 && q->split.at.slot == 0;
     u->leaders_leave = u->leaders_leave || (led_away && others && settled && may_change);
 }
-
-static bool counts(const struct use_node *n) { return n != NULL && n->stays && n->health != PLAN_LOST; }
 
 /* What the nodes have together, over the capacity of those that stay, is what a unit of capacity should have. */
 static void set_shares(struct use *u)
@@ -157,6 +158,16 @@ static void goes_along(struct use *u, const struct catalog *c, const struct cata
     sum->load += w.load;
 }
 
+static void expect_leaving(struct use *u, const struct plan_input *in)
+{
+    struct catalog_partition q;
+    struct plan_report report;
+    for (struct catalog_at at = {0}; catalog_each(in->catalog, &at, &q);)
+        for (size_t i = 0; i < q.count; i++)
+            if (q.replicas[i].roles != 0 && !counts(use_node(u, store_addr_node(q.replicas[i].store))))
+                use_expect(u, &q, &q.replicas[i], weight_of(leads_get(in->reports, q.id, &report)), 1);
+}
+
 void use_count(struct use *u, const struct plan_input *in)
 {
     const struct catalog *c = in->catalog;
@@ -184,6 +195,7 @@ void use_count(struct use *u, const struct plan_input *in)
         if (base != NULL) goes_along(u, c, base, &q.lo, weight_of(r));
     }
     set_shares(u);
+    if (u->leaving != 0) expect_leaving(u, in);
 }
 
 void use_deinit(struct use *u)
@@ -220,9 +232,30 @@ unsigned use_crowd(const struct use *u, const struct catalog_partition *q, const
 
 static bool has_node(const struct catalog_partition *q, uint64_t node_id)
 {
+    if (MUTATION("replicas_share_a_node")) return false;
     for (size_t i = 0; i < q->count; i++)
         if (store_addr_node(q->replicas[i].store) == node_id) return true;
     return false;
+}
+
+void use_expect(struct use *u, const struct catalog_partition *q, const struct catalog_replica *m, struct use_weight w,
+                int sign)
+{
+    unsigned least = UINT32_MAX;
+    double capacity = 0;
+    for (size_t i = 0; i < u->count; i++) {
+        const struct use_node *n = &u->nodes[i];
+        if (!use_may_get(n) || has_node(q, n->id)) continue;
+        unsigned crowd = use_crowd(u, q, m, n->zone);
+        if (crowd < least) capacity = 0;
+        least = MIN(least, crowd);
+        if (crowd == least) capacity += n->capacity;
+    }
+    for (size_t i = 0; i < u->count; i++) {
+        struct use_node *n = &u->nodes[i];
+        if (use_may_get(n) && !has_node(q, n->id) && use_crowd(u, q, m, n->zone) == least)
+            n->expected_size += sign * w.size * n->capacity / capacity;
+    }
 }
 
 /* Capacity times squared use rises by twice this. */
@@ -233,7 +266,7 @@ static double price(double use, double per, double capacity, double x, bool ther
 
 double use_price(const struct use_node *n, struct use_weight w, bool there)
 {
-    return price(use_size(n), n->per_size, n->capacity, w.size, there) +
+    return price(use_size(n) + n->expected_size * n->per_size, n->per_size, n->capacity, w.size, there) +
            price(use_busy(n), n->per_busy, n->capacity, w.busy, there);
 }
 

@@ -44,6 +44,7 @@ struct use_node {
     unsigned copies, leaders;
     unsigned arriving; /* copies that are being made there */
     double arriving_size;
+    double expected_size; /* its part of the replicas that have to leave other nodes and have no place yet */
 };
 
 struct use_zone {
@@ -70,6 +71,7 @@ struct use {
     uint64_t taken[2 * TABLE_REPLICAS_MAX]; /* nodes with other replicas of the set that is looked at */
     unsigned taken_count;
     double load, busy;  /* of all partitions */
+    unsigned leaving;   /* replicas on nodes that leave or are lost */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
 };
 
@@ -99,6 +101,10 @@ void use_lead(struct use *u, struct use_node *n, struct use_weight w, int leader
  * region. `but` (may be NULL) is not counted, nor are copies that will not stay; nodes that are `taken` are. */
 unsigned use_crowd(const struct use *u, const struct catalog_partition *q, const struct catalog_replica *but,
                    uint32_t zone);
+/* Spreads the size of replica m, which has to leave its node, over the nodes that could take it (sign 1), or takes that back (-1). So
+ * replicas with a free choice leave room for those without, and are not moved a second time. */
+void use_expect(struct use *u, const struct catalog_partition *q, const struct catalog_replica *m, struct use_weight w,
+                int sign);
 /* By how much a copy raises the sum of squares of all uses, there or to come there. */
 double use_price(const struct use_node *n, struct use_weight w, bool there);
 /* The least crowded, then the cheapest node that may get a copy of the partition and has none; `but` goes. NULL: none. */
