@@ -342,6 +342,14 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 'nothing was dropped' table drop orders --address "$at"
     if [[ $("$cairn" table drop orders --address "$at" <<<'orders') =~ 'is dropped' ]]; then good; else bad 'a drop that was confirmed'; fi
     expect 1 "there is no table 'orders'" table drop orders --yes --address "$at"
+    says "table 'busy' is there" table create busy --partitions 1 --address "$at"
+    exec {user}<>"/dev/tcp/127.0.0.1/$port"
+    printf 'TABLE USE busy\r\n' >&$user
+    read -r _ <&$user
+    expect 1 "table 'busy' is in use by 1 connection: nothing was dropped" table drop busy --yes --address "$at"
+    says "table 'busy' is dropped" table drop busy --yes --force --address "$at"
+    exec {user}>&-
+    expect 1 "there is no table 'busy'" table repartition busy --partitioning range --address "$at"
     body='{"name":"web","partitions":1}' answers ' 200 .*"name":"web".*"partitions":1' POST /api/tables
     body='{"name":"web","colour":"red"}' answers " 400 .*a table has no option 'colour': it has model" POST /api/tables
     body='{"name":"evil"}' answers ' 403 .*web page' POST /api/tables 'Origin: http://evil.example'

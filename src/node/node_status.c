@@ -274,6 +274,23 @@ static void put_tables(struct json *j, const struct catalog *c)
     json_end_array(j);
 }
 
+static void put_users(struct json *j, const struct node_report *r)
+{
+    uint64_t table;
+    void *count;
+    json_begin_array(j, "tables_in_use");
+    for (uint16_t i = 0; i < r->shard_count; i++) {
+        for (size_t at = 0; map_each(&r->shards[i].users, &at, &table, &count);) {
+            json_begin_object(j, NULL);
+            json_put_u64(j, "table", table);
+            json_put_u64(j, "shard", i);
+            json_put_u64(j, "connections", *(const uint64_t *)count);
+            json_end_object(j);
+        }
+    }
+    json_end_array(j);
+}
+
 static void put_followers(struct json *j, const struct report_replica *p)
 {
     json_begin_array(j, "followers");
@@ -462,6 +479,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     put_nodes(&j, s, r);
     put_losses(&j, s->catalog);
     put_tables(&j, s->catalog);
+    put_users(&j, r);
     put_partitions(&j, s, &leaders);
     leaders_deinit(&leaders);
     put_replicas(&j, s, r);

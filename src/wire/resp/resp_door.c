@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_door.h"
 
+#include "base/map.h"
 #include "base/mem.h"
 #include "model/kv.h"
 #include "session/multi_compare.h"
@@ -162,6 +163,17 @@ void resp_door_clear_scratch(struct resp_door *d)
 }
 
 size_t resp_door_clients(const struct resp_door *d) { return d->conn_count; }
+
+void resp_door_count_users(const struct resp_door *d, struct map *out)
+{
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        uint32_t table = CONTAINER_OF(k, struct resp_conn, link)->table;
+        uint64_t *count = map_get(out, table);
+        if (count == NULL) map_set(out, table, count = mem_zalloc(sizeof *count));
+        ++*count;
+    }
+}
+
 size_t resp_door_busy(const struct resp_door *d)
 {
     size_t busy = d->cmds_out + d->parts_out + multi_busy(d->multi);

@@ -56,6 +56,8 @@ void resp_door_config_init(struct resp_door_config *c);
 /* Sets the largest value, and with it what has to hold one: a command's bytes, and a reply that waits to be read. */
 void resp_door_config_value_max(struct resp_door_config *c, size_t value_max);
 
+struct map;
+
 struct resp_door_stats {
     uint64_t connections, rejected, commands, errors, bytes_in, bytes_out, slow_closed, killed;
     uint64_t blocked; /* clients that wait, now */
@@ -74,6 +76,8 @@ void resp_door_tick(struct resp_door *d);
 /* Changes what may be changed while it runs. Connections that are open, and values that are stored, stay. */
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects);
 size_t resp_door_clients(const struct resp_door *d);
+/* Counts the connections that have chosen each table: table id → uint64_t, which the caller frees. */
+void resp_door_count_users(const struct resp_door *d, struct map *out);
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */
 void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out);
 
