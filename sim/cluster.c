@@ -166,6 +166,7 @@ static void node_main(void *ctx, struct env *env, struct env_loop **loops, unsig
     o.failed = on_failed;
     o.stopped = on_stopped;
     o.frame_fate = sim_frame_fate;
+    o.catalog_seen = server_check_catalog;
     o.raft_trace = on_raft;
     o.raft_trace_ctx = s->cluster;
     o.ctx = s;
@@ -610,30 +611,6 @@ static bool all_called_up(struct sim_cluster *c, char *why, size_t size)
 }
 
 /* Each point of each table is in one partition, and in no other, by whatever catalog a node has. */
-void cluster_check_slots(struct sim_cluster *c)
-{
-    for (unsigned i = 0; i < c->count; i++) {
-        const struct sim_server *s = &c->servers[i];
-        if (s->lost || s->node == NULL || !world_running(s->machine) || s->node->shards == NULL) continue;
-        const struct catalog *x = s->node->shards[0].catalog;
-        bool whole = true;
-        struct catalog_partition p;
-        struct point begins, ends = {0}, last = {0};
-        uint32_t table = UINT32_MAX;
-        for (struct catalog_at at = {0}; x != NULL && catalog_each(x, &at, &p); last = p.hi, table = p.table) {
-            const struct catalog_table *t = catalog_table_of_rows(x, p.table);
-            bool first = p.table != table;
-            whole = whole && (!first || point_equal(&last, &ends));
-            if (first) place_all(t != NULL ? t->is.by : (struct partitioner){0}, &begins, &ends);
-            whole = whole && point_equal(&p.lo, first ? &begins : &last);
-        }
-        whole = whole && point_equal(&last, &ends);
-        if (whole || c->finding[0] != 0) continue;
-        snprintf(c->finding, sizeof c->finding,
-                 "by the catalog of %s at epoch %" PRIu64 " a key has no partition, or two", s->host, x->epoch);
-    }
-}
-
 bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_size)
 {
     const struct catalog *catalog = cluster_catalog(c);

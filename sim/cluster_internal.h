@@ -70,6 +70,7 @@ struct sim_cluster {
     uint64_t frame_burst_one_in[3], frame_burst_until_ns[3];
     char finding[400];
     bool said;
+    uint64_t checked_epoch; /* of the last catalog that server_check_catalog looked at */
     uint64_t copies_compared;
     struct sim_cluster_counters counters;
     struct past *past; /* NULL: no history is kept */
@@ -94,7 +95,7 @@ bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_
 bool cluster_sound(struct sim_cluster *c, const struct sim_server *but);
 const struct catalog *cluster_catalog(struct sim_cluster *c);      /* the newest that a running node has; NULL: none */
 const struct catalog_node *cluster_drained(struct sim_cluster *c); /* the first that is being drained; NULL: none */
-void cluster_check_slots(struct sim_cluster *c);
+void server_check_catalog(void *server, const struct catalog *x);  /* ownership.c */
 void admin_start(struct sim_cluster *c);
 void admin_remove(struct sim_server *s);
 bool admin_split_at(struct sim_cluster *c, uint64_t partition_id, uint32_t slot); /* 0: takes it back. False: busy */

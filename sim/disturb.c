@@ -378,7 +378,6 @@ static void next_fault(void *ctx)
 {
     struct sim_cluster *c = ctx;
     c->planned = false;
-    cluster_check_slots(c);
     if (!c->disturbing) return;
     /* Handovers of replica sets are among what these profiles are for. */
     bool of_sets = c->options.profile == PROFILE_MULTI || c->options.profile == PROFILE_PAXOS;

@@ -24,7 +24,7 @@ static uint64_t come_to_rest(struct rig *g)
 {
     uint64_t began = world_now_ns(g->w), last = began, ids = 0;
     char why[200];
-    while (world_now_ns(g->w) < last + REST_NS && last < began + 10 * SOON_NS) {
+    while (world_now_ns(g->w) < last + REST_NS && last < began + 2 * SOON_NS) {
         uint64_t now_ids = cluster_catalog(g->c)->next_replica;
         if (now_ids != ids || !cluster_whole(g->c, false, why, sizeof why)) last = world_now_ns(g->w);
         ids = now_ids;
@@ -95,6 +95,10 @@ static bool gets_its_share(uint64_t seed)
 static void test_gets_its_share(void **state)
 {
     for (uint64_t seed = 1; seed <= 3; seed++) assert_true(gets_its_share(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("never_balanced", gets_its_share, 1));
+    assert_true(caught("balance_overshoots", gets_its_share, 1));
+#endif
 }
 
 int main(void)

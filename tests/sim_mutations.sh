@@ -53,6 +53,10 @@ stale_plan_followed         members
 copies_are_attempts         copies
 replicas_by_unsaved_catalog catalogs
 split_counts_nothing_since  splits
+snapshot_keeps_deleted      snapshots
+snapshot_skips_a_row        snapshots
+zones_ignored               members
+replicas_share_a_node       members
 split_without_child         splits
 handover_without_notes      repartitions
 handover_without_closing    repartitions

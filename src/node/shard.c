@@ -675,6 +675,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
     s->catalog = c;
+    if (s->options.catalog_seen != NULL) s->options.catalog_seen(s->options.ctx, c);
     /* Removed ones too: they have to be told. */
     for (size_t i = 0; i < c->node_count; i++)
         if (c->nodes[i].epoch > since && c->nodes[i].id != s->node->identity.node_id) {

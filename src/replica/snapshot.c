@@ -19,6 +19,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "replica/host_internal.h"
 #include "table/place.h"
 
@@ -154,6 +155,8 @@ static void read_range(struct snapshot_send *s)
     struct engine_iter *it = engine_iter_new(h->engine, s->snapshot, buf_view(&r->lo), buf_view(&r->hi), ENGINE_DISK);
     if (s->position.n == 0) engine_iter_first(it);
     else engine_iter_seek(it, buf_view(&s->position));
+    if (MUTATION("snapshot_skips_a_row") && s->replica->table != TABLE_CATALOG && engine_iter_valid(it))
+        engine_iter_next(it);
     while (engine_iter_valid(it) && s->chunk.n < h->limits.snapshot_chunk_bytes) {
         struct row_parts row;
         buf_put_lp(&s->chunk, engine_iter_key(it));
@@ -516,7 +519,7 @@ static void receive_run(struct env_job *job)
         st = engine_ingest_add(s->ingest, buf_view(&s->applied_key), buf_view(&s->applied_row), &s->err);
         if (st == ST_OK) st = add_windows(s);
         if (st == ST_OK) {
-            for (unsigned i = 0; i < s->rows.n && st == ST_OK; i++)
+            for (unsigned i = 0; i < s->rows.n && st == ST_OK && !MUTATION("snapshot_keeps_deleted"); i++)
                 st = engine_ingest_clear(s->ingest, buf_view(&s->rows.at[i].lo), buf_view(&s->rows.at[i].hi), &s->err);
         }
         if (st == ST_OK) {
