@@ -90,7 +90,8 @@ static void on_changed(void *ctx, uint64_t id, const struct swim_health *h)
         d->report->suspected += h->state == SWIM_SUSPECT;
         d->report->downs += h->state == SWIM_DOWN;
     } else if (id != d->victim->id) {
-        d->report->others_down += h->state == SWIM_DOWN;
+        d->report->faults[d->fault].others_suspected += h->state == SWIM_SUSPECT;
+        d->report->faults[d->fault].others_down += h->state == SWIM_DOWN;
     } else {
         if (d->known_ns == 0 && tells(d->fault, h)) d->known_ns = world_now_ns(d->world);
         if (d->down_ns == 0 && h->state == SWIM_DOWN) d->down_ns = world_now_ns(d->world);
@@ -329,6 +330,15 @@ static double node_hours(const struct detect_report *r) { return r->node_hours; 
 static double bytes(const struct detect_report *r) { return r->bytes / r->seeds; }
 static double messages(const struct detect_report *r) { return r->messages / r->seeds; }
 
+static void print_head(const char *what, const struct detect_report *r, unsigned count, FILE *out)
+{
+    fprintf(out, "\n| %s", what);
+    for (unsigned i = 0; i < count; i++) fprintf(out, " | %u nodes", r[i].nodes);
+    fprintf(out, " |\n| ---");
+    for (unsigned i = 0; i < count; i++) fprintf(out, " | ---");
+    fprintf(out, " |\n");
+}
+
 void detect_print(struct detect_report *r, unsigned count, FILE *out)
 {
     static const char *const as[DETECT_FAULTS] = {[DETECT_CUT_LINK] = "cut off from",
@@ -349,11 +359,14 @@ void detect_print(struct detect_report *r, unsigned count, FILE *out)
         for (unsigned i = 0; i < count; i++) print_times(&r[i].faults[f].down, r[i].trials, out);
         fprintf(out, " |\n");
     }
-    fprintf(out, "\n| without a fault");
-    for (unsigned i = 0; i < count; i++) fprintf(out, " | %u nodes", r[i].nodes);
-    fprintf(out, " |\n| ---");
-    for (unsigned i = 0; i < count; i++) fprintf(out, " | ---");
-    fprintf(out, " |\n");
+    print_head("false positives: healthy nodes called suspect, down", r, count, out);
+    for (enum detect_fault f = 0; f < DETECT_FAULTS; f++) {
+        fprintf(out, "| %s", detect_fault_name(f));
+        for (unsigned i = 0; i < count; i++)
+            fprintf(out, " | %" PRIu64 ", %" PRIu64, r[i].faults[f].others_suspected, r[i].faults[f].others_down);
+        fprintf(out, " |\n");
+    }
+    print_head("without a fault", r, count, out);
     print_figure("node-hours, with losses and pauses", r, count, node_hours, out);
     print_figure("called suspect, per node-hour", r, count, suspected, out);
     print_figure("called down, per node-hour", r, count, downs, out);
@@ -374,8 +387,8 @@ int detect_main(uint64_t seed, unsigned seeds)
         for (unsigned k = 0; k < seeds; k++) detect_run(seed + k, runs[i].nodes, runs[i].trials, runs[i].calm_s, r);
         /* A link that is cut is noticed once the two have each other's turn: in a large cluster that takes longer. */
         for (enum detect_fault f = 0; f < DETECT_FAULTS; f++)
-            ok = ok && (f == DETECT_CUT_LINK || r->faults[f].known.count == r->trials);
-        ok = ok && r->downs == 0 && r->others_down == 0 && r->recovered == (uint64_t)DETECT_FAULTS * r->trials;
+            ok = ok && r->faults[f].others_down == 0 && (f == DETECT_CUT_LINK || r->faults[f].known.count == r->trials);
+        ok = ok && r->downs == 0 && r->recovered == (uint64_t)DETECT_FAULTS * r->trials;
     }
     detect_print(reports, ARRAY_COUNT(runs), stdout);
     printf("\nMedian and worst of the trials: %u, %u and %u of each fault, in clusters of %u seeds.\n",

@@ -37,9 +37,10 @@ struct detect_report {
     struct {
         struct detect_times known; /* until the observer knows that something is wrong: suspect, slow, or the reason */
         struct detect_times down;
+        uint64_t others_suspected,
+            others_down; /* healthy nodes that the observer called so, until all was well again */
     } faults[DETECT_FAULTS];
     uint64_t recovered;        /* trials after which the observer called all well again */
-    uint64_t others_down;      /* nodes without a fault that the observer called down, in all of that */
     double node_hours;         /* without faults, but with lost segments and pauses: */
     uint64_t suspected, downs; /* … nodes called so by the observer */
     double bytes, messages;    /* of a node in a second, when all is well; the sum over the seeds */

@@ -17,9 +17,9 @@ static void check(uint64_t seed, unsigned nodes, unsigned trials, uint64_t calm_
         if (r->faults[f].known.count != trials)
             fail_msg("%s: found in %u of %u trials", detect_fault_name(f), r->faults[f].known.count, trials);
         if (f < DETECT_CUT_LINK) assert_int_equal(r->faults[f].down.count, trials);
+        assert_int_equal(r->faults[f].others_down, 0);
     }
     assert_int_equal(r->recovered, (uint64_t)DETECT_FAULTS * trials);
-    assert_int_equal(r->others_down, 0);
     assert_int_equal(r->downs, 0);
 }
 
