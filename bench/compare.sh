@@ -448,7 +448,7 @@ compare_modes() {
     columns=(redis etcd-leader etcd-any)
     if has cairn && [[ -z $rows || ,$rows, == *,levels,* ]]; then # first: the nodes have nothing else to do yet
         say "reads at each level"
-        reads=$(python3 bench/levels.py "$((port + 1)),$((port + 2)),$((port + 3))" "$(members cairn | paste -sd,)" $((10 * rounds)) 16)
+        reads=$(python3 bench/levels.py "$((port + 1)),$((port + 2)),$((port + 3))" "$(members cairn | paste -sd,)" $((50 * rounds)) 16)
     fi
     if has cairn && ! create_modes; then give_up cairn "could not create its tables"; fi
     all_rounds writes "write-1 1 1 0" "write-64 64 1 0"

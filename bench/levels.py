@@ -11,9 +11,8 @@ import socket
 import statistics
 import sys
 
-KEYS, READS = 1000, 12000
+KEYS, READS = 1000, 960  # short rounds, and many: kinds that are compared meet the same machine
 LEVELS = ("strong", "strong:near", "bounded:1s", "bounded:100entries", "session", "monotonic", "eventual", "weak")
-ASK_LEADER = ("strong:near", "bounded:100entries")  # each read takes a round trip
 
 
 def cpu_ns(pids):
@@ -34,10 +33,9 @@ def connect(port, first):
     return s
 
 
-def read_keys(port, count, depth, first):
+def read_keys(s, start, count, depth):
     value = b"\r\n" + b"v" * 64 + b"\r\n"
-    s = connect(port, first)
-    for at in range(0, count, depth):
+    for at in range(start, start + count, depth):
         s.sendall(b"".join(b"GET key:%d\r\n" % ((at + i) * 7919 % KEYS) for i in range(depth)))
         got, rest = 0, b""
         while got < depth:
@@ -45,7 +43,6 @@ def read_keys(port, count, depth, first):
             got += rest.count(value)
             end = rest.rfind(value)
             rest = rest[end + len(value):] if end >= 0 else rest
-    s.close()
 
 
 def main():
@@ -62,13 +59,14 @@ def main():
     kinds["strong, RESP3"] = ("HELLO 3",)
     kinds["strong, RESP3, with receipts"] = ("HELLO 3", "RECEIPT ON")
     kinds = {kind: first for kind, first in kinds.items() if sys.argv[5:] == [] or sys.argv[5] in kind}
+    sockets = {kind: [connect(port, first) for port in ports] for kind, first in kinds.items()}
     took = {kind: [] for kind in kinds}
     for n in range(rounds + 1):
-        for kind, first in list(kinds.items())[::1 if n % 2 else -1]:  # no kind always follows the same one
-            count = READS // (4 if kind in ASK_LEADER else 1) // len(ports)
+        for kind in list(kinds)[::1 if n % 2 else -1]:  # no kind always follows the same one
+            count = READS // len(ports)
             before = cpu_ns(pids)
-            for port in ports:
-                read_keys(port, count, depth, first)
+            for s in sockets[kind]:
+                read_keys(s, n * count, count, depth)
             if n != 0:  # the first one warms up
                 took[kind].append((cpu_ns(pids) - before) / count / len(ports) / 1000)
     print("| read: CPU us | lower quartile | median | rounds | receipts add |\n| --- | --- | --- | --- | --- |")
