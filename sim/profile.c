@@ -331,7 +331,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->moves = rng_chance(rng, 4) ? MOVE_ASYNC : MOVE_REPLICATION;
         c->partitions = 1 + (unsigned)rng_below(rng, 3);
         c->fault_every_ns = rng_between(rng, NS_PER_S, 4 * NS_PER_S);
-        c->faults = only(c->faults, c->moves == MOVE_ASYNC ? ASYNC_FAULTS : PRIMARY_FAULTS | MULTI_FAULTS);
+        c->faults = only(c->faults, c->moves == MOVE_ASYNC ? ASYNC_FAULTS : MULTI_FAULTS | F(SPLIT) | F(MERGE));
         break;
     case PROFILE_LEVELS:
         busy_clients(k);
@@ -351,7 +351,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->partitions = MIN(c->partitions, 3); /* new tables have as many */
         c->fault_every_ns = rng_between(rng, 200 * NS_PER_MS, 1500 * NS_PER_MS);
         c->compare_ns = rng_between(rng, 500 * NS_PER_MS, 3 * NS_PER_S);
-        c->faults = only(c->faults, MULTI_FAULTS | LAYOUT_FAULTS);
+        c->faults = only(c->faults, MULTI_FAULTS) | only(c->faults, LAYOUT_FAULTS);
         if (!rng_chance(rng, 3)) break;
         /* No node ends, and replicas are not compared: hints alone bring them together. */
         c->compare_ns = 3600 * NS_PER_S;
