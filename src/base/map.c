@@ -12,6 +12,13 @@ void map_deinit(struct map *m)
     *m = (struct map){0};
 }
 
+struct map map_copy(const struct map *m)
+{
+    struct map copy = *m;
+    if (m->cap != 0) copy.slots = mem_copy(m->slots, m->cap * sizeof *m->slots);
+    return copy;
+}
+
 static size_t place(const struct map *m, uint64_t key)
 {
     size_t i = hash_u64(key) & (m->cap - 1);

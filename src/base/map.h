@@ -23,6 +23,7 @@ struct map {
     size_t count;
 };
 
+struct map map_copy(const struct map *m); /* of the table, not of what its values point at */
 void map_deinit(struct map *m);
 void *map_get(const struct map *m, uint64_t key);        /* NULL if absent */
 void *map_set(struct map *m, uint64_t key, void *value); /* value is not NULL; returns the one replaced, or NULL */
