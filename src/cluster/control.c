@@ -22,13 +22,14 @@
 #include "cluster/leads.h"
 #include "cluster/plan_full.h"
 #include "cluster/plan_merge.h"
+#include "cluster/planner.h"
 #include "cluster/use.h"
 
 #define SPREAD_NS       (3 * NS_PER_S) /* between plans that spread leaders */
 #define FULL_NS         NS_PER_S       /* between looks at tables with limits */
 #define PLAN_STEPS_MAX  64
-#define NEW_MAX         TABLE_PARTITIONS_MAX /* of new partitions, beside these: a table's at once */
-#define PLAN_REST       4 /* times what planning took: it looks at all partitions, and others want the loop */
+#define PLAN_REST       4 /* times what planning took: it looks at all partitions, and others want the CPU */
+#define USE_REST_NS     (300 * NS_PER_US) /* per partition, if only sizes and load changed: about 1 % of a core */
 #define SAVE_REST       2 /* times what saving took: syncs of the stores' logs wait for those of the copy */
 #define PAIRS_MAX       64
 #define MERGE_LATE_NS   (5 * NS_PER_S) /* one that has not happened by then won't: somebody waits for its keys */
@@ -68,12 +69,14 @@ struct control {
     struct map peers;        /* node → struct peer */
     uint64_t led_term;       /* of meta, 0: does not lead here */
     uint64_t led_since_ns;
-    uint64_t loaded_applied; /* what meta's replica here had applied when its rows were read last … */
-    struct buf rows;         /* … and what it has written since: (lp row, there u8, lp value) …; */
-    bool rows_unknown;       /* … or more than that: all are read */
-    bool plan_wanted;        /* something that plans follow from has changed */
-    uint64_t planned_ns;     /* not before then, but for new tables */
-    size_t lost_seen;        /* how many nodes were lost when that was looked at last */
+    uint64_t loaded_applied;             /* what meta's replica here had applied when its rows were read last … */
+    struct buf rows;                     /* … and what it has written since: (lp row, there u8, lp value) …; */
+    bool rows_unknown;                   /* … or more than that: all are read */
+    bool plan_wanted;                    /* something that plans follow from has changed */
+    bool use_changed;                    /* … sizes or load have, which is less urgent */
+    uint64_t planning_term, planning_ns; /* when the plan began that the planner is at; term 0: none */
+    uint64_t planned_ns;                 /* not before then, but for new tables */
+    size_t lost_seen;                    /* how many nodes were lost when that was looked at last */
     struct {
         struct plan_pair is;
         uint64_t since_ns;
@@ -89,7 +92,7 @@ struct control {
     struct watch *watch;
     struct env_timer tick;
     struct env_task reload;
-    struct env_worker *worker;
+    struct env_worker *worker, *planner;
     struct control_copy copy;         /* the worker's */
     struct env_timer rest;            /* after a copy was saved */
     bool saving, save_again, stopped; /* saving: or resting after it */
@@ -497,7 +500,8 @@ static void hear_lead(struct control *c, uint64_t node, const struct plan_report
         struct plan_report now = *said;
         now.busy = busy_hear(&c->busy, said->partition_id, said->busy);
         if (known != NULL) look_for_loss(c, known, said);
-        c->plan_wanted |= leads_put(&c->reports, &now);
+        c->plan_wanted |= !leads_same_state(known, said);
+        c->use_changed |= leads_put(&c->reports, &now);
         leads_put(&c->leaders, &leader);
     } else if (known != NULL && store_addr_node(known->leader) == node) {
         leads_lost(&c->reports, said->partition_id);
@@ -851,16 +855,13 @@ static bool reaches(void *ctx, uint64_t node_id)
     return node_id == c->options.node_id || mesh_reaches(c->options.mesh, node_id, &rtt_ns);
 }
 
-static size_t move_replicas(struct control *c)
+static void on_planned(void *ctx, const struct catalog *on, const struct plan_change *steps, size_t n)
 {
-    /* A plan looks at every partition: of many, it does more at a time. */
-    size_t max = PLAN_STEPS_MAX + catalog_count(c->catalog) / 16 + MIN(c->catalog->map.unplaced, NEW_MAX);
-    struct plan_change *steps = mem_alloc(max * sizeof *steps);
-    struct plan_input in = control_planning(c);
+    struct control *c = ctx;
+    bool current = !c->stopped && c->planning_term == c->led_term;
+    c->planning_term = 0;
+    if (!current) return;
     uint64_t now = c->throttle.now_ns = env_now_ns(c->env);
-    in.throttle = &c->throttle;
-    in.reaches = reaches;
-    size_t n = plan_next(&in, steps, max);
     bool spread = false;
     for (size_t i = 0; i < n; i++) {
         const struct plan_change *s = &steps[i];
@@ -879,8 +880,11 @@ static size_t move_replicas(struct control *c)
         c->options.propose(c->options.ctx, CATALOG_PARTITION, buf_view(&c->message));
     }
     if (spread) c->spread_ns = now + SPREAD_NS;
-    mem_free(steps);
-    return n;
+    n += begin_splits(c);
+    /* What is proposed may be lost, and there may be more. */
+    c->plan_wanted |= n != 0;
+    c->planned_ns = now + PLAN_REST * (now - c->planning_ns);
+    if (c->catalog->map.unplaced > on->map.unplaced) make_plans(c);
 }
 
 static size_t note_who_is_behind(struct control *c)
@@ -899,16 +903,18 @@ static size_t note_who_is_behind(struct control *c)
 
 static void make_plans(struct control *c)
 {
-    uint64_t began = env_now_ns(c->env);
+    if (c->planning_term != 0 || c->stopped) return;
+    c->planning_term = c->led_term;
+    c->planning_ns = c->throttle.now_ns = env_now_ns(c->env);
     size_t n = note_who_is_behind(c); /* first: writes wait for it */
     n += end_splits(c);
     n += step_merges(c);
-    n += move_replicas(c);
-    n += begin_splits(c);
-    /* What is proposed may be lost, and there may be more. */
     c->plan_wanted = n != 0 || !throttle_admits(&c->throttle, THROTTLE_BALANCE, 1);
-    uint64_t ended = env_now_ns(c->env);
-    c->planned_ns = ended + PLAN_REST * (ended - began);
+    c->use_changed = false;
+    struct plan_input in = control_planning(c);
+    in.throttle = &c->throttle;
+    in.reaches = reaches;
+    planner_submit(c->planner, c->options.loop, &in, c->catalog, &c->reports, on_planned);
 }
 
 static void on_tick(struct env_timer *timer)
@@ -925,11 +931,12 @@ static void on_tick(struct env_timer *timer)
     if (c->saved_epoch < c->catalog->epoch && !c->saving) save(c); /* it failed the last time */
     /* Plans follow from the catalog, from what leaders said, and from how the nodes do. */
     if (c->led_term != 0) look_for_lost(c);
-    c->plan_wanted |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
+    c->use_changed |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
+    c->plan_wanted |= c->use_changed && env_now_ns(c->env) >= c->planned_ns + catalog_count(c->catalog) * USE_REST_NS;
     if (c->plan_wanted && may_plan(c) && env_now_ns(c->env) >= c->planned_ns) make_plans(c);
     look_for_pairs(c);
     look_for_full(c);
-    busy = busy || (c->led_term != 0 && c->plan_wanted) || c->saved_epoch < c->catalog->epoch;
+    busy = busy || c->planning_term != 0 || (c->led_term != 0 && c->plan_wanted) || c->saved_epoch < c->catalog->epoch;
     c->resting = !busy;
     env_timer_start(&c->tick, busy ? c->options.report_ns : REST_TICKS * c->options.report_ns);
 }
@@ -988,6 +995,7 @@ struct control *control_new(const struct control_options *options, struct catalo
     leads_init(&c->leaders, 0, true);
     c->reload.run = on_reload;
     c->worker = env_worker_new(c->env, "catalog", 1);
+    c->planner = env_worker_new(c->env, "planner", 1);
     struct watch_options watch = {.loop = options->loop,
                                   .mesh = options->mesh,
                                   .node_id = options->node_id,
@@ -1012,7 +1020,8 @@ void control_stop(struct control *c)
     env_timer_stop(&c->rest);
     watch_stop(c->watch);
     env_worker_free(c->worker);
-    c->worker = NULL;
+    env_worker_free(c->planner);
+    c->worker = c->planner = NULL;
     control_copy_close(&c->copy);
 }
 

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 
 struct item {
-    struct link link;
     uint64_t changed;
     uint64_t partition_id, term;
     store_addr_t leader;
@@ -14,25 +13,85 @@ struct item {
     uint8_t more[]; /* the rest of the report, as it is sent; empty in a brief list */
 };
 
-void leads_init(struct leads *l, uint64_t run, bool brief)
+struct leads_change {
+    uint64_t number;
+    struct item *item; /* NULL: superseded */
+};
+
+void leads_init(struct leads *l, uint64_t run, bool brief) { *l = (struct leads){.run = run, .brief = brief}; }
+
+static void retire(struct leads *l, void *item)
 {
-    *l = (struct leads){.run = run, .brief = brief};
-    list_init(&l->changes);
+    if (l->snapshot != NULL) buf_put(&l->snapshot->retired, &item, sizeof item);
+    else mem_free(item);
+}
+
+void leads_snapshot_take(struct leads *l, struct leads *out)
+{
+    ASSERT(l->snapshot == NULL);
+    *out = (struct leads){.items = map_copy(&l->items)};
+    l->snapshot = out;
+}
+
+void leads_snapshot_release(struct leads *l, struct leads *snapshot)
+{
+    void *item;
+    l->snapshot = NULL;
+    for (size_t at = 0; at < snapshot->retired.n; at += sizeof item) {
+        memcpy(&item, snapshot->retired.p + at, sizeof item);
+        mem_free(item);
+    }
+    buf_deinit(&snapshot->retired);
+    map_deinit(&snapshot->items);
 }
 
 void leads_deinit(struct leads *l)
 {
     uint64_t id;
     void *value;
-    for (size_t i = 0; map_each(&l->items, &i, &id, &value);) mem_free(value);
+    for (size_t i = 0; map_each(&l->items, &i, &id, &value);) retire(l, value);
     map_deinit(&l->items);
+    mem_free(l->changes);
 }
 
-static void changed(struct leads *l, struct item *i)
+/* The index of the oldest change after that number. */
+static size_t first_after(const struct leads *l, uint64_t number)
 {
-    if (link_linked(&i->link)) link_remove(&i->link);
-    list_push_back(&l->changes, &i->link);
+    size_t lo = 0, hi = l->change_count;
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2;
+        if (l->changes[mid].number <= number) lo = mid + 1;
+        else hi = mid;
+    }
+    return lo;
+}
+
+static void supersede(struct leads *l, struct item *i)
+{
+    struct leads_change *c = &l->changes[first_after(l, i->changed - 1)];
+    ASSERT(c->item == i);
+    c->item = NULL;
+    retire(l, i);
+}
+
+static void make_room(struct leads *l)
+{
+    size_t kept = 0;
+    for (size_t k = 0; k < l->change_count; k++)
+        if (l->changes[k].item != NULL) l->changes[kept++] = l->changes[k];
+    l->change_count = kept;
+    l->change_cap = kept + kept / 2 + 16;
+    l->changes = mem_realloc(l->changes, l->change_cap * sizeof *l->changes);
+}
+
+/* Takes the place of the partition's item. Items never change once they are in the list: a snapshot may share them. */
+static void install(struct leads *l, struct item *i)
+{
+    struct item *old = map_set(&l->items, i->partition_id, i);
+    if (old != NULL) supersede(l, old);
+    if (l->change_count == l->change_cap) make_room(l);
     i->changed = ++l->last;
+    l->changes[l->change_count++] = (struct leads_change){i->changed, i};
 }
 
 static void put_more(const struct plan_report *r, struct buf *out)
@@ -87,36 +146,46 @@ bool leads_put(struct leads *l, const struct plan_report *news)
     bool same = i != NULL && bytes_equal(bytes_of(i->more, i->more_n), buf_view(&more)) && i->term == news->term &&
                 i->leader == news->leader && i->copies == news->copies;
     if (!same) {
-        if (i != NULL) link_remove(&i->link);
-        if (i == NULL || i->more_n != more.n) i = mem_realloc(i, sizeof *i + more.n);
+        i = mem_alloc(sizeof *i + more.n);
         *i = (struct item){.partition_id = news->partition_id,
                            .term = news->term,
                            .leader = news->leader,
                            .copies = news->copies,
                            .more_n = (uint16_t)more.n};
         if (more.n != 0) memcpy(i->more, more.p, more.n);
-        map_set(&l->items, news->partition_id, i);
-        changed(l, i);
+        install(l, i);
     }
     buf_deinit(&more);
     return !same;
+}
+
+bool leads_same_state(const struct plan_report *known, const struct plan_report *said)
+{
+    bool same = known != NULL && known->term == said->term && known->leader == said->leader &&
+                known->copies == said->copies && known->plan_epoch == said->plan_epoch &&
+                point_equal(&known->hi, &said->hi) && known->config.epoch == said->config.epoch &&
+                known->config.count == said->config.count;
+    for (size_t i = 0; same && i < said->config.count; i++) {
+        const struct raft_member *a = &known->config.members[i], *b = &said->config.members[i];
+        same = a->replica_id == b->replica_id && a->roles == b->roles;
+    }
+    return same;
 }
 
 bool leads_lost(struct leads *l, uint64_t partition_id)
 {
     struct item *i = map_get(&l->items, partition_id);
     if (i == NULL || i->leader == 0) return false;
+    i = mem_copy(i, sizeof *i + i->more_n);
     i->leader = 0;
-    changed(l, i);
+    install(l, i);
     return true;
 }
 
 void leads_remove(struct leads *l, uint64_t partition_id)
 {
     struct item *i = map_remove(&l->items, partition_id);
-    if (i == NULL) return;
-    link_remove(&i->link);
-    mem_free(i);
+    if (i != NULL) supersede(l, i);
 }
 
 const struct plan_report *leads_get(const struct leads *l, uint64_t partition_id, struct plan_report *out)
@@ -140,36 +209,26 @@ void leads_forget_node(struct leads *l, uint64_t node_id)
 {
     uint64_t id;
     void *value;
-    for (size_t at = 0; map_each(&l->items, &at, &id, &value);) {
-        struct item *i = value;
-        if (i->leader == 0 || store_addr_node(i->leader) != node_id) continue;
-        i->leader = 0;
-        changed(l, i);
-    }
-}
-
-/* The oldest change after that number, looked for from the newest back: there are few, or all are needed. */
-static struct link *first_after(const struct leads *l, uint64_t at)
-{
-    struct link *first = NULL;
-    for (struct link *k = l->changes.head.prev;
-         k != &l->changes.head && CONTAINER_OF(k, struct item, link)->changed > at; k = k->prev)
-        first = k;
-    return first;
+    struct buf lost = {0};
+    for (size_t at = 0; map_each(&l->items, &at, &id, &value);)
+        if (store_addr_node(((const struct item *)value)->leader) == node_id) buf_put_u64(&lost, id);
+    for (size_t at = 0; at < lost.n; at += 8) leads_lost(l, get_u64(lost.p + at));
+    buf_deinit(&lost);
 }
 
 struct leads_place leads_encode(const struct leads *l, struct leads_place place, struct buf *out)
 {
     uint64_t after = place.run == l->run && place.at <= l->last ? place.at : 0, through = l->last, count = 0;
-    struct link *first = first_after(l, after), *end = first;
-    for (; end != NULL && count < LEADS_MAX; end = list_next(&l->changes, end)) count++;
-    if (end != NULL) through = CONTAINER_OF(end->prev, struct item, link)->changed;
+    size_t first = first_after(l, after), end = first;
+    for (; end < l->change_count && count < LEADS_MAX; end++) count += l->changes[end].item != NULL;
+    if (end < l->change_count) through = l->changes[end - 1].number;
     buf_put_u64(out, l->run);
     buf_put_u64(out, after);
     buf_put_u64(out, through);
     buf_put_varint(out, count);
-    for (struct link *k = first; k != end; k = list_next(&l->changes, k)) {
-        const struct item *i = CONTAINER_OF(k, struct item, link);
+    for (size_t k = first; k < end; k++) {
+        const struct item *i = l->changes[k].item;
+        if (i == NULL) continue;
         buf_put_u64(out, i->partition_id);
         buf_put_u64(out, i->term);
         buf_put_u64(out, i->leader);

@@ -15,17 +15,19 @@
 #ifndef CAIRN_CLUSTER_LEADS_H
 #define CAIRN_CLUSTER_LEADS_H
 
-#include "base/list.h"
 #include "cluster/plan.h"
 
 #define LEADS_MAX 512u
 
 struct leads {
-    uint64_t run;        /* not 0, once it is to be followed */
-    bool brief;          /* it says who leads, and no more */
-    uint64_t last;       /* number of its latest change; 0: none */
-    struct map items;    /* partition id → its report, encoded: there may be a hundred thousand */
-    struct list changes; /* of all items, by the number of their latest change */
+    uint64_t run;                 /* not 0, once it is to be followed */
+    bool brief;                   /* it says who leads, and no more */
+    uint64_t last;                /* number of its latest change; 0: none */
+    struct map items;             /* partition id → its report, encoded: there may be a hundred thousand */
+    struct leads_change *changes; /* by rising number: the latest change of each item, and some superseded ones */
+    size_t change_count, change_cap;
+    struct leads *snapshot; /* shares the items; NULL: none is taken */
+    struct buf retired;     /* of a snapshot: pointers to items that are freed with it */
 };
 
 struct leads_place {
@@ -34,8 +36,14 @@ struct leads_place {
 
 void leads_init(struct leads *l, uint64_t run, bool brief);
 void leads_deinit(struct leads *l);
+/* The list as it is now, for leads_get on any thread, whatever happens to l (leads_deinit too). Copies the index, not the
+ * reports. One at a time; *out must not move until it is released. */
+void leads_snapshot_take(struct leads *l, struct leads *out);
+void leads_snapshot_release(struct leads *l, struct leads *snapshot);
 /* False: it says nothing new. */
 bool leads_put(struct leads *l, const struct plan_report *news);
+/* Do two reports of a partition differ in nothing but sizes and load? known may be NULL. */
+bool leads_same_state(const struct plan_report *known, const struct plan_report *said);
 /* Whoever led it leads no more. False: nobody did. */
 bool leads_lost(struct leads *l, uint64_t partition_id);
 /* Takes it out, unheard: for what is no more. */

@@ -166,9 +166,31 @@ static void test_malformed(void **state)
     buf_deinit(&b);
 }
 
+static void test_snapshot(void **state)
+{
+    struct leads l, snapshot;
+    struct plan_report r;
+    leads_init(&l, 1, false);
+    for (uint64_t id = 1; id <= 4; id++) put(&l, id, 1, true);
+    leads_snapshot_take(&l, &snapshot);
+    put(&l, 1, 2, true);
+    leads_lost(&l, 2);
+    leads_remove(&l, 3);
+    put(&l, 5, 1, true);
+    leads_deinit(&l);
+    for (uint64_t id = 1; id <= 4; id++) {
+        assert_non_null(leads_get(&snapshot, id, &r));
+        assert_int_equal(r.term, 1);
+        assert_int_equal(r.leader, store_addr(NODE, 0));
+    }
+    assert_null(leads_get(&snapshot, 5, &r));
+    leads_snapshot_release(&l, &snapshot);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_changes), cmocka_unit_test(test_another_run),
-                                       cmocka_unit_test(test_bad_network), cmocka_unit_test(test_malformed)};
+                                       cmocka_unit_test(test_bad_network), cmocka_unit_test(test_malformed),
+                                       cmocka_unit_test(test_snapshot)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
