@@ -301,6 +301,7 @@ static void shrink_limits(struct sim_cluster *c)
     l->turn_budget = rng_chance(rng, 2) ? 4096 + rng_below(rng, 65536) : 4 << 20;
     l->part_bytes = 1 + rng_below(rng, 16384);
     l->batch_bytes_max = 4096 + (uint32_t)rng_below(rng, 262144);
+    l->elections_max = 2 + l->batch_ops_max % 8;
     l->scrub_ns = NS_PER_S + rng_below(rng, 8 * NS_PER_S);
     l->sweep_ns = 200 * NS_PER_MS + rng_below(rng, NS_PER_S);
 }

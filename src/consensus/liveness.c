@@ -198,6 +198,7 @@ void liveness_expire(struct liveness *l, uint64_t now_ns, void (*lapsed)(void *c
         if (now_ns >= p->for_until_ns) lapse(p);
         if (!p->lapse_untold) continue;
         p->lapse_untold = false;
+        p->lapse_event = ++l->events;
         lapsed(ctx, p->addr);
     }
 }
@@ -211,6 +212,7 @@ void liveness_changes(struct liveness *l, uint64_t now_ns, void (*changed)(void 
         uint64_t epoch = now_ns < p->from_until_ns ? p->from_epoch : 0;
         if (epoch == p->told_epoch) continue;
         p->told_epoch = epoch;
+        p->change_event = ++l->events;
         changed(ctx, p->addr);
     }
 }

@@ -76,16 +76,18 @@ struct liveness_peer {
     uint64_t last_heard_ns;
     uint64_t rtt_ns; /* of the last echo */
     uint64_t next_beat_ns;
-    unsigned groups;     /* how many local groups have a member there; 0: no heartbeats */
-    bool clock_off;      /* by its latest heartbeat */
-    bool lapse_untold;   /* our support lapsed in liveness_step; liveness_expire will tell */
-    uint64_t told_epoch; /* the support that liveness_changes last told of; 0: none */
+    unsigned groups;                    /* how many local groups have a member there; 0: no heartbeats */
+    bool clock_off;                     /* by its latest heartbeat */
+    bool lapse_untold;                  /* our support lapsed in liveness_step; liveness_expire will tell */
+    uint64_t told_epoch;                /* the support that liveness_changes last told of; 0: none */
+    uint64_t lapse_event, change_event; /* liveness.events when liveness_expire, liveness_changes last told of it */
 };
 
 struct liveness {
     struct liveness_options options;
     struct map peers; /* store_addr → struct liveness_peer */
     uint64_t epoch_next;
+    uint64_t events;     /* lapses and changes told so far: lets a driver pass them on to its groups a few at a time */
     hlc_t limit_wanted;  /* ours, told to peers with the next heartbeat */
     hlc_t bound_durable; /* on our disk: at or above every limit that we acknowledged or use ourselves */
     hlc_t

@@ -402,7 +402,7 @@ uint64_t raft_deadline(const struct raft *r)
 {
     uint64_t d = NEVER;
     if (r->role == RAFT_LEADER) d = leader_deadline(r);
-    else if (raft_vote_able(r) && !(r->leader != 0 && r->promise.term == r->term && raft_vote_bound(r, r->id)))
+    else if (raft_vote_able(r) && !raft_stable(r))
         d = raft_vote_silent(r) ? MAX(r->election_ns, liveness_silent_until(r->liveness)) : r->election_ns;
     return MIN(d, r->release_ns);
 }
@@ -425,9 +425,13 @@ void raft_support_changed(struct raft *r, uint64_t now_ns, store_addr_t store)
     ASSERT(r->started && now_ns >= r->now_ns);
     r->now_ns = now_ns;
     if (r->role != RAFT_LEADER || !r->term_durable) return;
+    bool supports = raft_store_supports(r, store);
+    if (!supports && raft_lease_holds(r)) return; /* that store is dead or overloaded, and not needed */
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         if (p->store != store || p->id == r->id || raft_peer_settled(r, p)) continue;
+        /* A quiet group's last answer is long ago: check-quorum must leave time for the next one. */
+        if (supports) p->last_active_ns = now_ns;
         p->backoff_ns = r->limits->resend_ns;
         if (p->state == PEER_PROBE) raft_append_probe(r, p);
         else raft_beat_send(r, p);

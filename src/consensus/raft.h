@@ -258,6 +258,12 @@ void raft_tick(struct raft *r, uint64_t now_ns);
 /* When raft_tick is next needed (UINT64_MAX: the group is quiet; liveness or a message will wake it). May change with each
  * call of the others, and with raft_ready. */
 uint64_t raft_deadline(const struct raft *r);
+uint64_t raft_election_timeout(const struct raft *r); /* at least limits.election_ns; more while syncs are slow */
+/* No election, transfer or fortification is under way: a follower is bound to its leader; a leader has its lease, and every
+ * voter whose store supports ours has promised and knows of a commit in this term. */
+bool raft_stable(const struct raft *r);
+/* Follower: our store supports the store of its leader, which has not restarted since the leader was last heard. */
+bool raft_leader_alive(const struct raft *r, uint64_t now_ns);
 /* Our store stopped supporting that store, or it came back: a follower of a leader there must reconsider. `urgent`: requests
  * are waiting, so campaign without the random wait, each voter in its turn. */
 void raft_support_lost(struct raft *r, uint64_t now_ns, store_addr_t store, bool urgent);

@@ -62,6 +62,12 @@ bool raft_peer_unreachable(const struct raft *r, const struct raft_peer *p)
     return r->now_ns >= heard_ns + r->limits->election_ns && l->told_epoch == 0;
 }
 
+bool raft_store_supports(const struct raft *r, store_addr_t store)
+{
+    const struct liveness_peer *l = liveness_peer(r->liveness, store);
+    return l != NULL && l->from_until_ns > r->now_ns;
+}
+
 static bool fortified(const struct raft *r, const struct raft_peer *p)
 {
     return p->epoch != 0 && liveness_until(r->liveness, p->store, p->epoch) > r->now_ns;
@@ -73,6 +79,17 @@ bool raft_peer_settled(const struct raft *r, const struct raft_peer *p)
     bool voter = (p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
     return p->state == PEER_REPLICATE && p->match == r->log.last_index && p->known_commit >= r->commit && !p->suspect &&
            !p->busy && (!voter || fortified(r, p)) && (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
+}
+
+bool raft_stable(const struct raft *r)
+{
+    if (r->role != RAFT_LEADER) return r->leader != 0 && r->promise.term == r->term && raft_vote_bound(r, r->id);
+    for (uint32_t i = 0; i < r->peer_count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        if (!(p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) || !raft_store_supports(r, p->store)) continue;
+        if (!fortified(r, p) || p->known_commit < r->own_first) return false;
+    }
+    return raft_lease_holds(r);
 }
 
 /* Large entries take their time: a probe would overtake them, and its answer have them sent once more. 10 MB/s. */
@@ -484,6 +501,12 @@ bool raft_heard_leader(struct raft *r, const struct raft_message *m)
     r->leader_boot = m->epoch;
     raft_vote_timer(r, r->limits->election_ns, r->limits->election_ns);
     return true;
+}
+
+bool raft_leader_alive(const struct raft *r, uint64_t now_ns)
+{
+    const struct liveness_peer *p = liveness_peer(r->liveness, r->leader_store);
+    return p != NULL && p->for_boot == r->leader_boot && now_ns < p->for_until_ns;
 }
 
 uint64_t raft_promise_make(struct raft *r)

@@ -217,8 +217,7 @@ static inline unsigned raft_quorum_of(unsigned voters) { return voters / 2 + 1; 
 
 /* ---- raft_vote.c ---- */
 uint64_t raft_vote_turn_ns(const struct raft *r,
-                           store_addr_t lost);        /* how long to wait before campaigning in its place */
-uint64_t raft_election_timeout(const struct raft *r); /* at least limits.election_ns; more while syncs are slow */
+                           store_addr_t lost); /* how long to wait before campaigning in its place */
 void raft_vote_timer(struct raft *r, uint64_t least_ns, uint64_t random_ns);
 bool raft_vote_bound(const struct raft *r, uint64_t candidate); /* a promise forbids to help this candidate */
 bool raft_vote_silent(const struct raft *r);
@@ -246,6 +245,7 @@ bool raft_peer_settled(const struct raft *r, const struct raft_peer *p);
 /* A suspect that may be told to trust its log and votes again, once it has our log. */
 bool raft_peer_confirmable(const struct raft *r, const struct raft_peer *p);
 bool raft_peer_unreachable(const struct raft *r, const struct raft_peer *p);
+bool raft_store_supports(const struct raft *r, store_addr_t store); /* another store, ours, under any epoch */
 void raft_peer_arm(struct raft *r, struct raft_peer *p);
 void raft_inflight_clear(struct raft_peer *p);
 void raft_inflight_free(struct raft_peer *p);

@@ -111,6 +111,7 @@ static void info_replication(struct shard *s, struct buf *out)
     line(out, "connected_slaves", 0);
     line(out, "replicas", SUM(s, hosts.replicas));
     line(out, "replicas_leading", SUM(s, hosts.leaders));
+    line(out, "replicas_waiting", SUM(s, hosts.admission_waiting));
     line(out, "elections", SUM(s, hosts.elections));
     line(out, "snapshots_sent", SUM(s, hosts.snapshots_sent));
     line(out, "snapshots_installed", SUM(s, hosts.snapshots_installed));

@@ -3,6 +3,7 @@
 #ifndef CAIRN_NODE_NODE_INTERNAL_H
 #define CAIRN_NODE_NODE_INTERNAL_H
 
+#include "base/id_queue.h"
 #include "cluster/control.h"
 #include "mesh/mesh.h"
 #include "node/identity.h"
@@ -51,17 +52,16 @@ struct shard {
     uint64_t strangers_epoch;  /* of the catalog by which they were dropped last; UINT64_MAX: there are none */
     uint64_t
         looked_epoch; /* of the saved catalog by which replicas were opened and dropped last; 0: all are looked at */
-    uint64_t gone_dropped; /* copies of so many partitions that are no more are not here either (catalog_gone) */
-    struct map again;      /* partition id → what is left to do for it (LEFT_…) */
-    bool swept;            /* rows of tables that are no more were looked for */
-    bool quiet;            /* the next tick is far: nothing is to be done */
-    bool cleaned;          /* what a crash may have left is being looked for */
-    bool reconciled;       /* the replicas here are those that the catalog wants */
-    bool freed;            /* … and nothing is left of those that have left their groups */
-    uint32_t copying;      /* partitions of the cluster that copy rows, as meta's leader has heard */
-    struct map steer;      /* partition id → shard: its leader here has steps to take */
-    struct map transfer;   /* partition id → shard: it leads here, and another should as soon as he can */
-    size_t transfer_at;    /* which of them comes next */
+    uint64_t gone_dropped;    /* copies of so many partitions that are no more are not here either (catalog_gone) */
+    struct map again;         /* partition id → what is left to do for it (LEFT_…) */
+    bool swept;               /* rows of tables that are no more were looked for */
+    bool quiet;               /* the next tick is far: nothing is to be done */
+    bool cleaned;             /* what a crash may have left is being looked for */
+    bool reconciled;          /* the replicas here are those that the catalog wants */
+    bool freed;               /* … and nothing is left of those that have left their groups */
+    uint32_t copying;         /* partitions of the cluster that copy rows, as meta's leader has heard */
+    struct id_queue steer;    /* partitions whose leader here has steps to take */
+    struct id_queue transfer; /* partitions led here that another replica should lead as soon as it can */
 };
 
 struct node {

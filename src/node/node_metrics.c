@@ -60,6 +60,8 @@ static const struct sum sums[] = {
     {"cairn_request_unknown_total", COUNTER, AT(gate.unknown), "writes whose outcome could not be told"},
     {"cairn_keys", GAUGE, AT(keys), "keys of the partitions led here"},
     {"cairn_keys_expiring", GAUGE, AT(expires), "of these, keys with an expiry"},
+    {"cairn_replicas_waiting", GAUGE, AT(hosts.admission_waiting),
+     "replicas queued to hold an election or renew a lease"},
     {"cairn_replicas", GAUGE, AT(hosts.replicas), "copies of partitions on this node"},
     {"cairn_leaders", GAUGE, AT(hosts.leaders), "of these, leaders"},
     {"cairn_proposals_total", COUNTER, AT(hosts.proposals), "entries proposed"},

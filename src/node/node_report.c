@@ -106,8 +106,9 @@ static void fill_stores(struct shard *s, struct report_shard *out, size_t replic
     }
 }
 
-static void add_load(struct report_shard *out, struct replica *r)
+static void add_load(void *ctx, struct replica *r)
 {
+    struct report_shard *out = ctx;
     struct report_load p;
     struct replica_info info;
     replica_load(r, &p.load);
@@ -132,13 +133,12 @@ static void add_load(struct report_shard *out, struct replica *r)
 
 static void fill_load(struct shard *s, struct report_shard *out)
 {
-    struct replica *r;
     out->loads = mem_alloc(REPORT_LOADS_MAX * sizeof *out->loads);
     for (int writes = 0; writes < 2; writes++)
         out->hot[writes] = mem_alloc((s->host_count + 1) * HOT_KEYS * sizeof **out->hot);
     for (size_t k = 0; k < s->host_count; k++) {
         if (s->hosts[k] == NULL) continue;
-        for (size_t at = 0; host_each_replica(s->hosts[k], &at, &r);) add_load(out, r);
+        host_each_loaded(s->hosts[k], add_load, out);
         for (int writes = 0; writes < 2; writes++)
             out->hot_count[writes] += host_hot_keys(s->hosts[k], writes, out->hot[writes] + out->hot_count[writes]);
     }

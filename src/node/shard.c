@@ -11,10 +11,11 @@
 #include "session/repartition.h"
 #include "table/place.h"
 
-#define TICK_NS   (50 * NS_PER_MS)
-#define QUIET_NS  NS_PER_S /* between ticks while there is nothing to do */
-#define ASK_MAX   1024u    /* leaders asked for at a time */
-#define STEER_MAX 64u      /* leaders looked at in a tick that wait for another who should lead */
+#define TICK_NS      (50 * NS_PER_MS)
+#define QUIET_NS     NS_PER_S /* between ticks while there is nothing to do */
+#define ASK_MAX      1024u    /* leaders asked for at a time */
+#define STEER_MAX    1024u    /* partitions of shard.steer looked at in a tick */
+#define TRANSFER_MAX 128u     /* … and of shard.transfer */
 
 /* Of two, while a copy moves from one store to another, the one that leads. */
 struct replica *shard_replica(struct shard *s, uint64_t partition_id)
@@ -198,7 +199,7 @@ static void tick_soon(struct shard *s)
 /* Its leader, if it is here, is looked at with the next tick. */
 static void steer_soon(struct shard *s, uint64_t partition_id)
 {
-    map_set(&s->steer, partition_id, s);
+    id_queue_push(&s->steer, partition_id);
     tick_soon(s);
 }
 
@@ -794,27 +795,13 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     return more ? RECONCILED_NOT_YET : done;
 }
 
-static void steered(struct shard *s, uint64_t partition_id, enum reconciled done)
+static void steer_some(struct shard *s, struct id_queue *q, size_t max)
 {
-    if (done == RECONCILED_NOT_YET) map_set(&s->steer, partition_id, s);
-    else map_remove(&s->steer, partition_id);
-    if (done == RECONCILED_MEMBERS) map_set(&s->transfer, partition_id, s);
-    else map_remove(&s->transfer, partition_id);
-}
-
-/* Those of which something is new or under way, and some of those that wait for another who should lead, in turn. */
-static void steer_leaders(struct shard *s)
-{
-    size_t n = 0;
-    uint64_t id;
-    void *value;
-    uint64_t *ids = mem_alloc((s->steer.count + STEER_MAX) * sizeof *ids);
-    for (size_t i = 0; map_each(&s->steer, &i, &id, &value);) ids[n++] = id;
-    size_t most = n + STEER_MAX;
-    while (n < most && map_each(&s->transfer, &s->transfer_at, &id, &value)) ids[n++] = id;
-    if (n < most) s->transfer_at = 0;
-    for (size_t i = 0; i < n; i++) steered(s, ids[i], steer(s, ids[i]));
-    mem_free(ids);
+    for (size_t n = MIN(id_queue_count(q), max); n > 0; n--) {
+        uint64_t id = id_queue_pop(q);
+        enum reconciled done = steer(s, id);
+        if (done != RECONCILED_ALL) id_queue_push(done == RECONCILED_NOT_YET ? &s->steer : &s->transfer, id);
+    }
 }
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
@@ -919,7 +906,8 @@ static void on_tick(struct env_timer *timer)
     if (s->opened && s->catalog != NULL && !s->node->stopping) {
         if (!s->reconciled || !s->freed) reconcile_replicas(s);
         if (s->reconciled && !s->cleaned) clean_stores(s);
-        steer_leaders(s);
+        steer_some(s, &s->transfer, TRANSFER_MAX);
+        steer_some(s, &s->steer, STEER_MAX);
         struct node *n = s->node;
         if (s->index == 0 && n->control != NULL)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
@@ -932,7 +920,7 @@ static void on_tick(struct env_timer *timer)
         tell_stats(s);
         if (s->opened && !s->node->stopping) ask_leaders(s, now);
     }
-    s->quiet = s->reconciled && s->freed && s->steer.count == 0 && s->transfer.count == 0;
+    s->quiet = s->reconciled && s->freed && id_queue_count(&s->steer) + id_queue_count(&s->transfer) == 0;
     env_timer_start(&s->tick, s->quiet ? QUIET_NS : TICK_NS);
 }
 
@@ -1058,8 +1046,8 @@ void shard_free(struct shard *s)
     mesh_free(s->mesh);
     catalog_unref(s->catalog);
     catalog_unref(s->saved);
-    map_deinit(&s->steer);
-    map_deinit(&s->transfer);
+    id_queue_deinit(&s->steer);
+    id_queue_deinit(&s->transfer);
     map_deinit(&s->again);
     mem_free(s->hosts);
     mem_free(s->stats);

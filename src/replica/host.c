@@ -15,11 +15,9 @@
 
 #define QUIET_NS              (500 * NS_PER_MS) /* between ticks of a store where nothing happens: half of hlc_ahead_ms */
 #define RESTING_NS            NS_PER_S          /* after so long without anything to do it rests */
-#define ASKED_LATELY_NS       (200 * NS_PER_MS)
 #define HURRY_NS              (10 * NS_PER_MS) /* at least, between beats that do not wait for their time */
 #define READERS               2
-/* Replicas that have their turn, or are looked at by a tick, before the loop does something else. When a lease is lost or comes back tens of
- * thousands wake at once: if this store's heartbeats had to wait for them all, it would lose the lease again, and so on for ever. */
+/* Replicas that have their turn, or are looked at by a tick, before the loop does something else. */
 #define TURNS_MAX             256
 #define TICKS_MAX             1024
 #define SLOW_DISK_NS_PER_BYTE 100 /* 10 MB/s: what a disk that does not stall may take longer for a large batch */
@@ -78,7 +76,7 @@ void host_limits_default(struct host_limits *l)
         .sweep_ns = NS_PER_S,
         .scrub_ns = 600 * NS_PER_S,
         .window_sessions_max = WINDOW_SESSIONS_MAX,
-        .wake_per_tick = 64,
+        .elections_max = 128,
     };
 }
 
@@ -109,6 +107,19 @@ bool host_each_replica(const struct host *h, size_t *at, struct replica **out)
     if (!map_each(&h->replicas, at, &id, &value)) return false;
     *out = value;
     return true;
+}
+
+void host_each_loaded(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx)
+{
+    uint64_t now = host_now(h);
+    struct link *next;
+    for (struct link *k = list_first(&h->loaded); k != NULL; k = next) {
+        struct replica *r = CONTAINER_OF(k, struct replica, loaded);
+        next = list_next(&h->loaded, k);
+        load_pass(&r->load, now);
+        if (load_total(&r->load.counts) == 0) link_remove(k);
+        else each(ctx, r);
+    }
 }
 
 static void tick_after(struct host *h, uint64_t ns)
@@ -304,6 +315,7 @@ static void on_turn(struct env_task *task)
     for (unsigned n = 0; n < TURNS_MAX && !list_empty(&h->busy); n++) list_push_back(&now, list_pop_front(&h->busy));
     if (!list_empty(&h->busy)) env_defer(h->loop, &h->turn);
     for (struct link *k; (k = list_pop_front(&now)) != NULL;) replica_turn(CONTAINER_OF(k, struct replica, busy));
+    admit_turn(h);
     if (h->parked_count != 0) split_unpark(h);
     if (!list_empty(&h->nears)) near_turn(h);
     struct rows_stats rows;
@@ -357,56 +369,18 @@ static void send_beat(struct host *h, const struct liveness_beat *b)
 static void on_lapsed(void *ctx, store_addr_t store)
 {
     struct host *h = ctx;
-    struct replica *r;
     diag(DIAG_WARN, "store.lost node=%llu store=%u lost=%llu/%u", (unsigned long long)h->options.node_id,
          h->options.store, (unsigned long long)store_addr_node(store), store_addr_store(store));
-    /* Those with requests waiting first and at once; the others a few at each tick. */
-    for (size_t i = 0; host_each_replica(h, &i, &r);) {
-        if (replica_leader_store(r) != store) continue;
-        bool asked = r->asked_ns != 0 && r->asked_ns + ASKED_LATELY_NS > host_now(h);
-        bool urgent = h->replicas.count <= h->limits.wake_per_tick || asked;
-        if (urgent) {
-            raft_support_lost(r->raft, host_now(h), store, true);
-            host_wake(r);
-        } else if (!link_linked(&r->lost)) {
-            r->lost_store = store;
-            list_push_back(&h->lost, &r->lost);
-        }
-    }
-}
-
-static void wake_lost(struct host *h)
-{
-    for (uint32_t n = 0; n < h->limits.wake_per_tick; n++) {
-        struct link *k = list_pop_front(&h->lost);
-        if (k == NULL) return;
-        struct replica *r = CONTAINER_OF(k, struct replica, lost);
-        raft_support_lost(r->raft, host_now(h), r->lost_store, false);
-        host_wake(r);
-    }
-}
-
-static bool has_member_on(const struct replica *r, store_addr_t store)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    for (size_t i = 0; i < view.config->count; i++)
-        if (view.config->members[i].store == store) return true;
-    return false;
+    admit_leases_changed(h);
 }
 
 /* A store's support of ours began, ended or changed: our leaders there ask to be fortified again. */
 static void on_support_changed(void *ctx, store_addr_t store)
 {
     struct host *h = ctx;
-    struct replica *r;
     if (h->options.doubted != NULL && liveness_peer(&h->liveness, store)->told_epoch == 0)
         h->options.doubted(h->options.ctx, store_addr_node(store));
-    for (size_t i = 0; host_each_replica(h, &i, &r);) {
-        if (!replica_leads(r) || !has_member_on(r, store)) continue;
-        raft_support_changed(r->raft, host_now(h), store);
-        host_wake(r);
-    }
+    admit_leases_changed(h);
 }
 
 static void check_support(struct host *h, uint64_t now)
@@ -481,10 +455,7 @@ static void look_for_stall(struct host *h, uint64_t now)
 /* `now` is when the tick began: it tells what is due, and is never told to a raft, which may have seen a later time since. */
 static void tick_replica(struct host *h, struct replica *r, uint64_t now)
 {
-    if (raft_deadline(r->raft) <= now) {
-        raft_tick(r->raft, host_now(h));
-        host_wake(r);
-    }
+    if (raft_deadline(r->raft) <= now) admit_timer(r, now);
     takeover_tick(r);
     struct raft_view view;
     raft_view(r->raft, &view);
@@ -494,6 +465,7 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
     merge_tick(r, now);
     if (view.role == RAFT_LEADER && h->limits.sweep_ns != 0 && now >= r->sweep_ns) replica_sweep(r, now);
     if (view.role == RAFT_LEADER) scrub_tick(r);
+    host_note_unflushed(r);
     h->stats.visits++;
     due_update(r, now);
 }
@@ -522,7 +494,7 @@ static void tick(struct host *h)
     uint64_t started = log_sync_started_ns(h->log);
     liveness_sync_took(&h->liveness, MAX(log.sync_ns_last, started != 0 && started < now ? now - started : 0));
     check_support(h, now);
-    wake_lost(h);
+    admit_tick(h, now);
     host_reap_dropped(h);
     if (h->engine_busy || !h->woken || now >= h->wrote_rows_ns + h->limits.write_ns) host_write_rows(h);
     now = host_now(h); /* the rafts may have seen a later time than the one above */
@@ -538,10 +510,12 @@ static void tick(struct host *h)
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
-    h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) && list_empty(&h->lost) &&
-               h->parked_count == 0 && list_empty(&h->nears) && log_sync_started_ns(h->log) == 0;
+    h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) &&
+               h->stats.admission_waiting == 0 && h->parked_count == 0 && list_empty(&h->nears) &&
+               log_sync_started_ns(h->log) == 0;
     h->woken = false;
-    tick_after(h, h->quiet ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->tick_ns);
+    bool overdue = due_first(h) != NULL && due_first(h)->due_ns <= now;
+    tick_after(h, h->quiet || overdue ? MIN(MAX(next, now + NS_PER_MS) - now, QUIET_NS) : h->tick_ns);
 }
 
 static void on_tick(struct env_timer *timer) { tick(CONTAINER_OF(timer, struct host, tick)); }
@@ -594,7 +568,8 @@ enum status host_open(const struct host_options *options, struct host **out, str
     h->self = store_addr(options->node_id, options->store);
     list_init(&h->busy);
     list_init(&h->after);
-    list_init(&h->lost);
+    admit_init(h);
+    list_init(&h->loaded);
     list_init(&h->early);
     list_init(&h->parked);
     list_init(&h->held);
@@ -677,6 +652,7 @@ void host_free(struct host *h)
     engine_close(h->engine); /* not before: what jobs held of it came back with their last news */
     host_open_deinit(h);
     due_deinit(h);
+    id_queue_deinit(&h->unflushed);
     map_deinit(&h->replicas);
     uint64_t gate;
     void *replay;

@@ -59,7 +59,7 @@ struct host_limits {
     uint32_t window_sessions_max; /* WINDOW_SESSIONS_MAX: part of the replicated state, smaller only in the simulator */
     uint32_t awaits_max;          /* reads that wait for something to say */
     uint32_t holds_max;           /* holders of locks that are counted at once; the others keep theirs meanwhile */
-    uint32_t wake_per_tick;       /* groups woken at a time when a store is lost */
+    uint32_t elections_max;       /* slots of each admission window (host_admit.c) */
 };
 void host_limits_default(struct host_limits *l);
 
@@ -134,6 +134,8 @@ bool host_drop_replica(struct host *h, uint64_t partition_id);
 struct replica *host_replica(const struct host *h, uint64_t partition_id); /* NULL: none here */
 /* Is nothing left here of a replica that was dropped, durably? False, too, until host_clean has looked through the store. */
 bool host_freed(const struct host *h, uint64_t partition_id, uint64_t replica_id);
+/* Calls `each` for the replicas that have served requests lately. */
+void host_each_loaded(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx);
 bool host_each_replica(const struct host *h, size_t *at, struct replica **out);
 /* How many replicas the log knows of; is this one among them? */
 size_t host_log_replicas(const struct host *h, uint64_t replica_id, bool *out_known);
@@ -205,10 +207,11 @@ struct host_stats {
     struct engine_stats engine;
     struct rows_stats rows;
     uint64_t replicas, leaders;
-    uint64_t copying;       /* partitions that send rows to a member */
-    uint64_t keys, expires; /* of the partitions of data that are led here */
-    uint64_t damaged;       /* replicas whose log was found damaged, and that have no leader */
-    uint64_t visits;        /* replicas that ticks looked at */
+    uint64_t copying;           /* partitions that send rows to a member */
+    uint64_t keys, expires;     /* of the partitions of data that are led here */
+    uint64_t damaged;           /* replicas whose log was found damaged, and that have no leader */
+    uint64_t admission_waiting; /* replicas that wait for a slot (host_admit.c) */
+    uint64_t visits;            /* replicas that ticks looked at */
     uint64_t proposals, ops_applied, reads_lease, reads_index, reads_fetched, reads_ahead, elections, snapshots_sent,
         snapshots_installed, duplicates_answered, forgotten_refused, conflicts, scrubs, scrub_mismatches, rebuilt,
         takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped, apply_waits,

@@ -3,7 +3,7 @@
  *
  * A tick looks at the replicas that are due and at no other, so a quiet one costs nothing. When a replica is due follows from
  * its own state, which changes only in its turn or in a tick that looks at it: both end with due_update. What changes from
- * outside (a lease of a store that ends, say) wakes it, and so gives it a turn. A replica may be looked at too early, which
+ * outside wakes it, and so gives it a turn, or calls due_update (host_admit.c). A replica may be looked at too early, which
  * costs a look, never too late. */
 #include "base/mem.h"
 #include "replica/host_internal.h"
@@ -73,7 +73,7 @@ bool replica_waits(const struct replica *r)
 void due_update(struct replica *r, uint64_t now)
 {
     struct host *h = r->host;
-    uint64_t due = raft_deadline(r->raft);
+    uint64_t due = r->admit_state == ADMIT_WAITING ? UINT64_MAX : raft_deadline(r->raft);
     if (r->dropped) return;
     if (r->jobs != 0 || r->receive != NULL || snapshot_sends(r) || replica_waits(r)) due = MIN(due, now + h->tick_ns);
     if (replica_leads(r)) {

@@ -7,6 +7,8 @@
 #include "replica/host_internal.h"
 #include "table/place.h"
 
+#define FLUSH_STEP 512u /* replicas whose logs are compacted in one turn of the loop */
+
 struct durable {
     uint64_t partition_id, replica_id;
     uint32_t table;
@@ -18,8 +20,10 @@ struct durable {
 struct flush_job {
     struct env_job job;
     struct host *host;
-    struct durable *replicas; /* those that were here when it began */
+    struct durable *replicas; /* of this step */
     size_t count;
+    size_t left;  /* at the front of host.unflushed, for later steps */
+    bool flushed; /* the first step flushes the engine */
     enum status status;
     struct error err;
 };
@@ -56,7 +60,8 @@ uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *
 static void flush_run(struct env_job *job)
 {
     struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
-    f->status = engine_flush(f->host->engine, &f->err);
+    f->status = f->flushed ? ST_OK : engine_flush(f->host->engine, &f->err);
+    f->flushed = true;
     for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
         struct durable *d = &f->replicas[i];
         d->applied = read_durable(f->host->engine, d);
@@ -103,6 +108,8 @@ static void flush_free(struct flush_job *f)
     mem_free(f);
 }
 
+static void flush_step(struct flush_job *f);
+
 static void flush_done(struct env_job *job)
 {
     struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
@@ -127,6 +134,11 @@ static void flush_done(struct env_job *job)
         }
         compact(h, r);
         replica_rest(r);
+        host_note_unflushed(r);
+    }
+    if (f->status == ST_OK && f->left != 0) {
+        flush_step(f);
+        return;
     }
     struct log_stats log;
     log_stats(h->log, &log);
@@ -142,22 +154,38 @@ static bool has_news(const struct replica *r)
     return r->durable_applied < r->applied || view.first_index <= r->applied;
 }
 
+void host_note_unflushed(struct replica *r)
+{
+    if (r->unflushed || !has_news(r)) return;
+    r->unflushed = true;
+    id_queue_push(&r->host->unflushed, r->partition_id);
+}
+
+static void flush_step(struct flush_job *f)
+{
+    struct host *h = f->host;
+    for (f->count = 0; f->left != 0 && f->count < FLUSH_STEP; f->left--) {
+        struct replica *r = host_replica(h, id_queue_pop(&h->unflushed));
+        if (r == NULL) continue;
+        r->unflushed = false;
+        f->replicas[f->count++] = (struct durable){r->partition_id, r->replica_id, r->table, r->lo, r->hi};
+    }
+    f->job = (struct env_job){.run = flush_run, .done = flush_done};
+    f->status = ST_STOPPED;
+    h->flushing = true;
+    env_worker_submit(h->worker, h->loop, &f->job);
+}
+
 static void start_flush(struct host *h)
 {
     if (h->flushing || h->failed) return;
     host_write_rows(h);
     struct flush_job *f = mem_zalloc(sizeof *f);
-    struct replica *r;
     f->host = h;
-    f->replicas = mem_alloc((h->replicas.count + 1) * sizeof *f->replicas);
-    for (size_t i = 0; host_each_replica(h, &i, &r);)
-        if (has_news(r))
-            f->replicas[f->count++] = (struct durable){r->partition_id, r->replica_id, r->table, r->lo, r->hi};
-    f->job = (struct env_job){.run = flush_run, .done = flush_done};
-    f->status = ST_STOPPED;
-    h->flushing = true;
+    f->left = id_queue_count(&h->unflushed);
+    f->replicas = mem_alloc(MIN(f->left, FLUSH_STEP) * sizeof *f->replicas);
     if (!h->engine_busy) h->flush_wanted = false; /* else the rows that it is wanted for are not in the engine yet */
-    env_worker_submit(h->worker, h->loop, &f->job);
+    flush_step(f);
 }
 
 void host_flush_soon(struct host *h)

@@ -3,10 +3,11 @@
 #ifndef CAIRN_REPLICA_HOST_INTERNAL_H
 #define CAIRN_REPLICA_HOST_INTERNAL_H
 
-#define MERGED_MAX       64
-#define HOST_BUFFER_KEEP (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
+#define MERGED_MAX           64
+#define HOST_BUFFER_KEEP     (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
 #define REPLICA_OP_BYTES_MAX (640u << 20) /* encoded, as it is logged */
 
+#include "base/id_queue.h"
 #include "base/map.h"
 #include "replica/host.h"
 #include "replica/pace.h"
@@ -58,6 +59,21 @@ struct due_heap {
     size_t n, cap;
 };
 
+/* host_admit.c */
+enum admit_state { ADMIT_IDLE, ADMIT_WAITING, ADMIT_ADMITTED };
+enum admit_class {
+    ADMIT_IN_USE,     /* replica_in_use */
+    ADMIT_BACKGROUND, /* the others, except: */
+    ADMIT_SERVING,    /* leaders that have their lease: a store that does not answer them must not hold up elections */
+    ADMIT_FALLBACK,   /* followers whose leader will probably be heard again, which is far cheaper than an election */
+    ADMIT_CLASSES
+};
+struct admit_window {
+    struct list waiting;
+    struct list admitted;      /* oldest first */
+    uint32_t count, count_max; /* of those admitted */
+};
+
 /* A request for a vote of a replica that is not here yet: a split may be about to make it. */
 struct early_vote {
     struct link link;
@@ -70,6 +86,14 @@ struct merge_wanted {
     struct replica_merge is;
     uint64_t closed_by[RAFT_MEMBERS_MAX]; /* members beside whom the right one is closed */
     size_t closed_count;
+    uint64_t said_ns; /* when the right one's leader was last told that this one is ready */
+};
+
+/* Of a replica that was stopped or fenced. */
+struct replica_stop {
+    char text[256]; /* why */
+    uint64_t rebuild_at_ns, rebuild_ask_ns;
+    uint64_t pass_at_ns; /* when it may next pass over entries */
 };
 
 /* Where an ordered partition was halved when it had so many keys. */
@@ -140,6 +164,7 @@ struct replica {
     unsigned sweeps;   /* proposals of the sweep under way */
     unsigned jobs;     /* under way with a pointer to this replica: free only at 0 */
     uint16_t behind;   /* bits, by the order in the configuration: members that keep answers waiting (acks.c) */
+    uint8_t admit_state, admit_class; /* the enums of these names */
     uint8_t scrub_count, watched_count;
     bool by_snapshot;   /* it has nothing, and the log from its beginning is not for it (split.c) */
     bool installing;    /* a snapshot is being put in place of the state: nothing is applied */
@@ -157,15 +182,17 @@ struct replica {
     bool retention_known; /* wanted_retention_ms was heard */
     bool copies_held;     /* replica_hold_copies */
     bool dropped;
+    bool unflushed;             /* it is in host.unflushed */
     struct point lo, hi;        /* replicated state, once anything is applied */
     struct partitioner by;      /* the table's */
     struct kept_point first_hi; /* hi at the log's beginning */
     struct raft *raft;
     struct {
-        uint64_t keys, load, busy, busy_n, bytes, plan_epoch, at_ns;
+        uint64_t keys, load, busy, bytes, plan_epoch, at_ns;
         uint64_t hi; /* its hash */
         bool copies;
         uint16_t behind;
+        uint32_t busy_n;
         uint64_t promised;
     } told;           /* leader: what it last reported of itself, but for its members */
     struct link busy; /* in host.busy: has something to do at the end of this turn */
@@ -188,12 +215,10 @@ struct replica {
     struct windows windows;
     struct buf applied_config; /* as of applied, encoded; empty: none yet */
     struct long_run *long_run; /* an entry whose rows are being written, some a turn */
-    char *stopped_text;        /* why; NULL: it never was */
-    uint64_t rebuild_at_ns, rebuild_ask_ns;
-    uint64_t pass_at_ns;  /* when it may next pass over entries */
-    uint64_t takeover_ns; /* one of two voters, leaderless: when it asks the catalog (takeover.h); else 0 */
-    struct unfit *unfit;  /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
-    char *damage_text;    /* what was found wrong with its log when it was opened; NULL: nothing */
+    struct replica_stop *stop; /* NULL: it never was stopped */
+    uint64_t takeover_ns;      /* one of two voters, leaderless: when it asks the catalog (takeover.h); else 0 */
+    struct unfit *unfit; /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
+    char *damage_text;   /* what was found wrong with its log when it was opened; NULL: nothing */
     uint64_t durable_applied; /* as of the last flush */
     uint64_t bytes;           /* about what its rows take on disk, as of then */
 
@@ -226,8 +251,7 @@ struct replica {
     /* merge.c: the left one's leader */
     struct merge_wanted *merge; /* NULL: none ever was */
     uint64_t merge_term;        /* in which it proposed MERGE; 0: none */
-    uint64_t said_ns;
-    uint64_t sought_index; /* the MERGE for which the closed copy was looked for on the disk */
+    uint64_t sought_index;      /* the MERGE for which the closed copy was looked for on the disk */
     /* … the right one's */
     uint64_t ready_epoch, ready_ns; /* the left one's leader said that he is, for this plan, then */
     uint64_t closed_said_ns;        /* each copy: when it last told him */
@@ -242,15 +266,20 @@ struct replica {
     uint64_t retain_index; /* entries above are kept for a snapshot under way; UINT64_MAX: none */
     uint64_t retired_for;  /* the partition that took its rows over; 0: none did */
 
-    struct link lost; /* in host.lost */
-    store_addr_t lost_store;
+    struct link admit_link; /* in a list of host.admission[admit_class], unless ADMIT_IDLE */
+    uint64_t admitted_ns;
+    struct link scan_link;    /* in host.scan */
+    uint64_t lease_event;     /* the last of liveness.events that its raft was told of */
     struct link applied_link; /* in host.applied: its applied row has to be put before the next engine batch */
-    uint64_t asked_ns;        /* when the last request came */
+    uint64_t asked_ns;        /* when the last request came, or the last entry with ops */
     struct load load;
+    struct link loaded;         /* in host.loaded */
     struct replica_share share; /* its part of the host's totals */
     store_addr_t *watched;      /* stores of its members: they are in liveness because of this replica */
     uint64_t watched_index;     /* of the configuration */
 };
+_Static_assert(sizeof(struct replica) <= 1280,
+               "the next size class takes 256 bytes more: put rare state behind a pointer");
 
 /* What a client will ask for next who is told a range part by part (disk_read.c). */
 #define NEXT_PARTS_MAX 8 /* of a store; each takes as much memory as an answer */
@@ -306,14 +335,18 @@ struct host {
     size_t merged_at;
     struct list dropped; /* waiting for their jobs to end, or for other drops to (through replica.busy) */
     bool drops;          /* rows of some are being dropped */
-    struct list lost;    /* replicas to wake, paced: of stores no longer supported */
-    struct list early;   /* struct early_vote */
-    struct list parked;  /* requests for slots of which it will be known in a moment who serves them (split.c) */
+    struct admit_window admission[ADMIT_CLASSES];
+    struct list scan;   /* all replicas, rotated as they are checked for lease changes */
+    size_t scan_left;   /* how many at its front are still to be checked */
+    struct list early;  /* struct early_vote */
+    struct list parked; /* requests for slots of which it will be known in a moment who serves them (split.c) */
     size_t parked_count;
     bool strange_beats; /* some could not be read: it was said */
     bool failed;
     char failed_text[300];
     bool closing;
+    struct id_queue unflushed; /* partitions whose log a flush may shorten */
+    struct list loaded;        /* replicas that have counted requests lately */
     bool flushing, flush_wanted;
     bool cleaned;                    /* host_clean has looked through the store */
     unsigned long_runs, checkpoints; /* under way; one excludes the other */
@@ -345,6 +378,18 @@ void host_applied(struct replica *r);          /* its applied row has to be in t
 void host_watch_config(struct replica *r);     /* the members may have changed: watch their stores */
 void host_share(struct replica *r, bool here); /* counts it among the host's totals as it is now, or no more */
 
+/* host_admit.c */
+void admit_init(struct host *h);
+void admit_add(struct replica *r); /* with host.replicas */
+void admit_remove(struct replica *r);
+bool admit_try(struct replica *r, uint64_t now);   /* true: it holds a slot; false: it is not queued for one */
+void admit_timer(struct replica *r, uint64_t now); /* ticks its raft, now or when a slot is free */
+void admit_release(struct replica *r);             /* gives its slot back if it is done */
+void admit_leases_changed(struct host *h);         /* the next turns tell the replicas concerned */
+void admit_turn(struct host *h);
+void admit_tick(struct host *h, uint64_t now);
+bool replica_in_use(const struct replica *r); /* it had a request lately, or holds the catalog */
+
 /* host_due.c */
 void due_set(struct replica *r, uint64_t due_ns); /* UINT64_MAX: a tick need not look at it */
 struct replica *due_first(const struct host *h);  /* NULL: none */
@@ -374,6 +419,7 @@ void host_flush_soon(struct host *h);    /* what was put into the rows has to be
 uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi);
 void host_write_rows(struct host *h); /* gives the dirty rows to the engine; if that is busy, the next tick does */
 void host_flush_if_due(struct host *h, uint64_t now); /* host_flush.c */
+void host_note_unflushed(struct replica *r);          /* it may have applied something: the next flush looks at it */
 bool host_log_pressed(
     const struct host *h); /* so much of the log is needed that nobody's convenience keeps more of it */
 

@@ -339,6 +339,7 @@ static void begin(struct host *h, struct replica *r)
     if (r->applied != 0 && replica_reshaped(r)) raft_compacted(r->raft, 1); /* as split_apply */
     hlc_see(&h->clock, r->applied_ts);
     map_set(&h->replicas, r->partition_id, r);
+    admit_add(r);
     host_share(r, true);
     host_watch_config(r);
     host_wake(r);

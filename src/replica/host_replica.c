@@ -147,7 +147,8 @@ static void detach(struct replica *r, enum status st)
     r->watched = NULL;
     r->watched_count = 0;
     if (link_linked(&r->busy)) link_remove(&r->busy);
-    if (link_linked(&r->lost)) link_remove(&r->lost);
+    admit_remove(r);
+    if (link_linked(&r->loaded)) link_remove(&r->loaded);
     if (link_linked(&r->applied_link)) link_remove(&r->applied_link);
     for (struct link *k = list_first(&h->after); k != NULL; k = list_next(&h->after, k)) {
         struct after *a = CONTAINER_OF(k, struct after, link);

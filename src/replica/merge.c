@@ -78,8 +78,8 @@ bool replica_want_merge(struct replica *r, const struct replica_merge *wanted)
     if (r->merge == NULL) r->merge = mem_zalloc(sizeof *r->merge);
     if (r->merge->is.epoch != wanted->epoch) *r->merge = (struct merge_wanted){.is = *wanted};
     if (right == NULL || !can_reach(r, &view) || r->counters.handover.state != HANDOVER_NONE) return true;
-    if (now >= r->said_ns + SAY_NS && right->into == 0) {
-        r->said_ns = now;
+    if (now >= r->merge->said_ns + SAY_NS && right->into == 0) {
+        r->merge->said_ns = now;
         say(right, MERGE_READY, wanted->epoch);
     }
     propose_merge(r);

@@ -55,14 +55,13 @@ void replica_fence(struct replica *r, const char *fmt, ...)
     raft_set_unfit(r->raft, true);
     r->fenced = true;
     r->rebuilds = 0;
-    r->rebuild_at_ns = 0;
+    r->stop->rebuild_at_ns = 0;
 }
 
 void rebuild_load(struct replica *r, struct bytes text)
 {
-    char why[201];
-    snprintf(why, sizeof why, "%.*s", (int)MIN(text.n, sizeof why - 1), (const char *)text.p);
-    r->stopped_text = mem_strdup(why);
+    if (r->stop == NULL) r->stop = mem_zalloc(sizeof *r->stop);
+    snprintf(r->stop->text, sizeof r->stop->text, "%.*s", (int)MIN(text.n, 200), (const char *)text.p);
     r->stopped = r->fenced = true;
 }
 
@@ -86,7 +85,7 @@ static bool rebuild_waits(const struct replica *r)
 
 uint64_t rebuild_due(const struct replica *r)
 {
-    return rebuild_waits(r) ? MIN(r->rebuild_at_ns, r->pass_at_ns) : UINT64_MAX;
+    return rebuild_waits(r) ? MIN(r->stop->rebuild_at_ns, r->stop->pass_at_ns) : UINT64_MAX;
 }
 
 /* Not while rows are on their way: they would be older than what was passed over. A configuration has to be the last one
@@ -94,8 +93,8 @@ uint64_t rebuild_due(const struct replica *r)
 static bool pass_over(struct replica *r, uint64_t now)
 {
     struct raft_view view;
-    if (now < r->pass_at_ns) return false;
-    r->pass_at_ns = now + PASS_NS;
+    if (now < r->stop->pass_at_ns) return false;
+    r->stop->pass_at_ns = now + PASS_NS;
     if (r->jobs != 0 || r->installing || !host_log_pressed(r->host)) return false;
     raft_view(r->raft, &view);
     uint64_t term = raft_term_at(r->raft, view.commit);
@@ -120,14 +119,14 @@ void rebuild_tick(struct replica *r, uint64_t now)
     struct raft_view view;
     if (!rebuild_waits(r)) return;
     bool passed = pass_over(r, now);
-    if (now < r->rebuild_at_ns && !passed) return;
+    if (now < r->stop->rebuild_at_ns && !passed) return;
     raft_view(r->raft, &view);
-    bool wants = r->rebuilds < REBUILDS_MAX || passed || now >= r->rebuild_ask_ns; /* seldom, but without end */
-    r->rebuild_at_ns = now + (r->rebuilds < REBUILDS_MAX ? MIN(REBUILD_MIN_NS << r->rebuilds, REBUILD_MAX_NS)
-                                                         : FENCED_NOTE_NS);
+    bool wants = r->rebuilds < REBUILDS_MAX || passed || now >= r->stop->rebuild_ask_ns; /* seldom, but without end */
+    r->stop->rebuild_at_ns = now + (r->rebuilds < REBUILDS_MAX ? MIN(REBUILD_MIN_NS << r->rebuilds, REBUILD_MAX_NS)
+                                                               : FENCED_NOTE_NS);
     if (wants) {
         r->rebuilds++;
-        r->rebuild_ask_ns = now + REBUILD_MAX_NS;
+        r->stop->rebuild_ask_ns = now + REBUILD_MAX_NS;
         diag(DIAG_WARN, "replica.rebuild partition=%llu replica=%llu attempt=%u", (unsigned long long)r->partition_id,
              (unsigned long long)r->replica_id, r->rebuilds);
     }

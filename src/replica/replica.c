@@ -63,6 +63,8 @@ void replica_set_applied_config(struct replica *r, const struct raft_config *c)
 {
     buf_clear(&r->applied_config);
     raft_config_encode(c, &r->applied_config);
+    r->applied_config.cap = r->applied_config.n; /* every replica keeps one */
+    r->applied_config.p = mem_realloc(r->applied_config.p, r->applied_config.cap);
 }
 
 static bool knows_format(uint8_t format) { return format == APPLIED_FORMAT || format == APPLIED_FORMAT_HISTORY; }
@@ -146,17 +148,15 @@ void replica_put_applied(struct replica *r)
 
 void replica_stop(struct replica *r, const char *fmt, ...)
 {
-    char why[256];
     if (r->stopped) return;
+    if (r->stop == NULL) r->stop = mem_zalloc(sizeof *r->stop);
     va_list args;
     va_start(args, fmt);
-    vsnprintf(why, sizeof why, fmt, args);
+    vsnprintf(r->stop->text, sizeof r->stop->text, fmt, args);
     va_end(args);
-    mem_free(r->stopped_text);
-    r->stopped_text = mem_strdup(why);
     r->stopped = true;
     diag(DIAG_ERROR, "replica.stopped partition=%llu replica=%llu why=\"%s\"", (unsigned long long)r->partition_id,
-         (unsigned long long)r->replica_id, r->stopped_text);
+         (unsigned long long)r->replica_id, r->stop->text);
     raft_step_down(r->raft, host_now(r->host), "the replica stopped");
     host_wake(r);
 }
@@ -237,7 +237,7 @@ void replica_free(struct replica *r)
     mem_free(r->sweep_at);
     mem_free(r->middle);
     replica_forget_read(r);
-    mem_free(r->stopped_text);
+    mem_free(r->stop);
     mem_free(r->damage_text);
     mem_free(r->unfit);
     mem_free(r->merge);
@@ -316,6 +316,7 @@ static void persist(struct replica *r, const struct raft_ready *ready)
             struct entry *e = raft_entry_peek(r->raft, i);
             ASSERT(e != NULL);
             hlc_see(&h->clock, e->ts);
+            if (e->kind == ENTRY_OPS) r->asked_ns = MAX(r->asked_ns, h->ticked_ns);
             log_append(h->log, r->replica_id, &e, 1);
         }
         struct after *a = mem_zalloc(sizeof *a);
@@ -446,7 +447,11 @@ void replica_turn(struct replica *r)
     tell_news(r, ended);
     load_pass(&r->load, ended);
     r->load.counts.busy_ns += ended - began;
+    host_note_unflushed(r);
+    admit_release(r);
     due_update(r, ended);
+    /* Not only at the next flush: by then the buffers of a hundred thousand elections would have doubled the heap. */
+    if (!replica_in_use(r) && raft_stable(r->raft)) replica_rest(r);
 }
 
 /* ---- what others ask ---- */
@@ -486,7 +491,7 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .closed_for = r->into,
                                  .plan_durable = r->split_index == 0,
                                  .stopped = r->stopped,
-                                 .stopped_text = r->stopped_text,
+                                 .stopped_text = r->stop != NULL ? r->stop->text : NULL,
                                  .fenced = r->fenced,
                                  .copies = snapshot_sends(r),
                                  .rebuilds = r->rebuilds};
@@ -523,7 +528,7 @@ void replica_want_retention(struct replica *r, uint64_t retention_ms)
 enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, struct bytes op, struct error *err)
 {
     struct buf ops = {0};
-    if (r->stopped && !r->fenced) return error_set(err, ST_DENIED, "%s", r->stopped_text);
+    if (r->stopped && !r->fenced) return error_set(err, ST_DENIED, "%s", r->stop->text);
     if (r->installing || r->receive != NULL) return error_set(err, ST_BUSY, "its rows are being replaced");
     if (op.n != 0) {
         buf_put_varint(&ops, 1);
@@ -697,7 +702,7 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
         struct raft_progress p;
         /* Only to one that is there and has everything: a transfer costs a moment without a leader. */
         if (peer == NULL || peer->from_until_ns <= now || peer->clock_off ||
-            !raft_peer_progress(r->raft, preferred, &p) || p.match < view.commit)
+            !raft_peer_progress(r->raft, preferred, &p) || p.match < view.commit || !admit_try(r, now))
             return done;
         r->transfer_retry_ns = now + TRANSFER_AGAIN_NS;
         if (raft_transfer(r->raft, now, preferred, &err) == ST_OK) host_wake(r);
@@ -714,6 +719,7 @@ bool replica_hand_over(struct replica *r)
     if (view.role != RAFT_LEADER) return false;
     if (view.transferring) return true;
     uint64_t best = successor(r, view.config, now);
+    if (best != 0 && !admit_try(r, now)) return true;
     if (best == 0 || raft_transfer(r->raft, now, best, &err) != ST_OK) return false;
     host_wake(r);
     return true;

@@ -178,6 +178,8 @@ void replica_load(const struct replica *r, struct replica_load *out);
 /* Of an ordered table with more than keys_max keys: where they are halved, as far as it is known; a worker looks for it. In slot 0:
  * not known, or there is no such place. */
 struct point replica_middle(struct replica *r, uint64_t keys_max);
+/* A client wants its partition, here or elsewhere: its election goes before those of idle partitions. */
+void replica_asked(struct replica *r, uint64_t now_ns);
 uint64_t replica_partition(const struct replica *r);
 bool replica_leads(const struct replica *r);                /* leader now (says nothing of the lease) */
 store_addr_t replica_leader_store(const struct replica *r); /* 0: unknown */

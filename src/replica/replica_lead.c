@@ -20,10 +20,16 @@ static void finish(struct replica_request *q, enum status st, bool maybe, struct
 
 /* ---- what it is asked for ---- */
 
+static void begin_count(struct replica *r, uint64_t now)
+{
+    load_pass(&r->load, now);
+    if (!link_linked(&r->loaded)) list_push_back(&r->host->loaded, &r->loaded);
+}
+
 /* Counted once, here, where it is served: not by those who pass it on. */
 static void count_read(struct replica *r, const struct op *op, uint64_t now, uint64_t busy_ns)
 {
-    load_pass(&r->load, now);
+    begin_count(r, now);
     r->load.counts.reads++;
     r->load.counts.busy_ns += busy_ns;
     if (now > r->told.at_ns + NS_PER_S) host_wake(r); /* reads alone give it no turn in which to tell of them */
@@ -36,7 +42,7 @@ static void count_submitted(struct replica *r, const struct replica_request *q)
     bool write = q->kind == REPLICA_WRITE;
     if (q->own || (!write && q->kind != REPLICA_READ)) return;
     op_decode(q->op, &op); /* malformed: it names no keys, and will be refused */
-    load_pass(&r->load, r->asked_ns);
+    begin_count(r, r->asked_ns);
     if (write) {
         r->load.counts.writes += kv_commands(&op); /* pipelined ones come as one op */
         r->load.counts.write_bytes += q->op.n;
@@ -87,7 +93,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     struct queues *qs = queues(r);
     struct host *h = r->host;
     if (h->failed || r->stopped || r->dropped || h->closing) return ST_STOPPED;
-    r->asked_ns = host_now(h);
+    replica_asked(r, host_now(h));
     q->near = false;
     if (q->kind == REPLICA_READ && q->consistency.level.kind != LEVEL_STRONG && near_serves(r, &q->consistency))
         return submit_near(r, q);

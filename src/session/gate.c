@@ -588,9 +588,9 @@ static void dispatch(struct flight *f)
         retry_later(f, now);
         return;
     }
-    struct replica *replica = NULL;
-    if (store_addr_node(f->target) == g->node_id) replica = g->options.local(g->options.ctx, f->place->partition_id);
-    if (replica != NULL && try_here(f, replica, now)) return;
+    struct replica *replica = g->options.local(g->options.ctx, f->place->partition_id);
+    if (replica != NULL && store_addr_node(f->target) == g->node_id && try_here(f, replica, now)) return;
+    if (replica != NULL) replica_asked(replica, now);
     struct buf head = {0};
     bool bulk = f->op.n > BULK_BYTES;
     f->tag = (f->tag + 1) % TAGS;

@@ -699,6 +699,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     e->read_memory = read_options(READ_TIER_MEMORY);
     e->read_disk = rocksdb_readoptions_create();
     e->read_durable = read_options(READ_TIER_PERSISTED);
+    rocksdb_readoptions_set_fill_cache(e->read_durable, 0); /* applied rows, each read once after a flush */
     e->flush = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(e->flush, 1);
     e->batch = rocksdb_writebatch_create();
