@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""idle.py - what many quiet partitions cost: three nodes, each with a copy of every partition, and nobody asks for anything.
+"""idle.py - what many quiet partitions cost: three nodes, each with a replica of every partition, and nobody asks for anything.
 SPDX-License-Identifier: Apache-2.0
 
   bench/idle.py [--partitions N] [--port P] [--rest SECONDS]
 
-Prints how long the tables took to make, processor time and memory of each node at rest, how long a restarted node takes until
-all its copies are open, and how long partitions are without a leader when a node is killed."""
-import argparse, json, os, re, shutil, signal, subprocess, sys, tempfile, time, urllib.error, urllib.request
+Prints how long the tables took to create, CPU time and memory of each node at rest, how long a restart takes, and how long it
+takes until all partitions serve after a node is killed."""
+import argparse, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, time, urllib.error, urllib.request
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 A_TABLE = 1000  # partitions; a table has at most 1024
@@ -24,7 +24,8 @@ class Node:
         self.log = open(f"{work}/{index}.log", "ab")
 
     def start(self):
-        self.process = subprocess.Popen(self.command, stdout=self.log, stderr=self.log)
+        # Linux shares CPU time between sessions: each node gets its own, as a service does.
+        self.process = subprocess.Popen(self.command, stdout=self.log, stderr=self.log, start_new_session=True)
 
     def end(self, how):
         self.process.send_signal(how)
@@ -36,13 +37,25 @@ class Node:
         with urllib.request.urlopen(request, timeout=20) as answer:
             return answer.read().decode()
 
+    def redis(self, *commands):
+        with socket.create_connection(self.address.split(":"), timeout=60) as s, s.makefile() as answers:
+            s.sendall("\r\n".join([*commands, "QUIT", ""]).encode())
+            return answers.read()
+
     def metric(self, name):
-        """The sum of all its values; 0 if the node does not answer."""
+        """From INFO, which is cheap and up to a second old; 0 if the node does not answer."""
         try:
-            text = self.ask("/metrics")
-        except (OSError, urllib.error.URLError):
+            return int(re.search(rf"^{name}:(\d+)", self.redis("INFO replication"), re.M)[1])
+        except (OSError, TypeError):
             return 0
-        return sum(float(v) for v in re.findall(rf"^{name}(?:{{[^}}]*}})? (\S+)", text, re.M))
+
+    def read_all(self, table):
+        """True if the leader of every partition of the table answered a strong read."""
+        return self.redis(f"TABLE USE {table}", "DBSIZE").startswith("+OK\n:0\n")
+
+    def leases_lost(self):
+        with open(self.log.name) as log:
+            return log.read().count("store.lost")
 
     def cpu(self):
         tasks = f"/proc/{self.process.pid}/task"
@@ -53,13 +66,13 @@ class Node:
 
 
 def wait(what, true):
-    """Seconds until it is true. A node that is asked has less time for what is waited for, so it is asked seldom if it takes long."""
+    """Seconds until it is true."""
     began = time.monotonic()
     while not true():
         waited = time.monotonic() - began
         if waited > PATIENCE:
             sys.exit(f"idle.py: after {PATIENCE} s: {what}")
-        time.sleep(min(max(0.05, waited / 20), 2))
+        time.sleep(0.1)
     return time.monotonic() - began
 
 
@@ -79,6 +92,56 @@ def create(nodes, name, partitions):
     sys.exit("idle.py: no table could be made")
 
 
+def total(nodes, metric):
+    return sum(n.metric(metric) for n in nodes)
+
+
+def settled(nodes, partitions):
+    """All partitions are led, each node leads about its share, and no replica waits."""
+    leaders = [n.metric("replicas_leading") for n in nodes]
+    return sum(leaders) >= partitions and min(leaders) >= 0.98 * (partitions // 3) and total(nodes, "replicas_waiting") == 0
+
+
+def stopwatch(event):
+    began = time.monotonic()
+    return lambda what: print(f"{event}: {what} after {time.monotonic() - began:.1f} s", flush=True)
+
+
+def rest(nodes, seconds, empty, partitions):
+    time.sleep(FLUSHED)
+    before = [n.cpu() for n in nodes]
+    time.sleep(seconds)
+    used = [n.cpu() - b for n, b in zip(nodes, before)]
+    for i, n in enumerate(nodes):
+        print(f"node {i + 1}: {n.metric('replicas'):.0f} replicas, {n.metric('replicas_leading'):.0f} leaders; "
+              f"{used[i] / seconds * 100:.1f} % of a core, {(n.memory() - empty[i]) / partitions:.0f} bytes a replica, "
+              f"{n.memory() / 2**20:.0f} MiB", flush=True)
+
+
+def restart(nodes, partitions):
+    nodes[2].end(signal.SIGTERM)
+    lap = stopwatch("restart")
+    nodes[2].start()
+    wait("not all replicas are open", lambda: nodes[2].metric("replicas") >= partitions)
+    lap("all replicas open")
+    wait("not all partitions have leaders", lambda: total(nodes, "replicas_leading") >= partitions)
+    lap("all partitions led")
+    wait("leaders are not spread", lambda: settled(nodes, partitions))
+    lap("leads its third again")
+
+
+def kill(nodes, partitions, tables):
+    nodes[1].end(signal.SIGKILL)
+    lap = stopwatch("kill")
+    wait("a table does not serve", lambda: nodes[0].read_all(tables[len(tables) // 2]))
+    lap("a table that a client waits for serves")
+    wait("not all partitions have leaders", lambda: total(nodes[::2], "replicas_leading") >= partitions)
+    lap("all partitions led")
+    for table in tables:
+        wait("a table does not serve", lambda: nodes[0].read_all(table))
+    lap("every partition has answered a read")
+
+
 def main():
     p = argparse.ArgumentParser()
     p.add_argument("--partitions", type=int, default=4000)
@@ -92,35 +155,22 @@ def main():
     try:
         for n in nodes:
             n.start()
-            wait("a node is not ready", lambda: n.metric("cairn_replicas") > 0)
+            wait("a node is not ready", lambda: n.metric("replicas") > 0)
         time.sleep(5)
-        few, empty = [n.metric("cairn_replicas") for n in nodes], [n.memory() for n in nodes]
-        led = lambda these: sum(n.metric("cairn_leaders") for n in these)
-        all_led = led(nodes) + o.partitions
-        began = time.monotonic()
-        for i in range(0, o.partitions, A_TABLE):
-            create(nodes, f"t{i}", min(A_TABLE, o.partitions - i))
-            if (i // A_TABLE + 1) % 10 == 0:
-                print(f"{i + A_TABLE} partitions asked for: {time.monotonic() - began:.1f} s", flush=True)
-        wait("not all partitions have leaders", lambda: led(nodes) >= all_led)
-        wait("not all copies are there", lambda: all(n.metric("cairn_replicas") >= f + o.partitions for n, f in zip(nodes, few)))
-        print(f"{o.partitions} partitions made, with three copies each: {time.monotonic() - began:.1f} s", flush=True)
-        time.sleep(FLUSHED)
-        before = [n.cpu() for n in nodes]
-        time.sleep(o.rest)
-        for i, n in enumerate(nodes):
-            print(f"node {i + 1}: {n.metric('cairn_replicas'):.0f} copies, {n.metric('cairn_leaders'):.0f} of them leaders; "
-                  f"{(n.cpu() - before[i]) / o.rest * 100:.1f} % of a core, {(n.memory() - empty[i]) / o.partitions:.0f} bytes "
-                  f"a copy, {n.memory() / 2**20:.0f} MiB", flush=True)
-        nodes[2].end(signal.SIGTERM)
-        nodes[2].start()
-        answers = wait("it does not answer", lambda: nodes[2].metric("cairn_replicas") > 0)
-        opened = wait("not all is open", lambda: nodes[2].metric("cairn_replicas") >= few[2] + o.partitions)
-        print(f"restarted: answers after {answers:.1f} s, all copies open after {answers + opened:.1f} s", flush=True)
-        wait("not all partitions have leaders", lambda: led(nodes) >= all_led)
+        empty = [n.memory() for n in nodes]
+        partitions = total(nodes, "replicas_leading") + o.partitions
+        tables = {f"t{i}": min(A_TABLE, o.partitions - i) for i in range(0, o.partitions, A_TABLE)}
+        lap = stopwatch("create")
+        for name, count in tables.items():
+            create(nodes, name, count)
+        wait("not all replicas are open", lambda: total(nodes, "replicas") >= 3 * partitions)
+        wait("leaders are not spread", lambda: settled(nodes, partitions))
+        lap(f"{o.partitions} partitions led")
+        rest(nodes, o.rest, empty, o.partitions)
+        restart(nodes, partitions)
         time.sleep(5)
-        nodes[1].end(signal.SIGKILL)
-        print(f"killed: all partitions led again after {wait('not led', lambda: led([nodes[0], nodes[2]]) >= all_led):.1f} s")
+        kill(nodes, partitions, list(tables))
+        print(f"leases lost between stores: {sum(n.leases_lost() for n in nodes)} (the restart and the kill account for 4)")
     finally:
         for n in nodes:
             if hasattr(n, "process") and n.process.poll() is None:
