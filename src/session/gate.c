@@ -929,8 +929,11 @@ void gate_leader(struct gate *g, uint64_t partition_id, uint64_t leader_store, u
     struct place *p = gate_place(g, partition_id);
     if (term < p->term || (term == p->term && p->own && !own)) return;
     bool same_term = p->term == term;
+    /* A replica that has not yet heard of a leader in this term may never: it may have just left its group. Meta knows better. */
+    bool ignorant = own && leader_store == 0 && !(same_term && p->own);
+    if (ignorant && same_term) return;
     p->term = term;
-    p->own = own;
+    p->own = own && !ignorant;
     if (p->leader == leader_store && same_term) return; /* it was said before: a doubt stays until somebody answers */
     gate_learn_leader(g, p, leader_store);
     if (leader_store == 0) return;

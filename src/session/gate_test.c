@@ -216,12 +216,17 @@ static void test_news_order(void **state)
     own(t, ELSEWHERE, 5);
     own(t, ELSEWHERE, 5);
     assert_int_equal(leader_by_map(t), ELSEWHERE);
+    own(t, 0, 6); /* it hears of the term, never of its leader; and meta says that only once */
+    meta(t, 2, 6);
+    own(t, 0, 6);
+    assert_int_equal(leader_by_map(t), 2);
 }
 
 /* Where no replica is left on this node, meta's news of the same term count again. */
 static void test_news_of_a_moved_replica(void **state)
 {
     struct test *t = *state;
+    own(t, ELSEWHERE, 4);
     own(t, 0, 4);
     meta(t, ELSEWHERE, 4);
     assert_int_equal(leader_by_map(t), 0);
