@@ -390,6 +390,7 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     struct crdt_change *changes = NULL;
     int64_t more = 0;
     if (rule == NULL && resp_multi_scan(c, command, argv, argc)) return;
+    c->session.last = resp_receipt_begin(c); /* if it is refused, RECEIPT must not tell of the command before */
     if (!check(c, rule, argv, argc, &asked.number)) return;
     asked.quorum = level_quorum(&asked.level);
     asked.conflicts = t != NULL ? t->is.conflicts : 0;

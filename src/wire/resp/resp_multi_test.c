@@ -188,6 +188,17 @@ static void test_flags(void **state)
     end(&b, s);
 }
 
+static void test_fenced_clock(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    b.gate.clock.fenced = true;
+    ask_all(&b, s, "receipt on\r\nget k\r\n", "+OK\r\n$-1\r\n");
+    ask_all(&b, s, "set k 1\r\n", "-UNAVAILABLE not executed: " CLOCK_FENCED_TEXT "\r\n");
+    assert_answer(&b, s, "receipt\r\n", "-ERR there is no receipt", "\r\n");
+    end(&b, s);
+}
+
 static void test_paxos_quorums(void **state)
 {
     struct bed b;
@@ -341,11 +352,11 @@ static void test_layouts_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts),
-                                       cmocka_unit_test(test_too_few),        cmocka_unit_test(test_hidden_counter),
-                                       cmocka_unit_test(test_flags),          cmocka_unit_test(test_paxos_quorums),
-                                       cmocka_unit_test(test_policies),       cmocka_unit_test(test_fences),
-                                       cmocka_unit_test(test_first_command),  cmocka_unit_test(test_listing),
-                                       cmocka_unit_test(test_layouts_refused)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),         cmocka_unit_test(test_conflicts),
+                                       cmocka_unit_test(test_too_few),       cmocka_unit_test(test_hidden_counter),
+                                       cmocka_unit_test(test_fenced_clock),  cmocka_unit_test(test_flags),
+                                       cmocka_unit_test(test_paxos_quorums), cmocka_unit_test(test_policies),
+                                       cmocka_unit_test(test_fences),        cmocka_unit_test(test_first_command),
+                                       cmocka_unit_test(test_listing),       cmocka_unit_test(test_layouts_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
