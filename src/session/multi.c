@@ -216,6 +216,7 @@ static void end(struct flight *f)
     unsigned has = (unsigned)__builtin_popcount(f->has), told = (unsigned)__builtin_popcount(f->told | f->has);
     char text[120];
     if (f->kind == RECONCILES && all) answer(f, ST_OK, "", false);
+    if (f->handed_over && m->stopped) answer(f, ST_UNAVAILABLE, "the node is stopping", false);
     if (f->handed_over)
         answer(f, ST_INVALID,
                GATE_OTHER_REPLICATION " not executed: the table's replication has just been changed: ask again", true);
