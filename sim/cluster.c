@@ -611,7 +611,6 @@ static bool all_called_up(struct sim_cluster *c, char *why, size_t size)
     return true;
 }
 
-/* Each point of each table is in one partition, and in no other, by whatever catalog a node has. */
 bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_size)
 {
     const struct catalog *catalog = cluster_catalog(c);

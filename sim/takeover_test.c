@@ -1,5 +1,6 @@
 /* takeover_test.c - a primary table with two replicas survives the loss of either, and never has two primaries.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/move.h"
 #include "sim/console_test_util.h"
 
 enum { PARTITION = 2 };
@@ -96,6 +97,28 @@ static void test_promises_stay(void **state)
     }
 }
 
+static void pause_moves(void *shard)
+{
+    struct buf body = {0};
+    catalog_op_setting(&body, MOVES_HELD, "yes");
+    shard_propose(shard, CATALOG_SETTING, buf_view(&body), NS_PER_S);
+    buf_deinit(&body);
+}
+
+static void test_returns_while_moves_are_paused(void **state)
+{
+    static struct pair p;
+    pair_init(&p, 1, "primary:sync:2");
+    world_call(world_loop(p.primary->machine, 0), pause_moves, &p.primary->node->shards[0]);
+    desk_run(&p.d, 1);
+    assert_true(moves_held(cluster_catalog(p.d.g.c)));
+    lose(&p, p.primary);
+    ask(&p, "GET n", "1");
+    bring_back(&p, p.primary);
+    ask(&p, "INCR n", "2");
+    pair_deinit(&p);
+}
+
 /* The survivor is lost too, and the first one returns without the last write: it must not serve. */
 static bool stale_replica_waits(uint64_t seed)
 {
@@ -129,6 +152,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_is_lost_in_turn),
                                        cmocka_unit_test(test_a_disk_stalls), cmocka_unit_test(test_promises_stay),
+                                       cmocka_unit_test(test_returns_while_moves_are_paused),
                                        cmocka_unit_test(test_stale_replica_waits)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,7 +26,7 @@ const char *move_step_name(enum move_step s);
 /* now: the configuration in force. copying: rows are being sent to it. */
 enum move_step move_step(const struct catalog_replica *m, const struct raft_config *now, bool copying);
 
-/* Does the catalog want a copy that has not got its place yet? Then a partition that is held is to rest. */
+/* Does the catalog want a copy that has not got its place yet? */
 bool move_comes(const struct catalog_partition *p, const struct raft_config *now);
 /* May the move under way be cancelled? ST_NOT_FOUND: none is; ST_DENIED: the members have changed already. */
 enum status move_may_cancel(const struct catalog_partition *p, const struct raft_config *now, struct error *err);
@@ -35,6 +35,8 @@ enum status move_may_cancel(const struct catalog_partition *p, const struct raft
 #define MOVES_HELD "moves-held" /* "yes": all moves rest */
 #define MOVE_RATE  "move-rate"  /* bytes a second that copying may take, in the whole cluster; "": no bound */
 bool moves_held(const struct catalog *c);
+/* Is a replica on its way, and is it to wait because moves are paused? */
+bool move_is_paused(const struct catalog *c, const struct catalog_partition *p, const struct raft_config *now);
 uint64_t move_rate(const struct catalog *c); /* 0: no bound */
 
 #endif

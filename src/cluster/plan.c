@@ -65,6 +65,12 @@ static struct use_node *holder_of(const struct planning *p, const struct catalog
     return use_node(&p->use, node_of(r));
 }
 
+static bool is_lost(const struct plan_input *in, const struct catalog_replica *r)
+{
+    const struct catalog_node *n = catalog_node(in->catalog, node_of(r));
+    return n == NULL || n->state == NODE_REMOVED || in->health(in->ctx, n->id) == PLAN_LOST;
+}
+
 /* The one copy that votes; NULL: there are several. It leads without being preferred. */
 static const struct catalog_replica *only_voter(const struct catalog_partition *q)
 {
@@ -329,8 +335,11 @@ static bool follow(struct step *s, const struct catalog_partition *base)
     struct catalog_partition *q = &s->out->to, places = *base;
     struct catalog_replica *leaves = NULL, *leads = NULL;
     s->out->why = PLAN_FOLLOW;
-    for (size_t i = 0; i < q->count && leaves == NULL; i++)
-        if (q->replicas[i].roles != 0 && on_node(&places, node_of(&q->replicas[i])) == NULL) leaves = &q->replicas[i];
+    for (size_t i = 0; i < q->count; i++) { /* a lost one goes first */
+        struct catalog_replica *m = &q->replicas[i];
+        if (m->roles != 0 && on_node(&places, node_of(m)) == NULL && (leaves == NULL || is_lost(s->p->in, m)))
+            leaves = m;
+    }
     for (size_t i = 0; i < places.count; i++) {
         struct catalog_replica *m = &places.replicas[i], *mine = on_node(q, node_of(m));
         struct use_node *n = holder_of(s->p, m);
@@ -623,8 +632,11 @@ static bool next_step(struct step *s, bool done)
     if (s->held) return done && drop_removed(s);
     if (s->p->base != NULL) {
         struct catalog_partition base;
-        return done && (drop_removed(s) ||
-                        (catalog_partition_of(s->p->in->catalog, s->p->base->rows, &q->lo, &base) && follow(s, &base)));
+        /* Not while a replica is leaving: the base may be on its node, which can't have two. */
+        bool repairs = wanted_members(q) == q->count && plan_wants_lost(s->p->in, q);
+        if (done && drop_removed(s)) return true;
+        return (done || repairs) && catalog_partition_of(s->p->in->catalog, s->p->base->rows, &q->lo, &base) &&
+               follow(s, &base);
     }
     return (done && (drop_removed(s) || (s->p->use.leaders_leave && choose_leader(s)))) || leave(s, done) ||
            ((done || wanted_members(q) < 2) && add_replica(s)) ||
@@ -776,6 +788,13 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;
+}
+
+bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q)
+{
+    for (size_t i = 0; i < q->count; i++)
+        if (q->replicas[i].roles != 0 && is_lost(in, &q->replicas[i])) return true;
+    return false;
 }
 
 bool plan_all_there(const struct plan_input *in, const struct catalog_partition *q)

@@ -114,6 +114,8 @@ size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t m
 size_t plan_sync(const struct plan_input *in, struct catalog_partition *out, size_t max);
 /* Does the group have exactly the members that the catalog wants? r may be NULL. */
 bool plan_settled(const struct catalog_partition *q, const struct plan_report *r);
+/* Does the catalog want a replica on a node that is lost or removed? A group that has not settled then may never do so. */
+bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q);
 bool plan_all_there(const struct plan_input *in,
                     const struct catalog_partition *q); /* the nodes of all its copies are alive */
 /* How many replicas the partition should have, given the nodes there are. */

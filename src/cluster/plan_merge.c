@@ -71,7 +71,8 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
     if (!known || r == NULL || r->hi.slot == 0) return false;
     if (p->merge.epoch == 0) {
         out->right = right;
-        if (!there) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
+        bool stuck = !plan_settled(&right, of_right) && plan_wants_lost(in, &right); /* plan_next has to repair it */
+        if (!there || stuck) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
         else if (!catalog_all_vote(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
                  !plan_settled(&right, of_right))
             return false; /* plan_next sees to that, and groups to the rest */

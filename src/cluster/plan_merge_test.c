@@ -193,10 +193,27 @@ static void test_ends(void **state)
     assert_false(merge_next(t, &t->partitions[2], true, &next)); /* the left one's leader decides */
 }
 
+/* While a merge is wanted nobody else repairs the right partition. */
+static void test_withdrawn_if_the_right_one_cannot_settle(void **state)
+{
+    struct test *t = *state;
+    struct plan_merge next;
+    want(t, 0, 0);
+    t->partitions[2].replicas[2].store = store_addr(4, 0);
+    settle(t, 2);
+    t->reports[2].config.members[2].roles = RAFT_LEARNER;
+    assert_false(merge_next(t, &t->partitions[1], false, &next));
+    t->catalog->nodes[3].state = NODE_REMOVED;
+    assert_true(merge_next(t, &t->partitions[1], false, &next));
+    assert_int_equal(next.step, MERGE_WITHDRAW);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_who, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_approach, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_ends, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_who, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_withdrawn_if_the_right_one_cannot_settle, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_approach, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_ends, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

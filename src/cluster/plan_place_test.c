@@ -451,20 +451,44 @@ static void test_multi_parts(void **state)
     bed_deinit(&b);
 }
 
+/* The second half of the partitions belongs to a table that is colocated with the first. */
+static void bed_init_colocated(struct bed *b, unsigned nodes, uint8_t replicas)
+{
+    bed_init(b, nodes, replicas);
+    struct catalog *c = b->catalog;
+    c->tables = mem_realloc(c->tables, 2 * sizeof *c->tables);
+    c->tables[c->table_count++] = (struct catalog_table){
+        .id = TABLE + 1, .rows = TABLE + 1, .is = {.name = "u", .replicas = replicas, .colocated = "t"}};
+    for (unsigned i = 0; i < PARTITIONS; i++) {
+        b->partitions[i].table = TABLE + i / (PARTITIONS / 2);
+        b->partitions[i].lo.slot = i % (PARTITIONS / 2) * 100;
+        b->partitions[i].hi.slot = b->partitions[i].lo.slot + 100;
+    }
+}
+
+/* After a takeover the group has a learner where the catalog wants a voter, and will never have more. */
+static void test_colocated_replaces_a_lost_learner(void **state)
+{
+    struct bed b;
+    bed_init_colocated(&b, 3, 2);
+    settle(&b);
+    const struct catalog_partition *p = &b.partitions[PARTITIONS - 1];
+    struct plan_report *r = map_get(&b.reports, p->id);
+    uint64_t lost = store_addr_node(p->replicas[1].store);
+    r->config.members[1].roles = RAFT_LEARNER;
+    b.catalog->nodes[lost - 1].state = NODE_REMOVED;
+    settle(&b);
+    assert_int_equal(p->count, 2);
+    for (size_t i = 0; i < p->count; i++) assert_int_not_equal(store_addr_node(p->replicas[i].store), lost);
+    bed_deinit(&b);
+}
+
 /* Partitions of a colocated table: they are made where the other ones are, and go where those go. */
 static void test_colocated(void **state)
 {
     struct bed b;
-    bed_init(&b, 6, 3);
+    bed_init_colocated(&b, 6, 3);
     struct catalog *c = b.catalog;
-    c->tables = mem_realloc(c->tables, 2 * sizeof *c->tables);
-    c->tables[c->table_count++] = (struct catalog_table){
-        .id = TABLE + 1, .rows = TABLE + 1, .is = {.name = "u", .replicas = 3, .colocated = "t"}};
-    for (unsigned i = 0; i < PARTITIONS; i++) {
-        b.partitions[i].table = TABLE + i / (PARTITIONS / 2);
-        b.partitions[i].lo.slot = i % (PARTITIONS / 2) * 100;
-        b.partitions[i].hi.slot = b.partitions[i].lo.slot + 100;
-    }
     for (uint64_t removed = 0; removed < 3; removed++) {
         if (removed != 0) c->nodes[removed].state = NODE_REMOVED;
         settle(&b);
@@ -577,6 +601,7 @@ int main(void)
         cmocka_unit_test(test_multi_parts),
         cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_colocated),
+        cmocka_unit_test(test_colocated_replaces_a_lost_learner),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_drained),
     };

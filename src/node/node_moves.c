@@ -61,7 +61,7 @@ static void put_moves(struct json *j, const struct shard *s, const struct report
         json_put_u64(j, "node", store_addr_node(m->store));
         json_put_text(j, "step", move_step_name(step));
         json_put_bool(j, "comes", m->roles != 0);
-        json_put_bool(j, "paused", (p.held || moves_held(c)) && move_comes(&p, &now));
+        json_put_bool(j, "paused", move_is_paused(c, &p, &now));
         if (f != NULL) put_copy(j, lead, f);
         json_end_object(j);
     }

@@ -787,7 +787,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     replica_info(r, &info);
     bool settled = p.recovered.epoch == 0 || p.split.at.slot != 0 || p.merge.with != 0 || MUTATION("end_as_it_was");
     if (!settled && replica_want_end(r, p.epoch, &p.hi)) return RECONCILED_NOT_YET;
-    bool rests = (p.held || moves_held(s->catalog)) && move_comes(&p, info.raft.config);
+    bool rests = move_is_paused(s->catalog, &p, info.raft.config);
     replica_hold_copies(r, rests);
     if (rests) return RECONCILED_MEMBERS;
     enum reconciled done = replica_reconcile(r, &wanted, catalog_members_stay(&p) ? 0 : p.preferred);
