@@ -259,7 +259,7 @@ void replica_rest(struct replica *r)
         queues_free(r->queues);
         r->queues = NULL;
     }
-    if (r->sweeps == 0) {
+    if (r->sweeps == 0 && !(replica_leads(r) && replica_sweeps(r))) { /* else the sweep would begin anew each time */
         mem_free(r->sweep_at);
         r->sweep_at = NULL;
     }
