@@ -718,6 +718,7 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
     struct catalog_partition other;
     p->use.taken_count = 0;
     p->set_moves = false;
+    ASSERT(t != NULL || !p->multi);
     for (unsigned replica = 0; p->multi && replica < sets_replicas(t->is.by); replica++) {
         const struct point at = sets_point(t->is.by, sets_of_slot(t->is.by, q->lo.slot), replica);
         if (!catalog_partition_of(c, q->table, &at, &other) || other.id == q->id) continue;
