@@ -331,8 +331,9 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->moves = rng_chance(rng, 4) ? MOVE_ASYNC : MOVE_REPLICATION;
         c->partitions = 1 + (unsigned)rng_below(rng, 3);
         c->fault_every_ns = rng_between(rng, NS_PER_S, 4 * NS_PER_S);
-        c->faults = only(c->faults,
-                         c->moves == MOVE_ASYNC ? ASYNC_FAULTS : MULTI_FAULTS | LAYOUT_FAULTS | F(SPLIT) | F(MERGE));
+        c->faults = only(c->faults, c->moves == MOVE_ASYNC ? ASYNC_FAULTS
+                                                           : MULTI_FAULTS | F(DRAIN) | F(REMOVE_NODE) | F(REPARTITION) |
+                                                                 F(SPLIT) | F(MERGE));
         break;
     case PROFILE_LEVELS:
         busy_clients(k);
