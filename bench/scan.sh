@@ -9,8 +9,9 @@ cd "$(dirname "$0")/.." || exit 1
 keys=${1:-200000} rounds=${2:-7} port=${3:-17800} cuts=(1 16 128)
 mkdir -p build/bench
 work=$(realpath "$(mktemp -d build/bench/scan.XXXXXX)")
-# Partitions stay as they are made.
-build/cairn serve --listen "127.0.0.1:$port" --data "$work/node" --shards 1 --log-level warn --split-load 0 >"$work/log" 2>&1 &
+# Partitions stay as they are made. The iterator has 32 MiB of cache for its one table; the node gets as much for each of its three.
+build/cairn serve --listen "127.0.0.1:$port" --data "$work/node" --shards 1 --log-level warn --split-load 0 --engine-cache 96MiB \
+    >"$work/log" 2>&1 &
 node=$!
 trap 'kill -TERM $node 2>/dev/null; wait $node; rm -rf "$work"' EXIT
 for ((i = 0; i < 150; i++)); do

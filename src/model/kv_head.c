@@ -49,6 +49,14 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
     return true;
 }
 
+bool kv_head_plain(struct bytes value, struct bytes *out_text)
+{
+    enum { FIXED = 10 }; /* type, flags, version */
+    if (value.n < FIXED || value.p[0] != KV_STRING || (value.p[1] & ~HEAD_FORM) != 0) return false;
+    *out_text = bytes_of(value.p + FIXED, value.n - FIXED);
+    return true;
+}
+
 static void head_encode(const struct kv_head *h, struct buf *out)
 {
     buf_put_u8(out, h->type);

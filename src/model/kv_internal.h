@@ -101,7 +101,9 @@ static inline bool kv_is_inline(uint8_t type)
 /* A lock ends by ops alone, never by the log's clock. Its expiry row is how locks are found, and lies behind all others. */
 #define KV_LOCK_EXPIRY_MS UINT64_MAX
 bool kv_head_decode(struct bytes value, struct kv_head *out);
-const char *kv_type_name(uint8_t type); /* as TYPE answers it */
+bool kv_head_plain(struct bytes value,
+                   struct bytes *out_text); /* a shortcut for scans: is it a KV_STRING that never expires? */
+const char *kv_type_name(uint8_t type);     /* as TYPE answers it */
 bool kv_head_expired(const struct kv_head *h, uint64_t now_ms);
 uint64_t kv_head_version(struct bytes value, hlc_t ts); /* op_model.version */
 

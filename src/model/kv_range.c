@@ -32,16 +32,20 @@ static void put_key(struct buf *out, const struct row_parts *p)
     buf_put_bytes(out, p->rest);
 }
 
-static bool range_each(void *ctx, struct bytes row, struct bytes value)
+static bool is_full(const struct range *r)
 {
-    struct range *r = ctx;
+    return r->count == r->is.limit || (r->count != 0 && r->run->out->n - r->began >= r->is.bytes_max);
+}
+
+static bool add_any(struct range *r, struct bytes row, struct bytes value)
+{
     struct buf *out = r->run->out;
     struct row_parts p;
     struct kv_head h;
     r->corrupt = !row_parse(row, &p) || !kv_head_decode(value, &h);
     if (r->corrupt) return false;
     if (kv_head_expired(&h, r->run->now_ms)) return true;
-    r->full = r->count == r->is.limit || (r->count != 0 && out->n - r->began >= r->is.bytes_max);
+    r->full = is_full(r);
     r->stopped_long = !r->full && h.type == KV_LONG && r->is.flags & KV_RANGE_VALUES;
     if (r->full || r->stopped_long) {
         row_key_of(&p, r->key);
@@ -52,6 +56,21 @@ static bool range_each(void *ctx, struct bytes row, struct bytes value)
     if (!(r->is.flags & KV_RANGE_VALUES)) return true;
     if (h.type == KV_STRING) result_bulk(out, h.text);
     else result_nil(out);
+    return true;
+}
+
+/* Most rows need not be taken apart. */
+static bool range_each(void *ctx, struct bytes row, struct bytes value)
+{
+    struct range *r = ctx;
+    struct buf *out = r->run->out;
+    struct bytes key, text;
+    result_prefetch(value.p); /* the next rows of its block */
+    if (is_full(r) || !kv_head_plain(value, &text) || !row_plain_key(row, &key)) return add_any(r, row, value);
+    r->count++;
+    if (r->is.flags & KV_RANGE_KEYS) result_bulk(out, key);
+    if (r->is.flags & KV_RANGE_VALUES) result_bulk(out, text);
+    result_prefetch(out->p + out->n);
     return true;
 }
 

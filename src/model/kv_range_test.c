@@ -353,11 +353,32 @@ static void test_together(void **state)
     bench_deinit(&b);
 }
 
+/* Whatever bytes a key has, and wherever its unit ends: the shortcut gives the key, or declines. */
+static void test_plain_keys(void **state)
+{
+    static const uint8_t letters[] = {0, 1, 0xff, 'a', 'b', 'c'};
+    uint8_t text[POINT_UNIT_MAX + 4];
+    struct buf row = {0};
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (unsigned i = 0; i < 20000; i++) {
+        struct bytes key = bytes_of(text, rng_below(&rng, sizeof text + 1)), got;
+        memset(text, 'k', sizeof text);
+        for (size_t k = key.n - MIN(key.n, 4); k < key.n; k++) text[k] = letters[rng_below(&rng, sizeof letters)];
+        buf_clear(&row);
+        row_head(&row, TABLE_DEFAULT, (struct partitioner){ORDERED, 0}, key);
+        if (row_plain_key(buf_view(&row), &got)) assert_true(bytes_equal(got, key));
+        else assert_true(key.n > POINT_UNIT_MAX || memchr(text, 0, key.n) != NULL);
+    }
+    buf_deinit(&row);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_range),  cmocka_unit_test(test_over_borders), cmocka_unit_test(test_old_map),
-        cmocka_unit_test(test_upkeep), cmocka_unit_test(test_together),     cmocka_unit_test(test_next),
+        cmocka_unit_test(test_range),      cmocka_unit_test(test_over_borders), cmocka_unit_test(test_old_map),
+        cmocka_unit_test(test_upkeep),     cmocka_unit_test(test_together),     cmocka_unit_test(test_next),
+        cmocka_unit_test(test_plain_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

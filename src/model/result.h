@@ -69,4 +69,24 @@ bool result_skip(struct reader *r);
 /* Checks a whole encoding: well formed, depth bounded, nothing left. */
 bool result_check(struct bytes encoded);
 
+/* For a loop that goes through cold memory in short steps: asks for two cache lines some way after p, which need not exist. */
+static inline void result_prefetch(const uint8_t *p)
+{
+    uintptr_t ahead = (uintptr_t)p + 768;
+    __builtin_prefetch((const void *)ahead);
+    __builtin_prefetch((const void *)(ahead + 64));
+}
+
+/* result_next for long lists: takes a bulk of less than 128 bytes. False, and nothing is taken, if anything else comes. A long list
+ * was written by a worker on another core, and each length tells where the next one is: without a prefetch each is a cache miss. */
+static inline bool result_next_short_bulk(struct reader *r, struct bytes *out)
+{
+    size_t left = reader_left(r);
+    if (r->failed || left < 2 || r->p[0] != 'b' || r->p[1] >= 0x80 || r->p[1] > left - 2) return false;
+    result_prefetch(r->p);
+    *out = bytes_of(r->p + 2, r->p[1]);
+    r->p += 2 + out->n;
+    return true;
+}
+
 #endif

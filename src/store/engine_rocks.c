@@ -63,6 +63,7 @@ struct rocks_iter {
     rocksdb_iterator_t *it;
     rocksdb_readoptions_t *read; /* points at lo and hi */
     struct buf bounds;           /* lo, then hi */
+    bool valid;                  /* what RocksDB said after the last move */
     bool memory;                 /* ENGINE_MEMORY … */
     bool cold;                   /* … which was not enough to make it … */
     bool not_ready;              /* … or for its last move */
@@ -245,7 +246,7 @@ static enum status rocks_get_durable(struct engine *base, struct bytes key, stru
 static void rocks_value_release(struct engine_value *v) { rocksdb_pinnableslice_destroy(v->impl); }
 
 /* Around each move: a look-up that finds nothing makes the iterator not ready, until it is positioned anew. */
-static uint64_t move_begin(struct engine_iter *base)
+static inline uint64_t move_begin(struct engine_iter *base)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
     it->not_ready = false;
@@ -254,9 +255,10 @@ static uint64_t move_begin(struct engine_iter *base)
     return rocks_misses();
 }
 
-static void move_end(struct engine_iter *base, uint64_t misses)
+static inline void move_end(struct engine_iter *base, uint64_t misses)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
+    it->valid = rocksdb_iter_valid(it->it);
     if (!it->memory) return;
     it->not_ready = it->cold || rocks_misses() != misses;
     rocks_count_misses(false);
@@ -279,9 +281,12 @@ static struct engine_iter *rocks_iter_new(struct engine *base, const struct engi
     if (it->memory) rocksdb_readoptions_set_read_tier(it->read, READ_TIER_MEMORY);
     if (s != NULL) {
         rocksdb_readoptions_set_snapshot(it->read, (const rocksdb_snapshot_t *)s);
-        if (!it->memory) rocksdb_readoptions_set_fill_cache(it->read, 0);
+        /* Copies and scrubs read each block once. A client's scan may come again; its blocks enter the cache at low priority, below
+ * those that were hit. */
+        if (mode == ENGINE_DISK) rocksdb_readoptions_set_fill_cache(it->read, 0);
     }
     if (mode == ENGINE_SCAN) rocksdb_readoptions_set_readahead_size(it->read, SCAN_AHEAD_BYTES);
+    rocks_count_misses(false); /* a thread starts with RocksDB's counters on, and each step would pay for them */
     uint64_t misses = move_begin(&it->base);
     it->it = rocksdb_create_iterator(e->db, it->read);
     move_end(&it->base, misses);
@@ -335,7 +340,8 @@ static void rocks_iter_prev(struct engine_iter *it)
 
 static bool rocks_iter_valid(const struct engine_iter *it)
 {
-    return !((const struct rocks_iter *)it)->not_ready && rocksdb_iter_valid(inner(it));
+    const struct rocks_iter *r = (const struct rocks_iter *)it;
+    return r->valid && !r->not_ready;
 }
 
 static enum status rocks_iter_status(const struct engine_iter *it, struct error *err)

@@ -329,6 +329,17 @@ size_t row_unit_end(struct bytes row_key)
     return get_unit(&r, &at) ? (size_t)(r.p - row_key.p) : 0;
 }
 
+bool row_plain_key(struct bytes row_key, struct bytes *out)
+{
+    enum { PREFIX = 7, END = 2 }; /* table, slot, space; the end of the unit */
+    const uint8_t *p = row_key.p;
+    if (row_key.n < PREFIX + END || get_be16(p + 4) != SLOT_ORDERED || p[6] != SPACE_HEAD) return false;
+    size_t n = row_key.n - PREFIX - END;
+    if (n > POINT_UNIT_MAX || get_be16(p + PREFIX + n) != 1 || memchr(p + PREFIX, 0, n) != NULL) return false;
+    *out = bytes_of(p + PREFIX, n);
+    return true;
+}
+
 bool row_parse(struct bytes row_key, struct row_parts *out)
 {
     struct reader r = reader_of(row_key);

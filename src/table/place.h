@@ -222,6 +222,8 @@ struct row_parts {
         rest; /* the key (hashed heads, expiry), what the unit lacks of it (ordered heads), the rest (element); borrowed */
 };
 bool row_parse(struct bytes row_key, struct row_parts *out); /* false: out is of no use */
+/* A shortcut for scans: the key of an ordered head, if it stands in the row as it is. False: row_parse has to tell. */
+bool row_plain_key(struct bytes row_key, struct bytes *out);
 /* The key of a head. `scratch` may hold it: good until that or the row changes. */
 struct bytes row_key_of(const struct row_parts *head, struct buf *scratch);
 /* Where a row's key goes on behind table, slot, space and unit; 0: it ends before. */

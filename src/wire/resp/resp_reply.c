@@ -9,13 +9,19 @@
 #include "model/result.h"
 
 /* A type byte, a number, CR LF. */
-static void head(struct buf *out, char type, int64_t v)
+static inline void head(struct buf *out, char type, int64_t v)
 {
     buf_reserve(out, 24);
     uint8_t *p = out->p + out->n;
     *p++ = (uint8_t)type;
-    if (v >= 0 && v < 10) *p++ = (uint8_t)('0' + v);
-    else p += i64_to_text(v, (char *)p);
+    if (v >= 0 && v < 1000) {
+        unsigned small = (unsigned)v;
+        if (small >= 100) *p++ = (uint8_t)('0' + small / 100);
+        if (small >= 10) *p++ = (uint8_t)('0' + small / 10 % 10);
+        *p++ = (uint8_t)('0' + small % 10);
+    } else {
+        p += i64_to_text(v, (char *)p);
+    }
     *p++ = '\r';
     *p++ = '\n';
     out->n = (size_t)(p - out->p);
@@ -147,7 +153,7 @@ static bool put_from(struct buf *out, int proto, struct reader *r, unsigned dept
 {
     struct result one;
     if (depth > RESULT_DEPTH_MAX || !result_next(r, &one)) return false;
-    if (one.tag == 'b') { /* nearly all of a large reply */
+    if (one.tag == 'b') {
         resp_put_bulk(out, one.bytes);
         return true;
     }
@@ -169,9 +175,13 @@ bool resp_put_results_from(struct buf *out, int proto, struct reader *r, uint64_
 {
     size_t before = out->n;
     for (; count != 0; count--) {
-        if (put_from(out, proto, r, 1)) continue;
-        out->n = before;
-        return false;
+        struct bytes s;
+        if (result_next_short_bulk(r, &s)) { /* nearly all of a large reply */
+            resp_put_bulk(out, s);
+        } else if (!put_from(out, proto, r, 1)) {
+            out->n = before;
+            return false;
+        }
     }
     return true;
 }
