@@ -411,6 +411,7 @@ void sim_cluster_counters(struct sim_cluster *c, struct sim_cluster_counters *ou
     for (unsigned i = 0; i < c->count; i++) keep_counters(&c->servers[i]);
     *out = c->counters;
     out->lost = sim_cluster_lost(c);
+    out->answers = *raft_watch_answers(c->watch);
     out->lost_before_ns_max = raft_watch_lost_before_ns(c->watch);
     c->counters = kept;
 }

@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "sim/raft_watch.h"
 #include "sim/world.h"
 
 /* Over a run, those that are gone included; … */
@@ -113,6 +114,7 @@ struct sim_cluster_counters {
         prefetches, apply_fetches, applied_off, past_facts, past_confirmed, past_over, elections_checked, splits,
         merges, handed_over, repartitioned, reopened, weak_writes, weak_in_doubt, lost, lost_before_ns_max,
         closed_ns_max;
+    struct raft_answers answers;
 };
 /* Adds up what the nodes that run count themselves, and what ended ones had counted. */
 void sim_cluster_counters(struct sim_cluster *c, struct sim_cluster_counters *out);

@@ -23,6 +23,7 @@
 #include "sim/history.h"
 #include "sim/levels.h"
 #include "sim/locks.h"
+#include "sim/matrix.h"
 #include "sim/multis.h"
 #include "sim/net.h"
 #include "sim/profile.h"
@@ -78,7 +79,7 @@ static const char help[] =
     "  --jobs N        share the seeds among so many processes (default 1)\n"
     "  --log           print what the nodes report, with virtual times\n"
     "  --history FILE  write what the clients did, one JSON object a line\n"
-    "  --matrix        profile `levels`, and of its findings only the table of what each level of consistency keeps\n"
+    "  --matrix        profiles `levels` and `multi`; prints what each checker found in each mode and at each level\n"
     "  --detect        detectors alone: how soon 3, 30 and 300 nodes know of each kind of fault (docs/failure-detection.md);\n"
     "                  of the other options only --seed and --seeds\n"
     "  --raft-trace FILE [--trace-partition P]\n"
@@ -329,6 +330,8 @@ static const char *run_cluster(struct world *w, const struct run_options *o, boo
     if (why == NULL) why = end_multis(w, others->multis, 60 * NS_PER_S);
     if (why == NULL) why = run_until_whole(w, cluster, 60 * NS_PER_S);
     if (why != NULL) return why;
+    if (others->levels != NULL && !sim_levels_converge(others->levels))
+        return "reads of a key differ after a quiet time";
     world_run(w, sim_cluster_revive_removed(cluster) != 0 ? 5 * NS_PER_S : 2 * NS_PER_S);
     sim_cluster_removed_ended(cluster);
     if (!sim_cluster_agrees(cluster, stdout)) return "replicas of a partition differ";
@@ -530,19 +533,6 @@ static bool same_again(const struct run_options *o, struct totals *t, uint64_t t
     return false;
 }
 
-/* What each level keeps, by how the table is replicated. */
-static void print_levels(const struct totals *t)
-{
-    for (unsigned i = 0; i < SIM_MODES; i++) {
-        const struct sim_levels_counters *l = &t->levels[i];
-        if (l->reads == 0) continue;
-        sim_levels_print((enum sim_mode)i, l, stdout);
-        printf("\nsessions %" PRIu64 ", rows of writes %" PRIu64 ", written %" PRIu64 ", weakly %" PRIu64
-               ", read %" PRIu64 "\n\n",
-               l->sessions, l->rows, l->writes, l->weak, l->reads);
-    }
-}
-
 static void print_totals(const struct totals *t)
 {
     printf("runs %" PRIu64 ", failed %" PRIu64
@@ -586,7 +576,7 @@ static void print_totals(const struct totals *t)
                "; in them written %" PRIu64 ", read %" PRIu64 ", open %" PRIu64 "\n",
                t->tables.made, t->tables.altered, t->tables.assigned, t->tables.dropped, t->tables.ranges,
                t->tables.range_parts, t->tables.writes, t->tables.reads, t->tables.open);
-    print_levels(t);
+    sim_matrix_print_levels(t->levels, stdout);
     if (t->cluster.weak_writes != 0)
         printf("weak: writes answered before they were durable %" PRIu64 ", and then in doubt %" PRIu64 "\n",
                t->cluster.weak_writes, t->cluster.weak_in_doubt);
@@ -624,9 +614,10 @@ static void print_totals(const struct totals *t)
 /* A check that never fails proves nothing: then that is the finding. */
 static int print_matrix(const struct totals *t)
 {
-    const char *silent = sim_levels_silent(&t->levels[MODE_RAFT]);
-    printf("%" PRIu64 " seeds, %" PRIu64 " failed\n\n", t->runs, t->failed);
-    print_levels(t);
+    const struct sim_matrix m = {t->levels, &t->multis, &t->cluster.answers};
+    const char *silent = sim_matrix_silent(&m);
+    printf("%" PRIu64 " seeds, %" PRIu64 " failed\n", t->runs, t->failed);
+    sim_matrix_print(&m, stdout);
     if (silent == NULL) return t->failed != 0;
     printf("VIOLATION: nobody failed '%s': run more seeds, or look if the check still works\n", silent);
     return 1;
@@ -732,6 +723,7 @@ static void run_share(struct run_options o, uint64_t seeds, unsigned jobs, unsig
     uint64_t first = o.seed;
     for (uint64_t i = job; i < seeds && !__atomic_load_n(&suite->stop, __ATOMIC_RELAXED); i += jobs) {
         o.seed = mine->seed = first + i;
+        if (o.matrix) o.profile = sim_matrix_profile(o.seed);
         bool ok = run_seed(&o, t, &mine->trace);
         if (seeds > 1 && i % 25 == 0 && o.trace_path == NULL) t->failed += !same_again(&o, t, mine->trace);
         if (!ok && o.first) __atomic_store_n(&suite->stop, true, __ATOMIC_RELAXED);
@@ -868,7 +860,6 @@ int sim_main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--matrix") == 0) {
             o.matrix = o.profile_given = other = true;
-            o.profile = PROFILE_LEVELS;
             continue;
         }
         if (strcmp(argv[i], "--scale") == 0) {

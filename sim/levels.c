@@ -21,12 +21,19 @@
 #define TOKEN_MAX     24
 #define BOUND_NS      (200 * NS_PER_MS)
 #define BOUND_MISSING 5
+#define SWAPS_MAX     65536u
+#define QUIET_NS      (10 * NS_PER_S)
+#define AUDIT_NS      (500 * NS_PER_MS)
 
 enum {
-    ALL = 1 << CHECK_PREFIX | 1 << CHECK_RECEIPT,
+    ANY = 1 << CHECK_RECEIPT | 1 << CHECK_CONVERGED,
+    ORDERED = ANY | 1 << CHECK_PREFIX | 1 << CHECK_AGREEMENT,
+    DURABLE = 1 << CHECK_WRITE_ORDER | 1 << CHECK_DURABLE,
+    QUORUM = ANY | DURABLE | 1 << CHECK_OWN_WRITES | 1 << CHECK_BOUND | 1 << CHECK_AT_ONCE,
+    ALL = ORDERED | DURABLE,
     MONOTONIC = ALL | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL,
     SESSION = MONOTONIC | 1 << CHECK_OWN_WRITES,
-    STRONG = SESSION | 1 << CHECK_BOUND
+    STRONG = SESSION | 1 << CHECK_BOUND | 1 << CHECK_AT_ONCE
 };
 
 static const struct {
@@ -43,12 +50,11 @@ static const struct {
     {"session", SESSION, BOUND_NS, 0},
     {"monotonic", MONOTONIC, BOUND_NS, 0},
     {"eventual", ALL, BOUND_NS, 0},
-    {"weak", ALL, BOUND_NS, 0},
+    {"weak", ORDERED, BOUND_NS, 0},
     /* A write that has not reached all is seen by some reads, and not by others that come after them. */
-    {"one", 1 << CHECK_RECEIPT, 0, 0},
-    {"quorum", 1 << CHECK_RECEIPT | 1 << CHECK_OWN_WRITES | 1 << CHECK_BOUND, 0, 0},
-    {"all", 1 << CHECK_RECEIPT | 1 << CHECK_OWN_WRITES | 1 << CHECK_BOUND | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL, 0,
-     0},
+    {"one", ANY, 0, 0},
+    {"quorum", QUORUM, 0, 0},
+    {"all", QUORUM | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL, 0, 0},
 };
 #define WEAK (SIM_LEVELS - 1)
 
@@ -62,8 +68,9 @@ struct seen {
 };
 
 struct row {
-    uint32_t number;              /* part of its keys' names */
-    uint32_t asked, acknowledged; /* places */
+    uint32_t number;                   /* part of its keys' names */
+    uint32_t asked, acknowledged;      /* places */
+    uint32_t shown[SIM_LEVELS_ALL][2]; /* 1 + what the first read of a, of b gave since the last write; 0: none yet */
     struct {
         uint64_t ns;                   /* when it was acknowledged */
         uint64_t ts;                   /* it has at most this timestamp, by its receipt; 0: that never came */
@@ -71,7 +78,15 @@ struct row {
     } places[PLACES_MAX + 1];
 };
 
-enum task { TASK_NONE, TASK_WRITE, TASK_READ_A, TASK_READ_B, TASK_READ_BOTH, TASK_READ_TWO /* a of two rows */ };
+enum task {
+    TASK_NONE,
+    TASK_WRITE,
+    TASK_READ_A,
+    TASK_READ_B,
+    TASK_READ_BOTH,
+    TASK_READ_TWO /* a of two rows */,
+    TASK_SWAP /* writes the key that all share */
+};
 
 struct answer {
     char type; /* + - : $ _ * */
@@ -95,6 +110,7 @@ struct process {
     uint32_t row;
     unsigned second; /* TASK_READ_TWO: likewise */
     uint32_t second_row;
+    uint32_t swap; /* TASK_SWAP: the value */
     uint64_t since_ns;
     char token[TOKEN_MAX + 1]; /* "": the session begins */
     struct answer answers[ANSWERS_MAX];
@@ -114,22 +130,27 @@ struct sim_levels {
     struct process processes[PROCESSES];
     struct rng rng;
     bool finishing;
+    bool quiet;                   /* faults and writes ended QUIET_NS ago */
+    uint32_t swaps;               /* values of the shared key so far */
+    bool replaced[SWAPS_MAX + 1]; /* … and which of them an acknowledged write has replaced */
     char finding[300];
     struct sim_levels_counters counters;
 };
 
 const char *sim_check_name(enum sim_check c)
 {
-    static const char *const names[SIM_CHECKS] = {"own writes", "monotonic", "causal",      "prefix",
-                                                  "bound",      "receipt",   "across slots"};
+    static const char *const names[SIM_CHECKS] = {"own writes", "monotonic", "causal",       "prefix",
+                                                  "bound",      "receipt",   "across slots", "monotonic writes",
+                                                  "agreement",  "durable",   "converged",    "converged at once"};
     return names[c];
 }
 
 const char *sim_level_name(unsigned level) { return levels[level].name; }
+const char *sim_mode_name(enum sim_mode mode) { return modes[mode]; }
 
 static uint32_t promises_of(enum sim_mode mode, unsigned level)
 {
-    if (mode == MODE_ASYNC_LOST) return 0;
+    if (mode == MODE_ASYNC_LOST) return 1 << CHECK_CONVERGED;
     return mode == MODE_PAXOS ? STRONG : levels[level].promises;
 }
 
@@ -157,8 +178,7 @@ static void check(struct process *p, enum sim_check c, uint64_t highest, uint64_
     all->counters.failed[p->level][c]++;
     if (!sim_level_promises(all->options.mode, p->level, c) || all->finding[0] != 0) return;
     snprintf(all->finding, sizeof all->finding,
-             "level %s promises '%s': process %u read row %u of process %u up to place %" PRIu64 ", and %" PRIu64
-             " was there",
+             "level %s promises '%s': process %u, at row %u of process %u, found %" PRIu64 " where %" PRIu64 " was due",
              levels[p->level].name, sim_check_name(c), p->number, p->row, p->target, highest, wanted);
 }
 
@@ -208,6 +228,7 @@ static uint32_t due_by_receipt(const struct process *p, const struct row *row, c
 /* A write is on some disk, and stamped above what its session has seen; a weak one, which has to be asked for, claims neither. */
 static void judge_write(struct process *p, const struct receipt_seen *r)
 {
+    if (r->got == WEAK || p->all->options.mode >= MODE_MULTI) check(p, CHECK_DURABLE, (uint64_t)r->copies, 2);
     if (r->got == WEAK) {
         check(p, CHECK_RECEIPT, p->level == WEAK && !p->weakly && r->copies == 0 && r->ts == 0, 1);
         return;
@@ -252,6 +273,40 @@ static void judge_across(struct process *p, uint32_t first, uint32_t second)
     bool good = (of_one.row != p->row || of_one.place <= first + 1) &&
                 (of_two.row != p->second_row || of_two.place <= second + 1);
     check(p, CHECK_ACROSS, good, 1);
+}
+
+/* A write asks for the value that it replaces, unless it is to be answered weakly. */
+static bool asks_replaced(const struct process *p)
+{
+    return p->level != WEAK || p->weakly || p->all->options.mode == MODE_PAXOS;
+}
+
+/* The repetition of a weak write follows that; any other write follows the previous value of its key. */
+static void judge_order(struct process *p, uint64_t replaced)
+{
+    uint32_t value = (p->own.asked + 1) / 2;
+    check(p, CHECK_WRITE_ORDER, replaced, p->weakly && p->level == WEAK ? value : value - 1);
+}
+
+/* Two writes that replaced the same value are two decisions for one version of the key. */
+static void judge_swap(struct process *p, uint64_t replaced)
+{
+    struct sim_levels *all = p->all;
+    bool first = replaced <= all->swaps && !all->replaced[replaced];
+    check(p, CHECK_AGREEMENT, first, 1);
+    if (first) all->replaced[replaced] = true;
+}
+
+/* Reads of a key with no write between or beside them. */
+static void judge_convergence(struct process *p, uint32_t value)
+{
+    bool quiet = p->all->quiet;
+    struct row *row = &p->all->processes[p->target].own;
+    bool still = row->asked == row->acknowledged && row->places[row->asked].ns < p->since_ns;
+    if (p->row != row->number || (!still && !quiet)) return;
+    uint32_t *shown = &row->shown[quiet ? 0 : p->level][p->task - TASK_READ_A];
+    if (*shown != 0) check(p, quiet ? CHECK_CONVERGED : CHECK_AT_ONCE, *shown == value + 1, 1);
+    else *shown = value + 1;
 }
 
 /* ---- a session ---- */
@@ -329,13 +384,16 @@ static void send_task(struct process *p)
     const char *names = "ab";
     if (p->task == TASK_WRITE) {
         uint32_t place = p->own.acknowledged + 1;
-        buf_printf(&b, "%sSET {r%u.%u}%c %u\r\n", p->weakly ? "AT strong " : "", p->number, p->row,
-                   names[(place + 1) % 2], (place + 1) / 2);
+        buf_printf(&b, "%sSET {r%u.%u}%c %u%s\r\n", p->weakly ? "AT strong " : "", p->number, p->row,
+                   names[(place + 1) % 2], (place + 1) / 2, asks_replaced(p) ? " GET" : "");
+    } else if (p->task == TASK_SWAP) {
+        buf_printf(&b, "SET shared %u GET\r\n", p->swap);
     } else if (p->task == TASK_READ_BOTH) {
         buf_printf(&b, "MGET {r%u.%u}a {r%u.%u}b\r\n", p->target, p->row, p->target, p->row);
     } else if (p->task == TASK_READ_TWO) {
         buf_printf(&b, "MGET {r%u.%u}a {r%u.%u}a\r\n", p->target, p->row, p->second, p->second_row);
     } else {
+        if (p->all->quiet && is_multi(p->all)) buf_printf(&b, "AT one "); /* a quorum would hide a difference */
         buf_printf(&b, "GET {r%u.%u}%c\r\n", p->target, p->row, names[p->task - TASK_READ_A]);
     }
     buf_put_bytes(&b, BYTES_LIT("RECEIPT\r\nSESSION\r\n"));
@@ -349,12 +407,20 @@ static void choose(struct process *p)
     /* Multi tables take one key a command, and by Paxos those that lie together. */
     unsigned tasks = is_multi(all) ? 2 : all->options.mode == MODE_PAXOS ? 3 : 4;
     p->task = rng_chance(&all->rng, 3) ? TASK_WRITE : (uint8_t)(TASK_READ_A + rng_below(&all->rng, tasks));
+    if (all->quiet) {
+        begin_session(p); /* another level, at another node */
+        p->task = (uint8_t)(TASK_READ_A + rng_below(&all->rng, 2));
+    } else if (all->swaps < SWAPS_MAX && rng_chance(&all->rng, 16)) {
+        p->task = TASK_SWAP;
+        p->swap = ++all->swaps;
+    }
     p->target = p->task == TASK_WRITE || rng_chance(&all->rng, 3) ? p->number
                                                                   : (unsigned)rng_below(&all->rng, PROCESSES);
     if (p->task == TASK_WRITE) {
         struct row *own = &p->own;
         if (own->acknowledged == PLACES_MAX) begin_row(p);
         own->asked = own->acknowledged + 1;
+        memset(own->shown, 0, sizeof own->shown);
         if (!p->weakly) memcpy(own->places[own->asked].before, p->read, sizeof p->read);
         for (unsigned i = 0; i < PROCESSES && !p->weakly; i++)
             raise_seen(&own->places[own->asked].before[i], p->followed[i]);
@@ -369,7 +435,7 @@ static void choose(struct process *p)
 /* For checkers elsewhere. A row is written in turn: {r…}a is 1, {r…}b is 1, {r…}a is 2, … */
 static void write_history(const struct process *p, const struct answer *a, const struct answer *receipt)
 {
-    static const char *const tasks[] = {"", "write", "read-a", "read-b", "read-both", "read-two"};
+    static const char *const tasks[] = {"", "write", "read-a", "read-b", "read-both", "read-two", "swap"};
     const struct sim_levels *all = p->all;
     if (all->options.history == NULL) return;
     fprintf(all->options.history,
@@ -377,8 +443,9 @@ static void write_history(const struct process *p, const struct answer *a, const
             ",\"level\":\"%s\",\"op\":\"%s\",\"row\":\"%u.%u\"",
             p->number, p->session, levels[p->level].name, tasks[p->task], p->target, p->row);
     if (p->task == TASK_READ_TWO) fprintf(all->options.history, ",\"second\":\"%u.%u\"", p->second, p->second_row);
+    if (p->task == TASK_SWAP) fprintf(all->options.history, ",\"value\":%u", p->swap);
     if (p->task == TASK_WRITE) fprintf(all->options.history, ",\"place\":%u", p->own.asked);
-    else if (a != NULL && a->type != '-')
+    if (a != NULL && a->type != '-' && a->type != '+')
         fprintf(all->options.history, ",\"result\":[%" PRId64 ",%" PRId64 "]", a->numbers[0], a->numbers[1]);
     if (receipt != NULL && receipt->type == '*') fprintf(all->options.history, ",\"receipt\":\"%s\"", receipt->text);
     fprintf(all->options.history, ",\"invoke_ns\":%" PRIu64 ",\"return_ns\":%" PRIu64 ",\"outcome\":\"%s\"}\n",
@@ -432,7 +499,8 @@ static void on_answers(struct process *p)
         if (!ended) judge_write(p, &receipt);
         p->weakly = true;
         all->counters.weak++;
-    } else if (p->task == TASK_WRITE && a->type == '+') {
+    } else if (p->task == TASK_WRITE && a->type != '-') {
+        if (asks_replaced(p)) judge_order(p, (uint64_t)a->numbers[0]);
         p->weakly = false;
         p->own.acknowledged = p->own.asked;
         p->own.places[p->own.asked].ns = world_now_ns(all->world);
@@ -443,9 +511,12 @@ static void on_answers(struct process *p)
         all->counters.writes++;
     } else if (p->task == TASK_WRITE && !refused) {
         begin_row(p);
+    } else if (p->task == TASK_SWAP && a->type != '-') {
+        judge_swap(p, (uint64_t)a->numbers[0]);
     } else if (a->type != '-' && !ended) {
         uint32_t first = (uint32_t)a->numbers[0], second = (uint32_t)a->numbers[1];
         all->counters.reads++;
+        if (p->task <= TASK_READ_B) judge_convergence(p, first);
         if (p->task == TASK_READ_A) judge(p, first != 0 ? 2 * first - 1 : 0, 2 * first, &receipt);
         else if (p->task == TASK_READ_B) judge(p, 2 * first, 2 * first + 1, &receipt);
         else if (p->task == TASK_READ_TWO) {
@@ -544,7 +615,10 @@ static void on_think(struct env_timer *timer)
 {
     struct process *p = CONTAINER_OF(timer, struct process, think);
     struct sim_levels *all = p->all;
-    if (all->finishing) return;
+    if (all->finishing) {
+        think(p);
+        return;
+    }
     choose(p);
     p->since_ns = world_now_ns(all->world);
     env_timer_start(&p->timeout, TIMEOUT_NS);
@@ -602,46 +676,15 @@ bool sim_levels_finished(const struct sim_levels *all)
 const char *sim_levels_finding(const struct sim_levels *all) { return all->finding[0] != 0 ? all->finding : NULL; }
 const struct sim_levels_counters *sim_levels_counters(const struct sim_levels *all) { return &all->counters; }
 
-/* "kept" or "–", and how often it was not, of how many times. */
-static void put_cell(FILE *out, bool promised, uint64_t failed, uint64_t checked)
+bool sim_levels_converge(struct sim_levels *all)
 {
-    char cell[48];
-    snprintf(cell, sizeof cell, "%s %" PRIu64 "/%" PRIu64, promised ? "**kept**" : "no:", failed, checked);
-    if (checked == 0) snprintf(cell, sizeof cell, "-");
-    fprintf(out, " %-17s |", cell);
-}
-
-void sim_levels_print(enum sim_mode mode, const struct sim_levels_counters *c, FILE *out)
-{
-    fprintf(out, "| %-19s | %-17s |", modes[mode], "linearizable");
-    for (unsigned k = 0; k < SIM_CHECKS; k++) fprintf(out, " %-17s |", sim_check_name((enum sim_check)k));
-    fprintf(out, "\n|%.21s|", "---------------------");
-    for (unsigned k = 0; k <= SIM_CHECKS; k++) fprintf(out, "%.19s|", "-------------------");
-    fprintf(out, "\n");
-    bool multi = mode == MODE_MULTI;
-    for (unsigned l = multi ? SIM_LEVELS : 0; l < (multi ? SIM_LEVELS_ALL : SIM_LEVELS); l++) {
-        fprintf(out, "| %-19s |", sim_level_name(l));
-        struct sim_levels_runs runs = multi ? (struct sim_levels_runs){0} : c->runs[l];
-        put_cell(out, sim_level_linearizable(mode, l), runs.not_linearizable, runs.judged);
-        for (unsigned k = 0; k < SIM_CHECKS; k++)
-            put_cell(out, sim_level_promises(mode, l, (enum sim_check)k), c->failed[l][k], c->checked[l][k]);
-        fprintf(out, "\n");
-    }
-}
-
-const char *sim_levels_silent(const struct sim_levels_counters *c)
-{
-    uint64_t runs = 0;
-    for (unsigned l = 0; l < SIM_LEVELS; l++) runs += c->runs[l].not_linearizable;
-    if (runs == 0) return "linearizable";
-    for (unsigned k = 0; k < SIM_CHECKS; k++) {
-        uint64_t failed = 0;
-        bool all = true;
-        for (unsigned l = 0; l < SIM_LEVELS; l++) {
-            failed += c->failed[l][k];
-            all = all && sim_level_promises(MODE_RAFT, l, (enum sim_check)k);
-        }
-        if (!all && failed == 0) return sim_check_name((enum sim_check)k);
-    }
-    return NULL;
+    world_run(all->world, QUIET_NS);
+    for (unsigned i = 0; i < PROCESSES; i++) memset(all->processes[i].own.shown, 0, sizeof all->processes[i].own.shown);
+    all->quiet = true;
+    all->finishing = false;
+    world_run(all->world, AUDIT_NS);
+    all->finishing = true;
+    for (unsigned l = 0; l < SIM_LEVELS_ALL; l++)
+        if (all->counters.failed[l][CHECK_CONVERGED] != 0) return false;
+    return true;
 }

@@ -11,7 +11,7 @@
  *            first one must not come after that.
  * Unknown:   after a write whose outcome is unknown the writer begins a new row, under other names.
  * Modes:     the default table may be replicated in any way that orders writes. All keep the same, with one exception: an asynchronous one that
- *            has lost writes with a leader keeps none of it, and is counted apart. Multi tables have levels of their own, which all of a
+ *            has lost writes with a leader keeps only convergence, and is counted apart. Multi tables have levels of their own, which all of a
  *            run share: what a reader gets depends on how many replicas the writer has asked, too.
  *            Where replicas agree on each write first (conflicts paxos) all levels give the same: the strongest.
  * Ownership: as client.h. */
@@ -25,16 +25,21 @@
 #include "sim/world.h"
 
 enum sim_check {
-    CHECK_OWN_WRITES, /* a session reads what it has written */
-    CHECK_MONOTONIC,  /* … and nothing older than what it has read */
-    CHECK_CAUSAL,     /* … nor than what had been read by whoever wrote what it has read: writes follow reads */
-    CHECK_PREFIX,     /* two keys of a slot, read together, are as they were at one moment */
-    CHECK_BOUND,      /* what was acknowledged before the read, or so long before, is there */
-    CHECK_RECEIPT,    /* what the receipt says is true */
-    CHECK_ACROSS,     /* keys of several slots, read together, are as they were at one moment: nobody promises that */
+    CHECK_OWN_WRITES,  /* a session reads what it has written */
+    CHECK_MONOTONIC,   /* … and nothing older than what it has read */
+    CHECK_CAUSAL,      /* … nor than what had been read by whoever wrote what it has read: writes follow reads */
+    CHECK_PREFIX,      /* two keys of a slot, read together, are as they were at one moment */
+    CHECK_BOUND,       /* what was acknowledged before the read, or so long before, is there */
+    CHECK_RECEIPT,     /* what the receipt says is true */
+    CHECK_ACROSS,      /* keys of several slots, read together, are as they were at one moment: nobody promises that */
+    CHECK_WRITE_ORDER, /* monotonic writes: a write replaces its writer's previous one */
+    CHECK_AGREEMENT,   /* of a key that all write, each value has one successor */
+    CHECK_DURABLE,     /* by its receipt a write is on two disks; raft_watch.h checks those that a leader waits for */
+    CHECK_CONVERGED,   /* after a quiet time all reads of a key give the same, at every level and node */
+    CHECK_AT_ONCE,     /* … and those of one level do as soon as its last write is acknowledged */
     SIM_CHECKS
 };
-enum { SIM_LEVELS = 9, SIM_LEVELS_ALL = 12 /* with those of multi tables */ };
+enum { SIM_LEVELS = 9, SIM_QUORUMS = 3 /* the levels of multi tables */, SIM_LEVELS_ALL = SIM_LEVELS + SIM_QUORUMS };
 /* The ordinary clients read at a level, too, which their seed chose: so their history (history.h) is linearizable, or need not be. */
 struct sim_levels_runs {
     uint64_t judged, not_linearizable;
@@ -61,6 +66,7 @@ enum sim_mode {
     SIM_MODES
 };
 
+const char *sim_mode_name(enum sim_mode mode);
 bool sim_level_promises(enum sim_mode mode, unsigned level, enum sim_check c);
 bool sim_level_linearizable(enum sim_mode mode, unsigned level);
 
@@ -78,9 +84,7 @@ void sim_levels_finish(struct sim_levels *all);
 bool sim_levels_finished(const struct sim_levels *all);
 const char *sim_levels_finding(const struct sim_levels *all); /* NULL: none */
 const struct sim_levels_counters *sim_levels_counters(const struct sim_levels *all);
-/* A table in Markdown, a line a level: what it keeps, and how often the others failed. */
-void sim_levels_print(enum sim_mode mode, const struct sim_levels_counters *c, FILE *out);
-/* A check that nobody failed, though there are levels that do not promise it; NULL: there is none. */
-const char *sim_levels_silent(const struct sim_levels_counters *c);
+/* When they have finished and the cluster is whole: runs the world through a quiet time, then has them read. Did all see the same? */
+bool sim_levels_converge(struct sim_levels *all);
 
 #endif

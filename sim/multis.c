@@ -28,12 +28,14 @@
 
 enum step { NOTHING, CREATE, ADD, READ_SET, COUNT, SET, MAKE, DELETE, LOOK, LIST, ALTER, AUDIT };
 
+enum where { SHOWN = 1, RECORDED = 2 /* in the conflict record */ };
+
 /* A member that was added, or a plain value. */
 struct written {
     uint64_t acked_ns; /* 0: it was not answered */
     bool failed;       /* it was answered that it was not executed */
     uint64_t replaced; /* a value: the one that was shown before, and 1 */
-    bool found;        /* in the audit */
+    uint8_t found;     /* in the audit: bits of enum where */
 };
 struct writes {
     struct written *at;
@@ -125,12 +127,12 @@ static bool audit_item(const struct sim_multis *all, unsigned item, char *out, s
     return snprintf(out, size, "EXISTS d%u.%u", all->deleted[item].worker, all->deleted[item].own) > 0;
 }
 
-static void mark(struct sim_multis *all, struct writes *of, struct bytes text)
+static void mark(struct sim_multis *all, struct writes *of, struct bytes text, enum where where)
 {
     uint64_t number;
     if (!bytes_to_u64(text, &number) || number >= of->n)
         found(all, "there is '%.*s', which nobody wrote", (int)MIN(text.n, 40), (const char *)text.p);
-    else of->at[number].found = true;
+    else of->at[number].found |= (uint8_t)where;
 }
 
 /* Does the command begin so? Then a number follows. */
@@ -150,13 +152,14 @@ static void take_item(struct sim_multis *all, const char *command, const struct 
     if (t[0].type == '-') { /* such tables have no siblings */
         all->led = true;
     } else if (is_of(command, "GET v", &key)) {
-        if (!bytes_equal(t[0].text, BYTES_LIT("-1"))) mark(all, &all->values, t[0].text);
+        if (!bytes_equal(t[0].text, BYTES_LIT("-1"))) mark(all, &all->values, t[0].text, SHOWN);
     } else if (is_of(command, "SMEMBERS s", &key)) {
-        for (size_t i = 1; i < n; i++) mark(all, &all->members, t[i].text);
+        for (size_t i = 1; i < n; i++) mark(all, &all->members, t[i].text, SHOWN);
     } else if (is_of(command, "SIBLINGS v", &key)) {
-        for (size_t i = 2; i < n; i++) mark(all, &all->values, t[i].text); /* behind the context */
+        for (size_t i = 2; i < n; i++) mark(all, &all->values, t[i].text, SHOWN); /* behind the context */
     } else if (is_of(command, "CONFLICTS v", &key)) {
-        for (size_t i = 3; i < n; i += 5) mark(all, &all->values, t[i].text); /* *4, when, value, field, type */
+        for (size_t i = 3; i < n; i += 5)
+            mark(all, &all->values, t[i].text, RECORDED); /* *4, when, value, field, type */
         all->counters.conflicts += (n - 1) / 5;
     } else if (is_of(command, "GET c", &key)) {
         all->totals[key] = 0;
@@ -186,22 +189,33 @@ static void judge_members(struct sim_multis *all)
     }
 }
 
+/* Keys with plain values take turns: one, quorum, all. A table that is altered gets its default, a quorum. */
+static unsigned quorum_of(const struct sim_multis *all, size_t value)
+{
+    return all->options.alters ? 1 : (unsigned)(value / VALUES % SIM_QUORUMS);
+}
+
 /* Who replaced a value has told which, if he was answered. */
 static void judge_values(struct sim_multis *all)
 {
     for (size_t i = 0; i < all->values.n; i++) {
         uint64_t replaced = all->values.at[i].replaced;
-        if (replaced != 0 && replaced <= all->values.n) all->values.at[replaced - 1].found = true;
+        if (replaced != 0 && replaced <= all->values.n) all->values.at[replaced - 1].found |= SHOWN;
     }
     for (size_t first = 0; first < all->values.n && (!all->led || all->leads_first); first += VALUES) {
-        size_t lost = 0, open = 0, any = 0;
+        struct sim_accounting *sum = &all->counters.values[quorum_of(all, first)];
+        size_t lost = 0, not_shown = 0, open = 0, any = 0;
         for (size_t i = first; i < MIN(first + VALUES, all->values.n); i++) {
             const struct written *one = &all->values.at[i];
             bool missing = one->acked_ns != 0 && !one->found;
             open += one->acked_ns == 0 && !one->failed;
             lost += missing;
             if (missing) any = i;
+            not_shown += one->acked_ns != 0 && !(one->found & SHOWN);
+            sum->checked += one->acked_ns != 0;
         }
+        sum->lost += lost - MIN(lost, open);
+        sum->lost_without_record += not_shown - MIN(not_shown, open);
         if (lost > open)
             found(
                 all,
@@ -294,7 +308,10 @@ static void send_step(struct worker *w)
     case ADD: buf_printf(&b, "SADD s%zu %zu", w->writing / SET_SIZE, w->writing); break;
     case READ_SET: buf_printf(&b, "%sSMEMBERS s%u", w->alone ? "AT one " : "", w->key); break;
     case COUNT: buf_printf(&b, "INCRBY c%u %u", w->key, w->amount); break;
-    case SET: buf_printf(&b, "SET v%zu %zu GET", w->writing / VALUES, w->writing); break;
+    case SET:
+        if (!all->options.alters) buf_printf(&b, "AT %s ", sim_level_name(SIM_LEVELS + quorum_of(all, w->writing)));
+        buf_printf(&b, "SET v%zu %zu GET", w->writing / VALUES, w->writing);
+        break;
     case MAKE: buf_printf(&b, "SET d%u.%u here", w->number, w->own); break;
     case DELETE: buf_printf(&b, "DEL d%u.%u", w->number, w->own); break;
     case LOOK: buf_printf(&b, "EXISTS d%u.%u", all->deleted[w->key].worker, all->deleted[w->key].own); break;
@@ -364,8 +381,8 @@ static void next_node(struct sim_multis *all)
     all->node = 0;
     all->counters.audits++;
     if (all->differs) {
-        for (size_t i = 0; i < all->members.n; i++) all->members.at[i].found = false;
-        for (size_t i = 0; i < all->values.n; i++) all->values.at[i].found = false;
+        for (size_t i = 0; i < all->members.n; i++) all->members.at[i].found = 0;
+        for (size_t i = 0; i < all->values.n; i++) all->values.at[i].found = 0;
         all->differs = all->led = false;
         all->back[0] = 0;
         return;

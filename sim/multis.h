@@ -18,6 +18,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "sim/levels.h"
 #include "sim/world.h"
 
 struct sim_multis;
@@ -40,6 +41,11 @@ const char *sim_multis_finding(const struct sim_multis *all); /* what does not f
 struct sim_multis_counters {
     uint64_t written, open, read, missed /* by reads of one replica */, deleted, conflicts, audits, altered,
         turned_away /* as it had just been */;
+    /* Acknowledged plain values, by the level of their writes. */
+    struct sim_accounting {
+        uint64_t checked, lost;
+        uint64_t lost_without_record; /* if the last writer just won */
+    } values[SIM_QUORUMS];
 };
 const struct sim_multis_counters *sim_multis_counters(const struct sim_multis *all);
 

@@ -103,6 +103,7 @@ static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, s
     else if (mode == MODE_ASYNC) c->faults = only(c->faults, ASYNC_FAULTS);
     else if (mode == MODE_PAXOS) c->faults = only(c->faults, PAXOS_FAULTS);
     else if (mode != MODE_RAFT) c->faults = only(c->faults, PRIMARY_FAULTS);
+    if (mode == MODE_MULTI) c->compare_ns = 2 * NS_PER_S; /* several times within the quiet time of levels.c */
     if (mode == MODE_ASYNC) c->moves = MOVE_ASYNC;
     if (mode == MODE_PAXOS) {
         k->conflicts = draw_paxos(rng);

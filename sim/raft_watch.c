@@ -28,7 +28,8 @@ struct group {
 struct raft_watch {
     struct map groups;
     struct map durable; /* replica id → up to where its disk has had its log, as a number */
-    uint64_t commits, answers;
+    uint64_t commits;
+    struct raft_answers answers;
     uint64_t lost_before_ns; /* the longest time between a lost promise and the last one of that leader */
     struct buf lost, told;   /* struct promise whose entry was replaced; struct lost_entries: said to be so */
     char finding[240];
@@ -36,7 +37,7 @@ struct raft_watch {
 
 struct raft_watch *raft_watch_new(void) { return mem_zalloc(sizeof(struct raft_watch)); }
 uint64_t raft_watch_commits(const struct raft_watch *w) { return w->commits; }
-uint64_t raft_watch_answers(const struct raft_watch *w) { return w->answers; }
+const struct raft_answers *raft_watch_answers(const struct raft_watch *w) { return &w->answers; }
 uint64_t raft_watch_lost(const struct raft_watch *w) { return w->lost.n / sizeof(struct promise); }
 uint64_t raft_watch_lost_before_ns(const struct raft_watch *w) { return w->lost_before_ns; }
 
@@ -169,7 +170,6 @@ static void on_answer(struct raft_watch *w, const struct raft_trace_id *id, cons
                       : v->config_committed && !raft_config_joint(c) ? voters / 2 + 1
                                                                      : 0;
     bool all = c->acks != RAFT_ACKS_IN_SYNC || (in_sync_copies == in_sync && in_sync >= c->acks_least);
-    w->answers += c->acks != RAFT_ACKS_MAJORITY;
     if (c->acks == RAFT_ACKS_LEADER) {
         struct group *g = group_of(w, id->group_id);
         if ((uintptr_t)map_get(&w->durable, id->replica_id) >= index) wanted = 0;
@@ -180,6 +180,10 @@ static void on_answer(struct raft_watch *w, const struct raft_trace_id *id, cons
             g->promised_ns = now_ns;
         }
     }
+    ASSERT(c->acks < ACKS_KINDS);
+    w->answers.checked[c->acks]++;
+    w->answers.too_few[c->acks] += copies < wanted || !all;
+    w->answers.not_all_in_sync[c->acks] += in_sync_copies != in_sync;
     if ((copies >= wanted && all) || w->finding[0] != 0) return;
     snprintf(w->finding, sizeof w->finding,
              "group %" PRIu64 ": replica %" PRIu64 " answers for entry %" PRIu64

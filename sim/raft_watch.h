@@ -20,7 +20,15 @@ struct raft_watch *raft_watch_new(void);
 const char *raft_watch_event(struct raft_watch *w, const struct raft *r, enum raft_trace_kind kind,
                              const struct raft_message *m, uint64_t now_ns);
 uint64_t raft_watch_commits(const struct raft_watch *w); /* entries that were seen to commit */
-uint64_t raft_watch_answers(const struct raft_watch *w); /* answers that had to wait for more disks than a majority's */
+
+/* Answers to clients, by enum raft_acks. */
+enum { ACKS_KINDS = RAFT_ACKS_LEADER + 1 };
+struct raft_answers {
+    uint64_t checked[ACKS_KINDS];
+    uint64_t too_few[ACKS_KINDS];         /* fewer disks had the entry than promised: a finding */
+    uint64_t not_all_in_sync[ACKS_KINDS]; /* … than RAFT_ACKS_IN_SYNC would promise */
+};
+const struct raft_answers *raft_watch_answers(const struct raft_watch *w);
 
 /* Of asynchronous tables: entries that clients were told of, and others took their places. */
 uint64_t raft_watch_lost(const struct raft_watch *w);
