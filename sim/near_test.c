@@ -4,15 +4,15 @@
 
 enum { PARTITION = 2 };
 
-/* Does the leader answer a strong read at once? The engine's twin says at times that a row is not in memory: so it is asked often. */
-static bool answers(struct rig *g, unsigned node, struct bytes body)
+/* Does the replica answer a read at once? The engine's twin says at times that a row is not in memory: so it is asked often. */
+static bool answers(struct rig *g, unsigned node, struct bytes body, struct consistency *c)
 {
     struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_EXISTS, .flags = OP_READ, .body = body};
     struct buf out = {0};
     bool read = false;
     for (unsigned i = 0; i < 20 && !read; i++) {
         world_enter(g->c->servers[node].machine);
-        read = replica_read_now(host_replica(host_of(g, node), PARTITION), &op, &(struct consistency){0}, &out);
+        read = replica_read_now(host_replica(host_of(g, node), PARTITION), &op, c, &out);
         world_leave(g->w);
         if (!read) world_run(g->w, NS_PER_MS);
     }
@@ -29,7 +29,7 @@ static bool leader_is_not_behind(uint64_t seed)
     unsigned leader = leader_of(&g, PARTITION), follower = (leader + 1) % g.c->count;
     struct replica *r = host_replica(host_of(&g, leader), PARTITION);
     kv_build_keys(&read.body, &key, 1);
-    assert_true(answers(&g, leader, buf_view(&read.body)));
+    assert_true(answers(&g, leader, buf_view(&read.body), &(struct consistency){0}));
     r->installing = true; /* nothing is applied meanwhile */
     give_set(&g, leader, PARTITION, &write, "seen", LEVEL_STRONG);
     world_run(g.w, 200 * NS_PER_MS);
@@ -38,7 +38,10 @@ static bool leader_is_not_behind(uint64_t seed)
     world_run(g.w, 100 * NS_PER_MS);
     assert_true(read.answer.done);
     assert_int_equal(read.answer.number, 1);
-    bool behind = answers(&g, leader, buf_view(&read.body));
+    bool behind = answers(&g, leader, buf_view(&read.body), &(struct consistency){0});
+    struct consistency session = {.level.kind = LEVEL_SESSION, .after = r->applied_ts + 1};
+    r->nears_term = 0; /* the token alone has to hold it back */
+    assert_false(answers(&g, leader, buf_view(&read.body), &session));
     r->installing = false;
     bool good = ends_well(&g) && !behind;
     given_deinit(&write);
@@ -55,8 +58,28 @@ static void test_leader_is_not_behind_its_followers(void **state)
 #endif
 }
 
+/* A token from another partition is newer than this one's last entry. */
+static void test_quiet_partition_does_not_raise_a_token(void **state)
+{
+    struct rig g;
+    struct buf body = {0};
+    struct bytes key = BYTES_LIT("seen");
+    rig_init(&g, 1, 500 * NS_PER_MS, 60);
+    world_run(g.w, NS_PER_S);
+    kv_build_keys(&body, &key, 1);
+    hlc_t token = host_replica(host_of(&g, leader_of(&g, PARTITION)), PARTITION)->applied_ts + 1;
+    for (unsigned node = 0; node < g.c->count; node++) {
+        struct consistency c = {.level.kind = LEVEL_SESSION, .after = token};
+        assert_true(answers(&g, node, buf_view(&body), &c));
+        assert_true(c.got.ts <= token);
+    }
+    buf_deinit(&body);
+    rig_deinit(&g);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_leader_is_not_behind_its_followers)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_leader_is_not_behind_its_followers),
+                                       cmocka_unit_test(test_quiet_partition_does_not_raise_a_token)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

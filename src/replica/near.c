@@ -232,6 +232,16 @@ void near_on_answer(struct host *h, const struct mesh_frame *f)
 
 /* ---- reads ---- */
 
+/* A session's token rises to the timestamp of its read. Were that the proof's, it would outdate the proofs of all other partitions,
+ * whose renewal would outdate this one, and so on without any write. So it gets the oldest timestamp at which the rows were as they
+ * are; but keys that expire change without an entry. */
+static hlc_t read_at(struct replica *r, const struct consistency *c, hlc_t complete)
+{
+    bool has_token = c->level.kind == LEVEL_SESSION || c->level.kind == LEVEL_MONOTONIC;
+    if (!has_token || r->counters.expires != 0) return complete;
+    return MAX(ahead_ts(r), c->after);
+}
+
 /* May the rows answer this as they are? If so, what the receipt says is filled in. */
 bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
 {
@@ -252,7 +262,7 @@ bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
     c->got = (struct receipt){.level = lies ? LEVEL_STRONG : c->level.kind,
                               .follower = !replica_leads(r),
                               .node_id = r->host->options.node_id,
-                              .ts = complete,
+                              .ts = read_at(r, c, complete),
                               .stale_ns = age};
     return true;
 }

@@ -573,10 +573,10 @@ static bool run_now(struct replica *r, const struct op *op, hlc_t ts, struct buf
 static bool applied_enough(const struct replica *r, hlc_t after)
 {
     struct raft_view view;
-    if (ahead_ts(r) < after) return false;
-    if (r->nears_term == 0 || MUTATION("leader_behind_followers")) return true;
+    bool seen_newer = ahead_ts(r) < after; /* mostly in another partition; but nobody has seen more than is committed */
+    if (!seen_newer && (r->nears_term == 0 || MUTATION("leader_behind_followers"))) return true;
     raft_view(r->raft, &view);
-    return r->nears_term != view.term || ahead_index(r) >= view.commit;
+    return (!seen_newer && r->nears_term != view.term) || ahead_index(r) >= view.commit;
 }
 
 /* *out_began, *out_ended: the clock as it was read before and after the answer was made. */
