@@ -437,6 +437,18 @@ if start --data doors --stores 1 --partitions 2 --retention 1h; then
     answers ' 400 .*say which' GET /api/key
     answers ' 400 ' GET '/api/key?key=city&consistency=best'
     answers ' 404 .*no such table' GET '/api/key?key=city&table=nobody'
+    for conflicts in lww paxos; do
+        says '' table create $conflicts --replication multi --replicas 1 --conflicts $conflicts --address "$at"
+        exec 9<>"/dev/tcp/127.0.0.1/$port"
+        printf 'TABLE USE %s\r\nSET city Bergen\r\nQUIT\r\n' $conflicts >&9
+        timeout 30 cat <&9 >/dev/null
+        exec 9>&-
+        streams ' 200 .*Cairn-Receipt: .*node=1; role=coordinator; .*Bergen' "/api/key?key=city&table=$conflicts"
+        streams ' 404 .*Cairn-Receipt: .*there is no such key' "/api/key?key=nothing&table=$conflicts"
+    done
+    streams ' 200 .*Cairn-Receipt: asked=all; got=all; .*Bergen' '/api/key?key=city&table=lww&consistency=all'
+    answers ' 409 ' GET '/api/key?key=city&table=lww&consistency=two'
+    answers " 409 .*can't promise strong" GET '/api/key?key=city&table=lww&consistency=strong'
 
     # A client that comes back says the last id it saw, and gets what came after it: once, and nothing else.
     for _ in $(seq 100); do # a new table keeps history after a moment

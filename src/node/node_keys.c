@@ -6,6 +6,8 @@
 #include "model/kv_build.h"
 #include "model/result.h"
 #include "node/node_pages.h"
+#include "session/multi.h"
+#include "session/multi_value.h"
 
 #define KEY_MAX 4096
 
@@ -13,36 +15,66 @@ struct key_read {
     struct request request;
     struct http_exchange *exchange;
     struct level asked;
+    struct multi *multi;            /* of a multi table that merges, … */
+    enum table_conflicts conflicts; /* … and its policy */
 };
 
-static void put_receipt(const struct key_read *k)
+static void answer_result(const struct key_read *k, struct bytes result, struct receipt got)
 {
-    char text[200];
-    receipt_show(&k->request.consistency.got, &k->asked, text, sizeof text);
+    struct reader in = reader_of(result);
+    struct result v = {0};
+    char text[300];
+    receipt_show(&got, &k->asked, text, sizeof text);
     http_header(k->exchange, "Cairn-Receipt", text);
+    if (!result_next(&in, &v) || v.tag == 'e') {
+        snprintf(text, sizeof text, "%.*s", (int)MIN(v.bytes.n, sizeof text - 1), (const char *)v.bytes.p);
+        answer_error(k->exchange, 409, text);
+    } else if (v.tag != 'b') {
+        answer_error(k->exchange, 404, "there is no such key");
+    } else {
+        http_answer(k->exchange, 200, "application/octet-stream", v.bytes);
+    }
 }
 
 static void key_answered(struct request *r)
 {
     struct key_read *k = CONTAINER_OF(r, struct key_read, request);
-    struct reader in = reader_of(r->result);
-    struct result v = {0};
-    char text[300];
     buf_deinit(&r->body);
-    if (r->status != ST_OK) {
-        answer_error(k->exchange, 503, r->err.text);
-    } else if (!result_next(&in, &v) || v.tag == 'e') {
-        snprintf(text, sizeof text, "%.*s", (int)MIN(v.bytes.n, sizeof text - 1), (const char *)v.bytes.p);
-        put_receipt(k);
-        answer_error(k->exchange, 409, text);
-    } else if (v.tag != 'b') {
-        put_receipt(k);
-        answer_error(k->exchange, 404, "there is no such key");
-    } else {
-        put_receipt(k);
-        http_answer(k->exchange, 200, "application/octet-stream", v.bytes);
-    }
+    if (r->status != ST_OK) answer_error(k->exchange, 503, r->err.text);
+    else answer_result(k, r->result, r->consistency.got);
     mem_free(k);
+}
+
+static void key_merged(void *ctx, const struct multi_answer *a)
+{
+    struct key_read *k = ctx;
+    struct buf result = {0};
+    if (a->refused || a->status != ST_OK) {
+        answer_error(k->exchange, a->refused ? 409 : 503, a->text);
+    } else {
+        multi_value_get(a->value, k->conflicts, &result);
+        answer_result(k, buf_view(&result), multi_receipt(k->multi, &k->asked, a));
+    }
+    buf_deinit(&result);
+    mem_free(k);
+}
+
+static void read_merged(struct shard *s, struct http_exchange *x, const struct catalog_table *t, struct bytes key,
+                        struct level asked)
+{
+    struct multi *m = resp_door_multi(s->resp);
+    struct quorum quorum = level_quorum(&asked);
+    struct error err = {0};
+    enum status st = key.n != 0 ? multi_check(m, t->id, key, &quorum, &err)
+                                : error_set(&err, ST_INVALID, "the empty key of a multi table is reserved");
+    if (st != ST_OK) {
+        answer_error(x, st == ST_INVALID ? 409 : 503, err.text);
+        return;
+    }
+    struct key_read *k = mem_alloc(sizeof *k);
+    *k = (struct key_read){
+        .exchange = x, .asked = asked, .multi = m, .conflicts = (enum table_conflicts)t->is.conflicts};
+    multi_read(m, t->id, key, &quorum, key_merged, k);
 }
 
 void key_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
@@ -66,10 +98,17 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
         answer_error(x, 400, err.text);
         return;
     }
-    if (is_dealt(t->is.by) || level_given(definition_replication(&t->is), &asked, &err) != ST_OK) {
-        answer_error(x, 409,
-                     is_dealt(t->is.by) ? "keys of this table lie in several partitions: ask by Redis's protocol"
-                                        : err.text);
+    if (level_given(definition_replication(&t->is), &asked, &err) != ST_OK) {
+        answer_error(x, 409, err.text);
+        return;
+    }
+    struct partitioner by = definition_keys_by(&t->is);
+    if (by.kind == EVERYWHERE) {
+        read_merged(s, x, t, bytes_str(key), asked);
+        return;
+    }
+    if (is_dealt(by)) {
+        answer_error(x, 409, "keys of this table lie in several partitions: ask by Redis's protocol");
         return;
     }
     struct key_read *k = mem_zalloc(sizeof *k);
@@ -81,7 +120,7 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
                                   .op_flags = OP_READ,
                                   .consistency = {.level = asked},
                                   .done = key_answered};
-    place_of(t->is.by, bytes_str(key), &k->request.at);
+    place_of(by, bytes_str(key), &k->request.at);
     kv_build_key(&k->request.body, bytes_str(key));
     gate_submit(s->gate, &k->request);
 }

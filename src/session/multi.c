@@ -604,6 +604,16 @@ void multi_free(struct multi *m)
     mem_free(m);
 }
 
+struct receipt multi_receipt(const struct multi *m, const struct level *asked, const struct multi_answer *a)
+{
+    return (struct receipt){.level = asked->kind,
+                            .coordinator = true,
+                            .copies = (uint8_t)a->copies,
+                            .node_id = gate_self(m->gate),
+                            .ts = a->ts,
+                            .stale_ns = UINT64_MAX};
+}
+
 size_t multi_busy(const struct multi *m) { return m->running; }
 
 void multi_stats(const struct multi *m, struct multi_stats *out)

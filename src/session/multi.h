@@ -19,6 +19,7 @@
 #include "model/crdt.h"
 #include "model/kv_build.h"
 #include "session/multi_set.h"
+#include "table/level.h"
 #include "table/quorum.h"
 
 struct multi;
@@ -49,6 +50,9 @@ enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const
 void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, multi_done done, void *ctx);
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
                  const struct quorum *q, multi_done done, void *ctx);
+
+struct receipt multi_receipt(const struct multi *m, const struct level *asked,
+                             const struct multi_answer *a); /* of ST_OK */
 
 /* Makes these replicas (a bit each) of a current set equal in one key. ST_OK: each has what any of them had. */
 void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,

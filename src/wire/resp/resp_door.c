@@ -182,3 +182,5 @@ size_t resp_door_busy(const struct resp_door *d)
     return busy;
 }
 void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out) { *out = d->stats; }
+
+struct multi *resp_door_multi(struct resp_door *d) { return d->multi; }

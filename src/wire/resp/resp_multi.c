@@ -5,13 +5,13 @@
 #include "base/mem.h"
 #include "model/catalog.h"
 #include "session/multi.h"
+#include "session/multi_value.h"
 #include "wire/resp/cmd_door.h"
 #include "wire/resp/command_build.h"
 
 #define THERE_IS                                                                                                        \
     "GET, SET, GETSET, DEL and EXISTS of one key, INCR, INCRBY, DECR, DECRBY, SADD, SREM, SMEMBERS, SISMEMBER, SCARD, " \
     "HSET, HDEL, HGET, HGETALL, HLEN, SETBIT, GETBIT, SCAN, KEYS, DBSIZE, SIBLINGS, RESOLVE and CONFLICTS"
-#define WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define ERROR_MERGES                                                                                                    \
     "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one would be lost: " \
     "use INCR, SADD, HSET or SETBIT"
@@ -152,17 +152,10 @@ static void put_conflicts(struct bytes value, struct buf *out)
 
 static void put_value(const struct asked *a, struct bytes value, struct buf *out)
 {
-    struct crdt_entry e;
-    char text[24];
-    uint8_t kind = crdt_kind(value);
-    unsigned siblings = crdt_count(value, CRDT_VALUE);
-    if (kind == 0) resp_put_nil(out, a->cmd->proto);
-    else if (kind == CRDT_COUNT) resp_put_bulk(out, bytes_of(text, i64_to_text(crdt_total(value), text)));
-    else if (kind == CRDT_FLAG) resp_put_bulk(out, CRDT_FLAG_STRING);
-    else if (kind == CRDT_VALUE && siblings > 1 && a->conflicts == CONFLICTS_SIBLINGS)
-        resp_put_errorf(out, "CONFLICT %u values were written at once: SIBLINGS shows them", siblings);
-    else if (kind == CRDT_VALUE && crdt_newest(value, CRDT_VALUE, (struct bytes){0}, &e)) resp_put_bulk(out, e.value);
-    else resp_put_errorf(out, WRONGTYPE);
+    struct buf result = {0};
+    multi_value_get(value, (enum table_conflicts)a->conflicts, &result);
+    resp_put_result(out, a->cmd->proto, buf_view(&result));
+    buf_deinit(&result);
 }
 
 static void put_reply(const struct asked *a, const struct multi_answer *got, struct buf *out)
@@ -173,7 +166,7 @@ static void put_reply(const struct asked *a, const struct multi_answer *got, str
     uint8_t kind = crdt_kind(got->value);
     bool of_elements = rule->answer >= HAS && rule->answer <= FIELD;
     if (of_elements && kind != 0 && kind != rule->kind) {
-        resp_put_errorf(out, WRONGTYPE);
+        resp_put_errorf(out, MULTI_WRONGTYPE);
         return;
     }
     switch ((enum answer)rule->answer) {
@@ -211,13 +204,7 @@ static void end_receipt(struct asked *a, const struct multi_answer *got)
     struct resp_receipt *is = &cmd->receipt;
     is->write = a->writes;
     is->asked = a->level;
-    if (got->status == ST_OK && !got->refused)
-        is->got = (struct receipt){.level = a->level.kind,
-                                   .coordinator = true,
-                                   .copies = (uint8_t)got->copies,
-                                   .node_id = gate_self(cmd->door->gate),
-                                   .ts = got->ts,
-                                   .stale_ns = UINT64_MAX};
+    if (got->status == ST_OK && !got->refused) is->got = multi_receipt(a->multi, &a->level, got);
     resp_receipt_end(cmd->conn, is, cmd->proto, &cmd->reply);
 }
 
@@ -359,7 +346,12 @@ static bool check(struct resp_conn *c, const struct rule *rule, const struct byt
                   uint64_t *out_number)
 {
     struct buf *out = resp_conn_out(c);
-    if (rule == NULL)
+    if (command_word(argv[0], "once") || command_word(argv[0], "outcome"))
+        resp_put_errorf(
+            out,
+            "ERR not executed: replicas of this table take writes without agreeing, so two of them could each execute "
+            "the same id: use a table with conflicts paxos");
+    else if (rule == NULL)
         resp_put_errorf(out,
                         "ERR not executed: this is a multi table, whose replicas all take writes, and it has " THERE_IS
                         ". Conditional writes are for tables with conflicts paxos");
