@@ -186,7 +186,9 @@ static unsigned first_step(const struct client *c, struct buf *b)
         command(b, 1, "EXEC", NULL, NULL, NULL, NULL);
         return 4;
     case SIM_INCR_FLOAT:
+        id_text(id, c);
         if (r->hash) command(b, 4, "HINCRBYFLOAT", hash, "a", "3", NULL);
+        else if (c->has_id) buf_printf(b, "ONCE %s 1m INCRBYFLOAT %s 3\r\n", id, a);
         else command(b, 3, "INCRBYFLOAT", a, "3", NULL, NULL);
         return 1;
     case SIM_SET_NX:
@@ -650,7 +652,7 @@ static void start_op(struct client *c)
     c->phase = FIRST;
     c->sent = c->answered = false;
     c->asked = 0;
-    c->has_id = c->op.op == SIM_INCR && !c->op.hash &&
+    c->has_id = (c->op.op == SIM_INCR || c->op.op == SIM_INCR_FLOAT) && !c->op.hash &&
                 c->op.arg / SIM_VALUE_STEP % 8 == 0; /* ids are keys, and many keys are split */
     env_timer_start(&c->timeout, all->options.timeout_ns);
     if (c->stream != NULL && rng_chance(&all->rng, 50)) drop_connection(c); /* another node now and then */

@@ -233,7 +233,9 @@ enum status kv_error(struct kv_run *run, const char *text)
     return ST_OK;
 }
 
-/* Calls each with an op's sub-ops (MULTI, EFFECT, IF_THEN); stops at what is malformed. */
+#define DEPTH_MAX 3 /* of sub-ops: in an EFFECT or IF_THEN, in a MULTI, in a ONCE */
+
+/* Calls each with an op's sub-ops (ONCE, MULTI, EFFECT, IF_THEN); stops at what is malformed. */
 static void each_sub_op(const struct op *op, void (*each)(void *ctx, const struct op *sub), void *ctx)
 {
     struct reader r = reader_of(op->body);
@@ -260,7 +262,7 @@ static void each_sub_op(const struct op *op, void (*each)(void *ctx, const struc
 
 struct sum_ctx {
     uint64_t sum;
-    bool inner; /* of an op within a MULTI */
+    unsigned depth;
 };
 
 static uint64_t timestamps(const struct op *op, unsigned depth);
@@ -268,7 +270,7 @@ static uint64_t timestamps(const struct op *op, unsigned depth);
 static void sum_each(void *ctx, const struct op *sub)
 {
     struct sum_ctx *c = ctx;
-    c->sum += timestamps(sub, c->inner ? 2 : 1);
+    c->sum += timestamps(sub, c->depth);
 }
 
 /* How many incarnations an op can make, at least 1. A body of n bytes names at most n keys. */
@@ -294,8 +296,8 @@ static uint64_t timestamps(const struct op *op, unsigned depth)
     case KV_IF_THEN:
     case KV_ONCE:
     case KV_EFFECT: {
-        if (depth == 2 || (depth == 1 && op->opcode == KV_MULTI)) return 1;
-        struct sum_ctx c = {.inner = depth == 1};
+        if (depth == DEPTH_MAX) return 1;
+        struct sum_ctx c = {.depth = depth + 1};
         each_sub_op(op, sum_each, &c);
         return MAX(c.sum, 1);
     }
@@ -372,7 +374,7 @@ static void keys_of(void *ctx, const struct op *op)
         }
     } /* fall through */
     case KEYS_EFFECT:
-        if (c->depth == 2) break;
+        if (c->depth == DEPTH_MAX) break;
         c->depth++;
         each_sub_op(op, keys_of, c);
         c->depth--;
@@ -570,7 +572,7 @@ static void reads_elements(void *ctx, const struct op *op)
     case KV_IF_THEN:
     case KV_ONCE:
     case KV_EFFECT:
-        if (c->depth == 2) break;
+        if (c->depth == DEPTH_MAX) break;
         c->depth++;
         each_sub_op(op, reads_elements, c);
         c->depth--;

@@ -415,6 +415,15 @@ bool kv_may_share(uint16_t opcode, struct bytes op_body)
 bool kv_watches(const struct op *op)
 {
     struct reader r = reader_of(op->body);
+    struct op inner;
+    if (op->opcode == KV_ONCE) {
+        reader_varint(&r);
+        reader_lp(&r);
+        reader_u64(&r);
+        if (reader_varint(&r) != 1 || !op_decode(reader_lp(&r), &inner)) return false;
+        op = &inner;
+        r = reader_of(inner.body);
+    }
     return op->opcode == KV_MULTI && reader_varint(&r) != 0;
 }
 

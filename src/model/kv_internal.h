@@ -312,6 +312,9 @@ enum status kv_op_flush(struct kv_run *run);
 enum status kv_op_multi(struct kv_run *run);
 enum status kv_op_effect(struct kv_run *run);
 enum status kv_op_once(struct kv_run *run);
+enum status kv_evaluate_once(struct kv_run *run, struct buf *out_op); /* or a result in run->out, and no op */
+/* The plain op that takes the place of a sub-op. If that does nothing but answer, out_result has the answer. Both are empty before. */
+enum status kv_evaluate_nested(struct kv_run *run, const struct op *sub, struct buf *out_op, struct buf *out_result);
 enum status kv_op_outcome(struct kv_run *run);
 enum status kv_op_clean(struct kv_run *run);
 enum status kv_op_expire_sweep(struct kv_run *run);

@@ -90,7 +90,6 @@ enum status kv_op_multi(struct kv_run *run)
 {
     struct branches branches;
     bool met, malformed;
-    if (run->nested) return kv_malformed(run);
     enum status st = take_watches(run, &met, &malformed);
     if (st != ST_OK) return st;
     uint64_t count = reader_varint(&run->body);
@@ -186,12 +185,6 @@ static enum status evaluate_if_then(struct kv_run *run, struct buf *out_op, stru
     return ST_OK;
 }
 
-static enum status evaluate_plain(struct kv_run *run, struct buf *out_op, struct buf *out_result)
-{
-    return run->op->opcode == KV_IF_THEN ? evaluate_if_then(run, out_op, out_result)
-                                         : kv_evaluate_one(run, out_op, out_result);
-}
-
 /* An op that does nothing but answer that. */
 static void put_answer(struct kv_run *run, struct bytes result, struct buf *out)
 {
@@ -199,19 +192,6 @@ static void put_answer(struct kv_run *run, struct bytes result, struct buf *out)
     buf_put_lp(effect, result);
     buf_put_varint(effect, 0);
     op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = KV_EFFECT, .body = buf_view(effect)}, out);
-}
-
-/* A sub-op that is to be evaluated: appends the op that takes its place in the MULTI. */
-static enum status evaluate_sub_op(struct kv_run *run, const struct op *sub, struct buf *out)
-{
-    struct kv_run one;
-    struct buf *result = kv_temp(run);
-    kv_run_init(&one, sub, run->view, run->made, result);
-    one.nested = true;
-    enum status st = evaluate_plain(&one, out, result);
-    kv_run_deinit(&one);
-    if (st == ST_OK && out->n == 0) put_answer(run, buf_view(result), out); /* an error, most likely */
-    return st;
 }
 
 /* Runs the MULTI on the leader's overlay, and writes it again with the evaluated ops in the place of what they came from.
@@ -257,7 +237,7 @@ static enum status evaluate_multi(struct kv_run *run, struct buf *out_op, struct
             continue;
         }
         if (sub.flags & OP_EVALUATE) {
-            st = evaluate_sub_op(run, &sub, encoded);
+            st = kv_evaluate_nested(run, &sub, encoded, ignored);
             if (st != ST_OK) return st;
             bool ok = op_decode(buf_view(encoded), &sub);
             ASSERT(ok);
@@ -270,6 +250,27 @@ static enum status evaluate_multi(struct kv_run *run, struct buf *out_op, struct
     }
     op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = KV_MULTI, .body = buf_view(body)}, out_op);
     return ST_OK;
+}
+
+static enum status evaluate(struct kv_run *run, struct buf *out_op)
+{
+    switch (run->op->opcode) {
+    case KV_ONCE: return kv_evaluate_once(run, out_op);
+    case KV_MULTI: return evaluate_multi(run, out_op, run->out);
+    case KV_IF_THEN: return evaluate_if_then(run, out_op, run->out);
+    default: return kv_evaluate_one(run, out_op, run->out);
+    }
+}
+
+enum status kv_evaluate_nested(struct kv_run *run, const struct op *sub, struct buf *out_op, struct buf *out_result)
+{
+    struct kv_run one;
+    kv_run_init(&one, sub, run->view, run->made, out_result);
+    one.nested = true;
+    enum status st = evaluate(&one, out_op);
+    kv_run_deinit(&one);
+    if (st == ST_OK && out_op->n == 0) put_answer(run, buf_view(out_result), out_op); /* an error, most likely */
+    return st;
 }
 
 /* Whether it was applied before is known where the log is applied, and so is whether the partition serves again by then: if it does, the
@@ -292,8 +293,7 @@ enum status kv_evaluate(const struct op *op, struct op_view *view, struct buf *o
         return ST_OK;
     }
     kv_run_init(&run, op, view, &made, out_result);
-    enum status st = op->opcode == KV_MULTI ? evaluate_multi(&run, out_op, out_result)
-                                            : evaluate_plain(&run, out_op, out_result);
+    enum status st = evaluate(&run, out_op);
     kv_run_deinit(&run);
     if (st != ST_OK) buf_clear(out_op);
     return st;

@@ -49,46 +49,85 @@ static enum status answer_outcome(struct kv_run *run, const struct kv_key *id)
     return ST_OK;
 }
 
-static bool take_op(struct reader *r, uint64_t count, struct op *out)
+/* The body of a ONCE. */
+struct once {
+    struct bytes id;
+    uint64_t ttl_ms;
+    bool closes; /* it has no op */
+    struct op op;
+};
+
+static bool take_once(struct kv_run *run, struct once *out)
 {
-    if (count == 0) return true;
-    struct bytes encoded = reader_lp(r);
-    return count == 1 && !r->failed && op_decode(encoded, out) &&
-           (out->flags & (OP_HAS_ID | OP_PLACED | OP_EVALUATE)) == 0 && out->opcode != KV_MULTI &&
-           out->opcode != KV_EFFECT && out->opcode != KV_ONCE;
+    struct reader *r = &run->body;
+    *out = (struct once){0};
+    uint64_t ids = reader_varint(r);
+    out->id = reader_lp(r);
+    out->ttl_ms = reader_u64(r);
+    uint64_t count = reader_varint(r);
+    out->closes = count == 0;
+    if (run->nested || ids != 1 || out->ttl_ms == 0 || out->ttl_ms > KV_ONCE_MS_MAX || count > 1) return false;
+    if (!out->closes && !op_decode(reader_lp(r), &out->op)) return false;
+    return reader_done(r) && (out->op.flags & (OP_HAS_ID | OP_PLACED)) == 0 && out->op.opcode != KV_ONCE;
+}
+
+/* A transaction that WATCH or IF kept from running leaves its id open: the client's next attempt has the same one. */
+static bool aborted(const struct op *op, struct bytes result)
+{
+    struct reader r = reader_of(result);
+    struct result head;
+    return op->opcode == KV_MULTI && result_next(&r, &head) && head.tag == 'N';
+}
+
+/* The same ONCE around what its op comes to. The id is among the rows read, so it is evaluated again if another attempt gets ahead. */
+enum status kv_evaluate_once(struct kv_run *run, struct buf *out_op)
+{
+    struct kv_key id;
+    struct once once;
+    if (!take_once(run, &once) || !(once.op.flags & OP_EVALUATE)) return kv_malformed(run);
+    if (once.op.semantics > OP_SEMANTICS) return ST_VERSION;
+    enum status st = kv_open(run, &id, once.id);
+    if (st != ST_OK) return st;
+    if (id.head.type != KV_NONE && !MUTATION("once_forgets")) return answer_again(run, &id);
+    struct buf *plain = kv_temp(run), *result = kv_temp(run), *body = kv_temp(run);
+    st = kv_evaluate_nested(run, &once.op, plain, result);
+    if (st != ST_OK) return st;
+    if (aborted(&once.op, buf_view(result))) {
+        result_nil_array(run->out);
+        return ST_OK;
+    }
+    kv_build_multi(body, &(struct kv_watch){once.id, once.ttl_ms}, 1, 1);
+    buf_put_lp(body, buf_view(plain));
+    op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = KV_ONCE, .body = buf_view(body)}, out_op);
+    return ST_OK;
 }
 
 enum status kv_op_once(struct kv_run *run)
 {
     struct kv_key id;
-    struct op op = {0};
+    struct once once;
     struct buf *kept = kv_temp(run);
     size_t before = run->out->n;
-    uint64_t ids = reader_varint(&run->body);
-    struct bytes name = reader_lp(&run->body);
-    uint64_t ttl_ms = reader_u64(&run->body), count = reader_varint(&run->body);
-    if (run->nested || ids != 1 || ttl_ms == 0 || ttl_ms > KV_ONCE_MS_MAX || !take_op(&run->body, count, &op) ||
-        !reader_done(&run->body))
-        return kv_malformed(run);
-    if (op.semantics > OP_SEMANTICS) return ST_VERSION;
-    enum status st = kv_open(run, &id, name);
+    if (!take_once(run, &once) || once.op.flags & OP_EVALUATE) return kv_malformed(run);
+    if (once.op.semantics > OP_SEMANTICS) return ST_VERSION;
+    enum status st = kv_open(run, &id, once.id);
     if (st != ST_OK) return st;
-    bool closes = count == 0;
     if (id.head.type != KV_NONE && !MUTATION("once_forgets"))
-        return closes ? answer_outcome(run, &id) : answer_again(run, &id);
+        return once.closes ? answer_outcome(run, &id) : answer_again(run, &id);
     buf_put_bytes(kept, BYTES_LIT(MARK));
-    if (!closes) {
-        st = kv_run_nested(run, &op, run->out);
+    if (!once.closes) {
+        st = kv_run_nested(run, &once.op, run->out);
         if (st != ST_OK) return st;
         struct bytes result = bytes_of(run->out->p + before, run->out->n - before);
+        if (aborted(&once.op, result)) return ST_OK;
         if (result.n <= RESULT_KEPT_MAX) buf_put_bytes(kept, result);
         else result_too_large(kept);
-        st = kv_open(run, &id, name); /* rows have changed */
+        st = kv_open(run, &id, once.id); /* rows have changed */
         if (st != ST_OK) return st;
     }
-    uint64_t expiry_ms = run->now_ms + ttl_ms;
+    uint64_t expiry_ms = run->now_ms + once.ttl_ms;
     kv_set_string_as(run, &id, buf_view(kept), KV_FORM_SET, &expiry_ms);
-    if (!closes) return ST_OK;
+    if (!once.closes) return ST_OK;
     result_array(run->out, 1);
     result_simple(run->out, BYTES_LIT("not executed"));
     return ST_OK;

@@ -207,7 +207,7 @@ BUILD(build_flush)
 
 /* ---- writes with an id ---- */
 
-static bool take_time(struct bytes text, uint64_t *out_ms)
+static bool parse_time(struct bytes text, uint64_t *out_ms)
 {
     char copy[32];
     uint64_t ns;
@@ -217,8 +217,9 @@ static bool take_time(struct bytes text, uint64_t *out_ms)
     return *out_ms != 0 && *out_ms <= KV_ONCE_MS_MAX;
 }
 
-static enum status fail_time(struct command_op *out)
+enum status command_once_time(struct command_op *out, struct bytes text, uint64_t *out_ms)
 {
+    if (parse_time(text, out_ms)) return ST_OK;
     return command_fail(out, "ERR for how long is its outcome to be kept? From 1ms to 9600h, as in 10m or 24h");
 }
 
@@ -237,15 +238,29 @@ static bool look_at_key(void *ctx, struct bytes key, bool read)
     return true;
 }
 
-/* ONCE id time command … */
+enum status command_once_fits(struct command_op *built, struct bytes id, struct bytes body)
+{
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = built->opcode, .flags = built->flags, .body = body};
+    struct once once = {.by = built->by, .id = id, .together = true};
+    op_keys(&op, look_at_key, &once);
+    if (once.own) return command_fail(built, "ERR the id is a key of its own, not one that the command writes");
+    if (once.together) return ST_OK;
+    return command_fail(built,
+                        "%s: the id is a key, too, and lies with the others, as {user7}pay-18 does with {user7}sum",
+                        command_cross_slot(built->by));
+}
+
+/* ONCE id time command …; without a command it is a transaction's (resp_txn.c). */
 BUILD(build_once)
 {
     uint64_t ms;
     struct buf body = {0};
+    if (argc < 5) return command_fail_arity(out, "once");
     const struct command *command = command_find(argv[3]);
-    if (!take_time(argv[2], &ms)) return fail_time(out);
+    if (command_once_time(out, argv[2], &ms) != ST_OK) return ST_INVALID;
     if (command == NULL || command->build == NULL || !(command->flags & COMMAND_WRITE) || command->scope == SCOPE_ALL ||
-        command->flags & (COMMAND_BLOCKING | COMMAND_IN_PARTS | COMMAND_NO_MULTI) || is_dealt(out->by))
+        command->flags & (COMMAND_BLOCKING | COMMAND_IN_PARTS | COMMAND_NO_MULTI) || command->build == build_once ||
+        is_dealt(out->by))
         return command_fail(out, "ERR ONCE is for commands that write keys which lie together, not for '%.*s'",
                             (int)MIN(argv[3].n, 128), (const char *)argv[3].p);
     size_t n = argc - 3;
@@ -254,26 +269,15 @@ BUILD(build_once)
     struct command_op op = *out;
     op.body = &body;
     enum status st = command->build(argv + 3, n, &op);
-    struct op is = {.semantics = OP_SEMANTICS, .opcode = op.opcode, .flags = op.flags, .body = buf_view(&body)};
-    struct once once = {.by = out->by, .id = argv[1], .together = true};
-    if (st == ST_OK) op_keys(&is, look_at_key, &once);
-    if (st != ST_OK) {
-        /* its error is written */
-    } else if (op.flags & OP_EVALUATE || op.flags & OP_READ) {
-        st = command_fail(out, "ERR '%s' can't have an id: %s", command->name,
-                          op.flags & OP_READ ? "it changes nothing" : "its result is computed before it is logged");
-    } else if (once.own) {
-        st = command_fail(out, "ERR the id is a key of its own, not one that the command writes");
-    } else if (!once.together) {
-        st = command_fail(out,
-                          "%s: the id is a key, too, and lies with the others, as {user7}pay-18 does with {user7}sum",
-                          command_cross_slot(out->by));
-    } else {
+    if (st == ST_OK && op.flags & OP_READ)
+        st = command_fail(out, "ERR '%s' can't have an id: it changes nothing", command->name);
+    if (st == ST_OK) st = command_once_fits(&op, argv[1], buf_view(&body));
+    if (st == ST_OK) {
         kv_build_multi(out->body, &(struct kv_watch){argv[1], ms}, 1, 1);
         kv_build_multi_op(out->body, op.opcode, op.flags, buf_view(&body));
     }
     buf_deinit(&body);
-    return st == ST_OK ? command_is(out, KV_ONCE, 0) : st;
+    return st == ST_OK ? command_is(out, KV_ONCE, op.flags & OP_EVALUATE) : st;
 }
 
 /* OUTCOME id [CLOSE time] */
@@ -286,7 +290,7 @@ BUILD(build_outcome)
     }
     if (argc != 4 || !command_word(argv[2], "close"))
         return command_fail(out, "ERR say OUTCOME id, or OUTCOME id CLOSE time");
-    if (!take_time(argv[3], &ms)) return fail_time(out);
+    if (command_once_time(out, argv[3], &ms) != ST_OK) return ST_INVALID;
     kv_build_multi(out->body, &(struct kv_watch){argv[1], ms}, 1, 0);
     return command_is(out, KV_ONCE, 0);
 }
@@ -306,7 +310,7 @@ const struct command commands_key[] = {
     {"object|freq", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_freq},
     {"object|idletime", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_idletime},
     {"object|refcount", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_refcount},
-    {"once", -5, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_RANDOM | COMMAND_NO_MULTI, 1, 1, 1, build_once},
+    {"once", -3, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_RANDOM, 1, 1, 1, build_once},
     {"outcome", -2, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_NO_MULTI, 1, 1, 1, build_outcome},
     {"persist", 2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_persist},
     {"pexpire", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_pexpire},

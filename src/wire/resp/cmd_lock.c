@@ -89,7 +89,8 @@ static enum status build_then(const struct bytes *argv, size_t argc, struct byte
         buf_put(out->error, refusal.p + 1, refusal.n - 3);
         st = ST_INVALID;
     } else if (command->scope == SCOPE_DOOR || command->scope == SCOPE_ALL ||
-               command->flags & (COMMAND_APART | COMMAND_NO_MULTI | COMMAND_NO_KEY) || command->build == build_if) {
+               command->flags & (COMMAND_APART | COMMAND_NO_MULTI | COMMAND_NO_KEY) || command->build == build_if ||
+               strcmp(command->name, "once") == 0) {
         st = command_fail(out, "ERR '%s' can't stand behind THEN", command->name);
     } else if (resp_command_keys(command, argv, argc, &first, &last, &step)) {
         for (size_t i = first; i <= last && st == ST_OK; i += step)

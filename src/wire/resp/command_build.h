@@ -52,6 +52,10 @@ bool command_stream_id(struct bytes text, struct kv_id *out);
 enum status command_i64(struct command_op *out, struct bytes arg, int64_t *value);
 static inline bool command_word(struct bytes arg, const char *lower) { return bytes_equal_nocase(arg, lower); }
 
+/* ONCE: for how long its outcome is kept, and whether the op that was built may have that id. */
+enum status command_once_time(struct command_op *out, struct bytes text, uint64_t *out_ms);
+enum status command_once_fits(struct command_op *built, struct bytes id, struct bytes body);
+
 /* Is it a number for INCRBYFLOAT? */
 bool command_float_valid(struct bytes arg, bool *out_infinite);
 

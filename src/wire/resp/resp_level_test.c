@@ -1,4 +1,4 @@
-/* resp_level_test.c - CONSISTENCY, AT and SESSION: which level a request is sent with, and what its session has seen.
+/* resp_level_test.c - CONSISTENCY, AT, SESSION and ONCE: which level a request is sent with, what its session has seen, and ids.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -248,14 +248,53 @@ static void test_receipts(void **state)
     fake_stream_free(s);
 }
 
+/* Sends the commands between MULTI and EXEC; `expected` is EXEC's reply. */
+static void transact(struct bed *b, struct fake_stream *s, const char *commands, const char *expected)
+{
+    ask(s, "MULTI\r\n", "+OK\r\n");
+    say(s, commands);
+    fake_settle(&b->env);
+    buf_clear(&s->sent);
+    ask_all(b, s, "EXEC\r\n", expected);
+}
+
+static void test_transactions_with_an_id(void **state)
+{
+    static const char *const wrong[] = {"INCR {a}n\r\nONCE {a}9 1m\r\n", "ONCE {a}9 1m INCR {a}n\r\n",
+                                        "ONCE {a}9 soon\r\nINCR {a}n\r\n", "ONCE {b}9 1m\r\nINCR {a}n\r\n",
+                                        "ONCE {a}9 1m\r\nINCR {a}9\r\n"};
+    const char *whole = "ONCE {a}1 1m\r\nINCR {a}n\r\nINCR {a}n\r\n",
+               *evaluated = "ONCE {a}2 1m\r\nINCR {a}n\r\nHINCRBYFLOAT {a}h f 0.5\r\n";
+    struct bed b;
+    bed_init(&b, 2);
+    bed_open(&b);
+    struct fake_stream *s = client_new(&b);
+    for (int i = 0; i < 2; i++) { /* aborted: the id stays open */
+        ask_all(&b, s, "WATCH {a}w\r\nSET {a}w 1\r\n", "+OK\r\n+OK\r\n");
+        transact(&b, s, i == 0 ? whole : evaluated, "*-1\r\n");
+    }
+    for (int i = 0; i < 2; i++) {
+        transact(&b, s, whole, "*3\r\n+OK\r\n:1\r\n:2\r\n");
+        transact(&b, s, evaluated, "*3\r\n+OK\r\n:3\r\n$3\r\n0.5\r\n");
+    }
+    transact(&b, s, "ONCE {a}1 1m\r\nINCR {a}n\r\n", "-ERR not executed: another write has used this id\r\n");
+    ask_all(&b, s, "OUTCOME {a}3 CLOSE 1m\r\n", "*1\r\n+not executed\r\n");
+    transact(&b, s, "ONCE {a}3 1m\r\nINCRBYFLOAT {a}n 1\r\n", "-CLOSED not executed: OUTCOME has closed this id\r\n");
+    transact(&b, s, "ONCE {a}9 1m\r\nINCR {a}n\r\nFLUSHALL\r\n",
+             "-ERR not executed: a transaction with an id needs a command on keys, and can't flush\r\n");
+    for (size_t i = 0; i < ARRAY_COUNT(wrong); i++)
+        transact(&b, s, wrong[i], "-EXECABORT Transaction discarded because of previous errors.\r\n");
+    ask_all(&b, s, "GET {a}n\r\n", "$1\r\n3\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels),
-                                       cmocka_unit_test(test_several_slots),
-                                       cmocka_unit_test(test_weak_writes),
-                                       cmocka_unit_test(test_sessions),
-                                       cmocka_unit_test(test_receipts),
-                                       cmocka_unit_test(test_session_lost),
-                                       cmocka_unit_test(test_tokens_that_are_refused)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_levels),       cmocka_unit_test(test_several_slots),
+        cmocka_unit_test(test_weak_writes),  cmocka_unit_test(test_sessions),
+        cmocka_unit_test(test_receipts),     cmocka_unit_test(test_transactions_with_an_id),
+        cmocka_unit_test(test_session_lost), cmocka_unit_test(test_tokens_that_are_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

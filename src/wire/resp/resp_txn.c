@@ -36,6 +36,7 @@ struct resp_txn {
     struct point at; /* of the data commands so far */
     bool cross_slot; /* they lie in several places */
     bool spoiled;
+    uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
 };
 
 void resp_txn_begin(struct resp_conn *c, const struct bytes *argv, size_t argc)
@@ -108,6 +109,35 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     return true;
 }
 
+static struct bytes id_of(const struct resp_txn *t) { return bytes_of(t->bytes.p + t->queue[0].at, t->queue[0].n); }
+
+static void refuse_built(struct resp_conn *c, struct buf *error)
+{
+    c->txn->spoiled = true;
+    resp_put_error(resp_conn_out(c), buf_view(error));
+    buf_deinit(error);
+}
+
+/* ONCE id time. false: the error is written. */
+static bool take_id(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct resp_txn *t = c->txn;
+    struct buf error = {0};
+    struct command_op op = resp_conn_op(c, &t->bytes, &error);
+    uint64_t ms;
+    if (argc != 3 || t->count != 0) {
+        refuse(c, "ERR a transaction has one id for all of it: say ONCE id time as its first command");
+        return false;
+    }
+    if (command_once_time(&op, argv[2], &ms) != ST_OK) {
+        refuse_built(c, &error);
+        return false;
+    }
+    t->once_ms = ms;
+    buf_put_bytes(&t->bytes, argv[1]);
+    return true;
+}
+
 void resp_txn_queue(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct resp_txn *t = c->txn;
@@ -127,7 +157,10 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         refuse(c, "ERR not executed: the transaction is too large");
         return;
     }
-    if (q.op) {
+    if (strcmp(command->name, "once") == 0) {
+        if (!take_id(c, argv, argc)) return;
+        q.op = false;
+    } else if (q.op) {
         struct buf error = {0};
         struct command_op op = resp_conn_op(c, &t->bytes, &error);
         op.queued = true;
@@ -141,6 +174,10 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         } else if (misplaced(t, op.opcode) != NULL) { /* else what depends on it would be run all the same */
             buf_deinit(&error);
             refuse(c, misplaced(t, op.opcode));
+            return;
+        } else if (t->once_ms != 0 &&
+                   command_once_fits(&op, id_of(t), bytes_of(t->bytes.p + q.at, t->bytes.n - q.at)) != ST_OK) {
+            refuse_built(c, &error);
             return;
         } else {
             t->ifs += op.opcode == KV_IF;
@@ -200,6 +237,13 @@ static bool exec_part(struct resp_job *j, struct request *r)
     r->at = e->at;
     r->opcode = KV_MULTI;
     r->op_flags = e->evaluate ? OP_EVALUATE : 0;
+    if (e->txn.once_ms != 0) {
+        r->opcode = KV_ONCE;
+        kv_build_multi(&r->body, &(struct kv_watch){id_of(&e->txn), e->txn.once_ms}, 1, 1);
+        kv_build_multi_op(&r->body, KV_MULTI, r->op_flags, buf_view(&e->body));
+        buf_deinit(&e->body);
+        return true;
+    }
     r->body = e->body;
     e->body = (struct buf){0};
     return true;
@@ -217,6 +261,10 @@ static void exec_result(struct resp_job *j, size_t number, struct bytes encoded)
         buf_put(&e->results, r.p, reader_left(&r));
     } else { /* blocked, changed, too large: one reply for all */
         resp_put_result(&e->job.error, 2, encoded);
+        if (e->job.error.n != 0 && e->job.error.p[0] != '-') { /* the outcome that its id has */
+            buf_clear(&e->job.error);
+            resp_put_errorf(&e->job.error, "ERR not executed: another write has used this id");
+        }
         e->job.error.n -= MIN(e->job.error.n, 2); /* without "-" … CR LF */
         if (e->job.error.n != 0) buf_consume(&e->job.error, 1);
     }
@@ -229,6 +277,10 @@ static void exec_one(struct resp_conn *c, const struct resp_txn *t, size_t i, st
     struct bytes bytes = bytes_of(t->bytes.p + q->at, q->n);
     if (q->op) {
         if (!resp_put_result_from(out, c->proto, results)) resp_put_errorf(out, "ERR internal error: malformed result");
+        return;
+    }
+    if (i == 0 && t->once_ms != 0) {
+        resp_put_ok(out);
         return;
     }
     if (q->argc == 0) {
@@ -460,6 +512,8 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(out, "ERR not executed: what is watched is in another table");
     } else if (t->cross_slot || (watched && t->ops != 0 && !point_equal(&c->watch_at, &t->at))) {
         resp_put_errorf(out, "%s", command_cross_slot(c->by));
+    } else if (t->once_ms != 0 && (t->ops == 0 || t->flushed)) {
+        resp_put_errorf(out, "ERR not executed: a transaction with an id needs a command on keys, and can't flush");
     } else if (t->ops_after_flush && (t->ops_before_flush || watched)) {
         resp_put_errorf(
             out, "ERR not executed: in a transaction FLUSHALL and FLUSHDB go before its commands on keys or behind "
