@@ -64,7 +64,7 @@ static void test_quiet_partition_does_not_raise_a_token(void **state)
     struct rig g;
     struct buf body = {0};
     struct bytes key = BYTES_LIT("seen");
-    rig_init(&g, 1, 500 * NS_PER_MS, 60);
+    rig_init(&g, 1, 3600 * NS_PER_S, 60); /* its clients write nothing */
     world_run(g.w, NS_PER_S);
     kv_build_keys(&body, &key, 1);
     hlc_t token = host_replica(host_of(&g, leader_of(&g, PARTITION)), PARTITION)->applied_ts + 1;

@@ -183,6 +183,7 @@ static void test_flags(void **state)
     ask_all(&b, s, "at all getbit f 0\r\nat all get f\r\n", ":1\r\n$1\r\n\x80\r\n");
     ask_all(&b, s, "setbit f 0 0\r\nat all getbit f 0\r\nsetbit f 0 0\r\n", ":1\r\n:0\r\n:0\r\n");
     assert_answer(&b, s, "setbit f 1 1\r\n", "-ERR not executed", "use a set for more\r\n");
+    assert_answer(&b, s, "once {n}1 1m incr n\r\n", "-ERR not executed: replicas", "conflicts paxos\r\n");
     assert_answer(&b, s, "setbit f 0 2\r\n", "-ERR bit is not", "\r\n");
     assert_answer(&b, s, "incr f\r\ngetbit f 0\r\n", ":1\r\n-WRONGTYPE", "\r\n");
     end(&b, s);
