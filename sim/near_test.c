@@ -77,9 +77,34 @@ static void test_quiet_partition_does_not_raise_a_token(void **state)
     rig_deinit(&g);
 }
 
+/* A proof is as old as its question, so at least a round trip. */
+static bool age_includes_the_round_trip(uint64_t seed)
+{
+    struct rig g;
+    struct buf body = {0};
+    struct bytes key = BYTES_LIT("seen");
+    struct consistency c = {.level = {.kind = LEVEL_BOUNDED, .within_ns = NS_PER_S}};
+    rig_init(&g, seed, 3600 * NS_PER_S, 60);
+    net_options(g.w)->latency_ns = 5 * NS_PER_MS;
+    kv_build_keys(&body, &key, 1);
+    assert_true(answers(&g, (leader_of(&g, PARTITION) + 1) % g.c->count, buf_view(&body), &c));
+    buf_deinit(&body);
+    rig_deinit(&g);
+    return c.got.stale_ns >= 10 * NS_PER_MS;
+}
+
+static void test_age_of_a_proof(void **state)
+{
+    assert_true(age_includes_the_round_trip(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("bound_from_reply_time", age_includes_the_round_trip, 1));
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_leader_is_not_behind_its_followers),
-                                       cmocka_unit_test(test_quiet_partition_does_not_raise_a_token)};
+                                       cmocka_unit_test(test_quiet_partition_does_not_raise_a_token),
+                                       cmocka_unit_test(test_age_of_a_proof)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
