@@ -329,6 +329,19 @@ static struct catalog_replica *on_node(struct catalog_partition *q, uint64_t nod
     return NULL;
 }
 
+/* Stops wanting a replica on a lost node, so that its group does not wait for it. */
+static bool give_up_lost(struct step *s)
+{
+    struct catalog_partition *q = &s->out->to;
+    for (size_t i = 0; i < q->count && wanted_members(q) > 1; i++) {
+        if (q->replicas[i].roles == 0 || !is_lost(s->p->in, &q->replicas[i])) continue;
+        s->out->why = PLAN_LOST_COPY;
+        take_replica(s, &q->replicas[i]);
+        return true;
+    }
+    return false;
+}
+
 /* One step of a partition toward where its base is: a copy there, in one change with one that goes; then roles; then who leads. */
 static bool follow(struct step *s, const struct catalog_partition *base)
 {
@@ -632,9 +645,10 @@ static bool next_step(struct step *s, bool done)
     if (s->held) return done && drop_removed(s);
     if (s->p->base != NULL) {
         struct catalog_partition base;
-        /* Not while a replica is leaving: the base may be on its node, which can't have two. */
-        bool repairs = wanted_members(q) == q->count && plan_wants_lost(s->p->in, q);
+        bool repairs = plan_wants_lost(s->p->in, q);
         if (done && drop_removed(s)) return true;
+        /* While a replica is leaving the base may be on its node, which can't have two: first the move has to end. */
+        if (!done && repairs && wanted_members(q) != q->count) return give_up_lost(s);
         return (done || repairs) && catalog_partition_of(s->p->in->catalog, s->p->base->rows, &q->lo, &base) &&
                follow(s, &base);
     }

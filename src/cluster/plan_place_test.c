@@ -483,6 +483,26 @@ static void test_colocated_replaces_a_lost_learner(void **state)
     bed_deinit(&b);
 }
 
+/* The move can never finish, and the base has gone back to the node that it was to leave. */
+static void test_colocated_loses_the_target_of_a_move(void **state)
+{
+    struct bed b;
+    bed_init_colocated(&b, 4, 3);
+    b.catalog->nodes[3].state = NODE_REMOVED;
+    settle(&b);
+    struct catalog_partition *p = &b.partitions[PARTITIONS - 1];
+    p->replicas[2].roles = 0;
+    p->replicas[p->count++] = (struct catalog_replica){
+        .replica_id = ++b.replica, .store = store_addr(4, 0), .roles = RAFT_VOTER};
+    settle(&b);
+    assert_int_equal(p->count, 3);
+    for (size_t i = 0; i < p->count; i++) {
+        assert_int_equal(p->replicas[i].roles, RAFT_VOTER);
+        assert_int_not_equal(store_addr_node(p->replicas[i].store), 4);
+    }
+    bed_deinit(&b);
+}
+
 /* Partitions of a colocated table: they are made where the other ones are, and go where those go. */
 static void test_colocated(void **state)
 {
@@ -601,6 +621,7 @@ int main(void)
         cmocka_unit_test(test_multi_parts),
         cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_colocated),
+        cmocka_unit_test(test_colocated_loses_the_target_of_a_move),
         cmocka_unit_test(test_colocated_replaces_a_lost_learner),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_drained),
