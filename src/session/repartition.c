@@ -145,7 +145,8 @@ static void submit(struct call *c, uint32_t rows, const struct point *at, uint16
                                   .opcode = opcode,
                                   .op_flags = (read ? OP_READ : 0) | (placed ? OP_PLACED : 0),
                                   .body = c->request.body,
-                                  .timeout_ns = opcode == KV_HANDOVER ? TELL_NS : 0,
+                                  .timeout_ns = opcode == KV_HANDOVER ? MAX(TELL_NS, c->job->driver->pause_max_ns / 2)
+                                                                      : 0,
                                   .done = done};
     c->job->running++;
     gate_submit(c->job->driver->gate, &c->request);
