@@ -427,6 +427,10 @@ enum status definition_replicas_fit(const struct table_definition *d, struct err
     char text[40];
     if (definition_agrees(d) && d->replicas != 0)
         return paxos_sizes_check(d->quorums, MIN(d->replicas, TABLE_REPLICAS_MAX), err);
+    struct quorum level = level_quorum(&d->consistency);
+    if (definition_merges(d) && d->replicas != 0 && level.kind == QUORUM_COUNT && level.count > d->replicas)
+        return error_set(err, ST_INVALID, "the consistency of table '%s' needs %u replicas: the table has %u", d->name,
+                         level.count, d->replicas);
     if (d->replicas == 0 || d->acks_least <= MIN(d->replicas, TABLE_REPLICAS_MAX)) return ST_OK;
     definition_show(d, TABLE_OPTION_REPLICATION, text, sizeof text);
     return error_set(err, ST_INVALID, "replication %s of table '%s' needs %u copies: the table has %u", text, d->name,

@@ -253,6 +253,8 @@ static void test_multi(void **state)
         {{"consistency", "quorum"}, NULL},
         {{"replication", "multi", "consistency", "session"}, NULL},
         {{"replication", "multi", "conflicts", "paxos", "consistency", "one"}, NULL},
+        {{"replication", "multi", "replicas", "2", "consistency", "two"}, "hash lww two"},
+        {{"replication", "multi", "replicas", "2", "consistency", "any:3"}, NULL},
         {{"replication", "multi", "replicas", "all"}, NULL},
         {{"replication", "multi", "partitions", "128"}, "hash lww quorum"},
         {{"replication", "multi", "partitions", "129"}, NULL},

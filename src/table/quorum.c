@@ -90,11 +90,3 @@ enum status quorum_check(const struct quorum *q, const struct quorum_members *m,
     return error_set(err, ST_INVALID,
                      "a local quorum was asked for in a region that has no replica: ask for another one");
 }
-
-bool quorums_meet(const struct quorum *read, const struct quorum *write, const struct quorum_members *m, uint32_t here)
-{
-    uint32_t all = (1u << m->count) - 1;
-    for (uint32_t who = 0; who <= all; who++)
-        if (quorum_met(write, m, here, who) && quorum_met(read, m, here, all & ~who)) return false;
-    return true;
-}

@@ -45,7 +45,5 @@ void quorum_show(const struct quorum *q, char out[QUORUM_TEXT_MAX]);
 bool quorum_met(const struct quorum *q, const struct quorum_members *m, uint32_t here, uint32_t who);
 /* ST_INVALID if not even all of them are enough. */
 enum status quorum_check(const struct quorum *q, const struct quorum_members *m, uint32_t here, struct error *err);
-/* Whether each read sees each write that was acknowledged before, if nobody asks at lower levels. */
-bool quorums_meet(const struct quorum *read, const struct quorum *write, const struct quorum_members *m, uint32_t here);
 
 #endif

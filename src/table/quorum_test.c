@@ -61,23 +61,8 @@ static void test_impossible(void **state)
     assert_int_equal(quorum_parse(BYTES_LIT("any:0"), &q, &err), ST_INVALID);
 }
 
-static void test_meeting(void **state)
-{
-    static const struct {
-        const char *read, *write;
-        bool meet;
-    } rows[] = {{"quorum", "quorum", true},       {"one", "all", true},      {"one", "quorum", false},
-                {"any:2", "any:4", true},         {"any:2", "any:3", false}, {"local-quorum", "each-quorum", true},
-                {"quorum", "local-quorum", false}};
-    for (unsigned i = 0; i < ARRAY_COUNT(rows); i++) {
-        const struct quorum r = level(rows[i].read), w = level(rows[i].write);
-        if (quorums_meet(&r, &w, &five, 1) != rows[i].meet) fail_msg("row %u", i);
-    }
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_impossible),
-                                       cmocka_unit_test(test_meeting)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_impossible)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
