@@ -116,24 +116,24 @@ void resp_receipt_add(struct resp_receipt *is, const struct request *r)
     all->ts = is->write ? MAX(all->ts, got->ts) : MIN(all->ts, got->ts);
 }
 
-/* A receipt up to its timestamp. */
+/* A receipt up to its timestamp. Simple strings are a quarter shorter than bulk strings, and bytes are most of its cost. */
 static void put_who(const struct resp_receipt *is, struct buf *out)
 {
     const struct receipt *got = &is->got;
     struct level level = is->asked;
     char text[LEVEL_TEXT_MAX];
-    resp_put_bulk_str(out, "asked");
+    resp_put_simple(out, "asked");
     level_show(&level, text);
-    resp_put_bulk_str(out, text);
-    resp_put_bulk_str(out, "got");
+    resp_put_simple(out, text);
+    resp_put_simple(out, "got");
     if (level.kind != got->level) level = (struct level){.kind = got->level};
     level_show(&level, text);
-    resp_put_bulk_str(out, text);
-    resp_put_bulk_str(out, "node");
+    resp_put_simple(out, text);
+    resp_put_simple(out, "node");
     resp_put_int(out, got->node_id != UINT64_MAX ? (int64_t)got->node_id : -1);
-    resp_put_bulk_str(out, "role");
-    resp_put_bulk_str(out, receipt_role(got));
-    resp_put_bulk_str(out, "timestamp");
+    resp_put_simple(out, "role");
+    resp_put_simple(out, receipt_role(got));
+    resp_put_simple(out, "timestamp");
 }
 
 /* Its last number: copies, or stale-ms. */
@@ -147,7 +147,7 @@ static int64_t amount_of(const struct resp_receipt *is)
 static void put_how_new(const struct resp_receipt *is, struct buf *out)
 {
     resp_put_int(out, (int64_t)is->got.ts);
-    resp_put_bulk_str(out, is->write ? "copies" : "stale-ms");
+    resp_put_simple(out, is->write ? "copies" : "stale-ms");
     resp_put_int(out, amount_of(is));
 }
 

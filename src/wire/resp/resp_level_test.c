@@ -188,9 +188,9 @@ static void give(struct bed *b, struct receipt got)
     fake_gate_answer(&b->gate, 0, ST_OK, true);
 }
 
-#define RECEIPT(asked, got, node, role, ts, last, n)                                                     \
-    "$5\r\nasked\r\n" asked "\r\n$3\r\ngot\r\n" got "\r\n$4\r\nnode\r\n:" node "\r\n$4\r\nrole\r\n" role \
-    "\r\n$9\r\ntimestamp\r\n:" ts "\r\n" last "\r\n:" n "\r\n"
+#define RECEIPT(asked, got, node, role, ts, last, n)                                                          \
+    "+asked\r\n" asked "\r\n+got\r\n" got "\r\n+node\r\n:" node "\r\n+role\r\n" role "\r\n+timestamp\r\n:" ts \
+    "\r\n" last "\r\n:" n "\r\n"
 
 static void test_receipts(void **state)
 {
@@ -203,8 +203,7 @@ static void test_receipts(void **state)
     say(s, "SET a 1\r\n");
     give(&b, (struct receipt){.node_id = 2, .copies = 3, .ts = 7});
     assert_said(s, "+OK\r\n");
-    ask(s, "RECEIPT\r\n",
-        "*12\r\n" RECEIPT("$6\r\nstrong", "$6\r\nstrong", "2", "$6\r\nleader", "7", "$6\r\ncopies", "3"));
+    ask(s, "RECEIPT\r\n", "*12\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "7", "+copies", "3"));
     /* That of the last command, though another one is answered later. */
     say(s, "AT eventual GET a\r\nAT bounded:1s GET b\r\n");
     fake_settle(&b.env);
@@ -214,9 +213,7 @@ static void test_receipts(void **state)
     fake_gate_answer(&b.gate, 1, ST_OK, true);
     give(&b, (struct receipt){.node_id = 1, .level = LEVEL_EVENTUAL, .ts = 8, .stale_ns = UINT64_MAX});
     assert_said(s, "$1\r\n1\r\n$-1\r\n");
-    ask(s, "RECEIPT\r\n",
-        "*12\r\n" RECEIPT("$10\r\nbounded:1s", "$10\r\nbounded:1s", "3", "$8\r\nfollower", "9", "$8\r\nstale-ms",
-                          "41"));
+    ask(s, "RECEIPT\r\n", "*12\r\n" RECEIPT("+bounded:1s", "+bounded:1s", "3", "+follower", "9", "+stale-ms", "41"));
     /* RESP3: before each reply. Of several slots what holds for all. */
     say(s, "HELLO 3\r\n");
     fake_settle(&b.env);
@@ -225,7 +222,7 @@ static void test_receipts(void **state)
     give(&b, (struct receipt){.node_id = 1, .level = LEVEL_STRONG, .ts = 8});
     give(&b,
          (struct receipt){.node_id = 3, .level = LEVEL_EVENTUAL, .follower = true, .ts = 5, .stale_ns = UINT64_MAX});
-    assert_said(s, "|6\r\n" RECEIPT("$8\r\neventual", "$8\r\neventual", "-1", "$8\r\nfollower", "5", "$8\r\nstale-ms",
+    assert_said(s, "|6\r\n" RECEIPT("+eventual", "+eventual", "-1", "+follower", "5", "+stale-ms",
                                     "-1") "*2\r\n$1\r\n1\r\n_\r\n");
     /* Of a write that may be lost: no copy, and no time. Who answered, or how, may change from one reply to the next, or only when. */
     for (unsigned i = 0; i < 4; i++) {
@@ -233,10 +230,10 @@ static void test_receipts(void **state)
         give(&b, i < 2 ? (struct receipt){.node_id = 1 + i, .level = LEVEL_WEAK}
                        : (struct receipt){.node_id = 2, .copies = 2, .ts = 8 + i});
         static const char *const said[] = {
-            "|6\r\n" RECEIPT("$4\r\nweak", "$4\r\nweak", "1", "$6\r\nleader", "0", "$6\r\ncopies", "0") "+OK\r\n",
-            "|6\r\n" RECEIPT("$4\r\nweak", "$4\r\nweak", "2", "$6\r\nleader", "0", "$6\r\ncopies", "0") "+OK\r\n",
-            "|6\r\n" RECEIPT("$6\r\nstrong", "$6\r\nstrong", "2", "$6\r\nleader", "10", "$6\r\ncopies", "2") "+OK\r\n",
-            "|6\r\n" RECEIPT("$6\r\nstrong", "$6\r\nstrong", "2", "$6\r\nleader", "11", "$6\r\ncopies", "2") "+OK\r\n"};
+            "|6\r\n" RECEIPT("+weak", "+weak", "1", "+leader", "0", "+copies", "0") "+OK\r\n",
+            "|6\r\n" RECEIPT("+weak", "+weak", "2", "+leader", "0", "+copies", "0") "+OK\r\n",
+            "|6\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "10", "+copies", "2") "+OK\r\n",
+            "|6\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "11", "+copies", "2") "+OK\r\n"};
         assert_said(s, said[i]);
     }
     ask(s, "PING\r\n", "+PONG\r\n");
