@@ -319,7 +319,7 @@ static int follow(const char *name)
             printf("\r%s\n", text(t, "waits"));
             said = true;
         }
-        if (load_cluster(options.address, &c) == EXIT_OK) {
+        if (isatty(STDOUT_FILENO) && load_cluster(options.address, &c) == EXIT_OK) {
             ask_all(&c, STATUS_PATH);
             char copied[32], all[32];
             uint64_t keys = keys_of(&c, num(t, "id"));
