@@ -116,12 +116,18 @@ static void select_first(struct table_job *j, struct buf *out)
     else select_looked(j, out);
 }
 
-/* A multi table that this node knows is used as it is known: on each side of a cut. If it was dropped, its first command says so. */
-static const struct catalog_table *known_multi(struct resp_conn *c, struct bytes name, int64_t db)
+static bool serves_a_minority(const struct table_definition *d)
+{
+    uint8_t level = d->consistency.kind;
+    return d->by.kind == EVERYWHERE || level == LEVEL_AVAILABLE || level == LEVEL_EVENTUAL || level == LEVEL_WEAK;
+}
+
+/* A table that answers on each side of a cut is chosen as this node knows it, without asking meta. If it was dropped, its first command says so. */
+static const struct catalog_table *known_here(struct resp_conn *c, struct bytes name, int64_t db)
 {
     const struct catalog_table *t;
     for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;)
-        if (t->is.by.kind == EVERYWHERE &&
+        if (serves_a_minority(&t->is) &&
             (name.n != 0 ? bytes_equal(name, bytes_str(t->is.name)) : t->is.database == db))
             return t;
     return NULL;
@@ -143,8 +149,8 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
     } else if (db == 0) {
         resp_conn_use_default(c);
         resp_put_ok(out);
-    } else if (known_multi(c, (struct bytes){0}, db) != NULL) {
-        resp_conn_use(c, known_multi(c, (struct bytes){0}, db));
+    } else if (known_here(c, (struct bytes){0}, db) != NULL) {
+        resp_conn_use(c, known_here(c, (struct bytes){0}, db));
         resp_put_ok(out);
     } else {
         definition_init(&j.change.definition);
@@ -331,7 +337,7 @@ static void use(struct table_job *j, struct buf *out)
 void cmd_table_use(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct table_job j = {0};
-    const struct catalog_table *known = known_multi(c, argv[2], 0);
+    const struct catalog_table *known = known_here(c, argv[2], 0);
     if (known != NULL) {
         resp_conn_use(c, known);
         resp_put_ok(resp_conn_out(c));
