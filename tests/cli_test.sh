@@ -6,7 +6,7 @@ set -uo pipefail
 cairn=$(realpath "$1")
 work=$(mktemp -d)
 cd "$work" || exit 1
-port=$((20000 + RANDOM % 20000))
+port=$((20000 + RANDOM % 12000)) # below the ports that the kernel gives to outgoing connections
 passed=0 failed=0 node=
 
 finish() {

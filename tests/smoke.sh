@@ -5,14 +5,14 @@
 set -euo pipefail
 cairn=$(realpath "$1")
 work=$(mktemp -d)
-base=$((20000 + RANDOM % 20000))
-pids=()
+base=$((20000 + RANDOM % 12000)) # below the ports that the kernel gives to outgoing connections
+pids=() askers=()
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:abort_on_error=1}
 export TSAN_OPTIONS="${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}:suppressions=$(realpath "$(dirname "$0")/tsan.supp")"
 
 finish() {
     local code=$?
-    kill -KILL "${pids[@]}" 2>/dev/null || true
+    kill -KILL "${pids[@]}" "${askers[@]}" 2>/dev/null || true
     if ((code != 0)); then
         for log in "$work"/*.log; do
             echo "== $log"
@@ -39,13 +39,27 @@ healthy() { # NUMBER
     echo "node $1 did not become ready" >&2
     return 1
 }
+# Monitoring does not wait until a node is ready: all shards are asked while the node learns who it is.
+pester() { # NUMBER
+    local path
+    until [[ -e $work/ready ]]; do
+        for path in health metrics status.json hot.json moves.json api/tables api/settings api/rebalance; do
+            { printf 'GET /%s HTTP/1.0\r\n\r\n' $path >&0 && read -rt 1; } <>"/dev/tcp/127.0.0.1/$((base + $1))" || true
+        done
+        { printf 'INFO\r\n' >&0 && read -rt 1; } <>"/dev/tcp/127.0.0.1/$((base + $1))" || true
+    done 2>/dev/null
+}
 
+for node in 1 2; do # they wait for the founder
+    start $node
+    pester $node &
+    askers+=($!)
+done
 start 0
-healthy 0
-start 1
-start 2
-healthy 1
-healthy 2
+for node in 0 1 2; do healthy $node; done
+touch "$work/ready"
+wait "${askers[@]}" || true
+askers=()
 "$cairn" bench --address "127.0.0.1:$base,127.0.0.1:$((base + 1)),127.0.0.1:$((base + 2))" --clients 12 --threads 2 --pipeline 8 \
     --keys 2000 --duration 5s --quiet --fill
 for node in 0 1 2; do

@@ -200,7 +200,7 @@ void page_hot(struct shard *s, const struct node_report *r, struct buf *out)
     struct load_counts all = rates_of(r);
     struct busy_key *keys = busy_keys(r, &n);
     json_begin_object(&j, NULL);
-    json_put_u64(&j, "node", s->node->identity.node_id);
+    json_put_u64(&j, "node", s->node_id);
     put_rates(&j, &all);
     json_begin_array(&j, "keys");
     for (size_t i = 0; i < MIN(n, HOT_KEYS); i++) {

@@ -110,7 +110,7 @@ static void health_reported(void *ctx, struct shard *s, const struct node_report
     json_begin_object(&j, NULL);
     json_put_text(&j, "status", good ? "ok" : "unavailable");
     if (!good) json_put_text(&j, "reason", r->unhealthy);
-    json_put_u64(&j, "node", s->node->identity.node_id);
+    json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "version", CAIRN_VERSION);
     json_end_object(&j);
     buf_put_u8(&body, '\n');

@@ -134,7 +134,7 @@ static void info_cluster(struct shard *s, struct buf *out)
     for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count; i++)
         up += s->catalog->nodes[i].state != NODE_REMOVED;
     line(out, "cluster_enabled", s->options.redirects);
-    line(out, "node_id", s->node->identity.node_id);
+    line(out, "node_id", s->node_id);
     line(out, "nodes", up);
     line(out, "catalog_epoch", s->catalog != NULL ? s->catalog->epoch : 0);
 }

@@ -33,6 +33,9 @@ struct shard {
     uint16_t index;
     struct env_loop *loop;
     struct node_options options; /* the shard's copy: what may change at run time changes here (node_info.c) */
+    /* Copies from the node's identity, which shard 0 writes while the doors of all shards are open. Zeros: it has not joined. */
+    uint64_t node_id;
+    uint8_t cluster_id[16];
     struct mesh *mesh;
     struct gate *gate;
     struct port *port;

@@ -103,7 +103,7 @@ static void ask_leader(struct shard *s, struct members_errand *e)
     struct gate_map map;
     const struct catalog_node *leader = NULL;
     gate_map(s->gate, TABLE_CATALOG, &map);
-    if (map.partition_count != 0 && map.partitions[0].leader_node != s->node->identity.node_id)
+    if (map.partition_count != 0 && map.partitions[0].leader_node != s->node_id)
         leader = catalog_node(s->catalog, map.partitions[0].leader_node);
     if (leader == NULL) {
         done(

@@ -129,7 +129,7 @@ static void put_process(struct shard *s, const struct node_report *r, struct buf
     env_process_stats(s->node->env, &p);
     head(out, "cairn_info", "gauge", "always 1; the labels say what runs");
     buf_printf(out, "cairn_info{version=\"%s\",node=\"%llu\",shards=\"%u\"} 1\n", CAIRN_VERSION,
-               (unsigned long long)s->node->identity.node_id, s->node->shard_count);
+               (unsigned long long)s->node_id, s->node->shard_count);
     head(out, "cairn_healthy", "gauge", "1 if the node serves, else 0 (see /health)");
     put(out, "cairn_healthy", "", r->unhealthy[0] == 0);
     head(out, "cairn_clock_fenced", "gauge", "1 while its clock is too far off to lead or coordinate");

@@ -72,7 +72,7 @@ void page_moves(struct shard *s, const struct node_report *r, struct buf *out)
     struct json j = {out, false};
     const struct catalog *c = s->catalog;
     json_begin_object(&j, NULL);
-    json_put_u64(&j, "node", s->node->identity.node_id);
+    json_put_u64(&j, "node", s->node_id);
     json_put_u64(&j, "epoch", c != NULL ? c->epoch : 0);
     json_put_bool(&j, "paused", c != NULL && moves_held(c));
     json_put_u64(&j, "rate", c != NULL ? move_rate(c) : 0);
@@ -166,7 +166,7 @@ static void answer_elsewhere(struct shard *s, struct http_exchange *x, const str
     char text[400];
     gate_map(s->gate, table_id(s, p->table), &map);
     for (size_t i = 0; i < map.partition_count; i++)
-        if (map.partitions[i].partition_id == p->id && map.partitions[i].leader_node != s->node->identity.node_id)
+        if (map.partitions[i].partition_id == p->id && map.partitions[i].leader_node != s->node_id)
             leader = catalog_node(s->catalog, map.partitions[i].leader_node);
     if (leader == NULL) {
         answer_error(x, 503, "the partition has no known leader now: ask again in a second");

@@ -61,7 +61,7 @@ static uint64_t leader_of(const struct leaders *l, const struct shard *s, const 
 {
     const struct report_led *told = map_get(&l->told, p->id);
     uint64_t routed = (uintptr_t)map_get(&l->routed, p->id);
-    if (map_get(&l->here, p->id) != NULL) return s->node->identity.node_id;
+    if (map_get(&l->here, p->id) != NULL) return s->node_id;
     if (routed != 0) return routed;
     return told != NULL ? told->leader_node : 0;
 }
@@ -156,7 +156,7 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
         json_put_bool(j, "draining", n->state == NODE_DRAINING);
         put_use(j, r, n->id);
         json_put_u64(j, "stores", n->stores);
-        json_put_bool(j, "self", n->id == s->node->identity.node_id);
+        json_put_bool(j, "self", n->id == s->node_id);
         if (h != NULL) put_health_of(j, h);
         else json_put_text(j, "state", n->state != NODE_REMOVED ? "up" : "removed");
         json_end_object(j);
@@ -360,8 +360,8 @@ static void put_replicas(struct json *j, struct shard *s, const struct node_repo
             json_put_text(j, "damaged", p->lost_text[0] != 0 ? p->lost_text : NULL);
             json_put_bool(j, "only_copy_damaged", p->lost);
             if (p->others) json_put_bool(j, "others_have_keys", true);
-            put_voters(j, "voters", p, s->node->identity.node_id, RAFT_VOTER);
-            put_voters(j, "voters_out", p, s->node->identity.node_id, RAFT_VOTER_OUT);
+            put_voters(j, "voters", p, s->node_id, RAFT_VOTER);
+            put_voters(j, "voters_out", p, s->node_id, RAFT_VOTER_OUT);
             put_followers(j, p);
             json_end_object(j);
         }
@@ -465,9 +465,9 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     env_process_stats(n->env, &process);
     json_begin_object(&j, NULL);
     json_put_text(&j, "version", CAIRN_VERSION);
-    json_put_u64(&j, "node", n->identity.node_id);
+    json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "address", n->advertise);
-    put_hex(&j, "cluster", n->identity.cluster_id);
+    put_hex(&j, "cluster", s->cluster_id);
     json_put_u64(&j, "uptime_ms", (env_now_ns(n->env) - n->started_ns) / NS_PER_MS);
     json_put_u64(&j, "process", process.pid);
     json_put_u64(&j, "memory_bytes", process.resident_bytes);

@@ -38,7 +38,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
     } else if (f->kind == MESH_WHO) {
         if (s->index == 0 && f->conn != NULL) node_on_who(s, f);
     } else if (f->endpoint == MESH_NODE) {
-        if (s->node->control != NULL && s->index == 0) control_deliver(s->node->control, f);
+        if (s->index == 0 && s->node->control != NULL) control_deliver(s->node->control, f);
     } else if (f->endpoint >= MESH_SHARD) {
         if (f->kind == MESH_REPLY) gate_deliver(s->gate, f);
     } else {
@@ -311,7 +311,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .clock = &s->clock,
                                    .mesh = s->mesh,
                                    .dir = dir,
-                                   .node_id = n->identity.node_id,
+                                   .node_id = s->node_id,
                                    .store = store,
                                    .limits = &n->options.limits,
                                    .accept_loss = n->options.accept_loss,
@@ -361,13 +361,20 @@ static void bound_copies(struct shard *s)
 
 static void reconcile_replicas(struct shard *s);
 
+static void copy_identity(struct shard *s)
+{
+    s->node_id = s->node->identity.node_id;
+    memcpy(s->cluster_id, s->node->identity.cluster_id, sizeof s->cluster_id);
+}
+
 void shard_open_stores(struct shard *s, void *unused)
 {
     (void)unused;
     struct node *n = s->node;
     struct error err = {0};
-    mesh_set_self(s->mesh, n->identity.node_id, n->identity.cluster_id);
-    gate_set_self(s->gate, n->identity.node_id);
+    copy_identity(s);
+    mesh_set_self(s->mesh, s->node_id, s->cluster_id);
+    gate_set_self(s->gate, s->node_id);
     size_t count = (n->identity.stores + n->shard_count - 1u - s->index) / n->shard_count;
     s->hosts = mem_zalloc((count + 1) * sizeof *s->hosts);
     for (; s->host_count < count; s->host_count++) {
@@ -395,7 +402,7 @@ static struct host *host_of(struct shard *s, store_addr_t store)
 {
     struct node *n = s->node;
     uint16_t number = store_addr_store(store);
-    if (store_addr_node(store) != n->identity.node_id || number % n->shard_count != s->index) return NULL;
+    if (store_addr_node(store) != s->node_id || number % n->shard_count != s->index) return NULL;
     size_t at = number / n->shard_count;
     return at < s->host_count ? s->hosts[at] : NULL;
 }
@@ -653,7 +660,7 @@ static bool holds_copies(const struct catalog *c, uint64_t node_id)
 /* The partitions that a newer catalog wants otherwise: their leaders here have to be told soon. */
 static void mark_changed(struct shard *s, const struct catalog *old, const struct catalog *c)
 {
-    uint64_t since = old != NULL ? catalog_since(c, old->epoch) : 0, self = s->node->identity.node_id;
+    uint64_t since = old != NULL ? catalog_since(c, old->epoch) : 0, self = s->node_id;
     struct catalog_partition p;
     for (struct catalog_at at = {0}; catalog_each_since(c, since, &at, &p);)
         if (has_copy(&p, self)) steer_soon(s, p.id);
@@ -679,14 +686,14 @@ void shard_set_catalog(struct shard *s, void *arg)
     if (s->options.catalog_seen != NULL) s->options.catalog_seen(s->options.ctx, c);
     /* Removed ones too: they have to be told. */
     for (size_t i = 0; i < c->node_count; i++)
-        if (c->nodes[i].epoch > since && c->nodes[i].id != s->node->identity.node_id) {
+        if (c->nodes[i].epoch > since && c->nodes[i].id != s->node_id) {
             mesh_set_peer(s->mesh, c->nodes[i].id, c->nodes[i].address);
             mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
         }
     gate_set_catalog(s->gate, c);
     bound_copies(s);
     if (MUTATION("replicas_by_unsaved_catalog")) reconcile_replicas(s);
-    const struct catalog_node *self = catalog_node(c, s->node->identity.node_id);
+    const struct catalog_node *self = catalog_node(c, s->node_id);
     if (s->new_replicas == 0 && self != NULL &&
         lineage_compare(&s->node->identity.lineage, self->incarnation) == LINEAGE_SAME)
         s->new_replicas = c->next_replica;
@@ -969,6 +976,7 @@ void shard_open_doors(struct shard *s)
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err)
 {
     *s = (struct shard){.node = n, .index = index, .loop = loop, .options = n->options};
+    copy_identity(s);
     s->stats = mem_zalloc(n->shard_count * sizeof *s->stats);
     clock_guard_init(&s->clock, n->env, n->options.limits.clock_probation_ns);
     struct mesh_options mesh = {.loop = loop,
