@@ -599,6 +599,9 @@ static void print_totals(const struct totals *t)
                ", asked again after that %" PRIu64 "\n",
                t->multis.written, t->multis.open, t->multis.read, t->multis.missed, t->multis.deleted,
                t->multis.conflicts, t->multis.audits, t->multis.altered, t->multis.turned_away);
+    if (t->multis.ids_settled != 0)
+        printf("its writes with ids: settled %" PRIu64 ", answered again %" PRIu64 ", in doubt at the end %" PRIu64 "\n",
+               t->multis.ids_settled, t->multis.ids_repeated, t->multis.ids_in_doubt);
     printf("partitions: replicas split %" PRIu64 ", merged %" PRIu64 ", requests handed over %" PRIu64
            ", takeovers %" PRIu64 "\n",
            t->cluster.splits, t->cluster.merges, t->cluster.handed_over, t->cluster.takeovers);
@@ -661,6 +664,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"change that a follower was told of", t->followers.told, 300, ALL_FAULTS},
         {"write kept out by a lock", t->locks.kept_out, 300, ALL_FAULTS},
         {"read of one replica that missed a write", t->multis.missed, 300, ALL_FAULTS},
+        {"repeated id in a multi table", t->multis.ids_repeated, 300, ALL_FAULTS},
         {"conflict that was recorded", t->multis.conflicts, 300, ALL_FAULTS},
         {"multi table that got leaders, or had some", t->multis.altered, 1000, ALL_FAULTS},
         {"range read in parts", t->tables.range_parts, 300, ALL_FAULTS},

@@ -134,9 +134,8 @@ static void tell_after(struct demo *d)
     ask(d, 3, STALE, "GET balance", "70");
     ask(d, 1, AP, "SMEMBERS cart", "apples pears plums");
     ask(d, 3, AP, "SMEMBERS cart", "apples pears plums");
-    printf("Of two values for one thing the later one counts, and the other is on record from the next write on:\n");
+    printf("Of two values for one thing the later one counts, and the other is on record:\n");
     ask(d, 1, AP, "GET address", "Rome");
-    ask(d, 1, AP, "SET address Lima", "OK");
     ask(d, 1, AP, "CONFLICTS address", "");
     d->surprises += strstr(d->clients[0][AP].replies[0], "Oslo") == NULL;
 }

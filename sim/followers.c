@@ -182,23 +182,18 @@ static void send_step(struct worker *w)
 
 /* ---- answers ---- */
 
-static bool begins_with(struct bytes text, const char *word)
-{
-    return text.n >= strlen(word) && memcmp(text.p, word, strlen(word)) == 0;
-}
-
 static void on_error(struct worker *w, struct bytes text)
 {
     static const char *const refused[] = {"UNAVAILABLE", "OVERLOADED", "TIMEOUT"}, *const unknown[] = {"UNKNOWN",
                                                                                                        "EXECUTED"};
     struct sim_followers *all = w->all;
     for (size_t i = 0; i < ARRAY_COUNT(refused); i++)
-        if (begins_with(text, refused[i])) {
+        if (reply_begins(text, refused[i])) {
             end_unknown(w, false);
             return;
         }
     for (size_t i = 0; i < ARRAY_COUNT(unknown); i++)
-        if (begins_with(text, unknown[i])) {
+        if (reply_begins(text, unknown[i])) {
             end_unknown(w, true);
             return;
         }

@@ -256,23 +256,18 @@ static void send_step(struct worker *w)
     buf_deinit(&b);
 }
 
-static bool begins(struct bytes text, const char *with)
-{
-    return text.n >= strlen(with) && memcmp(text.p, with, strlen(with)) == 0;
-}
-
 /* CROSSSLOT: the table was partitioned anew, and what lay together does not any more. */
 static bool is_refusal(struct bytes text)
 {
-    return begins(text, "UNAVAILABLE") || begins(text, "OVERLOADED") || begins(text, "CROSSSLOT");
+    return reply_begins(text, "UNAVAILABLE") || reply_begins(text, "OVERLOADED") || reply_begins(text, "CROSSSLOT");
 }
 
 static void on_reply(struct worker *w, char type, struct bytes text)
 {
     uint64_t number = 0;
-    bool unmet = type == '-' && begins(text, "UNMET");
+    bool unmet = type == '-' && reply_begins(text, "UNMET");
     if (type == '-' && !unmet) {
-        bool unknown = begins(text, "UNKNOWN") || begins(text, "EXECUTED");
+        bool unknown = reply_begins(text, "UNKNOWN") || reply_begins(text, "EXECUTED");
         if (!unknown && !is_refusal(text))
             found(w->all, "a command of the locks was answered -%.*s", (int)MIN(text.n, 150), (const char *)text.p);
         end_unknown(w, unknown);

@@ -13,15 +13,14 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "sim/heap.h"
-#include "sim/history_line.h"
-#include "sim/reply.h"
+#include "sim/caller.h"
+#include "sim/multi_ids.h"
 
 #define WORKERS     6
 #define SET_SIZE    150u /* members of a set; then comes the next one */
 #define VALUES      40u  /* writes of a key with plain values; less than its conflict record holds */
 #define COUNTERS    3u
 #define DELETED_MAX 400u
-#define TOKENS_MAX  4096u
 #define SETTLE_NS   (2 * NS_PER_S) /* between two audits */
 /* Before the first: till then a node may ask another replica than its own, as that did not answer; and all of them the same one. */
 #define QUIET_NS    (6 * NS_PER_S)
@@ -46,13 +45,8 @@ struct worker {
     struct sim_multis *all;
     unsigned number;
     enum step step;
-    struct env_loop *loop;
-    struct env_stream *stream;
-    bool connected, sent;
-    unsigned greetings; /* replies to come, to what a new connection begins with */
-    struct buf in;
-    struct env_timer think, timeout;
-    struct history_line line;
+    struct caller caller;
+    bool sent; /* the step's command */
     uint64_t invoke_ns;
     size_t writing;       /* in all->members or all->values */
     unsigned key, amount; /* of a set or counter that is read or added to */
@@ -81,7 +75,7 @@ struct sim_multis {
     uint64_t *first;           /* hashes of what the first node answered, by item */
     int64_t totals[COUNTERS];  /* … of the counters … */
     char back[64];             /* … and a deleted key that it has; "": none */
-    struct token tokens[TOKENS_MAX];
+    struct sim_multi_ids *ids;
     char finding[300];
     struct sim_multis_counters counters;
 };
@@ -230,15 +224,7 @@ static void judge_values(struct sim_multis *all)
 static void think(struct worker *w)
 {
     w->step = NOTHING;
-    env_timer_start(&w->think, rng_between(&w->all->rng, 2 * NS_PER_MS, 60 * NS_PER_MS));
-}
-
-static void drop_connection(struct worker *w)
-{
-    if (w->stream != NULL) env_stream_close(w->stream);
-    w->stream = NULL;
-    w->connected = false;
-    buf_clear(&w->in);
+    caller_rest(&w->caller, rng_between(&w->all->rng, 2 * NS_PER_MS, 60 * NS_PER_MS));
 }
 
 /* The step has ended without an answer; executed: it may have been done. */
@@ -248,8 +234,6 @@ static void end_open(struct worker *w, bool executed)
     struct written *one = w->step == ADD   ? &all->members.at[w->writing]
                           : w->step == SET ? &all->values.at[w->writing]
                                            : NULL;
-    history_silence(&w->line, now(w));
-    env_timer_stop(&w->timeout);
     if (one != NULL) one->failed = !executed;
     if (w->step == COUNT && executed) all->open[w->key] += w->amount;
     if ((w->step == MAKE || w->step == DELETE) && executed) { /* who knows whether it is there? */
@@ -318,14 +302,13 @@ static void send_step(struct worker *w)
     case LIST: buf_printf(&b, "KEYS d%u.*", w->number); break;
     case AUDIT:
         (void)audit_item(all, all->item, item, sizeof item);
-        buf_printf(&b, "%s", item);
+        buf_printf(&b, "%s%s", all->options.alters ? "" : "AT one ", item); /* what each replica has */
         break;
     case NOTHING: ASSERT(false);
     }
     buf_printf(&b, "\r\n"); /* an inline command */
     w->sent = true;
-    history_asked(&w->line, buf_view(&b), now(w));
-    env_stream_write(w->stream, buf_view(&b));
+    caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
 }
 
@@ -411,17 +394,16 @@ static void on_item(struct worker *w, const struct token *t, size_t n)
     all->item++;
     if (audit_item(all, all->item, command, sizeof command)) return;
     next_node(all);
-    drop_connection(w);
+    caller_hang_up(&w->caller);
 }
 
-static void on_reply(struct worker *w, const struct token *t, size_t n)
+static void on_result(struct worker *w, const struct token *t, size_t n)
 {
     struct sim_multis *all = w->all;
     uint64_t number;
     switch (w->step) {
     case CREATE:
         all->made = true;
-        drop_connection(w); /* the next one begins with the table */
         break;
     case ADD:
         all->members.at[w->writing].acked_ns = now(w);
@@ -454,15 +436,9 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
     case AUDIT: on_item(w, t, n); break;
     case NOTHING: ASSERT(false);
     }
-    env_timer_stop(&w->timeout);
     think(w);
     if (is_auditor(w) && !all->finished) /* it has much to read */
-        env_timer_start(&w->think, all->item == 0 && all->node == 0 ? SETTLE_NS : NS_PER_MS / 10);
-}
-
-static bool begins(struct bytes text, const char *with)
-{
-    return text.n >= strlen(with) && memcmp(text.p, with, strlen(with)) == 0;
+        caller_rest(&w->caller, all->item == 0 && all->node == 0 ? SETTLE_NS : NS_PER_MS / 10);
 }
 
 /* An answer that was lost said that it is under way. */
@@ -470,116 +446,75 @@ static bool is_altered(struct bytes text) { return memmem(text.p, text.n, "repar
 
 static void on_error(struct worker *w, struct bytes text)
 {
-    bool unknown = begins(text, "UNKNOWN") || begins(text, "EXECUTED");
-    bool refused = begins(text, "UNAVAILABLE") || begins(text, "OVERLOADED") || begins(text, "SESSION_LOST");
-    if (w->all->options.alters && begins(text, "TRYAGAIN")) {
+    bool unknown = reply_begins(text, "UNKNOWN") || reply_begins(text, "EXECUTED");
+    bool refused = reply_begins(text, "UNAVAILABLE") || reply_begins(text, "OVERLOADED") || reply_begins(text, "SESSION_LOST");
+    if (w->all->options.alters && reply_begins(text, "TRYAGAIN")) {
         refused = true;
         w->all->counters.turned_away++;
     }
-    if (w->step == ALTER && begins(text, "ERR")) { /* nodes are missing, or it was heard before */
+    if (w->step == ALTER && reply_begins(text, "ERR")) { /* nodes are missing, or it was heard before */
         w->all->altered = is_altered(text);
         refused = true;
     }
-    if (w->step == CREATE && !unknown) w->all->made = begins(text, "ERR there is a table");
+    if (w->step == CREATE && !unknown) w->all->made = reply_begins(text, "ERR there is a table");
     else if (!unknown && !refused)
         found(w->all, "a command of the multi table was answered -%.*s", (int)MIN(text.n, 150), (const char *)text.p);
-    if (w->step == CREATE) drop_connection(w);
+    if (w->step == CREATE) caller_hang_up(&w->caller);
     end_open(w, unknown);
 }
 
 /* ---- the connection ---- */
 
-static void on_data(struct env_stream *s, void *ctx, struct bytes data)
+static void on_ready(void *ctx)
 {
     struct worker *w = ctx;
-    struct token *t = w->all->tokens;
-    size_t used;
-    buf_put_bytes(&w->in, data);
-    for (size_t n;
-         w->stream != NULL && w->in.n != 0 && (n = reply_parse(buf_view(&w->in), t, TOKENS_MAX, &used)) != 0;) {
-        if (w->greetings != 0 && t[0].type == '-') { /* this node does not know the table yet, or can't say */
-            drop_connection(w);
-            if (w->step != NOTHING) end_open(w, false);
-            return;
-        }
-        if (w->greetings != 0) {
-            buf_consume(&w->in, used);
-            if (--w->greetings == 0 && w->step != NOTHING) send_step(w);
-            continue;
-        }
-        if (w->step == NOTHING) return;
-        history_told(&w->line, bytes_of(w->in.p, used), now(w));
-        bool item = w->step == AUDIT && w->all->options.alters && begins(t[0].text, "ERR not executed: '");
-        if (t[0].type == '-' && !item) on_error(w, t[0].text);
-        else on_reply(w, t, n);
-        if (w->stream != NULL) buf_consume(&w->in, used);
-    }
+    if (w->caller.table_chosen || w->step == CREATE) send_step(w);
+    else caller_send(&w->caller, BYTES_LIT("TABLE USE multis\r\n"));
 }
 
-static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
+static void on_lost(void *ctx)
 {
     struct worker *w = ctx;
-    drop_connection(w);
-    if (w->step != NOTHING) end_open(w, w->sent);
-}
-
-static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
-
-static void on_connected(struct env_stream *s, void *ctx, enum status st)
-{
-    struct worker *w = ctx;
-    if (st != ST_OK) {
-        drop_connection(w);
-        if (w->step != NOTHING) end_open(w, false);
-        return;
-    }
-    w->connected = true;
-    bool each = is_auditor(w) && !w->all->options.alters; /* what each replica has */
-    w->greetings = w->step == CREATE ? 0 : each ? 2 : 1;
-    if (w->greetings == 0) send_step(w);
-    else
-        env_stream_write(w->stream, each ? BYTES_LIT("TABLE USE multis\r\nCONSISTENCY one\r\n")
-                                         : BYTES_LIT("TABLE USE multis\r\n"));
-}
-
-static void on_timeout(struct env_timer *timer)
-{
-    struct worker *w = CONTAINER_OF(timer, struct worker, timeout);
-    drop_connection(w);
     end_open(w, w->sent);
 }
 
-static void on_think(struct env_timer *timer)
+static void on_reply(void *ctx, const struct caller_reply *reply)
 {
-    struct worker *w = CONTAINER_OF(timer, struct worker, think);
+    struct worker *w = ctx;
+    const struct token *t = reply->tokens;
+    bool no_siblings = w->step == AUDIT && w->all->options.alters && reply_begins(t->text, "ERR not executed: '");
+    if (!w->sent && t->type == '-') { /* this node does not know the table yet, or can't say */
+        caller_hang_up(&w->caller);
+        end_open(w, false);
+    } else if (!w->sent) {
+        w->caller.table_chosen = true;
+        send_step(w);
+    } else if (t->type == '-' && !no_siblings) {
+        on_error(w, t->text);
+    } else {
+        on_result(w, t, reply->count);
+    }
+}
+
+static void on_wake(void *ctx)
+{
+    struct worker *w = ctx;
     struct sim_multis *all = w->all;
+    unsigned nodes = *all->options.address_count;
     w->step = next_step(w);
     if (w->step == NOTHING) {
-        env_timer_start(&w->think, 100 * NS_PER_MS);
+        caller_rest(&w->caller, 100 * NS_PER_MS);
         return;
     }
     w->invoke_ns = now(w);
     w->sent = false;
     choose(w);
-    env_timer_start(&w->timeout, all->options.timeout_ns);
-    if (w->stream != NULL && !is_auditor(w) && rng_chance(&all->rng, 20)) drop_connection(w);
-    if (w->stream == NULL) {
-        unsigned i = is_auditor(w) ? MIN(all->node, *all->options.address_count - 1)
-                                   : (unsigned)rng_below(&all->rng, *all->options.address_count);
-        w->stream = env_connect(w->loop, all->options.addresses[i], &events, w, on_connected);
-    } else if (w->connected && w->greetings == 0) {
-        send_step(w);
-    }
+    if (!is_auditor(w) && rng_chance(&all->rng, 20)) caller_hang_up(&w->caller);
+    unsigned node = is_auditor(w) ? MIN(all->node, nodes - 1) : (unsigned)rng_below(&all->rng, nodes);
+    caller_begin(&w->caller, all->options.addresses[node], all->options.timeout_ns);
 }
 
-static void worker_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
-{
-    struct worker *w = ctx;
-    w->loop = loops[0];
-    env_timer_init(w->loop, &w->think, on_think);
-    env_timer_init(w->loop, &w->timeout, on_timeout);
-    think(w);
-}
+static const struct caller_events events = {on_wake, on_ready, on_reply, on_lost};
 
 struct sim_multis *sim_multis_new(struct world *w, const struct sim_multis_options *options)
 {
@@ -594,9 +529,10 @@ struct sim_multis *sim_multis_new(struct world *w, const struct sim_multis_optio
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "m%u", i + 1);
         *one = (struct worker){.all = all, .number = i};
-        one->line = (struct history_line){.out = options->history, .workload = "multi", .process = i};
-        world_start(world_node_new(w, host), 1, worker_main, one);
+        one->caller.line = (struct history_line){.out = options->history, .workload = "multi", .process = i};
+        caller_start(&one->caller, w, host, &events, one);
     }
+    all->ids = sim_multi_ids_new(w, &all->options, &all->counters);
     return all;
 }
 
@@ -606,6 +542,7 @@ void sim_multis_free(struct sim_multis *all)
     mem_free(all->members.at);
     mem_free(all->values.at);
     mem_free(all->first);
+    sim_multi_ids_free(all->ids);
     mem_free(all);
 }
 
@@ -613,8 +550,9 @@ void sim_multis_finish(struct sim_multis *all)
 {
     all->finishing = true;
     all->quiet_ns = world_now_ns(all->world) + QUIET_NS;
+    sim_multi_ids_finish(all->ids, all->quiet_ns);
     if (!all->made) found(all, "the multi table could not be made");
 }
-bool sim_multis_finished(const struct sim_multis *all) { return all->finished; }
-const char *sim_multis_finding(const struct sim_multis *all) { return all->finding[0] != 0 ? all->finding : NULL; }
+bool sim_multis_finished(const struct sim_multis *all) { return all->finished && sim_multi_ids_finished(all->ids); }
+const char *sim_multis_finding(const struct sim_multis *all) { return all->finding[0] != 0 ? all->finding : sim_multi_ids_finding(all->ids); }
 const struct sim_multis_counters *sim_multis_counters(const struct sim_multis *all) { return &all->counters; }

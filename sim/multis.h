@@ -41,6 +41,7 @@ const char *sim_multis_finding(const struct sim_multis *all); /* what does not f
 struct sim_multis_counters {
     uint64_t written, open, read, missed /* by reads of one replica */, deleted, conflicts, audits, altered,
         turned_away /* as it had just been */;
+    uint64_t ids_settled, ids_repeated, ids_in_doubt; /* multi_ids.h; in doubt: not even CLOSE settled it in the end */
     /* Acknowledged plain values, by the level of their writes. */
     struct sim_accounting {
         uint64_t checked, lost;

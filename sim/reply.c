@@ -27,3 +27,8 @@ size_t reply_parse(struct bytes in, struct token *out, size_t max, size_t *out_u
     *out_used = at;
     return n;
 }
+
+bool reply_begins(struct bytes text, const char *with)
+{
+    return text.n >= strlen(with) && memcmp(text.p, with, strlen(with)) == 0;
+}

@@ -14,5 +14,6 @@ struct token {
 
 /* How many tokens the reply has that `in` begins with; 0: more bytes are needed. */
 size_t reply_parse(struct bytes in, struct token *out, size_t max, size_t *out_used);
+bool reply_begins(struct bytes text, const char *with);
 
 #endif

@@ -83,6 +83,8 @@ hint_dropped                multi
 sibling_lost                multi
 conflict_not_recorded       multi
 tombstone_purged_early      multi
+claim_not_confirmed         multi
+claim_not_marked            multi
 one_replica_gives           multi
 one_replica_takes           multi
 scan_trusts_one_replica     multi

@@ -177,6 +177,58 @@ static void put_entry(const struct crdt *c, const struct crdt_entry *e, struct b
     buf_put_lp(out, e->value);
 }
 
+/* ---- walking ---- */
+
+void crdt_walk_init(struct crdt_walk *w, struct bytes in)
+{
+    w->shown = crdt_kind(in);
+    open_value(in, &w->value);
+    if (!crdt_next(&w->value, &w->next)) w->next.kind = 0;
+}
+
+static bool walk_next(struct crdt_walk *w, struct crdt_entry *out)
+{
+    if (w->next.kind == 0) return false;
+    *out = w->next;
+    if (!crdt_next(&w->value, &w->next)) w->next.kind = 0;
+    return true;
+}
+
+/* Of the entry that was walked last. Those of one name lie side by side, the newest last. */
+static bool is_newest(const struct crdt_walk *w, const struct crdt_entry *e) { return compare_names(e, &w->next) != 0; }
+
+static bool is_hidden(const struct crdt_walk *w, const struct crdt_entry *e)
+{
+    if (e->kind != w->shown) return e->kind != CRDT_LOST;
+    return (e->kind == CRDT_VALUE || e->kind == CRDT_FIELD) && !is_newest(w, e);
+}
+
+bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out)
+{
+    while (walk_next(w, out))
+        if (out->kind == w->shown && is_newest(w, out)) return true;
+    return false;
+}
+
+bool crdt_next_loser(struct crdt_walk *w, bool hidden, struct crdt_entry *out)
+{
+    while (walk_next(w, out)) {
+        if (hidden && is_hidden(w, out)) return true;
+        if (out->kind != CRDT_LOST) continue;
+        *out = crdt_lost(out);
+        return true;
+    }
+    return false;
+}
+
+bool crdt_has_losers(struct bytes in)
+{
+    struct crdt_walk walk;
+    struct crdt_entry e;
+    crdt_walk_init(&walk, in);
+    return crdt_next_loser(&walk, true, &e);
+}
+
 /* ---- merging and writing ---- */
 
 static enum status see(struct crdt *c, const struct crdt_dot *dot, struct error *err)
@@ -342,24 +394,20 @@ static bool lies_before(const struct crdt_change *c, const struct crdt_entry *e)
 /* Goes through the old value and the changes side by side. Returns how many changes made a difference. */
 static int64_t merge_changes(struct making *m, struct bytes in)
 {
-    struct crdt c;
-    struct crdt_entry e, next = {0};
-    const uint8_t shown = crdt_kind(in);
+    struct crdt_walk walk;
     size_t at = 0, found = 0; /* the change that may be about an entry; those before `found` had something there */
     int64_t differ = 0;
     for (size_t i = 0; i < m->count; i++) differ += !m->changes[i]->removes;
-    open_value(in, &c);
-    for (bool more = crdt_next(&c, &next); more;) {
-        e = next;
-        more = crdt_next(&c, &next);
+    crdt_walk_init(&walk, in);
+    for (struct crdt_entry e; walk_next(&walk, &e);) {
         while (at + 1 < m->count && lies_before(m->changes[at], &e)) at++;
         const struct crdt_change *change = m->changes[at];
         if (found <= at && is_about(change, &e)) {
             found = at + 1;
             differ += change->removes ? 1 : -1;
         }
-        bool valued = e.kind == CRDT_VALUE || e.kind == CRDT_FIELD;
-        bool hidden = (e.kind != shown && e.kind != CRDT_LOST) || (valued && more && compare_names(&e, &next) == 0);
+        bool hidden = is_hidden(&walk, &e);
+        if (hidden && m->w->drops_hidden) continue;
         if (supersedes(m->w, change, &e)) {
             if (hidden && m->w->shown == NULL && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
         } else if (e.kind == CRDT_LOST) {

@@ -77,6 +77,7 @@ struct crdt_write {
     const struct crdt_change
         *changes; /* one; or several members, or several fields: of two with the same name the latter counts */
     size_t count;
+    bool drops_hidden; /* it also removes what readers are not shown, without recording it */
 };
 bool crdt_write_valid(const struct crdt_write *w);
 /* out_differ: changes that made a difference: something is there that was not, or the other way round. The time that it takes grows with
@@ -98,6 +99,17 @@ bool crdt_has(struct bytes in, uint8_t kind, struct bytes name);
 unsigned crdt_count(struct bytes in, uint8_t kind); /* entries of that kind */
 /* Were several values written at once, or things of several kinds? Then there is more than readers are shown. */
 bool crdt_conflicts(struct bytes in);
+/* Goes through the entries that readers are shown; or through the losers: first those that are hidden behind a newer entry and will be
+ * recorded when they are replaced (if `hidden`), then the conflict record, as crdt_lost gives it. */
+struct crdt_walk {
+    struct crdt value;
+    struct crdt_entry next; /* of kind 0 at the end */
+    uint8_t shown;
+};
+void crdt_walk_init(struct crdt_walk *w, struct bytes in);
+bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out);
+bool crdt_next_loser(struct crdt_walk *w, bool hidden, struct crdt_entry *out);
+bool crdt_has_losers(struct bytes in); /* hidden or recorded */
 hlc_t crdt_latest(struct bytes in); /* of the newest write that was seen; 0: none */
 /* It has nothing but what it has seen. Quick, however much there is. False also for what is no value. */
 bool crdt_is_deleted(struct bytes in);

@@ -357,6 +357,10 @@ void kv_build_merge_changes(struct buf *write, const struct kv_merge_write *w)
         buf_put_lp(write, w->changes[i].name);
         buf_put_lp(write, w->changes[i].value);
     }
+    buf_put_u8(write, (uint8_t)w->reply);
+    if (w->id.n == 0) return;
+    buf_put_lp(write, w->id);
+    buf_put_u64(write, w->attempt);
 }
 
 void kv_build_lock(struct buf *body, struct bytes key, uint64_t ttl_ms, uint32_t holders_max, struct bytes value)

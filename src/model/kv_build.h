@@ -107,9 +107,9 @@
  *                                                               Of a multi table, whose values are crdt.h's. The empty key holds what
  *                                                               a replica knows of itself (kv_merge.h):
  *   MERGE_WRITE     key lp, lp (empty), fence u64, known lp, context lp, how u8 (enum kv_merge_how), varint count, count × (kind u8,
- *                   removes u8, name lp, value lp)              merges `known`, then writes: array: number of changes that made a
- *                                                               difference, the plain value that was shown before or nil, the key's
- *                                                               value now. An integer below 0: nothing was done, as with MERGE
+ *                   removes u8, name lp, value lp), [reply u8 (enum kv_merge_reply), [id lp, attempt u64]]
+ *                                                               merges `known`, then writes: array: the reply, the write's time, the
+ *                                                               key's value now. An integer below 0: nothing was done, as with MERGE
  *   MERGE           key lp, lp (empty), fence u64, value…       1 if the key's value is another one with that merged into it, else 0;
  *                                                               below 0: not merged, it was put together before the fence rose to that
  *   MERGE_PAGE      first u64, end u64, which u8, count u64     keys by hash48 (enum kv_page_of): array: where to go on (-1:
@@ -416,6 +416,15 @@ enum kv_merge_how {
     KV_MERGE_ALL,     /* all that is there */
     KV_MERGE_ALONE,   /* likewise, but it is refused if there are several values: KV_MERGE_CONFLICT */
     KV_MERGE_KNOWING, /* what `context` has seen: a crdt.h value, of which the entries don't count */
+    KV_MERGE_LOSERS,  /* as KV_MERGE_ALL, and what is hidden from readers goes without being recorded */
+    KV_MERGE_CLAIM,   /* the key is an id, and the change a claim: what kv_claim_admit says */
+};
+enum kv_merge_reply {
+    KV_REPLY_CHANGED, /* how many changes made a difference */
+    KV_REPLY_OK,
+    KV_REPLY_TOTAL,   /* of the counter */
+    KV_REPLY_BEFORE,  /* the string that was shown before, or nil */
+    KV_REPLY_EXISTED, /* 1, 0 */
 };
 #define KV_MERGE_CONFLICT                                                                                                 \
     "CONFLICT not executed: several values were written at once. SIBLINGS shows them and their context, and RESOLVE key " \
@@ -427,13 +436,20 @@ struct kv_merge_write {
     enum kv_merge_how how;
     struct bytes context; /* KV_MERGE_KNOWING */
     const struct crdt_change *changes;
-    size_t count;
+    size_t count; /* 0: the value is only merged and answered */
+    enum kv_merge_reply reply;
+    struct bytes id;  /* not empty: it is made only by the holder of a claim on this id (kv_claim.h) … */
+    uint64_t attempt; /* … this one */
 };
 /* known: what other replicas have of the key; fence: the one that was heard of before that was read. write: as the other builds it. */
 void kv_build_merge_write(struct buf *body, struct bytes key, uint64_t fence, struct bytes known, struct bytes write);
 void kv_build_merge_changes(struct buf *write, const struct kv_merge_write *w);
 void kv_build_merge(struct buf *body, struct bytes key, uint64_t fence, struct bytes value);
-enum kv_page_of { KV_PAGE_ALL, KV_PAGE_DELETED, KV_PAGE_SHOWN /* those that readers may see */ };
+enum kv_page_of { KV_PAGE_ALL,
+ KV_PAGE_DELETED, /* and ids that have expired */
+ KV_PAGE_SHOWN, /* those that readers may see */
+ KV_PAGE_CONFLICTS, /* those that may have siblings or losers */
+ };
 void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, enum kv_page_of which, uint64_t count);
 void kv_build_merge_sums(struct buf *body, uint8_t level, uint16_t number);
 struct result;

@@ -3,12 +3,15 @@
  *
  *   string      a value; a whole number: a count, so that INCR goes on; bit 0 alone: a flag, so that SETBIT does
  *   hash, set   fields, members
+ *   a ONCE's id  a claim (kv_claim.h)
  * All else has no value that merges: streams, locks, and keys that expire. */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "model/crdt.h"
+#include "model/kv_claim.h"
 #include "model/kv_merge.h"
+#include "model/kv_once.h"
 
 #define GIVEN_ACTOR 1u          /* replicas' are times */
 #define MERGED_MAX  (64u << 20) /* as what replicas write themselves */
@@ -61,10 +64,26 @@ static enum status elements_to(struct kv_run *run, const struct kv_key *k, const
     return ST_OK;
 }
 
+/* False: the key is no id. */
+static bool id_to(struct kv_run *run, const struct kv_head *h, const struct crdt_dot *dot, struct buf *out)
+{
+    static const uint8_t states[] = {
+        [OUTCOME_OPEN] = CLAIM_HELD, [OUTCOME_CLOSED] = CLAIM_CLOSED, [OUTCOME_EXECUTED] = CLAIM_EXECUTED};
+    struct kv_outcome o;
+    if (h->type != KV_STRING || !h->has_expiry || !kv_outcome_decode(h->text, h->version, &o)) return false;
+    uint64_t ttl_ms = MIN(h->expiry_ms - hlc_ms(dot->ts), KV_ONCE_MS_MAX);
+    const struct kv_claim claim = {.attempt = 1, states[o.is], ttl_ms, o.ts, o.result};
+    const struct crdt_change c = kv_claim_change(&claim, kv_temp(run));
+    crdt_make(dot, &(struct crdt_entry){.kind = c.kind, .name = c.name, .value = c.value}, 1, out);
+    return true;
+}
+
 enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf *out, const char **out_refusal)
 {
     const struct crdt_dot dot = {.ts = MAX(k->stored.version, 1), .actor = GIVEN_ACTOR};
     const uint8_t type = k->head.type;
+    *out_refusal = NULL;
+    if (k->key.n != 0 && id_to(run, &k->head, &dot, out)) return ST_OK;
     *out_refusal = k->key.n == 0                                  ? "the empty key of a multi table is its own"
                    : k->head.has_expiry                           ? "it expires"
                    : kv_is_string(k) && kv_length(k) > MERGED_MAX ? TOO_LARGE
@@ -78,17 +97,27 @@ enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf 
 
 /* ---- and back ---- */
 
-/* Of those with the same name the last one is the newest. */
+/* All replicas have given what they had, so a write that was MADE is in the table. False: the value is no id. */
+static bool id_from(struct kv_run *run, struct kv_key *k, struct bytes value)
+{
+    struct kv_claims id;
+    if (!kv_claims_read(value, 0, &id)) return false;
+    struct kv_outcome o = {.is = OUTCOME_EXECUTED, .result = id.other.result};
+    struct buf *text = kv_temp(run);
+    if (id.other.state == CLAIM_HELD) o.is = OUTCOME_OPEN;
+    if (id.other.state == CLAIM_CLOSED) o.is = OUTCOME_CLOSED;
+    kv_outcome_encode(&o, text);
+    if (id.expiry_ms <= run->now_ms) kv_delete(run, k);
+    else kv_set_string(run, k, buf_view(text), &id.expiry_ms);
+    return true;
+}
+
 static void elements_from(struct kv_run *run, struct kv_key *k, struct bytes value, uint8_t kind)
 {
-    struct crdt c;
-    struct crdt_entry e, next;
+    struct crdt_walk walk;
     struct kv_head h = {.type = kind == CRDT_MEMBER ? KV_TYPE_SET : KV_HASH, .incarnation = kv_incarnation(run)};
-    (void)crdt_read(value, &c);
-    for (bool more = crdt_next(&c, &next); more;) {
-        e = next;
-        more = crdt_next(&c, &next);
-        if (e.kind != kind || (more && next.kind == kind && bytes_equal(next.name, e.name))) continue;
+    crdt_walk_init(&walk, value);
+    for (struct crdt_entry e; crdt_next_shown(&walk, &e);) {
         if (kind == CRDT_MEMBER) {
             kv_set_put(run, k, &h, e.name);
         } else {
@@ -104,6 +133,7 @@ void kv_from_merged(struct kv_run *run, struct kv_key *k, struct bytes value)
     char text[24];
     struct crdt_entry e;
     uint8_t kind = crdt_kind(value);
+    if (kind == CRDT_FIELD && id_from(run, k, value)) return;
     switch (kind) {
     case CRDT_COUNT: kv_set_string(run, k, bytes_of(text, i64_to_text(crdt_total(value), text)), NULL); break;
     case CRDT_MEMBER:

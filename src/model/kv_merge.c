@@ -8,7 +8,9 @@
  * nothing older than the deletion is left, neither on a replica nor on its way. */
 #include "model/kv_merge.h"
 
-#include "model/crdt.h"
+#include "base/mutation.h"
+#include "model/kv_claim.h"
+#include "model/kv_mergeable.h"
 
 #define NO_CRDT     "ERR this key holds no value that can be merged"
 #define CHANGES_MAX 65536u
@@ -25,22 +27,6 @@ static bool is_crdt(struct bytes value)
     return crdt_read(value, &c);
 }
 
-/* What is to be done, but for its dot. False: it is malformed. */
-static bool take_write(struct kv_run *run, struct crdt_write *out)
-{
-    uint64_t count = reader_varint(&run->body);
-    if (run->body.failed || count == 0 || count > CHANGES_MAX) return false;
-    struct crdt_change *changes = (void *)buf_extend(kv_temp(run), count * sizeof *changes);
-    for (uint64_t i = 0; i < count; i++) {
-        uint8_t kind = reader_u8(&run->body), removes = reader_u8(&run->body);
-        struct bytes name = reader_lp(&run->body);
-        changes[i] = (struct crdt_change){kind, removes != 0, name, reader_lp(&run->body)};
-        if (run->body.failed || removes > 1) return false;
-    }
-    *out = (struct crdt_write){.changes = changes, .count = count};
-    return reader_done(&run->body) && crdt_write_valid(out);
-}
-
 /* Makes `value` the key's; `before` is the sum of what it was. */
 static enum status store(struct kv_run *run, struct kv_key *k, struct kv_own *own, uint64_t before, struct bytes value)
 {
@@ -49,66 +35,193 @@ static enum status store(struct kv_run *run, struct kv_key *k, struct kv_own *ow
     return st;
 }
 
-/* The key as it was shown, and its value now. */
-static void answer_written(struct kv_run *run, int64_t differ, struct bytes was, struct bytes is)
+/* ---- writing ---- */
+
+/* A MERGE_WRITE being applied. */
+struct writing {
+    struct bytes key, known;
+    uint64_t fence;
+    struct kv_merge_write is;
+    struct kv_own own;
+    struct bytes value; /* the key's: merged with `known`, then written */
+    hlc_t ts;
+    struct buf *reply;
+};
+
+/* False: it is malformed. */
+static bool take_write(struct kv_run *run, struct writing *w)
 {
-    struct crdt_entry shown;
-    char text[24];
-    uint8_t kind = crdt_kind(was);
-    result_array(run->out, 3);
-    result_int(run->out, differ);
-    if (kind == CRDT_COUNT) result_bulk(run->out, bytes_of(text, i64_to_text(crdt_total(was), text)));
-    else if (kind == CRDT_FLAG) result_bulk(run->out, CRDT_FLAG_STRING);
-    else if (kind == CRDT_VALUE && crdt_newest(was, kind, (struct bytes){0}, &shown))
-        result_bulk(run->out, shown.value);
-    else result_nil(run->out);
-    result_bulk(run->out, is);
-    kv_gave(run, is.n);
+    struct reader *r = &run->body;
+    w->key = reader_lp(r);
+    struct bytes empty = reader_lp(r);
+    w->fence = reader_u64(r);
+    w->known = reader_lp(r);
+    w->is.context = reader_lp(r);
+    w->is.how = reader_u8(r);
+    w->is.count = reader_varint(r);
+    if (r->failed || w->key.n == 0 || empty.n != 0 || w->is.count > CHANGES_MAX) return false;
+    struct crdt_change *changes = (void *)buf_extend(kv_temp(run), (w->is.count + 1) * sizeof *changes);
+    for (size_t i = 0; i < w->is.count; i++) {
+        uint8_t kind = reader_u8(r), removes = reader_u8(r);
+        struct bytes name = reader_lp(r);
+        changes[i] = (struct crdt_change){kind, removes != 0, name, reader_lp(r)};
+        if (r->failed || removes > 1) return false;
+    }
+    w->is.changes = changes;
+    if (reader_left(r) != 0) w->is.reply = reader_u8(r);
+    if (reader_left(r) != 0) {
+        w->is.id = reader_lp(r);
+        w->is.attempt = reader_u64(r);
+        if (w->key.n > KV_CLAIM_KEY_MAX || w->is.id.n > KV_KEY_MAX || bytes_equal(w->key, w->is.id)) return false;
+    }
+    if (w->is.count != 0 && !crdt_write_valid(&(struct crdt_write){.changes = changes, .count = w->is.count}))
+        return false;
+    return reader_done(r) && w->is.how <= KV_MERGE_CLAIM && w->is.reply <= KV_REPLY_EXISTED && is_crdt(w->known) &&
+           is_crdt(w->is.context);
+}
+
+/* Why the write can't be made, as far as this replica knows the key; NULL: it can. */
+static const char *refusal_of(const struct writing *w)
+{
+    const uint8_t is = crdt_kind(w->value), kind = w->is.changes[0].kind;
+    bool fits = is == 0 || kind == is || kind == CRDT_VALUE || kind == CRDT_LOST;
+    if (w->is.how == KV_MERGE_ALONE && crdt_conflicts(w->value)) return KV_MERGE_CONFLICT;
+    if (!fits || (w->is.reply == KV_REPLY_BEFORE && (is == CRDT_MEMBER || is == CRDT_FIELD))) return KV_MERGE_WRONGTYPE;
+    return w->value.n > VALUE_MAX ? "ERR the key's value has more than 64 MiB: use more keys" : NULL;
+}
+
+/* Counts saturate when they are merged. An increment that would not count in full is refused instead. */
+static bool overflows(const struct crdt_change *c, struct bytes was, struct bytes is)
+{
+    return c->kind == CRDT_COUNT && !c->removes &&
+           (__int128)crdt_total(was) + (int64_t)get_u64(c->value.p) != crdt_total(is);
+}
+
+/* *value becomes what the write makes of it, under the replica's next dot. */
+static enum status write_value(struct kv_run *run, const struct kv_own *own, struct crdt_write *write,
+                               struct bytes *value, int64_t *out_differ, struct error *err)
+{
+    struct crdt now;
+    struct buf *next = kv_temp(run);
+    (void)crdt_read(*value, &now);
+    write->dot = (struct crdt_dot){MAX(run->view->ts, crdt_now(&now, own->actor)), own->actor};
+    enum status st = crdt_write(*value, write, next, out_differ, err);
+    if (st == ST_OK && overflows(write->changes, *value, buf_view(next)))
+        st = error_set(err, ST_INVALID, "increment or decrement would overflow");
+    if (st == ST_OK) *value = buf_view(next);
+    return st;
+}
+
+/* *id stays as it is if it is no id, or the claim is not admitted. False then. */
+static bool write_claim(struct kv_run *run, const struct kv_own *own, const struct crdt_change *claim, struct bytes *id)
+{
+    struct crdt seen;
+    struct kv_claims claims;
+    struct crdt_change changes[2];
+    int64_t differ;
+    if (!kv_claims_read(*id, 0, &claims)) return false;
+    (void)crdt_read(*id, &seen);
+    struct crdt_write write = {.shown = &seen, changes, kv_claim_admit(*id, own->actor, claim, changes)};
+    return write.count != 0 && write_value(run, own, &write, id, &differ, NULL) == ST_OK;
+}
+
+/* Sets w->value, w->ts and w->reply. False: the reply is an error, and the value is unchanged. */
+static bool make_write(struct kv_run *run, struct writing *w)
+{
+    struct crdt shown;
+    struct error err;
+    int64_t differ;
+    const struct bytes was = w->value;
+    if (w->is.count == 0 || w->is.how == KV_MERGE_CLAIM) {
+        result_int(w->reply, w->is.count != 0 && write_claim(run, &w->own, w->is.changes, &w->value));
+        return true;
+    }
+    struct crdt_write write = {.changes = w->is.changes, w->is.count, .drops_hidden = w->is.how == KV_MERGE_LOSERS};
+    if (w->is.how == KV_MERGE_KNOWING && crdt_read(w->is.context, &shown)) write.shown = &shown;
+    const char *refusal = refusal_of(w);
+    if (refusal != NULL || write_value(run, &w->own, &write, &w->value, &differ, &err) != ST_OK) {
+        if (refusal != NULL) result_error(w->reply, "%s", refusal);
+        else result_error(w->reply, "ERR %s", err.text);
+        return false;
+    }
+    w->ts = write.dot.ts;
+    switch (w->is.reply) {
+    case KV_REPLY_CHANGED: result_int(w->reply, differ); break;
+    case KV_REPLY_OK: result_ok(w->reply); break;
+    case KV_REPLY_TOTAL: result_int(w->reply, crdt_total(w->value)); break;
+    case KV_REPLY_BEFORE: kv_mergeable_get(was, CONFLICTS_LWW, w->reply); break;
+    case KV_REPLY_EXISTED: result_int(w->reply, crdt_kind(was) != 0); break;
+    }
+    return true;
+}
+
+/* The write and its claim change in one op. A claim that was used before answers as it did then; an error is an outcome, too.
+ * *out_made is false if this replica does not hold the claim. */
+static enum status make_claimed_write(struct kv_run *run, struct writing *w, bool *out_made)
+{
+    struct kv_key k;
+    struct kv_claims id;
+    struct buf *had = kv_temp(run);
+    enum status st = kv_open(run, &k, w->is.id);
+    if (st == ST_OK) st = kv_merge_load(run, &k, had);
+    if (st != ST_OK) return st;
+    struct bytes value = buf_view(had);
+    bool is_id = kv_claims_read(value, w->is.attempt, &id);
+    *out_made = is_id && id.other.attempt == w->is.attempt &&
+                (id.other.state == CLAIM_EXECUTED || (id.other.state == CLAIM_MADE && id.other.dot.actor == w->own.actor));
+    if (*out_made) {
+        w->ts = id.other.ts;
+        buf_put_bytes(w->reply, id.other.result);
+        return ST_OK;
+    }
+    if (is_id && id.own.state == CLAIM_HELD && w->is.count != 0) {
+        (void)make_write(run, w);
+        const struct kv_claim made = {.attempt = w->is.attempt, CLAIM_MADE, id.own.ttl_ms, w->ts, buf_view(w->reply), w->key};
+        const struct crdt_change change = kv_claim_change(&made, kv_temp(run));
+        *out_made = write_claim(run, &w->own, &change, &value);
+    }
+    if (*out_made && MUTATION("claim_not_marked")) return ST_OK;
+    if (*out_made) return store(run, &k, &w->own, kv_merge_sum(w->is.id, buf_view(had)), value);
+    buf_clear(w->reply);
+    result_error(w->reply, "STALE this replica does not hold the claim");
+    return ST_OK;
 }
 
 enum status kv_op_merge_write(struct kv_run *run)
 {
     struct kv_key k;
-    struct kv_own own;
-    struct crdt now, shown;
-    struct crdt_write write;
     struct error err;
-    int64_t differ;
-    struct bytes key = reader_lp(&run->body), empty = reader_lp(&run->body);
-    uint64_t fence = reader_u64(&run->body);
-    struct bytes known = reader_lp(&run->body), context = reader_lp(&run->body);
-    uint8_t how = reader_u8(&run->body);
-    if (!take_write(run, &write) || empty.n != 0 || key.n == 0 || how > KV_MERGE_KNOWING || !is_crdt(known) ||
-        !crdt_read(context, &shown))
-        return kv_malformed(run);
-    struct buf *had = kv_temp(run), *was = kv_temp(run), *value = kv_temp(run);
+    struct writing w = {.ts = run->view->ts, .reply = kv_temp(run)};
+    bool made = false;
+    if (!take_write(run, &w)) return kv_malformed(run);
+    struct buf *had = kv_temp(run), *merged = kv_temp(run);
     enum status st = kv_may_give(run);
-    if (st == ST_OK) st = kv_open(run, &k, key);
+    if (st == ST_OK) st = kv_open(run, &k, w.key);
     if (st == ST_OK) st = kv_merge_load(run, &k, had);
-    if (st == ST_OK) st = kv_own_open(run, &own);
+    if (st == ST_OK) st = kv_own_open(run, &w.own);
     if (st != ST_OK) return st;
-    if (known.n != 0 && fence != own.fence) return kv_int(run, -(int64_t)own.fence);
+    if (w.known.n != 0 && w.fence != w.own.fence) return kv_int(run, -(int64_t)w.own.fence);
     if (!kv_may_be_string(&k) || !is_crdt(buf_view(had))) return kv_error(run, NO_CRDT);
-    if (crdt_merge(buf_view(had), known, was, &err) != ST_OK) {
+    if (crdt_merge(buf_view(had), w.known, merged, &err) != ST_OK) {
         result_error(run->out, "ERR %s", err.text);
         return ST_OK;
     }
-    if (how == KV_MERGE_ALONE && crdt_conflicts(buf_view(was))) return kv_error(run, KV_MERGE_CONFLICT);
-    /* As far as this replica knows. Of two that are made at once the newer one is shown. */
-    const uint8_t is = crdt_kind(buf_view(was)), kind = write.changes[0].kind;
-    if (is != 0 && kind != is && kind != CRDT_VALUE && kind != CRDT_LOST) return kv_wrong_type(run);
-    if (was->n > VALUE_MAX) return kv_error(run, "ERR the key's value has more than 64 MiB: use more keys");
-    (void)crdt_read(buf_view(was), &now);
-    write.dot = (struct crdt_dot){MAX(run->view->ts, crdt_now(&now, own.actor)), own.actor};
-    if (how == KV_MERGE_KNOWING) write.shown = &shown;
-    if (crdt_write(buf_view(was), &write, value, &differ, &err) != ST_OK) {
-        result_error(run->out, "ERR %s", err.text);
-        return ST_OK;
-    }
-    st = store(run, &k, &own, kv_merge_sum(key, buf_view(had)), buf_view(value));
-    if (st == ST_OK) answer_written(run, differ, buf_view(was), buf_view(value));
-    return st;
+    w.value = buf_view(merged);
+    if (w.is.id.n != 0) st = make_claimed_write(run, &w, &made);
+    else made = make_write(run, &w);
+    if (st == ST_OK && made && !bytes_equal(w.value, buf_view(had)))
+        st = store(run, &k, &w.own, kv_merge_sum(w.key, buf_view(had)), w.value);
+    if (st != ST_OK) return st;
+    if (made) result_array(run->out, 3);
+    buf_put_bytes(run->out, buf_view(w.reply));
+    if (!made) return ST_OK;
+    result_int(run->out, (int64_t)w.ts);
+    result_bulk(run->out, w.value);
+    kv_gave(run, w.value.n);
+    return ST_OK;
 }
+
+/* ---- merging ---- */
 
 enum status kv_op_merge(struct kv_run *run)
 {
@@ -174,6 +287,12 @@ enum status kv_merge_lacks(struct kv_run *run, struct bytes key, struct bytes va
 
 /* ---- forgetting what was deleted ---- */
 
+bool kv_merge_is_spent(struct bytes value, uint64_t now_ms)
+{
+    struct kv_claims id;
+    return crdt_is_deleted(value) || (kv_claims_read(value, 0, &id) && id.expiry_ms != 0 && id.expiry_ms <= now_ms);
+}
+
 enum status kv_op_merge_fence(struct kv_run *run)
 {
     struct kv_own own;
@@ -204,7 +323,7 @@ enum status kv_op_merge_forget(struct kv_run *run)
         struct bytes key = reader_lp(&run->body);
         uint64_t sum = get_u64(reader_lp(&run->body).p);
         st = kv_open(run, &k, key);
-        if (st != ST_OK || k.head.type != KV_STRING || !crdt_is_deleted(k.head.text) ||
+        if (st != ST_OK || k.head.type != KV_STRING || !kv_merge_is_spent(k.head.text, run->now_ms) ||
             kv_merge_sum(key, k.head.text) != sum)
             continue;
         st = kv_tree_change(run, &own, key, sum, 0);

@@ -22,6 +22,8 @@ struct kv_own {
 enum status kv_own_open(struct kv_run *run, struct kv_own *out);
 void kv_own_set_fence(struct kv_run *run, struct kv_own *own, uint64_t fence);
 
+/* May the key be purged: is it deleted, or an id (kv_claim.h) that has expired? */
+bool kv_merge_is_spent(struct bytes value, uint64_t now_ms);
 /* 0: the key is absent. */
 uint64_t kv_merge_sum(struct bytes key, struct bytes value);
 /* The key's sum was `before`, and is `after` now. */

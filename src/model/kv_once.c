@@ -2,50 +2,63 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The id is a key, and lies with the keys of the write: so it is written by the same op, moves with them, is copied as they are, and
- * expires as they do. It holds a string: MARK, and the result; nothing behind MARK: it was closed, and will never be executed. */
+ * expires as they do. It holds a string: MARK, and the result; nothing behind MARK: it was closed, and will never be executed;
+ * IN_DOUBT: it was claimed when the table was a multi table (kv_claim.h), and what came of that is not known. */
+#include "model/kv_once.h"
+
 #include "base/mutation.h"
 #include "model/kv_internal.h"
 
-#define MARK            "outcome "
-#define RESULT_KEPT_MAX 256u
+#define MARK     BYTES_LIT("outcome ")
+#define IN_DOUBT BYTES_LIT("?")
 
-/* What the id holds; false: something else than an outcome. */
-static bool outcome_of(const struct kv_key *id, struct bytes *out_result)
+void kv_once_keep(struct buf *out, struct bytes result)
 {
-    size_t n = sizeof MARK - 1;
-    struct bytes text = id->head.text;
-    if (id->head.type != KV_STRING || text.n < n || memcmp(text.p, MARK, n) != 0) return false;
-    *out_result = bytes_of(text.p + n, text.n - n);
-    return out_result->n == 0 || result_check(*out_result);
+    if (result.n <= KV_ONCE_RESULT_MAX) buf_put_bytes(out, result);
+    else result_too_large(out);
 }
 
-static enum status wrong_id(struct kv_run *run)
+void kv_outcome_encode(const struct kv_outcome *o, struct buf *out)
 {
-    return kv_error(run, "WRONGTYPE the id is a key that holds something else");
+    buf_put_bytes(out, MARK);
+    kv_once_keep(out, o->is == OUTCOME_OPEN ? IN_DOUBT : o->result);
 }
 
-static enum status answer_again(struct kv_run *run, const struct kv_key *id)
+bool kv_outcome_decode(struct bytes text, hlc_t version, struct kv_outcome *out)
 {
-    struct bytes result;
-    if (!outcome_of(id, &result)) return wrong_id(run);
-    if (result.n == 0) return kv_error(run, "CLOSED not executed: OUTCOME has closed this id");
-    buf_put_bytes(run->out, result);
-    return ST_OK;
+    struct reader r = reader_of(text);
+    if (!bytes_equal(reader_bytes(&r, MARK.n), MARK)) return false;
+    *out = (struct kv_outcome){OUTCOME_EXECUTED, version, reader_bytes(&r, reader_left(&r))};
+    if (out->result.n == 0) out->is = OUTCOME_CLOSED;
+    if (bytes_equal(out->result, IN_DOUBT)) *out = (struct kv_outcome){.is = OUTCOME_OPEN};
+    return out->is != OUTCOME_EXECUTED || result_check(out->result);
 }
 
-static enum status answer_outcome(struct kv_run *run, const struct kv_key *id)
+void kv_outcome_repeat(const struct kv_outcome *o, struct buf *out)
 {
-    struct bytes result = {0};
-    bool open = id->head.type == KV_NONE;
-    if (!open && !outcome_of(id, &result)) return wrong_id(run);
-    result_array(run->out, result.n != 0 ? 3 : 1);
-    if (result.n == 0) {
-        result_simple(run->out, open ? BYTES_LIT("open") : BYTES_LIT("not executed"));
-        return ST_OK;
-    }
-    result_simple(run->out, BYTES_LIT("executed"));
-    result_int(run->out, (int64_t)id->head.version);
-    buf_put_bytes(run->out, result);
+    if (o->is == OUTCOME_EXECUTED) buf_put_bytes(out, o->result);
+    else if (o->is == OUTCOME_CLOSED) result_error(out, "CLOSED not executed: OUTCOME has closed this id");
+    else result_error(out, "UNKNOWN an attempt with this id was under way when the table's replication was changed");
+}
+
+void kv_outcome_tell(const struct kv_outcome *o, struct buf *out)
+{
+    static const char *const texts[] = {"open", "not executed", "executed"};
+    result_array(out, o->is == OUTCOME_EXECUTED ? 3 : 1);
+    result_simple(out, bytes_str(texts[o->is]));
+    if (o->is != OUTCOME_EXECUTED) return;
+    result_int(out, (int64_t)o->ts);
+    buf_put_bytes(out, o->result);
+}
+
+static enum status answer(struct kv_run *run, const struct kv_key *id,
+                          void (*put)(const struct kv_outcome *o, struct buf *out))
+{
+    struct kv_outcome o = {.is = OUTCOME_OPEN};
+    const struct kv_head *h = &id->head;
+    if (h->type != KV_NONE && (h->type != KV_STRING || !kv_outcome_decode(h->text, h->version, &o)))
+        return kv_error(run, KV_ONCE_WRONG_ID);
+    put(&o, run->out);
     return ST_OK;
 }
 
@@ -88,7 +101,7 @@ enum status kv_evaluate_once(struct kv_run *run, struct buf *out_op)
     if (once.op.semantics > OP_SEMANTICS) return ST_VERSION;
     enum status st = kv_open(run, &id, once.id);
     if (st != ST_OK) return st;
-    if (id.head.type != KV_NONE && !MUTATION("once_forgets")) return answer_again(run, &id);
+    if (id.head.type != KV_NONE && !MUTATION("once_forgets")) return answer(run, &id, kv_outcome_repeat);
     struct buf *plain = kv_temp(run), *result = kv_temp(run), *body = kv_temp(run);
     st = kv_evaluate_nested(run, &once.op, plain, result);
     if (st != ST_OK) return st;
@@ -113,23 +126,20 @@ enum status kv_op_once(struct kv_run *run)
     enum status st = kv_open(run, &id, once.id);
     if (st != ST_OK) return st;
     if (id.head.type != KV_NONE && !MUTATION("once_forgets"))
-        return once.closes ? answer_outcome(run, &id) : answer_again(run, &id);
-    buf_put_bytes(kept, BYTES_LIT(MARK));
+        return answer(run, &id, once.closes ? kv_outcome_tell : kv_outcome_repeat);
+    buf_put_bytes(kept, MARK);
     if (!once.closes) {
         st = kv_run_nested(run, &once.op, run->out);
         if (st != ST_OK) return st;
         struct bytes result = bytes_of(run->out->p + before, run->out->n - before);
         if (aborted(&once.op, result)) return ST_OK;
-        if (result.n <= RESULT_KEPT_MAX) buf_put_bytes(kept, result);
-        else result_too_large(kept);
+        kv_once_keep(kept, result);
         st = kv_open(run, &id, once.id); /* rows have changed */
         if (st != ST_OK) return st;
     }
     uint64_t expiry_ms = run->now_ms + once.ttl_ms;
     kv_set_string_as(run, &id, buf_view(kept), KV_FORM_SET, &expiry_ms);
-    if (!once.closes) return ST_OK;
-    result_array(run->out, 1);
-    result_simple(run->out, BYTES_LIT("not executed"));
+    if (once.closes) kv_outcome_tell(&(struct kv_outcome){.is = OUTCOME_CLOSED}, run->out);
     return ST_OK;
 }
 
@@ -137,5 +147,5 @@ enum status kv_op_outcome(struct kv_run *run)
 {
     struct kv_key id;
     enum status st = kv_open(run, &id, run->op->body);
-    return st == ST_OK ? answer_outcome(run, &id) : st;
+    return st == ST_OK ? answer(run, &id, kv_outcome_tell) : st;
 }

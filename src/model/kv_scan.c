@@ -333,13 +333,16 @@ enum status kv_op_flush(struct kv_run *run)
 struct page {
     struct buf *found;
     uint8_t which; /* enum kv_page_of */
-    uint64_t end, seen, count, most, last;
+    uint64_t now_ms, end, seen, count, most, last;
 };
 
-static bool is_shown(struct bytes value)
+/* A long string's bytes are elsewhere: it may be anything but deleted. */
+static bool is_listed(const struct page *p, const struct kv_head *h)
 {
     struct crdt c;
-    return crdt_read(value, &c) && crdt_kind(value) != 0;
+    if (p->which == KV_PAGE_DELETED) return h->type == KV_STRING && kv_merge_is_spent(h->text, p->now_ms);
+    if (p->which == KV_PAGE_ALL || h->type != KV_STRING) return true;
+    return crdt_read(h->text, &c) && (p->which == KV_PAGE_SHOWN ? crdt_kind(h->text) != 0 : crdt_has_losers(h->text));
 }
 
 static bool page_each(void *ctx, uint64_t position, struct bytes key, const struct kv_head *h)
@@ -349,10 +352,8 @@ static bool page_each(void *ctx, uint64_t position, struct bytes key, const stru
     p->last = position;
     p->seen++;
     if (key.n == 0) return true; /* the replica's own */
-    if (p->which == KV_PAGE_SHOWN && h->type == KV_STRING && !is_shown(h->text)) return true;
-    if (p->which == KV_PAGE_DELETED && (h->type != KV_STRING || !crdt_is_deleted(h->text))) return true;
+    if (!is_listed(p, h)) return true;
     result_bulk(p->found, key);
-    /* A long string's bytes are elsewhere. */
     result_int(p->found, h->type == KV_STRING ? (int64_t)kv_merge_sum(key, h->text) : 0);
     p->count++;
     return true;
@@ -363,11 +364,11 @@ enum status kv_op_merge_page(struct kv_run *run)
     uint64_t from = reader_u64(&run->body), end = reader_u64(&run->body), slot = run->op->slot;
     uint8_t which = reader_u8(&run->body);
     uint64_t count = reader_u64(&run->body);
-    if (!reader_done(&run->body) || from >= end || end > HASH48_MAX + 1 || which > KV_PAGE_SHOWN || count == 0 ||
+    if (!reader_done(&run->body) || from >= end || end > HASH48_MAX + 1 || which > KV_PAGE_CONFLICTS || count == 0 ||
         !(run->op->flags & OP_PLACED))
         return kv_malformed(run);
     if (slot < run->view->lo->slot || slot >= run->view->hi->slot) return ST_STALE;
-    struct page p = {.found = kv_temp(run), .which = which, .end = POSITION_OF(slot, 0) + end, .most = count};
+    struct page p = {.found = kv_temp(run), .which = which, .now_ms = run->now_ms, .end = POSITION_OF(slot, 0) + end, .most = count};
     struct heads walk = {.run = run, .each = page_each, .ctx = &p, .position = POSITION_OF(slot, from)};
     enum status st = through_heads(run, count);
     if (st == ST_OK) st = heads_walk(&walk, 1);

@@ -7,7 +7,7 @@
 #include "model/result.h"
 #include "node/node_pages.h"
 #include "session/multi.h"
-#include "session/multi_value.h"
+#include "model/kv_mergeable.h"
 
 #define KEY_MAX 4096
 
@@ -52,7 +52,7 @@ static void key_merged(void *ctx, const struct multi_answer *a)
     if (a->refused || a->status != ST_OK) {
         answer_error(k->exchange, a->refused ? 409 : 503, a->text);
     } else {
-        multi_value_get(a->value, k->conflicts, &result);
+        kv_mergeable_get(a->value, k->conflicts, &result);
         answer_result(k, buf_view(&result), multi_receipt(k->multi, &k->asked, a));
     }
     buf_deinit(&result);

@@ -56,12 +56,13 @@ struct flight {
     uint64_t had[QUORUM_MEMBERS_MAX];   /* hashes of what places answered */
     uint64_t hint, hint_number;
     /* A write: */
-    struct buf write, before;
+    struct buf write, result;
+    bool majority; /* is needed besides the quorum */
+    uint64_t actor; /* who has to make it; 0: anybody */
     unsigned home;            /* where it was made */
     uint32_t late, rereading; /* places to which the value was too old; those it is being read again for */
     unsigned rereads;
-    int64_t changed;
-    bool was_there;
+    hlc_t written_ts;
     multi_done done;
     void *ctx;
 };
@@ -157,11 +158,26 @@ static void merge_at_all(struct flight *f, uint32_t places)
     }
 }
 
+static bool is_enough(const struct flight *f, uint32_t places)
+{
+    return quorum_met(&f->quorum, &f->members, f->here, places) &&
+           (!f->majority || quorum_met(&(struct quorum){QUORUM_MAJORITY, 0}, &f->members, f->here, places));
+}
+
+/* The places that may make the write. An actor's name ends with the slot of its replica (model/kv_tree.c). */
+static uint32_t makers(const struct flight *f)
+{
+    if (f->actor == 0) return all_of(f);
+    for (unsigned i = 0; i < f->members.count; i++)
+        if (sets_point(f->set.by, f->set.number, i).slot == f->actor % SLOTS) return 1u << i;
+    return 0;
+}
+
 /* Has the write made at the next place, if there is one: of those that told what they have, if they were asked. */
 static void make(struct flight *f)
 {
     struct buf body = {0};
-    int place = nearest(f, (f->told != 0 ? f->told : all_of(f)) & ~f->tried);
+    int place = nearest(f, (f->told != 0 ? f->told : all_of(f)) & makers(f) & ~f->tried);
     f->step = MAKING;
     if (!multi_set_is_current(f->m->gate, &f->set)) f->handed_over = true;
     if (place < 0 || f->handed_over) return;
@@ -194,16 +210,15 @@ static void answer(struct flight *f, enum status st, const char *text, bool refu
                                    .value = buf_view(&f->value),
                                    .copies = (unsigned)__builtin_popcount(f->has),
                                    .ts = crdt_latest(buf_view(&f->value)),
-                                   .changed = f->changed,
-                                   .was_there = f->was_there,
-                                   .before = buf_view(&f->before)};
+                                   .result = buf_view(&f->result),
+.written_ts = f->written_ts};
     f->done(f->ctx, &a);
 }
 
 static void count_place(struct flight *f, unsigned place)
 {
     f->has |= 1u << place;
-    if (f->kind != RECONCILES && quorum_met(&f->quorum, &f->members, f->here, f->has)) answer(f, ST_OK, "", false);
+    if (f->kind != RECONCILES && is_enough(f, f->has)) answer(f, ST_OK, "", false);
 }
 
 static void start_due(struct multi *m);
@@ -225,7 +240,7 @@ static void end(struct flight *f)
                  has, f->members.count);
         answer(f, ST_OUTCOME_UNKNOWN, text, false);
     }
-    if (sent) answer(f, ST_UNAVAILABLE, "no replica that answered could make it", false);
+    if (sent || is_enough(f, f->told)) answer(f, ST_UNAVAILABLE, "no replica that answered could make it", false);
     snprintf(text, sizeof text, "%u of %u replicas answered, fewer than were asked for", told, f->members.count);
     answer(f, ST_UNAVAILABLE, text, false);
     if (sent && !all && !f->refused && !MUTATION("hint_dropped")) note_hint(m, f->set.table, buf_view(&f->key));
@@ -233,7 +248,7 @@ static void end(struct flight *f)
     buf_deinit(&f->key);
     buf_deinit(&f->value);
     buf_deinit(&f->write);
-    buf_deinit(&f->before);
+    buf_deinit(&f->result);
     mem_free(f);
     if (!hinted) return;
     m->looking--;
@@ -265,14 +280,14 @@ static bool take_value(struct flight *f, unsigned place, struct bytes result)
 /* What MERGE_WRITE answers. False: it was executed, and the answer was not kept. */
 static bool take_written(struct flight *f, struct reader *r)
 {
-    struct result changed, before, value;
+    struct result ts, value;
     struct crdt c;
-    if (!result_next(r, &changed) || !result_next(r, &before) || !result_next(r, &value)) return false;
-    if (changed.tag != 'i' || value.tag != 'b' || !crdt_read(value.bytes, &c)) return false;
-    f->changed = changed.number;
-    f->was_there = before.tag == 'b';
-    buf_clear(&f->before);
-    if (f->was_there) buf_put_bytes(&f->before, before.bytes);
+    const uint8_t *reply = r->p;
+    if (!result_skip(r)) return false;
+    buf_put_bytes(&f->result, bytes_of(reply, (size_t)(r->p - reply)));
+    if (!result_next(r, &ts) || !result_next(r, &value)) return false;
+    if (ts.tag != 'i' || value.tag != 'b' || !crdt_read(value.bytes, &c)) return false;
+    f->written_ts = (hlc_t)ts.number;
     buf_clear(&f->value);
     buf_put_bytes(&f->value, value.bytes);
     return true;
@@ -369,7 +384,7 @@ static void on_gathered(struct flight *f, unsigned place, const struct request *
 {
     if (r->status != ST_OK || !take_value(f, place, r->result)) return;
     f->told |= 1u << place;
-    if (quorum_met(&f->quorum, &f->members, f->here, f->told)) make(f);
+    if (is_enough(f, f->told) && (f->told & makers(f)) != 0) make(f);
 }
 
 static void on_value(struct flight *f, unsigned place, unsigned round, const struct request *r)
@@ -473,7 +488,7 @@ static void aim(struct flight *f, const struct catalog_table *t)
 
 static void start(struct flight *f)
 {
-    if (!is_one(&f->quorum)) {
+    if (!is_one(&f->quorum) || f->majority) {
         gather(f);
     } else if (f->kind == WRITES) {
         make(f);
@@ -512,6 +527,7 @@ enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const
 {
     const struct catalog_table *t = table_of(m, table);
     struct quorum_members members;
+    if (m->stopped) return error_set(err, ST_UNAVAILABLE, "the node is stopping");
     if (t == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
     const struct multi_set set = multi_set_of_key(t, key);
     multi_set_members(m->gate, &set, &members);
@@ -524,13 +540,26 @@ void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct 
     start(flight_new(m, READS, table, key, q, done, ctx));
 }
 
+static void start_write(struct flight *f, const struct kv_merge_write *w)
+{
+    kv_build_merge_changes(&f->write, w);
+    f->m->stats.writes++;
+    start(f);
+}
+
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
                  const struct quorum *q, multi_done done, void *ctx)
 {
+    start_write(flight_new(m, WRITES, table, key, q, done, ctx), w);
+}
+
+void multi_write_at(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
+                    const struct quorum *q, uint64_t actor, multi_done done, void *ctx)
+{
     struct flight *f = flight_new(m, WRITES, table, key, q, done, ctx);
-    kv_build_merge_changes(&f->write, w);
-    m->stats.writes++;
-    start(f);
+    f->majority = true;
+    f->actor = actor;
+    start_write(f, w);
 }
 
 void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,

@@ -32,9 +32,8 @@ struct multi_answer {
     unsigned copies;    /* replicas that have it, or were asked */
     hlc_t ts;           /* of the newest write that is in it */
     /* A write, where it was made: */
-    int64_t changed;     /* how many of its changes made a difference */
-    bool was_there;      /* a plain value was shown before … */
-    struct bytes before; /* … this one; borrowed */
+    struct bytes result; /* model/result.h; borrowed */
+    hlc_t written_ts;
 };
 typedef void (*multi_done)(void *ctx, const struct multi_answer *a);
 
@@ -43,13 +42,16 @@ void multi_stop(struct multi *m);         /* no more repairs are begun */
 void multi_free(struct multi *m);         /* once multi_busy is 0; NULL is fine */
 size_t multi_busy(const struct multi *m); /* requests with the gate */
 
-/* ST_INVALID: the table has not so many replicas; ST_UNAVAILABLE: this node does not know the table's partitions yet. */
+/* ST_INVALID: the table has not so many replicas; ST_UNAVAILABLE: this node does not know the table's partitions yet, or stops. */
 enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, struct error *err);
 
 /* What is given is copied. */
 void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, multi_done done, void *ctx);
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
                  const struct quorum *q, multi_done done, void *ctx);
+/* As multi_write, to a majority as well as to `q`, and made only where the replica with this actor's name is; 0: anywhere. */
+void multi_write_at(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
+                    const struct quorum *q, uint64_t actor, multi_done done, void *ctx);
 
 struct receipt multi_receipt(const struct multi *m, const struct level *asked,
                              const struct multi_answer *a); /* of ST_OK */

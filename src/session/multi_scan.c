@@ -62,7 +62,7 @@ static void on_read(void *ctx, const struct multi_answer *a)
     struct doubt *d = ctx;
     struct scanning *s = d->scanning;
     if (a->status != ST_OK) error_set(&s->found.err, ST_UNAVAILABLE, "%s", a->text);
-    else if (crdt_kind(a->value) != 0) buf_put_lp(&s->found.keys, buf_view(&d->key));
+    else if (s->asked.conflicts ? crdt_has_losers(a->value) : crdt_kind(a->value) != 0) buf_put_lp(&s->found.keys, buf_view(&d->key));
     buf_deinit(&d->key);
     mem_free(d);
     s->reading--;
@@ -156,7 +156,7 @@ enum status multi_scan(struct gate *g, struct multi *m, const struct multi_scan 
         struct request *r = &s->sources[i].request;
         s->sources[i].scanning = s;
         *r = multi_set_request(&set, i, REQUEST_READ, KV_MERGE_PAGE, on_page);
-        kv_build_merge_page(&r->body, from, PAGE_END, KV_PAGE_SHOWN, MIN(MAX(scan->count, 1), MULTI_SCAN_KEYS));
+        kv_build_merge_page(&r->body, from, PAGE_END, scan->conflicts ? KV_PAGE_CONFLICTS : KV_PAGE_SHOWN, MIN(MAX(scan->count, 1), MULTI_SCAN_KEYS));
         gate_submit(g, r);
     }
     return ST_OK;

@@ -1,8 +1,8 @@
 /* resp_multi.h - the commands of Redis on multi tables, whose replicas all take writes.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   each command becomes a change that merges, or a read of the key's merged value (session/multi.h); those that have no
- *            such form are refused. SIBLINGS and CONFLICTS are these tables' own.
+ * Purpose:   a command becomes an op, as in any table. The model says what that is here (model/kv_mergeable.h), and session/multi.h takes it
+ *            to the replicas. SIBLINGS, RESOLVE and CONFLICTS are these tables' own.
  * Threading: the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_MULTI_H
 #define CAIRN_WIRE_RESP_RESP_MULTI_H

@@ -90,8 +90,10 @@ static bool parse(struct listing *l, struct resp_conn *c, const struct command *
     if (good && op.opcode == KV_SCAN) {
         l->scan.cursor = reader_u64(&r);
         l->scan.count = reader_u64(&r);
-        good = reader_u8(&r) == 0;
-        if (!good) buf_printf(&error, "ERR not executed: SCAN of a multi table takes no TYPE");
+        for (size_t i = 2; i + 1 < argc; i += 2)
+            if (bytes_equal_nocase(argv[i], "type")) l->scan.conflicts = bytes_equal_nocase(argv[i + 1], "conflict");
+        good = reader_u8(&r) == 0 || l->scan.conflicts;
+        if (!good) buf_printf(&error, "ERR not executed: SCAN of a multi table takes no TYPE but conflict");
     }
     l->scan.pattern = op.opcode == KV_DBSIZE ? BYTES_LIT("*") : reader_bytes(&r, reader_left(&r));
     if (!good) resp_put_error(resp_conn_out(c), buf_view(&error));

@@ -183,10 +183,67 @@ static void test_flags(void **state)
     ask_all(&b, s, "at all getbit f 0\r\nat all get f\r\n", ":1\r\n$1\r\n\x80\r\n");
     ask_all(&b, s, "setbit f 0 0\r\nat all getbit f 0\r\nsetbit f 0 0\r\n", ":1\r\n:0\r\n:0\r\n");
     assert_answer(&b, s, "setbit f 1 1\r\n", "-ERR not executed", "use a set for more\r\n");
-    assert_answer(&b, s, "once {n}1 1m incr n\r\n", "-ERR not executed: replicas", "conflicts paxos\r\n");
     assert_answer(&b, s, "setbit f 0 2\r\n", "-ERR bit is not", "\r\n");
     assert_answer(&b, s, "incr f\r\ngetbit f 0\r\n", ":1\r\n-WRONGTYPE", "\r\n");
     end(&b, s);
+}
+
+/* A loser can be found and listed before any other write of its key. */
+static void test_losers_listed(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    write_two(&b, s);
+    assert_answer(&b, s, "set other 1\r\nconflicts k\r\n", "+OK\r\n*1\r\n*4\r\n:", "$1\r\na\r\n$0\r\n\r\n$6\r\nstring\r\n");
+    ask_all(&b, s, "scan 0 type conflict\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n");
+    ask_all(&b, s, "conflicts k clear\r\nconflicts k\r\nget k\r\n", "+OK\r\n*0\r\n$1\r\nb\r\n");
+    ask_all(&b, s, "scan 0 type conflict\r\n", "*2\r\n$1\r\n0\r\n*0\r\n");
+    end(&b, s);
+}
+
+static void test_no_form(void **state)
+{
+    static const char *const lines[] = {"set k v nx\r\n", "set k v ex 5\r\n", "setnx k v\r\n", "append k v\r\n",
+        "del a b\r\n", "mget a\r\n", "hsetnx h f v\r\n", "flushdb\r\n", "once {k}1 1m append k v\r\n"};
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    for (size_t i = 0; i < ARRAY_COUNT(lines); i++)
+        assert_answer(&b, s, lines[i], "-ERR not executed: this has no mergeable form", "\r\n");
+    ask_all(&b, s, "incrby n 9223372036854775807\r\nincr n\r\n",
+            ":9223372036854775807\r\n-ERR increment or decrement would overflow\r\n");
+    end(&b, s);
+}
+
+static void test_once(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "outcome {n}1\r\nonce {n}1 1m incr n\r\nincr n\r\n", "*1\r\n+open\r\n:1\r\n:2\r\n");
+    ask_all(&b, s, "at all once {n}1 1m incr n\r\nget n\r\n", ":1\r\n$1\r\n2\r\n");
+    assert_answer(&b, s, "outcome {n}1 close 1m\r\n", "*3\r\n+executed\r\n:", "\r\n:1\r\n");
+    assert_answer(&b, s, "outcome {n}2 close 1m\r\nonce {n}2 1m incr n\r\n", "*1\r\n+not executed\r\n-CLOSED", "\r\n");
+    assert_answer(&b, s, "once {n}3 1m sadd n x\r\ndel n\r\nonce {n}3 1m sadd n x\r\n", "-WRONGTYPE", "kind of value\r\n");
+    assert_answer(&b, s, "set {n}4 v\r\nonce {n}4 1m incr n\r\nget {n}4\r\n", "+OK\r\n-WRONGTYPE the id", "$1\r\nv\r\n");
+    assert_answer(&b, s, "once elsewhere 1m incr n\r\n", "-CROSSSLOT", "\r\n");
+    ask_all(&b, s, "del {n}1\r\noutcome {n}1\r\n", ":1\r\n*1\r\n+open\r\n");
+    end(&b, s);
+}
+
+/* The coordinator is cut off after each of its requests in turn, with that request executed. Its retry counts once. */
+static void test_once_interrupted(void **state)
+{
+    for (unsigned cut = 0, whole = false; !whole; cut++) {
+        struct bed b;
+        struct fake_stream *s = begin(&b);
+        say(s, "once {n}1 1m incr n\r\n");
+        fake_settle(&b.env);
+        for (unsigned i = 0; i < cut && b.gate.waiting_count != 0; i++) fake_gate_answer(&b.gate, 0, ST_OK, true);
+        whole = b.gate.waiting_count == 0;
+        if (!whole) fake_gate_answer(&b.gate, 0, ST_OUTCOME_UNKNOWN, true);
+        while (b.gate.waiting_count != 0) fake_gate_answer(&b.gate, 0, ST_UNAVAILABLE, false);
+        assert_answer(&b, s, "once {n}1 1m incr n\r\nat all get n\r\n", "", "\r\n:1\r\n$1\r\n1\r\n");
+        end(&b, s);
+    }
 }
 
 static void test_fenced_clock(void **state)
@@ -325,7 +382,7 @@ static void test_listing(void **state)
     assert_said(s, ":1\r\n");
     ask_all(&b, s, "keys [ab]\r\ndbsize\r\nscan 0 match c\r\n",
             "*1\r\n$1\r\na\r\n:2\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nc\r\n");
-    ask_all(&b, s, "scan 0 type set\r\n", "-ERR not executed: SCAN of a multi table takes no TYPE\r\n");
+    ask_all(&b, s, "scan 0 type set\r\n", "-ERR not executed: SCAN of a multi table takes no TYPE but conflict\r\n");
     ask_all(&b, s, "consistency any:4\r\ndbsize\r\nconsistency quorum\r\n",
             "+OK\r\n-ERR not executed: 4 replicas were asked for; there are not so many\r\n+OK\r\n");
     say(s, "dbsize\r\n");
@@ -358,6 +415,6 @@ int main(void)
                                        cmocka_unit_test(test_fenced_clock),  cmocka_unit_test(test_flags),
                                        cmocka_unit_test(test_paxos_quorums), cmocka_unit_test(test_policies),
                                        cmocka_unit_test(test_fences),        cmocka_unit_test(test_first_command),
-                                       cmocka_unit_test(test_listing),       cmocka_unit_test(test_layouts_refused)};
+                                       cmocka_unit_test(test_losers_listed), cmocka_unit_test(test_no_form), cmocka_unit_test(test_once), cmocka_unit_test(test_once_interrupted), cmocka_unit_test(test_listing),       cmocka_unit_test(test_layouts_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
