@@ -71,6 +71,16 @@ static void answered(void *ctx, int status, struct bytes body, const char *why_n
     }
 }
 
+/* The writes of a stranded replica are given up only with its disk. */
+static bool forces(struct sim_cluster *c, const struct sim_server *s)
+{
+    const struct catalog *x = cluster_catalog(c);
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; x != NULL && catalog_each(x, &at, &p);)
+        if (p.stranded.replica_id != 0 && store_addr_node(p.stranded.store) == s->node_id) return s->lost;
+    return rng_chance(world_rng(c->world), 2);
+}
+
 static void ask(struct env_timer *timer)
 {
     struct sim_admin *a = CONTAINER_OF(timer, struct sim_admin, timer);
@@ -85,7 +95,7 @@ static void ask(struct env_timer *timer)
         snprintf(a->address, sizeof a->address, "%s", c->addresses[rng_below(world_rng(c->world), c->address_count)]);
     }
     snprintf(path, sizeof path, "/api/nodes/decommission?id=%" PRIu64 "%s", a->target->node_id,
-             rng_chance(world_rng(c->world), 2) ? "&force=yes" : "");
+             forces(c, a->target) ? "&force=yes" : "");
     a->asking = true;
     http_call(a->loop, a->address, "POST", path, (struct bytes){0}, 4096, 6 * NS_PER_S, answered, a);
 }

@@ -7,6 +7,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "model/catalog_set.h"
 #include "model/kv_check.h"
 #include "replica/disk_view.h"
 #include "replica/host_internal.h"
@@ -338,6 +339,9 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->faults != 0) c->zones = (unsigned)rng_below(world_rng(w), 4);
     if (options->faults != 0 && rng_chance(world_rng(w), 3))
         c->base.replace_after_ns = rng_between(world_rng(w), 3 * NS_PER_S, 10 * NS_PER_S);
+    if (options->replace_after_ns != 0) c->base.replace_after_ns = options->replace_after_ns;
+    if (options->split_keys != 0) c->base.split_keys = options->split_keys;
+    if (options->split_load != 0) c->base.split_load = options->split_load;
     sim_draw_frame_faults(c);
     for (unsigned i = 0; i < options->nodes; i++) cluster_add(c, NULL);
     admin_start(c);
@@ -484,6 +488,10 @@ static bool partition_whole(struct sim_cluster *c, const struct catalog *catalog
     if (p->count != wanted)
         return missing(why, size, "partition %" PRIu64 " has %u members in the catalog, not %u", p->id, p->count,
                        wanted);
+    struct catalog_set set;
+    if (caught_up && catalog_set_of(catalog, p, &set) && set.table->successor_of == 0 && set.count > 1 &&
+        (p->stranded.replica_id != 0 || catalog_joins(catalog, p)))
+        return missing(why, size, "partition %" PRIu64 " is being replaced", p->id);
     if (p->split.at.slot != 0) return missing(why, size, "partition %" PRIu64 " is being split", p->id);
     if (p->merge.with != 0) return missing(why, size, "partition %" PRIu64 " is being merged", p->id);
     for (unsigned i = 0; i < p->count; i++) {

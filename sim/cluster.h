@@ -70,7 +70,8 @@ struct sim_cluster_options {
     unsigned moves;               /* MOVE_* */
     struct sim_raft_trace *trace; /* NULL: none */
     bool repeats;                 /* every other frame between nodes comes twice */
-    uint64_t compare_ns;          /* node_options.compare_ns; 0: as usual */
+    uint64_t replace_after_ns, split_keys, split_load; /* of node_options; 0: as the run draws them */
+    uint64_t compare_ns;                               /* node_options.compare_ns; 0: as usual */
 };
 
 struct sim_cluster;

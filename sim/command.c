@@ -600,7 +600,8 @@ static void print_totals(const struct totals *t)
                t->multis.written, t->multis.open, t->multis.read, t->multis.missed, t->multis.deleted,
                t->multis.conflicts, t->multis.audits, t->multis.altered, t->multis.turned_away);
     if (t->multis.ids_settled != 0)
-        printf("its writes with ids: settled %" PRIu64 ", answered again %" PRIu64 ", in doubt at the end %" PRIu64 "\n",
+        printf("its writes with ids: settled %" PRIu64 ", answered again %" PRIu64 ", in doubt at the end %" PRIu64
+               "\n",
                t->multis.ids_settled, t->multis.ids_repeated, t->multis.ids_in_doubt);
     printf("partitions: replicas split %" PRIu64 ", merged %" PRIu64 ", requests handed over %" PRIu64
            ", takeovers %" PRIu64 "\n",

@@ -20,8 +20,9 @@ static struct sim_server *draw(struct sim_cluster *c)
 /* How long a fault lasts: mostly short, sometimes long. */
 static uint64_t duration(struct sim_cluster *c)
 {
-    return rng_chance(rng_of(c), 5) ? rng_between(rng_of(c), 2 * NS_PER_S, 10 * NS_PER_S)
-                                    : rng_between(rng_of(c), 20 * NS_PER_MS, 2 * NS_PER_S);
+    bool impatient = c->base.replace_after_ns < NS_PER_S; /* such runs are about nodes that stay away */
+    return rng_chance(rng_of(c), impatient ? 2 : 5) ? rng_between(rng_of(c), 2 * NS_PER_S, 10 * NS_PER_S)
+                                                    : rng_between(rng_of(c), 20 * NS_PER_MS, 2 * NS_PER_S);
 }
 
 static void after(struct sim_cluster *c, uint64_t delay, void (*fn)(void *ctx), void *ctx)

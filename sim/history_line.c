@@ -46,12 +46,17 @@ static void put_reply(struct json *j, const char *key, struct reader *r)
     }
 }
 
+static bool begins(struct bytes text, const char *with)
+{
+    return text.n >= strlen(with) && memcmp(text.p, with, strlen(with)) == 0;
+}
+
 static void end(struct history_line *l, struct bytes reply, uint64_t now_ns)
 {
     struct buf line = {0};
     struct json j = {.out = &line};
     struct reader r = reader_of(reply);
-    bool refused = reply_begins(reply, "-"), unknown = reply.n == 0 || reply_begins(reply, "-UNKNOWN");
+    bool refused = begins(reply, "-"), unknown = reply.n == 0 || begins(reply, "-UNKNOWN");
     if (!l->open) return;
     l->open = false;
     json_begin_object(&j, NULL);

@@ -38,9 +38,9 @@ struct sim_multi_ids {
     struct rng rng;
     struct client clients[CLIENTS];
     struct id ids[IDS_MAX];
-    unsigned count;    /* of ids in use */
-    uint64_t beat;     /* in which the last one was added */
-    uint64_t quiet_ns; /* 0: clients write */
+    unsigned count;        /* of ids in use */
+    uint64_t beat;         /* in which the last one was added */
+    uint64_t quiet_ns;     /* 0: clients write */
     unsigned closed, read; /* the audit is done with so many ids */
     char finding[200];
 };
@@ -59,7 +59,8 @@ static void check(struct sim_multi_ids *all, unsigned id, bool holds, const char
 static void check_closed(struct sim_multi_ids *all, unsigned n)
 {
     const struct id *id = &all->ids[n];
-    check(all, n, !id->closed || (!id->counted && id->executed_ns == 0), "was told to be not executed, and was executed");
+    check(all, n, !id->closed || (!id->counted && id->executed_ns == 0),
+          "was told to be not executed, and was executed");
 }
 
 static void on_sum(struct client *c, struct bytes text)
@@ -118,7 +119,8 @@ static void on_ready(void *ctx)
     unsigned key = c->id / DIGITS;
     if (!c->caller.table_chosen) buf_printf(&b, "TABLE USE multis\r\n");
     else if (c->step == READ) buf_printf(&b, "GET {o%u}sum\r\n", key);
-    else if (c->step != ONCE) buf_printf(&b, "OUTCOME {o%u}%u%s\r\n", key, c->id, c->step == CLOSE ? " CLOSE 9600h" : "");
+    else if (c->step != ONCE)
+        buf_printf(&b, "OUTCOME {o%u}%u%s\r\n", key, c->id, c->step == CLOSE ? " CLOSE 9600h" : "");
     else
         buf_printf(&b, "ONCE {o%u}%u 9600h INCRBY {o%u}sum %" PRIu64 "\r\n", key, c->id, key,
                    UINT64_C(1) << 3 * (c->id % DIGITS));
@@ -205,4 +207,7 @@ struct sim_multi_ids *sim_multi_ids_new(struct world *w, const struct sim_multis
 void sim_multi_ids_free(struct sim_multi_ids *all) { mem_free(all); }
 void sim_multi_ids_finish(struct sim_multi_ids *all, uint64_t quiet_ns) { all->quiet_ns = quiet_ns; }
 bool sim_multi_ids_finished(const struct sim_multi_ids *all) { return all->read >= all->count; }
-const char *sim_multi_ids_finding(const struct sim_multi_ids *all) { return all->finding[0] != 0 ? all->finding : NULL; }
+const char *sim_multi_ids_finding(const struct sim_multi_ids *all)
+{
+    return all->finding[0] != 0 ? all->finding : NULL;
+}

@@ -12,8 +12,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "sim/heap.h"
 #include "sim/caller.h"
+#include "sim/heap.h"
 #include "sim/multi_ids.h"
 
 #define WORKERS     6
@@ -402,9 +402,7 @@ static void on_result(struct worker *w, const struct token *t, size_t n)
     struct sim_multis *all = w->all;
     uint64_t number;
     switch (w->step) {
-    case CREATE:
-        all->made = true;
-        break;
+    case CREATE: all->made = true; break;
     case ADD:
         all->members.at[w->writing].acked_ns = now(w);
         all->counters.written++;
@@ -447,7 +445,8 @@ static bool is_altered(struct bytes text) { return memmem(text.p, text.n, "repar
 static void on_error(struct worker *w, struct bytes text)
 {
     bool unknown = reply_begins(text, "UNKNOWN") || reply_begins(text, "EXECUTED");
-    bool refused = reply_begins(text, "UNAVAILABLE") || reply_begins(text, "OVERLOADED") || reply_begins(text, "SESSION_LOST");
+    bool refused = reply_begins(text, "UNAVAILABLE") || reply_begins(text, "OVERLOADED") ||
+                   reply_begins(text, "SESSION_LOST");
     if (w->all->options.alters && reply_begins(text, "TRYAGAIN")) {
         refused = true;
         w->all->counters.turned_away++;
@@ -554,5 +553,8 @@ void sim_multis_finish(struct sim_multis *all)
     if (!all->made) found(all, "the multi table could not be made");
 }
 bool sim_multis_finished(const struct sim_multis *all) { return all->finished && sim_multi_ids_finished(all->ids); }
-const char *sim_multis_finding(const struct sim_multis *all) { return all->finding[0] != 0 ? all->finding : sim_multi_ids_finding(all->ids); }
+const char *sim_multis_finding(const struct sim_multis *all)
+{
+    return all->finding[0] != 0 ? all->finding : sim_multi_ids_finding(all->ids);
+}
 const struct sim_multis_counters *sim_multis_counters(const struct sim_multis *all) { return &all->counters; }

@@ -72,6 +72,16 @@ static uint32_t only(uint32_t faults, uint32_t bits) { return faults & bits; }
 /* Nodes come and go, and a multi table gets other replica sets. */
 #define LAYOUT_FAULTS (F(ADD_NODE) | F(DRAIN) | F(REMOVE_NODE) | F(REPARTITION))
 
+/* Replicas are replaced as soon as their node is called down, and tables outgrow their partitions. */
+static void draw_impatience(struct rng *rng, struct sim_cluster_options *c)
+{
+    if (c->faults != 0 && rng_chance(rng, 2)) {
+        c->replace_after_ns = NS_PER_MS;
+        c->nodes = MAX(c->nodes, 5);
+    }
+    if (c->faults & F(REPARTITION) && rng_chance(rng, 4)) c->split_keys = 60;
+}
+
 static const char *draw_paxos(struct rng *rng)
 {
     return (const char *[]){"paxos", "paxos:fast", "paxos:classic"}[rng_below(rng, 3)];
@@ -355,9 +365,10 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->fault_every_ns = rng_between(rng, 200 * NS_PER_MS, 1500 * NS_PER_MS);
         c->compare_ns = rng_between(rng, 500 * NS_PER_MS, 3 * NS_PER_S);
         c->faults = only(c->faults, MULTI_FAULTS) | only(c->faults, LAYOUT_FAULTS);
+        draw_impatience(rng, c);
         if (!rng_chance(rng, 3)) break;
         /* No node ends, and replicas are not compared: hints alone bring them together. */
-        c->compare_ns = 3600 * NS_PER_S;
+        c->compare_ns = c->replace_after_ns = 3600 * NS_PER_S;
         c->faults = only(c->faults, F(CUT_BOTH) | F(CUT_ONE_WAY) | F(CUT_BRIDGE) | F(ISOLATE) | F(RESET) | F(PAUSE) |
                                         F(FRAME_DROP) | F(FRAME_DELAY));
         break;
@@ -369,6 +380,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->partitions = MIN(c->partitions, 2);
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
         c->faults = only(c->faults, PAXOS_FAULTS | LAYOUT_FAULTS);
+        draw_impatience(rng, c);
         break;
     case PROFILE_LOSSES: c->beyond_budget = true; break;
     case PROFILE_TABLES:

@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/status.h"
+#include "model/catalog_set.h"
 #include "sim/heap.h"
 
 /* What a client was told of before a majority had it. */
@@ -75,8 +76,10 @@ bool raft_watch_accounted(const struct raft_watch *w, uint64_t *out_group, uint6
     return true;
 }
 
-static struct group *group_of(struct raft_watch *w, uint64_t id)
+/* A partition that began anew is another group, beside which the former one may go on. */
+static struct group *group_of(struct raft_watch *w, uint64_t partition_id, uint64_t term)
 {
+    uint64_t id = partition_id ^ term >> CATALOG_TERM_SHIFT << 32;
     struct group *g = map_get(&w->groups, id);
     if (g != NULL) return g;
     g = mem_zalloc(sizeof *g);
@@ -115,7 +118,7 @@ static void settle_promises(struct raft_watch *w, struct group *g)
 static void on_commit(struct raft_watch *w, const struct raft *r, const struct raft_trace_id *id,
                       const struct raft_view *v)
 {
-    struct group *g = group_of(w, id->group_id);
+    struct group *g = group_of(w, id->group_id, v->term);
     uint64_t common = MIN(v->commit, g->top), has = raft_term_at(r, common);
     if (common != 0 && has != 0 && g->terms[common] != 0 && has != g->terms[common])
         differ(w, id, "commits", common, g->terms[common], has);
@@ -136,7 +139,7 @@ static void on_commit(struct raft_watch *w, const struct raft *r, const struct r
 static void on_leader(struct raft_watch *w, const struct raft *r, const struct raft_trace_id *id,
                       const struct raft_view *v)
 {
-    struct group *g = group_of(w, id->group_id);
+    struct group *g = group_of(w, id->group_id, v->term);
     if (g->top == 0 || v->term <= g->top_seen || g->terms[g->top] == 0) return;
     uint64_t has = raft_term_at(r, g->top);
     if (v->last_index < g->top || (has != 0 && has != g->terms[g->top]))
@@ -171,7 +174,7 @@ static void on_answer(struct raft_watch *w, const struct raft_trace_id *id, cons
                                                                      : 0;
     bool all = c->acks != RAFT_ACKS_IN_SYNC || (in_sync_copies == in_sync && in_sync >= c->acks_least);
     if (c->acks == RAFT_ACKS_LEADER) {
-        struct group *g = group_of(w, id->group_id);
+        struct group *g = group_of(w, id->group_id, v->term);
         if ((uintptr_t)map_get(&w->durable, id->replica_id) >= index) wanted = 0;
         if (index > g->top) {
             struct promise p = {id->group_id, index, term, now_ns, ts};

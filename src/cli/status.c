@@ -347,6 +347,21 @@ static size_t and_more(size_t n, uint64_t count, const char *what)
     return n;
 }
 
+static size_t print_stranded(const json_t *partitions, size_t n)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < json_array_size(partitions); i++) {
+        const json_t *p = json_array_get(partitions, i);
+        uint64_t node = num(json_object_get(p, "replica_set"), "stranded_on");
+        if (node == 0 || ++count > SAME_MAX) continue;
+        n = problem(n);
+        printf("partition %" PRIu64 " keeps its tombstones for a stranded replica: start node %" PRIu64
+               ", or decommission it\n",
+               num(p, "id"), node);
+    }
+    return and_more(n, count, "partitions have a stranded replica");
+}
+
 static size_t print_hot_key(const struct asked *a, size_t n)
 {
     char key[64];
@@ -476,6 +491,7 @@ static size_t print_problems(const struct cluster *c)
     }
     n = and_more(n, leaderless,
                  "partitions have no leader: start the nodes that are down; if they are lost for good: cairn recover");
+    n = print_stranded(partitions, n);
     n = and_more(n, behind, "copies are not in sync");
     return and_more(n, few, "partitions have too few copies");
 }

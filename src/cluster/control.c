@@ -22,6 +22,7 @@
 #include "cluster/leads.h"
 #include "cluster/plan_full.h"
 #include "cluster/plan_merge.h"
+#include "cluster/plan_multi.h"
 #include "cluster/planner.h"
 #include "cluster/use.h"
 
@@ -855,6 +856,15 @@ static bool reaches(void *ctx, uint64_t node_id)
     return node_id == c->options.node_id || mesh_reaches(c->options.mesh, node_id, &rtt_ns);
 }
 
+static void propose_multi(void *ctx, const struct plan_multi_op *op)
+{
+    struct control *c = ctx;
+    const char *what = op->opcode == CATALOG_REPLACE ? "replace" : op->opcode == CATALOG_RELEASE ? "release" : "grow";
+    diag(DIAG_INFO, "plan.multi what=%s table=%s partition=%llu", what, op->table,
+         (unsigned long long)op->partition_id);
+    c->options.propose(c->options.ctx, op->opcode, op->body);
+}
+
 static void on_planned(void *ctx, const struct catalog *on, const struct plan_change *steps, size_t n)
 {
     struct control *c = ctx;
@@ -881,6 +891,8 @@ static void on_planned(void *ctx, const struct catalog *on, const struct plan_ch
     }
     if (spread) c->spread_ns = now + SPREAD_NS;
     n += begin_splits(c);
+    const struct plan_input in = control_planning(c);
+    n += plan_multi(&in, &c->options.split, propose_multi, c);
     /* What is proposed may be lost, and there may be more. */
     c->plan_wanted |= n != 0;
     c->planned_ns = now + PLAN_REST * (now - c->planning_ns);

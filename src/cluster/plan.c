@@ -733,6 +733,10 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
     p->use.taken_count = 0;
     p->set_moves = false;
     ASSERT(t != NULL || !p->multi);
+    if (q->stranded.replica_id != 0) { /* its rows lie where a new copy's would */
+        use_take(&p->use, node_of(&q->stranded));
+        p->set_moves = true;
+    }
     for (unsigned replica = 0; p->multi && replica < sets_replicas(t->is.by); replica++) {
         const struct point at = sets_point(t->is.by, sets_of_slot(t->is.by, q->lo.slot), replica);
         if (!catalog_partition_of(c, q->table, &at, &other) || other.id == q->id) continue;

@@ -106,8 +106,15 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
     if (then.nodes == 0)
         return error_set(err, ST_DENIED, "there is no other node that could have its copies: add one first");
     struct catalog_partition q;
-    for (struct catalog_at at = {0}; to == NODE_REMOVED && catalog_each(c, &at, &q);)
+    for (struct catalog_at at = {0}; to == NODE_REMOVED && catalog_each(c, &at, &q);) {
         if (check_copies(&l, &q, err) != ST_OK) return err->status;
+        if (node_of(&q.stranded) == node_id && !force)
+            return error_set(
+                err, ST_DENIED,
+                "it may have writes of partition %llu that were acknowledged below a quorum and reached no "
+                "other replica: bring it back, or accept their loss with --force",
+                (unsigned long long)q.id);
+    }
     /* What is on a node that is lost is missing already; what leaves a drained one has a place. */
     if (force || l.node->state != NODE_UP || in->health(in->ctx, node_id) != PLAN_ALIVE || MUTATION("last_zone_leaves"))
         return ST_OK;

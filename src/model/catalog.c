@@ -442,6 +442,7 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
 #define PARTITION_HELD      1
 #define PARTITION_RECOVERED 2
 #define PARTITION_TAKEOVER  4
+#define PARTITION_STRANDED  16
 
 static void put_recovery(const struct catalog_recovery *x, struct buf *out)
 {
@@ -482,11 +483,17 @@ void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
     point_put(&p->first_hi, out);
     buf_put_u64(out, p->parent);
     buf_put_u8(out, (uint8_t)((p->held ? PARTITION_HELD : 0) | (p->recovered.epoch != 0 ? PARTITION_RECOVERED : 0) |
-                              (p->takeover.epoch != 0 ? PARTITION_TAKEOVER : 0)));
+                              (p->takeover.epoch != 0 ? PARTITION_TAKEOVER : 0) |
+                              (p->stranded.replica_id != 0 ? PARTITION_STRANDED : 0)));
     if (p->recovered.epoch != 0) put_recovery(&p->recovered, out);
     if (p->takeover.epoch != 0) {
         buf_put_u64(out, p->takeover.epoch);
         buf_put_u64(out, p->takeover.replica_id);
+    }
+    if (p->stranded.replica_id != 0) {
+        buf_put_u64(out, p->stranded.replica_id);
+        buf_put_u64(out, p->stranded.store);
+        buf_put_u8(out, p->stranded.initial);
     }
     buf_put_u64(out, p->gained);
     buf_put_u8(out, p->by_hand);
@@ -551,7 +558,12 @@ bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
         p->takeover.epoch = reader_u64(r);
         p->takeover.replica_id = reader_u64(r);
     }
-    if (flags > (PARTITION_HELD | PARTITION_RECOVERED | PARTITION_TAKEOVER)) return false;
+    if (flags & PARTITION_STRANDED) {
+        p->stranded.replica_id = reader_u64(r);
+        p->stranded.store = reader_u64(r);
+        p->stranded.initial = reader_u8(r);
+    }
+    if (flags > (PARTITION_STRANDED | PARTITION_HELD | PARTITION_RECOVERED | PARTITION_TAKEOVER)) return false;
     p->gained = reader_u64(r);
     p->by_hand = reader_u8(r) != 0;
     p->merge.with = reader_u64(r);

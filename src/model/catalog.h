@@ -52,6 +52,8 @@ enum catalog_opcode {
     CATALOG_TABLE_FULL,
     CATALOG_ASSIGN,
     CATALOG_TAKEOVER,
+    CATALOG_REPLACE, /* catalog_set.h */
+    CATALOG_RELEASE,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -167,6 +169,7 @@ struct catalog_partition {
     struct catalog_replica replicas[RAFT_MEMBERS_MAX];
     struct catalog_split split;
     struct catalog_merge merge;
+    struct catalog_replica stranded; /* replaced, and kept for its writes (catalog_set.h); id 0: none */
     struct catalog_recovery recovered;
     struct catalog_takeover takeover;
 };

@@ -172,6 +172,8 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         case CATALOG_SPLIT: st = change_run_split(&c, &r); break;
         case CATALOG_SPLIT_END: st = change_run_split_end(&c, &r); break;
         case CATALOG_MERGE: st = change_run_merge(&c, &r); break;
+        case CATALOG_REPLACE: st = change_run_replace(&c, &r); break;
+        case CATALOG_RELEASE: st = change_run_release(&c, &r); break;
         case CATALOG_TAKEOVER: st = change_run_takeover(&c, &r); break;
         case CATALOG_MOVE: st = change_run_move(&c, &r); break;
         case CATALOG_RECOVER: st = change_run_recover(&c, &r); break;

@@ -49,6 +49,10 @@ void change_take_places(struct catalog_partition *p, const struct catalog_partit
 void change_delete_partition(struct change *c, uint64_t id);
 enum status change_run_merge(struct change *c, struct reader *r);
 enum status change_run_takeover(struct change *c, struct reader *r);
+enum status change_run_replace(struct change *c, struct reader *r);
+enum status change_run_release(struct change *c, struct reader *r);
+/* At the head's epoch, if `successor` (may be NULL) is being filled: what a lost replica gave or took would not be given again. */
+void change_give_up_repartition(struct change *c, const struct catalog_table *successor);
 enum status change_run_move(struct change *c, struct reader *r);
 
 /* ---- catalog_op_recover.c ---- */

@@ -79,6 +79,7 @@ enum status change_run_partition(struct change *c, struct reader *r)
     p.split = old.split;
     p.merge = old.merge;
     p.held = old.held;
+    p.stranded = old.stranded;
     p.recovered = old.recovered;
     p.takeover = old.takeover;
     note_roles_before(&p, &old);

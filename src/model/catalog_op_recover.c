@@ -102,16 +102,13 @@ static void jump(struct catalog *head)
     head->forgotten = head->tables_epoch = head->lost_epoch = head->epoch;
 }
 
-/* What was given to copies that are lost would not be given again. */
-static void give_up_repartitions(struct change *c, const struct catalog *maps)
+void change_give_up_repartition(struct change *c, const struct catalog_table *successor)
 {
-    for (size_t i = 0; i < maps->table_count; i++) {
-        struct catalog_table t = maps->tables[i];
-        if (t.repartition != REPARTITION_FILLING) continue;
-        t.repartition = REPARTITION_GIVEN_UP;
-        t.epoch = c->head.tables_epoch = c->head.epoch;
-        change_write_table(c, &t);
-    }
+    if (successor == NULL || successor->repartition != REPARTITION_FILLING) return;
+    struct catalog_table t = *successor;
+    t.repartition = REPARTITION_GIVEN_UP;
+    t.epoch = c->head.tables_epoch = c->head.epoch;
+    change_write_table(c, &t);
 }
 
 enum status change_run_recover(struct change *c, struct reader *r)
@@ -129,7 +126,8 @@ enum status change_run_recover(struct change *c, struct reader *r)
     good = good && choose_copies(c, r, maps, false) && reader_done(r);
     if (good) st = give_up_nodes(c, &nodes, &good);
     if (good && st == ST_OK) choose_copies(c, &choices, maps, true);
-    if (good && st == ST_OK) give_up_repartitions(c, maps);
+    for (size_t i = 0; good && st == ST_OK && i < maps->table_count; i++)
+        change_give_up_repartition(c, &maps->tables[i]);
     catalog_unref(maps);
     if (st != ST_OK) return st;
     if (!good) {

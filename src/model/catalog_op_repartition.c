@@ -9,6 +9,15 @@
 
 static bool has_parts(const struct catalog_table *t) { return is_dealt(t->is.by) && t->is.by.kind != EVERYWHERE; }
 
+/* 0: no node has a stranded replica of the table. */
+static uint64_t stranded_on(const struct catalog *maps, const struct catalog_table *t)
+{
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each_of(maps, t->rows, &at, &p);)
+        if (p.stranded.replica_id != 0) return store_addr_node(p.stranded.store);
+    return 0;
+}
+
 /* True: there is a reason, and it is the result. */
 static bool refuse_repartition(struct change *c, const struct catalog *maps, const struct catalog_table *t,
                                const struct catalog_table *next)
@@ -35,6 +44,11 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
     else if (change_is_under_way(maps, t))
         result_error(c->out, "DENIED a partition of table '%s' is being split or merged: try again in a moment",
                      t->is.name);
+    else if (stranded_on(maps, t) != 0)
+        result_error(
+            c->out,
+            "DENIED node %llu may have writes of table '%s' that no other has: bring it back, or decommission it",
+            (unsigned long long)stranded_on(maps, t), t->is.name);
     else if (catalog_successor(maps, t) != NULL)
         result_error(c->out, "DENIED table '%s' was repartitioned a moment ago: try again in a minute", t->is.name);
     return c->out->n != before || change_refuse_room(c, maps, &next->is);

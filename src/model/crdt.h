@@ -110,7 +110,7 @@ void crdt_walk_init(struct crdt_walk *w, struct bytes in);
 bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out);
 bool crdt_next_loser(struct crdt_walk *w, bool hidden, struct crdt_entry *out);
 bool crdt_has_losers(struct bytes in); /* hidden or recorded */
-hlc_t crdt_latest(struct bytes in); /* of the newest write that was seen; 0: none */
+hlc_t crdt_latest(struct bytes in);    /* of the newest write that was seen; 0: none */
 /* It has nothing but what it has seen. Quick, however much there is. False also for what is no value. */
 bool crdt_is_deleted(struct bytes in);
 /* That alone: what a writer gives back to say what it was shown. */

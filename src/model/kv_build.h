@@ -445,11 +445,12 @@ struct kv_merge_write {
 void kv_build_merge_write(struct buf *body, struct bytes key, uint64_t fence, struct bytes known, struct bytes write);
 void kv_build_merge_changes(struct buf *write, const struct kv_merge_write *w);
 void kv_build_merge(struct buf *body, struct bytes key, uint64_t fence, struct bytes value);
-enum kv_page_of { KV_PAGE_ALL,
- KV_PAGE_DELETED, /* and ids that have expired */
- KV_PAGE_SHOWN, /* those that readers may see */
- KV_PAGE_CONFLICTS, /* those that may have siblings or losers */
- };
+enum kv_page_of {
+    KV_PAGE_ALL,
+    KV_PAGE_DELETED,   /* and ids that have expired */
+    KV_PAGE_SHOWN,     /* those that readers may see */
+    KV_PAGE_CONFLICTS, /* those that may have siblings or losers */
+};
 void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, enum kv_page_of which, uint64_t count);
 void kv_build_merge_sums(struct buf *body, uint8_t level, uint16_t number);
 struct result;

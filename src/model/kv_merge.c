@@ -168,7 +168,8 @@ static enum status make_claimed_write(struct kv_run *run, struct writing *w, boo
     struct bytes value = buf_view(had);
     bool is_id = kv_claims_read(value, w->is.attempt, &id);
     *out_made = is_id && id.other.attempt == w->is.attempt &&
-                (id.other.state == CLAIM_EXECUTED || (id.other.state == CLAIM_MADE && id.other.dot.actor == w->own.actor));
+                (id.other.state == CLAIM_EXECUTED ||
+                 (id.other.state == CLAIM_MADE && id.other.dot.actor == w->own.actor));
     if (*out_made) {
         w->ts = id.other.ts;
         buf_put_bytes(w->reply, id.other.result);
@@ -176,7 +177,8 @@ static enum status make_claimed_write(struct kv_run *run, struct writing *w, boo
     }
     if (is_id && id.own.state == CLAIM_HELD && w->is.count != 0) {
         (void)make_write(run, w);
-        const struct kv_claim made = {.attempt = w->is.attempt, CLAIM_MADE, id.own.ttl_ms, w->ts, buf_view(w->reply), w->key};
+        const struct kv_claim made = {
+            .attempt = w->is.attempt, CLAIM_MADE, id.own.ttl_ms, w->ts, buf_view(w->reply), w->key};
         const struct crdt_change change = kv_claim_change(&made, kv_temp(run));
         *out_made = write_claim(run, &w->own, &change, &value);
     }

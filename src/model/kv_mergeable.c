@@ -70,9 +70,10 @@ static enum status follow_policy(struct kv_merge_write *w, enum table_conflicts 
     if (change->kind != CRDT_VALUE) return ST_OK;
     if (conflicts == CONFLICTS_SIBLINGS) w->how = KV_MERGE_ALONE;
     if (conflicts != CONFLICTS_MERGE || change->removes) return ST_OK;
-    return error_set(err, ST_INVALID,
-                     "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one "
-                     "would be lost: use INCR, SADD, HSET or SETBIT");
+    return error_set(
+        err, ST_INVALID,
+        "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one "
+        "would be lost: use INCR, SADD, HSET or SETBIT");
 }
 
 /* False: it has a condition or an expiry. */

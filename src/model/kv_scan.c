@@ -368,7 +368,8 @@ enum status kv_op_merge_page(struct kv_run *run)
         !(run->op->flags & OP_PLACED))
         return kv_malformed(run);
     if (slot < run->view->lo->slot || slot >= run->view->hi->slot) return ST_STALE;
-    struct page p = {.found = kv_temp(run), .which = which, .now_ms = run->now_ms, .end = POSITION_OF(slot, 0) + end, .most = count};
+    struct page p = {
+        .found = kv_temp(run), .which = which, .now_ms = run->now_ms, .end = POSITION_OF(slot, 0) + end, .most = count};
     struct heads walk = {.run = run, .each = page_each, .ctx = &p, .position = POSITION_OF(slot, from)};
     enum status st = through_heads(run, count);
     if (st == ST_OK) st = heads_walk(&walk, 1);

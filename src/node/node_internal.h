@@ -41,6 +41,7 @@ struct shard {
     struct port *port;
     struct resp_door *resp;
     struct http_door *http;
+    struct salvage *salvage;
     struct host **hosts; /* of stores index, index + shards, …: by store / shards */
     size_t host_count;
     bool opened;             /* and may have replicas */

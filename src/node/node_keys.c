@@ -4,10 +4,10 @@
 
 #include "base/mem.h"
 #include "model/kv_build.h"
+#include "model/kv_mergeable.h"
 #include "model/result.h"
 #include "node/node_pages.h"
 #include "session/multi.h"
-#include "model/kv_mergeable.h"
 
 #define KEY_MAX 4096
 

@@ -172,6 +172,7 @@ static void put_replica_set(struct json *j, const struct catalog *c, const struc
     unsigned set = sets_of_slot(t->is.by, p->lo.slot);
     json_begin_object(j, "replica_set");
     json_put_u64(j, "number", set);
+    if (p->stranded.replica_id != 0) json_put_u64(j, "stranded_on", store_addr_node(p->stranded.store));
     json_put_u64(j, "slot_first", sets_first_slot(t->is.by, set));
     json_put_u64(j, "slot_last", sets_first_slot(t->is.by, set + 1) - 1);
     json_end_object(j);

@@ -162,6 +162,7 @@ static enum status make_catalog(struct restoring *r)
         p->parent = 0;
         p->split = (struct catalog_split){0};
         p->merge = (struct catalog_merge){0};
+        p->stranded = (struct catalog_replica){0};
         p->recovered = (struct catalog_recovery){0};
         p->preferred = 0;
         p->takeover = (struct catalog_takeover){0};

@@ -6,7 +6,9 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/move.h"
+#include "model/catalog_set.h"
 #include "node/node_internal.h"
+#include "node/salvage.h"
 #include "replica/takeover.h"
 #include "session/repartition.h"
 #include "table/place.h"
@@ -416,12 +418,14 @@ struct known {
 static void know_replicas(struct known *k)
 {
     struct catalog_partition p;
-    for (struct catalog_at at = {0}; catalog_each(k->catalog, &at, &p);)
+    for (struct catalog_at at = {0}; catalog_each(k->catalog, &at, &p);) {
+        if (p.stranded.replica_id != 0) map_set(&k->ids, p.stranded.replica_id, k);
         for (size_t i = 0; i < p.count; i++) {
             if (p.replicas[i].left) continue;
             map_set(&k->ids, p.replicas[i].replica_id, k);
             if (p.split.at.slot != 0) map_set(&k->ids, p.split.replica_ids[i], k);
         }
+    }
 }
 
 static bool known_replica(void *ctx, uint64_t replica_id)
@@ -504,7 +508,7 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .reshaped = p->gained != 0};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
     spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
-    if (p->recovered.replica_id == 0) spec.term_min = p->recovered.epoch; /* rises by CATALOG_RECOVERY_JUMP */
+    if (p->recovered.replica_id == 0) spec.term_min = p->recovered.epoch << CATALOG_TERM_SHIFT;
     want_acks(table, &first); /* for its first write; if they were altered since, the log tells */
     enum status st = host_open_replica(h, &spec, &err);
     if (st == ST_EXISTS) host_drop_replica(h, p->id); /* an older replica of the partition: it has to go first */
@@ -566,14 +570,40 @@ static void drop_left_over(struct shard *s, struct catalog *c)
     if (st != ST_OK) node_fail(s->node, st, err.text);
 }
 
+/* A stranded replica is opened as the only member of the partition that it was. */
+static bool open_stranded(struct shard *s, struct host *h, const struct catalog *c, const struct catalog_partition *p)
+{
+    struct catalog_partition was = *p;
+    was.count = 1;
+    was.replicas[0] = p->stranded;
+    was.recovered = (struct catalog_recovery){0};
+    host_set_generation(h, p->stranded.replica_id, HOST_STRANDED);
+    salvage_add(s->salvage, p->id);
+    return open_wanted(s, h, c, &was, &was.replicas[0]);
+}
+
+/* To the replicas here of the set that the partition is of, if it is of one. */
+static void tell_generation(struct shard *s, const struct catalog *c, const struct catalog_partition *p)
+{
+    struct catalog_set set;
+    if (!catalog_set_of(c, p, &set) || set.generation == 0) return;
+    for (const struct catalog_partition *q = set.replicas; q < set.replicas + set.count; q++)
+        for (size_t k = 0; k < q->count; k++) {
+            struct host *h = host_of(s, q->replicas[k].store);
+            if (h != NULL) host_set_generation(h, q->replicas[k].replica_id, set.generation);
+        }
+}
+
 enum { LEFT_REPLICAS = 1, LEFT_FREED = 2 };
 
 static unsigned reconcile_partition(struct shard *s, const struct catalog *c, const struct catalog_partition *p)
 {
     bool done = true;
+    tell_generation(s, c, p);
     for (size_t k = 0; k < s->host_count; k++) {
         const struct catalog_replica *m = wanted_replica(s, p, s->hosts[k]);
-        if (m != NULL && p->merge.epoch != 0 && !p->merge.takes) done &= open_right(s, s->hosts[k], c, p, m);
+        if (host_of(s, p->stranded.store) == s->hosts[k]) done &= open_stranded(s, s->hosts[k], c, p);
+        else if (m != NULL && p->merge.epoch != 0 && !p->merge.takes) done &= open_right(s, s->hosts[k], c, p, m);
         else if (m != NULL) done &= open_wanted(s, s->hosts[k], c, p, m);
         else done &= host_drop_replica(s->hosts[k], p->id);
         done &= open_child(s, s->hosts[k], c, p);
@@ -769,6 +799,15 @@ static bool takes_over(struct shard *s, struct replica *r, const struct catalog_
     return under_way;
 }
 
+/* The partition has begun anew without it: what the catalog wants is for another group. */
+static bool is_replaced(struct replica *r, const struct catalog_partition *p)
+{
+    struct replica_info info;
+    if (p->recovered.epoch == 0 || p->recovered.replica_id != 0) return false;
+    replica_info(r, &info);
+    return info.replica_id < p->recovered.floor;
+}
+
 static bool opens(const struct shard *s)
 {
     for (size_t k = 0; k < s->host_count; k++)
@@ -783,6 +822,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     struct catalog_partition p;
     if (!catalog_partition(s->catalog, partition_id, &p)) return RECONCILED_ALL;
     if (r == NULL) return p.recovered.epoch != 0 && opens(s) ? RECONCILED_MEMBERS : RECONCILED_ALL;
+    if (is_replaced(r, &p)) return RECONCILED_ALL;
     if (goes_on_alone(r, &p) || takes_over(s, r, &p)) return RECONCILED_NOT_YET;
     if (!replica_leads(r)) return RECONCILED_ALL;
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
@@ -915,6 +955,7 @@ static void on_tick(struct env_timer *timer)
         if (s->reconciled && !s->cleaned) clean_stores(s);
         steer_some(s, &s->transfer, TRANSFER_MAX);
         steer_some(s, &s->steer, STEER_MAX);
+        salvage_tick(s->salvage);
         struct node *n = s->node;
         if (s->index == 0 && n->control != NULL)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
@@ -1008,6 +1049,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .config_set = config_set_of,
                                 .ctx = s};
     s->gate = gate_new(&gate);
+    s->salvage = salvage_new(s);
     char address[320];
     /* Shard 0 may have taken a free port: the others share it. */
     snprintf(address, sizeof address, "%s", n->listen);
@@ -1051,6 +1093,7 @@ void shard_free(struct shard *s)
     http_door_free(s->http);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);
+    salvage_free(s->salvage);
     mesh_free(s->mesh);
     catalog_unref(s->catalog);
     catalog_unref(s->saved);

@@ -123,6 +123,10 @@ struct replica_spec {
     bool is_new; /* its id was given after this node started: whatever the log had lost by then was not its own */
 };
 enum status host_open_replica(struct host *h, const struct replica_spec *spec, struct error *err);
+/* The generation of its replica set (model/catalog_set.h) that a replica's answers carry from now on: reads as of their beginning, writes
+ * as of their end. It has to be durable. With HOST_STRANDED the replica takes only requests that are its `own`. */
+#define HOST_STRANDED UINT64_MAX
+void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generation);
 size_t host_opening(const struct host *h); /* how many are being opened */
 /* Looks, beside the loop, for rows that a crash left of dropped replicas, and drops them. spec says what a partition's rows are;
  * false: not known, they stay. Call once after the start, when all that is wanted here is open or being opened. */
@@ -177,6 +181,7 @@ struct reply_head {
     bool maybe_executed;
     store_addr_t leader; /* a hint; 0: unknown */
     struct receipt got;
+    uint64_t generation; /* struct consistency */
     struct bytes result; /* borrowed */
 };
 void request_encode(const struct request_head *q, struct buf *out);

@@ -318,13 +318,14 @@ struct host {
     uint64_t hurried_ns;            /* when beats were last sent before their time (host_ask_limit) */
     hlc_t bound_wanted;             /* being made durable; 0: none */
     uint64_t bound_position;
-    struct list applied; /* replicas whose applied row is to be put */
-    struct list nears;   /* replicas that ask their leaders how far they are (near.c) */
-    struct list remotes; /* requests from gates elsewhere, under way here (request.c) */
-    uint64_t notes_ns;   /* when they were last told of what takes long */
-    struct map replays;  /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
-    struct map dropping; /* partition id → its former replica, until its rows are gone */
-    struct map openings; /* partition id → struct opening (host_open.c) */
+    struct list applied;    /* replicas whose applied row is to be put */
+    struct list nears;      /* replicas that ask their leaders how far they are (near.c) */
+    struct list remotes;    /* requests from gates elsewhere, under way here (request.c) */
+    uint64_t notes_ns;      /* when they were last told of what takes long */
+    struct map generations; /* replica id → its set's generation, as a pointer; absent: 0 */
+    struct map replays;     /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
+    struct map dropping;    /* partition id → its former replica, until its rows are gone */
+    struct map openings;    /* partition id → struct opening (host_open.c) */
     struct list open_queue;
     unsigned opens_out; /* of them: being read */
     struct map
@@ -578,6 +579,10 @@ void host_retire(struct replica *r, struct replica *by);
 void host_drop_now(struct replica *r); /* as host_drop_replica, whatever it is waiting for */
 /* The partition's replica here, or that of the one that took it over lately; NULL: neither. */
 struct replica *host_replica_or_heir(const struct host *h, uint64_t partition_id);
+static inline uint64_t replica_generation(const struct replica *r)
+{
+    return r->by.kind == EVERYWHERE ? (uintptr_t)map_get(&r->host->generations, r->replica_id) : 0;
+}
 /* Is it one of several replicas of a multi table? Each is a partition with one voter (table/replica_sets.h). */
 static inline bool replica_has_others(const struct replica *r)
 {

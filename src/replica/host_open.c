@@ -478,6 +478,12 @@ static void open_next(struct host *h)
     }
 }
 
+void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generation)
+{
+    ASSERT(generation != 0);
+    map_set(&h->generations, replica_id, (void *)(uintptr_t)generation);
+}
+
 enum status host_open_replica(struct host *h, const struct replica_spec *spec, struct error *err)
 {
     const struct replica *r = map_get(&h->replicas, spec->partition_id);

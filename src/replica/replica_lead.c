@@ -14,6 +14,7 @@ static void finish(struct replica_request *q, enum status st, bool maybe, struct
 {
     struct buf evaluated = q->evaluated;
     q->evaluated = (struct buf){0};
+    if (st == ST_OK && q->kind == REPLICA_WRITE) q->consistency.generation = replica_generation(q->replica);
     q->done(q, st, maybe, result);
     buf_deinit(&evaluated);
 }
@@ -93,6 +94,8 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     struct queues *qs = queues(r);
     struct host *h = r->host;
     if (h->failed || r->stopped || r->dropped || h->closing) return ST_STOPPED;
+    q->consistency.generation = replica_generation(r);
+    if (q->consistency.generation == HOST_STRANDED && !q->own) return ST_NOT_LEADER;
     replica_asked(r, host_now(h));
     q->near = false;
     if (q->kind == REPLICA_READ && q->consistency.level.kind != LEVEL_STRONG && near_serves(r, &q->consistency))
@@ -623,6 +626,8 @@ bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out
 bool replica_read_now(struct replica *r, const struct op *op, struct consistency *c, struct buf *out)
 {
     uint64_t began, ended;
+    c->generation = replica_generation(r);
+    if (c->generation == HOST_STRANDED) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
     strong_receipt(r, c);

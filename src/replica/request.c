@@ -64,6 +64,7 @@ void reply_encode(const struct reply_head *p, struct buf *out)
     buf_put_u8(out, p->got.copies);
     buf_put_u64(out, p->got.ts);
     buf_put_u64(out, p->got.stale_ns);
+    buf_put_varint(out, p->generation);
     buf_put_bytes(out, p->result);
 }
 
@@ -83,6 +84,7 @@ bool reply_decode(struct bytes in, struct reply_head *out)
     out->got.copies = reader_u8(&r);
     out->got.ts = reader_u64(&r);
     out->got.stale_ns = reader_u64(&r);
+    out->generation = reader_varint(&r);
     out->result = reader_bytes(&r, reader_left(&r));
     return !r.failed && out->status < ST_COUNT && out->got.level < LEVEL_COUNT;
 }
@@ -159,6 +161,7 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
                            .maybe_executed = maybe,
                            .leader = r != NULL ? replica_leader_store(r) : 0,
                            .got = q->consistency.got,
+                           .generation = q->consistency.generation,
                            .result = result};
     if (result.n > LARGE_REPLY) note(m, result.n);
     answer(m->host, m->node, m->endpoint, &p);
@@ -202,6 +205,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
         if (q.kind == REPLICA_READ && (op.flags & OP_READ) && replica_read_now(r, &op, &q.consistency, &h->scratch)) {
             p.status = ST_OK;
             p.got = q.consistency.got;
+            p.generation = q.consistency.generation;
             p.seen_hi = *replica_serves_to(r);
             p.seen_before = replica_begins_before(r, &q.at);
             p.result = buf_view(&h->scratch);

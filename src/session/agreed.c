@@ -285,7 +285,7 @@ static void on_part(struct request *r)
     s->parts--;
     if (!a->stopped) (void)follow_handover(s);
     bool counts = r->status == ST_OK && r->of_rows == s->set.rows && !p->forgets && !forgets(s, p->member) &&
-                  gate_knows_who(a->gate, r);
+                  gate_answer_counts(a->gate, r);
     if (!a->stopped && counts && result_next(&reader, &v) && v.tag == 'b' && paxos_message_decode(v.bytes, &answer)) {
         paxos_client_step(&s->client, p->member, &answer, &todo);
         if (first_of(s) != NULL) act(s, &todo);
@@ -324,6 +324,7 @@ static void start(struct seat *s, enum paxos_op_type type)
     struct paxos_register local;
     struct buf value = {0};
     const struct paxos_op op = {.type = type, .id = env_random_u64(s->all->env), .change = change, .ctx = s};
+    s->set.epoch = gate_epoch(s->all->gate); /* no op counts votes from both before and after a replacement */
     if (renews(first_of(s))) s->client.rounds = PAXOS_CLASSIC; /* it takes a new ballot */
     bool near = type == PAXOS_WRITE &&
                 read_local(s, &value, &local); /* it also says which ballots are too low by now */
@@ -411,7 +412,7 @@ static enum paxos_rounds rounds_of(const struct catalog_table *t)
 /* Makes the seat a new proposer, for the replica set that has its register now. */
 static void aim(struct seat *s, const struct catalog_table *t)
 {
-    s->set = multi_set_of_key(t, buf_view(&s->key));
+    s->set = multi_set_of_key(s->all->gate, t, buf_view(&s->key));
     const struct paxos_sizes q = paxos_sizes_of(t->is.quorums, s->set.replicas);
     const struct paxos_quorums quorums = {1, {{(1u << s->set.replicas) - 1, q.prepare, q.accept, q.fast}}};
     paxos_client_init(&s->client, env_random_u64(s->all->env) | 1, &quorums, rounds_of(t));

@@ -249,7 +249,7 @@ struct env_loop *gate_loop(struct gate *g) { return g->loop; }
 uint32_t gate_session_tag(const struct gate *g) { return 0x12340001; }
 bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen) { return seen != 0 && seen == g->lost_ts; }
 uint32_t gate_region(const struct gate *g, uint64_t node_id) { return 0; }
-bool gate_knows_who(struct gate *g, const struct request *r) { return true; }
+bool gate_answer_counts(struct gate *g, const struct request *r) { return true; }
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)

@@ -452,6 +452,7 @@ static void here_done(struct replica_request *q, enum status st, bool maybe, str
         f->request->seen_hi = q->seen_hi;
         f->request->seen_before = q->seen_before;
         f->request->consistency.got = q->consistency.got;
+        f->request->consistency.generation = q->consistency.generation;
     }
     if (st == ST_MOVED) follow_heir(f, q->replica);
     on_outcome(f, st, maybe, q->replica != NULL ? replica_leader_store(q->replica) : 0, result);
@@ -894,6 +895,7 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
         f->request->seen_hi = p.seen_hi;
         f->request->seen_before = p.seen_before;
         f->request->consistency.got = p.got;
+        f->request->consistency.generation = p.generation;
         f->request->consistency.got.node_id = frame->from_node;
     }
     on_outcome(f, (enum status)p.status, p.maybe_executed, p.leader, p.result);

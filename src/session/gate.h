@@ -96,6 +96,8 @@ struct gate_partition {
     uint64_t epoch;
     uint64_t leader_node; /* 0: unknown */
     bool joins;           /* catalog_joins */
+    bool stranded;        /* a replica that it replaced is still kept */
+    uint64_t began;       /* the epoch at which it was last replaced or recovered; 0: never */
     uint8_t replica_count;
     uint64_t replica_nodes[16];
 };
@@ -115,9 +117,9 @@ uint64_t gate_self(const struct gate *g); /* this node's id */
 /* The partition of a point, NULL while the map is not there yet. */
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at);
 bool gate_leads(struct gate *g, uint32_t table, const struct point *at); /* does this node lead it now? */
-/* Was r answered by a copy of which this node knows from the catalog? Of one that took a lost one's place it may hear that it leads before
- * it hears what it is. */
-bool gate_knows_who(struct gate *g, const struct request *r);
+/* Does the answer of a multi table's replica count toward a quorum of its set as that was at r->epoch? Not if the replica has been
+ * replaced, nor if it knows of a later replacement of any (docs/decisions/0052-replacing-replicas.md). */
+bool gate_answer_counts(struct gate *g, const struct request *r);
 
 /* A number for the region that a node stands in (0: this one); equal for those of the same region. */
 uint32_t gate_region(const struct gate *g, uint64_t node_id);

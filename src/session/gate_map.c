@@ -1,6 +1,7 @@
 /* gate_map.c - the catalog as doors see it: tables, partitions with their leaders, and what sessions have lost.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "session/gate_internal.h"
 
 /* ---- losses ---- */
@@ -84,6 +85,8 @@ static void build_map(struct gate *g, struct table_map *t, uint32_t table)
                                      .hi = p.hi,
                                      .epoch = p.epoch,
                                      .leader_node = store_addr_node(place->leader),
+                                     .stranded = p.stranded.replica_id != 0,
+                                     .began = p.recovered.epoch,
                                      .joins = catalog_joins(c, &p)};
         t->leaderless += place->leader == 0;
         for (size_t k = 0; k < p.count; k++)
@@ -147,15 +150,12 @@ bool gate_leads(struct gate *g, uint32_t table, const struct point *at)
     return p != NULL && p->leader_node == g->node_id;
 }
 
-bool gate_knows_who(struct gate *g, const struct request *r)
+bool gate_answer_counts(struct gate *g, const struct request *r)
 {
-    const struct catalog_table *t = gate_table(g, r->table);
-    const struct gate_partition *p = gate_partition_of(g, r->table, &r->at);
-    uint64_t who = r->consistency.got.node_id;
-    bool knows = who == 0 || who == g->node_id;       /* on this node */
-    if (t == NULL || t->rows != r->rows) return true; /* it has other partitions now */
-    for (unsigned i = 0; p != NULL && i < p->replica_count; i++) knows = knows || p->replica_nodes[i] == who;
-    return knows;
+    struct catalog_partition p;
+    uint64_t generation = r->consistency.generation;
+    if (generation > r->epoch && !MUTATION("generation_ignored")) return false;
+    return !catalog_partition_of(g->catalog, r->rows, &r->at, &p) || generation >= p.recovered.epoch;
 }
 
 uint32_t gate_region(const struct gate *g, uint64_t node_id)

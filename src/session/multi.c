@@ -46,10 +46,10 @@ struct flight {
     uint32_t asked; /* bits by place, which is a replica's number in the set: those that are read */
     struct quorum quorum;
     struct quorum_members members;
-    uint32_t here;  /* our region */
-    uint64_t epoch; /* of the catalog that says so */
+    uint32_t here; /* our region */
     unsigned running;
     struct buf key, value;
+    struct buf absorbed; /* a value from outside the set, which reading begins with */
     /* Bits by place: who told what he has; was asked to answer alone, or to make the write; counts for the answer. */
     uint32_t told, tried, has;
     uint64_t fence[QUORUM_MEMBERS_MAX]; /* known before the value was read */
@@ -57,8 +57,8 @@ struct flight {
     uint64_t hint, hint_number;
     /* A write: */
     struct buf write, result;
-    bool majority; /* is needed besides the quorum */
-    uint64_t actor; /* who has to make it; 0: anybody */
+    bool majority;            /* is needed besides the quorum */
+    uint64_t actor;           /* who has to make it; 0: anybody */
     unsigned home;            /* where it was made */
     uint32_t late, rereading; /* places to which the value was too old; those it is being read again for */
     unsigned rereads;
@@ -192,6 +192,7 @@ static void gather(struct flight *f)
     f->step = GATHERING;
     f->told = f->tried = 0;
     buf_clear(&f->value);
+    buf_put_bytes(&f->value, buf_view(&f->absorbed));
     take_fences(f);
     get_at_all(f);
 }
@@ -211,7 +212,7 @@ static void answer(struct flight *f, enum status st, const char *text, bool refu
                                    .copies = (unsigned)__builtin_popcount(f->has),
                                    .ts = crdt_latest(buf_view(&f->value)),
                                    .result = buf_view(&f->result),
-.written_ts = f->written_ts};
+                                   .written_ts = f->written_ts};
     f->done(f->ctx, &a);
 }
 
@@ -230,7 +231,7 @@ static void end(struct flight *f)
     bool all = f->has == f->asked, hinted = f->kind == HINTED, sent = f->kind == WRITES && f->step != GATHERING;
     unsigned has = (unsigned)__builtin_popcount(f->has), told = (unsigned)__builtin_popcount(f->told | f->has);
     char text[120];
-    if (f->kind == RECONCILES && all) answer(f, ST_OK, "", false);
+    if (f->kind == RECONCILES && all && !m->stopped) answer(f, ST_OK, "", false);
     if (f->handed_over && m->stopped) answer(f, ST_UNAVAILABLE, "the node is stopping", false);
     if (f->handed_over)
         answer(f, ST_INVALID,
@@ -247,6 +248,7 @@ static void end(struct flight *f)
     if (all && hinted) hints_done(&m->hints, f->hint, f->hint_number);
     buf_deinit(&f->key);
     buf_deinit(&f->value);
+    buf_deinit(&f->absorbed);
     buf_deinit(&f->write);
     buf_deinit(&f->result);
     mem_free(f);
@@ -427,20 +429,6 @@ static void repair(struct flight *f)
     }
 }
 
-/* A replica that took a lost one's place counts as one that joins, also if that has become known only now. */
-static void look_who(struct flight *f, struct request *r)
-{
-    struct gate *g = f->m->gate;
-    struct quorum_members now;
-    if (r->status == ST_OK && !gate_knows_who(g, r))
-        r->status = r->opcode == KV_MERGE_WRITE ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE;
-    if (f->epoch == gate_epoch(g) || !multi_set_is_current(g, &f->set)) return;
-    multi_set_members(g, &f->set, &now);
-    f->epoch = gate_epoch(g);
-    for (unsigned i = 0; i < f->members.count; i++)
-        f->members.member[i].joins = f->members.member[i].joins || now.member[i].joins;
-}
-
 static void follow_handover(struct flight *f);
 
 static void on_done(struct request *r)
@@ -449,7 +437,8 @@ static void on_done(struct request *r)
     struct flight *f = p->flight;
     f->running--;
     f->m->running--;
-    look_who(f, r);
+    if (r->status == ST_OK && !gate_answer_counts(f->m->gate, r))
+        r->status = r->opcode == KV_MERGE_WRITE ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE;
     if (r->opcode == KV_MERGE_WRITE) on_written(f, p->place, r);
     else if (r->opcode == KV_GET) on_value(f, p->place, p->round, r);
     else on_merged(f, p->place, r);
@@ -475,10 +464,9 @@ static void aim(struct flight *f, const struct catalog_table *t)
     struct gate *g = f->m->gate;
     ASSERT(t != NULL); /* multi_check */
     ASSERT(f->running == 0);
-    f->set = multi_set_of_key(t, buf_view(&f->key));
+    f->set = multi_set_of_key(g, t, buf_view(&f->key));
     multi_set_members(g, &f->set, &f->members);
     f->here = gate_region(g, 0);
-    f->epoch = gate_epoch(g);
     f->asked = all_of(f);
     f->told = f->tried = f->has = f->late = 0;
     f->handed_over = false;
@@ -529,7 +517,7 @@ enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const
     struct quorum_members members;
     if (m->stopped) return error_set(err, ST_UNAVAILABLE, "the node is stopping");
     if (t == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
-    const struct multi_set set = multi_set_of_key(t, key);
+    const struct multi_set set = multi_set_of_key(m->gate, t, key);
     multi_set_members(m->gate, &set, &members);
     return quorum_check(q, &members, gate_region(m->gate, 0), err);
 }
@@ -569,6 +557,13 @@ void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t repl
     ASSERT(f->set.rows == set->rows);
     ASSERT(replicas != 0 && (replicas & ~all_of(f)) == 0);
     f->asked = replicas;
+    start(f);
+}
+
+void multi_absorb(struct multi *m, uint32_t table, struct bytes key, struct bytes value, multi_done done, void *ctx)
+{
+    struct flight *f = flight_new(m, RECONCILES, table, key, &everybody, done, ctx);
+    buf_put_bytes(&f->absorbed, value);
     start(f);
 }
 

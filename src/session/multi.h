@@ -59,6 +59,8 @@ struct receipt multi_receipt(const struct multi *m, const struct level *asked,
 /* Makes these replicas (a bit each) of a current set equal in one key. ST_OK: each has what any of them had. */
 void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,
                      void *ctx);
+/* Merges a stranded replica's value into the key. ST_OK: all replicas have it. No fence guards it: nothing may be purged meanwhile. */
+void multi_absorb(struct multi *m, uint32_t table, struct bytes key, struct bytes value, multi_done done, void *ctx);
 
 struct multi_stats {
     uint64_t reads, writes, repairs, hints, hints_done, hints_dropped, fenced;

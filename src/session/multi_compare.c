@@ -185,7 +185,7 @@ static void on_answer(struct request *r)
 {
     struct side *s = CONTAINER_OF(r, struct side, request);
     struct multi_compare *c = s->all;
-    s->ok = r->status == ST_OK && multi_set_is_current(c->gate, &c->own.set) && gate_knows_who(c->gate, r);
+    s->ok = multi_fills(c->gate, &c->own, r);
     buf_clear(&s->result);
     if (s->ok) buf_put_bytes(&s->result, r->result);
     buf_deinit(&r->body);

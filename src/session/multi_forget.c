@@ -51,6 +51,7 @@ static void next_set(struct multi_forget *f)
     f->found_count = f->from = 0;
     while (multi_next_here(f->gate, definition_merges, &f->own)) {
         if (f->own.replica != 0) continue;
+        if (multi_set_has_stranded(f->gate, &f->own.set) && !MUTATION("purged_while_stranded")) continue;
         ask_all(f, FINDING);
         return;
     }
@@ -150,7 +151,7 @@ static void on_answer(struct request *r)
 {
     struct replica_asked *one = CONTAINER_OF(r, struct replica_asked, request);
     struct multi_forget *f = one->all;
-    one->ok = r->status == ST_OK;
+    one->ok = r->status == ST_OK && gate_answer_counts(f->gate, r);
     buf_clear(&one->result);
     if (one->ok) buf_put_bytes(&one->result, r->result);
     buf_deinit(&r->body);

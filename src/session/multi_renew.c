@@ -131,7 +131,7 @@ static void on_listed(struct request *r)
     n->running--;
     if (n->stopped) return;
     if (r->status == ST_OK) buf_put_bytes(&n->listed, r->result);
-    if (r->status != ST_OK || !page_open(&n->page, buf_view(&n->listed))) {
+    if (!multi_fills(n->gate, &n->own, r) || !page_open(&n->page, buf_view(&n->listed))) {
         rest(n, PAUSE_NS);
         return;
     }

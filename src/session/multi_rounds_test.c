@@ -145,7 +145,7 @@ static void write_two(struct bed *b, bool deletes, uint16_t lost)
 /* The keys that a replica has. */
 static uint64_t count(struct bed *b, unsigned replica, enum kv_page_of which)
 {
-    const struct multi_set set = multi_set_nth(gate_table(&b->gate, b->table), 0);
+    const struct multi_set set = multi_set_nth(&b->gate, gate_table(&b->gate, b->table), 0);
     struct request r = multi_set_request(&set, replica, REQUEST_READ, KV_MERGE_PAGE, NULL);
     struct page page;
     kv_build_merge_page(&r.body, 0, PAGE_END, which, 100);

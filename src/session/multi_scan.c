@@ -62,7 +62,8 @@ static void on_read(void *ctx, const struct multi_answer *a)
     struct doubt *d = ctx;
     struct scanning *s = d->scanning;
     if (a->status != ST_OK) error_set(&s->found.err, ST_UNAVAILABLE, "%s", a->text);
-    else if (s->asked.conflicts ? crdt_has_losers(a->value) : crdt_kind(a->value) != 0) buf_put_lp(&s->found.keys, buf_view(&d->key));
+    else if (s->asked.conflicts ? crdt_has_losers(a->value) : crdt_kind(a->value) != 0)
+        buf_put_lp(&s->found.keys, buf_view(&d->key));
     buf_deinit(&d->key);
     mem_free(d);
     s->reading--;
@@ -111,11 +112,8 @@ static bool take_page(struct scanning *s, struct source *from)
     const struct request *r = &from->request;
     unsigned replica = (unsigned)(from - s->sources);
     if (!multi_set_is_current(s->gate, &s->set)) return true; /* an empty page; the same cursor leads to the new set */
-    if (r->status == ST_OK && gate_knows_who(s->gate, r)) buf_put_bytes(&from->result, r->result);
+    if (r->status == ST_OK && gate_answer_counts(s->gate, r)) buf_put_bytes(&from->result, r->result);
     if (page_open(&from->page, buf_view(&from->result))) s->told |= 1u << replica;
-    struct quorum_members now;
-    multi_set_members(s->gate, &s->set, &now);
-    if (now.member[replica].joins) s->members.member[replica].joins = true;
     if (quorum_met(&s->asked.quorum, &s->members, gate_region(s->gate, 0), s->told)) merge_pages(s);
     else if (s->listing == 0)
         error_set(&s->found.err, ST_UNAVAILABLE, "%d of %u replicas answered, fewer than were asked for",
@@ -142,7 +140,7 @@ enum status multi_scan(struct gate *g, struct multi *m, const struct multi_scan 
     unsigned sets = sets_count(t->is.by), number = (scan->cursor >> SET_SHIFT) % SETS_MAX;
     bool goes_on = scan->cursor >> SETS_SHIFT == sets && number < sets;
     uint64_t from = goes_on ? scan->cursor % PAGE_END : 0;
-    const struct multi_set set = multi_set_nth(t, goes_on ? number : 0);
+    const struct multi_set set = multi_set_nth(g, t, goes_on ? number : 0);
     struct quorum_members members;
     multi_set_members(g, &set, &members);
     enum status st = quorum_check(&scan->quorum, &members, gate_region(g, 0), err);
@@ -156,7 +154,8 @@ enum status multi_scan(struct gate *g, struct multi *m, const struct multi_scan 
         struct request *r = &s->sources[i].request;
         s->sources[i].scanning = s;
         *r = multi_set_request(&set, i, REQUEST_READ, KV_MERGE_PAGE, on_page);
-        kv_build_merge_page(&r->body, from, PAGE_END, scan->conflicts ? KV_PAGE_CONFLICTS : KV_PAGE_SHOWN, MIN(MAX(scan->count, 1), MULTI_SCAN_KEYS));
+        kv_build_merge_page(&r->body, from, PAGE_END, scan->conflicts ? KV_PAGE_CONFLICTS : KV_PAGE_SHOWN,
+                            MIN(MAX(scan->count, 1), MULTI_SCAN_KEYS));
         gate_submit(g, r);
     }
     return ST_OK;

@@ -25,7 +25,7 @@ struct multi_scan {
     uint32_t table;
     struct quorum quorum;
     uint64_t cursor, count;
-    bool conflicts; /* only keys of which a replica has siblings or losers, deleted ones too */
+    bool conflicts;       /* only keys of which a replica has siblings or losers, deleted ones too */
     struct bytes pattern; /* has to stay until done */
     void (*done)(void *ctx, const struct multi_listing *l);
     void *ctx;

@@ -4,16 +4,16 @@
 
 #include "model/result.h"
 
-struct multi_set multi_set_nth(const struct catalog_table *t, unsigned number)
+struct multi_set multi_set_nth(struct gate *g, const struct catalog_table *t, unsigned number)
 {
     ASSERT(t->is.by.kind == EVERYWHERE);
     ASSERT(number < sets_count(t->is.by));
-    return (struct multi_set){t->id, t->rows, t->is.by, number, sets_replicas(t->is.by)};
+    return (struct multi_set){gate_epoch(g), t->id, t->rows, t->is.by, number, sets_replicas(t->is.by)};
 }
 
-struct multi_set multi_set_of_key(const struct catalog_table *t, struct bytes key)
+struct multi_set multi_set_of_key(struct gate *g, const struct catalog_table *t, struct bytes key)
 {
-    return multi_set_nth(t, sets_of_slot(t->is.by, key_slot(key)));
+    return multi_set_nth(g, t, sets_of_slot(t->is.by, key_slot(key)));
 }
 
 bool multi_set_is_current(struct gate *g, const struct multi_set *s)
@@ -32,6 +32,15 @@ bool multi_set_joins(struct gate *g, const struct multi_set *s, unsigned replica
 {
     const struct gate_partition *p = multi_set_partition(g, s, replica);
     return p != NULL && p->joins;
+}
+
+bool multi_set_has_stranded(struct gate *g, const struct multi_set *s)
+{
+    for (unsigned i = 0; i < s->replicas; i++) {
+        const struct gate_partition *p = multi_set_partition(g, s, i);
+        if (p != NULL && p->stranded) return true;
+    }
+    return false;
 }
 
 bool multi_set_is_here(struct gate *g, const struct multi_set *s, unsigned replica)
@@ -60,6 +69,7 @@ struct request multi_set_request(const struct multi_set *s, unsigned replica, en
     return (struct request){.kind = (uint8_t)kind,
                             .table = s->table,
                             .of_rows = s->rows,
+                            .epoch = s->epoch,
                             .at = sets_point(s->by, s->number, replica),
                             .opcode = opcode,
                             .op_flags = OP_PLACED | (kind == REQUEST_READ ? OP_READ : 0),
@@ -85,12 +95,18 @@ bool multi_next_here(struct gate *g, bool (*wanted)(const struct table_definitio
         unsigned replicas = sets_replicas(t->is.by);
         unsigned place = t->rows == last.set.rows ? last.set.number * replicas + last.replica + 1 : 0;
         for (; place < sets_places(t->is.by); place++) {
-            *at = (struct multi_cursor){multi_set_nth(t, place / replicas), place % replicas};
+            *at = (struct multi_cursor){multi_set_nth(g, t, place / replicas), place % replicas};
             if (multi_set_is_here(g, &at->set, at->replica)) return true;
         }
     }
     *at = (struct multi_cursor){0};
     return false;
+}
+
+bool multi_fills(struct gate *g, const struct multi_cursor *at, const struct request *r)
+{
+    const struct gate_partition *p = multi_set_partition(g, &at->set, at->replica);
+    return r->status == ST_OK && p != NULL && gate_answer_counts(g, r) && r->consistency.generation >= p->began;
 }
 
 void multi_submit_filled(struct gate *g, const struct multi_cursor *at, uint64_t epoch, struct request *r,

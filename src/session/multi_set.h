@@ -17,19 +17,21 @@
 #define MULTI_ATTEMPT_NS NS_PER_S /* of one request to one replica */
 
 struct multi_set {
+    uint64_t epoch; /* of the catalog that it was taken from: gate_answer_counts */
     uint32_t table, rows;
     struct partitioner by;
     unsigned number, replicas;
 };
 
-struct multi_set multi_set_nth(const struct catalog_table *t, unsigned number);
-struct multi_set multi_set_of_key(const struct catalog_table *t, struct bytes key);
+struct multi_set multi_set_nth(struct gate *g, const struct catalog_table *t, unsigned number);
+struct multi_set multi_set_of_key(struct gate *g, const struct catalog_table *t, struct bytes key);
 /* False: the table was dropped, or handed over to other partitions. */
 bool multi_set_is_current(struct gate *g, const struct multi_set *s);
 /* NULL: not known, or the set is not current. Borrowed as from gate_partition_of. */
 const struct gate_partition *multi_set_partition(struct gate *g, const struct multi_set *s, unsigned replica);
 /* Does it replace a lost replica, and lack what the others have? */
 bool multi_set_joins(struct gate *g, const struct multi_set *s, unsigned replica);
+bool multi_set_has_stranded(struct gate *g, const struct multi_set *s);
 bool multi_set_is_here(struct gate *g, const struct multi_set *s, unsigned replica);
 void multi_set_members(struct gate *g, const struct multi_set *s, struct quorum_members *out);
 
@@ -45,6 +47,9 @@ struct multi_cursor {
     unsigned replica;
 };
 bool multi_next_here(struct gate *g, bool (*wanted)(const struct table_definition *d), struct multi_cursor *at);
+/* May a joining replica be filled from this answer? Only if its sender knows of the replacement, and so has stopped forming quorums with
+ * the former replica. */
+bool multi_fills(struct gate *g, const struct multi_cursor *at, const struct request *r);
 /* Tells the catalog that a joining replica of a current set has what the others had at `epoch`. The caller deinits r->body. */
 void multi_submit_filled(struct gate *g, const struct multi_cursor *at, uint64_t epoch, struct request *r,
                          void (*done)(struct request *r));

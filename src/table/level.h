@@ -78,6 +78,8 @@ struct consistency {
     bool
         inherited; /* its partitions took their keys over from others: a copy that has not applied that yet has none of them */
     struct receipt got;
+    uint64_t
+        generation; /* with `got`: of its replica set, as the replica that answered knew it (host_set_generation) */
 };
 
 #endif

@@ -44,17 +44,19 @@ struct set {
     bool new; /* else the former */
 };
 
-static bool is_in(struct set s, unsigned i) { return s.new ? !s.m->member[i].leaves : !s.m->member[i].joins; }
+static bool is_in(struct set s, unsigned i) { return s.new || !s.m->member[i].joins; }
 
+/* A replica that joins stands for a lost one, which may have been part of a majority: that takes as many as before, or all that are left. */
 static bool has_majority(struct set s, uint32_t who, uint32_t region, bool of_region)
 {
-    unsigned all = 0, there = 0;
+    unsigned all = 0, left = 0, there = 0;
     for (unsigned i = 0; i < s.m->count; i++) {
-        if (!is_in(s, i) || (of_region && s.m->member[i].region != region)) continue;
+        if (of_region && s.m->member[i].region != region) continue;
         all++;
-        there += who >> i & 1;
+        left += is_in(s, i);
+        there += is_in(s, i) && who >> i & 1;
     }
-    return there > all / 2;
+    return there != 0 && there >= MIN(all / 2 + 1, left);
 }
 
 static bool set_met(const struct quorum *q, struct set s, uint32_t here, uint32_t who)
@@ -68,7 +70,7 @@ static bool set_met(const struct quorum *q, struct set s, uint32_t here, uint32_
     }
     switch ((enum quorum_kind)q->kind) {
     case QUORUM_COUNT: return there >= q->count;
-    case QUORUM_MAJORITY: return there > all / 2;
+    case QUORUM_MAJORITY: return has_majority(s, who, 0, false);
     case QUORUM_LOCAL: return has_majority(s, who, here, true);
     case QUORUM_EACH: return all != 0;
     case QUORUM_ALL: return there == all && all != 0;

@@ -30,8 +30,7 @@ struct quorum {
 
 struct quorum_member {
     uint32_t region;
-    bool leaves; /* it is of the former set alone */
-    bool joins;  /* … of the new one alone */
+    bool joins; /* it replaces a lost one, and is of the new set alone */
 };
 struct quorum_members {
     unsigned count;

@@ -19,8 +19,8 @@ static struct quorum level(const char *name)
 
 /* Three in region 1, two in region 2. */
 static const struct quorum_members five = {5, {{1}, {1}, {1}, {2}, {2}}};
-/* Member 0 is being replaced by member 3. */
-static const struct quorum_members changing = {4, {{1, .leaves = true}, {1}, {1}, {1, .joins = true}}};
+/* Member 2 replaces one that was lost. */
+static const struct quorum_members changing = {3, {{1}, {1}, {1, .joins = true}}};
 
 static void test_levels(void **state)
 {
@@ -37,15 +37,23 @@ static void test_levels(void **state)
         {"local-quorum", &five, 3, true}, {"local-quorum", &five, 25, false},
         {"each-quorum", &five, 27, true}, {"each-quorum", &five, 15, false},
         {"all", &five, 31, true},         {"all", &five, 30, false},
-        {"quorum", &changing, 3, false},  {"quorum", &changing, 6, true},
-        {"quorum", &changing, 11, true},  {"one", &changing, 1, false},
-        {"one", &changing, 9, true},      {"all", &changing, 7, false},
-        {"all", &changing, 15, true},
+        {"quorum", &changing, 3, true},   {"quorum", &changing, 6, false},
+        {"one", &changing, 4, false},     {"one", &changing, 1, true},
+        {"all", &changing, 3, false},     {"all", &changing, 7, true},
     };
     for (unsigned i = 0; i < ARRAY_COUNT(rows); i++) {
         const struct quorum q = level(rows[i].level);
         if (quorum_met(&q, rows[i].m, 1, rows[i].who) != rows[i].enough) fail_msg("row %u: %s", i, rows[i].level);
     }
+}
+
+/* The two that were lost and any one of the others may have been a majority. */
+static void test_two_replaced(void **state)
+{
+    const struct quorum_members m = {5, {{1}, {1}, {1}, {1, .joins = true}, {1, .joins = true}}};
+    const struct quorum q = level("quorum");
+    assert_false(quorum_met(&q, &m, 1, 30));
+    assert_true(quorum_met(&q, &m, 1, 7));
 }
 
 static void test_impossible(void **state)
@@ -63,6 +71,7 @@ static void test_impossible(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_impossible)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_two_replaced),
+                                       cmocka_unit_test(test_impossible)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

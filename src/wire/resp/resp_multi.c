@@ -223,7 +223,8 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     struct asked *a = mem_alloc(sizeof *a);
     *a = (struct asked){.level = resp_level(c), .table = c->table, .conflicts = t != NULL ? t->is.conflicts : 0};
     a->quorum = level_quorum(&a->level);
-    enum status st = command->scope == SCOPE_DOOR ? parse_own(a, argv, argc, &err) : parse_op(a, c, command, argv, argc, &err);
+    enum status st = command->scope == SCOPE_DOOR ? parse_own(a, argv, argc, &err)
+                                                  : parse_op(a, c, command, argv, argc, &err);
     if (st == ST_OK) a->cmd = resp_conn_barrier(c, command, writes(a));
     else resp_put_error(resp_conn_out(c), bytes_str(err.text));
     if (a->cmd == NULL) {

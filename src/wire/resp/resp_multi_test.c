@@ -194,7 +194,8 @@ static void test_losers_listed(void **state)
     struct bed b;
     struct fake_stream *s = begin(&b);
     write_two(&b, s);
-    assert_answer(&b, s, "set other 1\r\nconflicts k\r\n", "+OK\r\n*1\r\n*4\r\n:", "$1\r\na\r\n$0\r\n\r\n$6\r\nstring\r\n");
+    assert_answer(&b, s, "set other 1\r\nconflicts k\r\n",
+                  "+OK\r\n*1\r\n*4\r\n:", "$1\r\na\r\n$0\r\n\r\n$6\r\nstring\r\n");
     ask_all(&b, s, "scan 0 type conflict\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n");
     ask_all(&b, s, "conflicts k clear\r\nconflicts k\r\nget k\r\n", "+OK\r\n*0\r\n$1\r\nb\r\n");
     ask_all(&b, s, "scan 0 type conflict\r\n", "*2\r\n$1\r\n0\r\n*0\r\n");
@@ -203,8 +204,9 @@ static void test_losers_listed(void **state)
 
 static void test_no_form(void **state)
 {
-    static const char *const lines[] = {"set k v nx\r\n", "set k v ex 5\r\n", "setnx k v\r\n", "append k v\r\n",
-        "del a b\r\n", "mget a\r\n", "hsetnx h f v\r\n", "flushdb\r\n", "once {k}1 1m append k v\r\n"};
+    static const char *const lines[] = {"set k v nx\r\n",   "set k v ex 5\r\n", "setnx k v\r\n",
+                                        "append k v\r\n",   "del a b\r\n",      "mget a\r\n",
+                                        "hsetnx h f v\r\n", "flushdb\r\n",      "once {k}1 1m append k v\r\n"};
     struct bed b;
     struct fake_stream *s = begin(&b);
     for (size_t i = 0; i < ARRAY_COUNT(lines); i++)
@@ -222,8 +224,10 @@ static void test_once(void **state)
     ask_all(&b, s, "at all once {n}1 1m incr n\r\nget n\r\n", ":1\r\n$1\r\n2\r\n");
     assert_answer(&b, s, "outcome {n}1 close 1m\r\n", "*3\r\n+executed\r\n:", "\r\n:1\r\n");
     assert_answer(&b, s, "outcome {n}2 close 1m\r\nonce {n}2 1m incr n\r\n", "*1\r\n+not executed\r\n-CLOSED", "\r\n");
-    assert_answer(&b, s, "once {n}3 1m sadd n x\r\ndel n\r\nonce {n}3 1m sadd n x\r\n", "-WRONGTYPE", "kind of value\r\n");
-    assert_answer(&b, s, "set {n}4 v\r\nonce {n}4 1m incr n\r\nget {n}4\r\n", "+OK\r\n-WRONGTYPE the id", "$1\r\nv\r\n");
+    assert_answer(&b, s, "once {n}3 1m sadd n x\r\ndel n\r\nonce {n}3 1m sadd n x\r\n", "-WRONGTYPE",
+                  "kind of value\r\n");
+    assert_answer(&b, s, "set {n}4 v\r\nonce {n}4 1m incr n\r\nget {n}4\r\n", "+OK\r\n-WRONGTYPE the id",
+                  "$1\r\nv\r\n");
     assert_answer(&b, s, "once elsewhere 1m incr n\r\n", "-CROSSSLOT", "\r\n");
     ask_all(&b, s, "del {n}1\r\noutcome {n}1\r\n", ":1\r\n*1\r\n+open\r\n");
     end(&b, s);
@@ -410,11 +414,12 @@ static void test_layouts_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),         cmocka_unit_test(test_conflicts),
-                                       cmocka_unit_test(test_too_few),       cmocka_unit_test(test_hidden_counter),
-                                       cmocka_unit_test(test_fenced_clock),  cmocka_unit_test(test_flags),
-                                       cmocka_unit_test(test_paxos_quorums), cmocka_unit_test(test_policies),
-                                       cmocka_unit_test(test_fences),        cmocka_unit_test(test_first_command),
-                                       cmocka_unit_test(test_losers_listed), cmocka_unit_test(test_no_form), cmocka_unit_test(test_once), cmocka_unit_test(test_once_interrupted), cmocka_unit_test(test_listing),       cmocka_unit_test(test_layouts_refused)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts),        cmocka_unit_test(test_too_few),
+        cmocka_unit_test(test_hidden_counter), cmocka_unit_test(test_fenced_clock),     cmocka_unit_test(test_flags),
+        cmocka_unit_test(test_paxos_quorums),  cmocka_unit_test(test_policies),         cmocka_unit_test(test_fences),
+        cmocka_unit_test(test_first_command),  cmocka_unit_test(test_losers_listed),    cmocka_unit_test(test_no_form),
+        cmocka_unit_test(test_once),           cmocka_unit_test(test_once_interrupted), cmocka_unit_test(test_listing),
+        cmocka_unit_test(test_layouts_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
