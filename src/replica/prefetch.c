@@ -18,6 +18,7 @@
 
 #define PREFETCH_READS_MAX 48 /* of ROWS_FETCHES_MAX: some are left for reads, and for apply */
 #define NAMED_MAX          4096
+#define AT_ONCE 32 /* rows that are looked for in memory together (rows_warm) */
 #define PLANS_MAX          1024
 #define PLANNED_BYTES_MAX  (16u << 20)
 #define RANGE_BYTES        (256u << 10)
@@ -32,8 +33,10 @@ struct prefetch {
     uint64_t bytes; /* of rows fetched for it */
     struct reader ops;
     uint64_t ops_left;
-    struct buf wanted; /* lp lo, lp hi, more u8: named by ops, and not in memory */
+    struct buf wanted; /* lp lo, lp hi, more u8: named by ops, and not asked for yet */
     size_t wanted_at;
+    uint32_t hints[AT_ONCE]; /* of the rows named last */
+    unsigned hint_count;
     unsigned under_way;
     unsigned named;  /* rows looked at: here and now, so that there must be an end to it */
     bool heads_read; /* rows hang on some of the heads read: look at all ops once more */
@@ -91,12 +94,9 @@ static enum status view_get(void *ctx, struct bytes row, struct bytes *out)
 static void want(void *ctx, struct bytes lo, struct bytes hi, bool more)
 {
     struct prefetch *p = ctx;
-    struct bytes value;
     if (p->named == NAMED_MAX) return; /* a worker runs the entry if these are missing */
     p->named++;
-    /* Mostly an op needs to know what is there, not all of it; where apply missed something after all, it needs more. */
-    struct rows *rows = p->r->host->rows;
-    if (hi.n == 0 && (p->again ? rows_get(rows, lo, &value) : rows_get_front(rows, lo, &value)) != ST_NOT_READY) return;
+    if (hi.n == 0 && p->hint_count < AT_ONCE) p->hints[p->hint_count++] = rows_hint(p->r->host->rows, lo);
     buf_put_lp(&p->wanted, lo);
     buf_put_lp(&p->wanted, hi);
     buf_put_u8(&p->wanted, more);
@@ -130,14 +130,17 @@ static void read_back(void *ctx)
     prefetch_pump(h);
 }
 
+/* Mostly an op needs to know what is there, not all of it; where apply missed something after all, it needs more. */
+static bool in_memory(struct host *h, const struct prefetch *p, struct bytes row)
+{
+    struct bytes value;
+    return (p->again ? rows_get(h->rows, row, &value) : rows_get_front(h->rows, row, &value)) != ST_NOT_READY;
+}
+
 /* False: too many are under way. */
-static bool ask(struct host *h, struct prefetch *p)
+static bool start_read(struct host *h, struct prefetch *p, struct bytes lo, struct bytes hi, bool more)
 {
     if (h->prefetching >= PREFETCH_READS_MAX) return false;
-    struct reader in = reader_of(bytes_of(p->wanted.p + p->wanted_at, p->wanted.n - p->wanted_at));
-    struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
-    bool more = reader_u8(&in) != 0;
-    ASSERT(!in.failed);
     struct prefetch_read *d = mem_zalloc(sizeof *d);
     *d = (struct prefetch_read){.plan = p, .host = h, .more = more};
     if (hi.n == 0) buf_put_bytes(&d->key, lo);
@@ -152,6 +155,17 @@ static bool ask(struct host *h, struct prefetch *p)
     p->under_way++;
     h->prefetching++;
     h->stats.prefetches++;
+    return true;
+}
+
+/* Sees to the next that is wanted. False: it has to be read, and too many reads are under way. */
+static bool ask(struct host *h, struct prefetch *p)
+{
+    struct reader in = reader_of(bytes_of(p->wanted.p + p->wanted_at, p->wanted.n - p->wanted_at));
+    struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+    bool more = reader_u8(&in) != 0;
+    ASSERT(!in.failed);
+    if ((hi.n != 0 || !in_memory(h, p, lo)) && !start_read(h, p, lo, hi, more)) return false;
     p->wanted_at = p->wanted.n - reader_left(&in);
     if (reader_left(&in) == 0) {
         buf_clear(&p->wanted);
@@ -169,10 +183,12 @@ static bool advance(struct host *h, struct prefetch *p)
         while (p->wanted.n != 0)
             if (!ask(h, p)) return false;
         if (p->ops_left == 0 || p->ops.failed) return true;
-        struct op op;
-        struct bytes encoded = reader_lp(&p->ops);
-        p->ops_left--;
-        if (!p->ops.failed && op_decode(encoded, &op)) op_reads(&op, &view, want, p);
+        for (p->hint_count = 0; p->hint_count < AT_ONCE && p->ops_left != 0 && !p->ops.failed; p->ops_left--) {
+            struct op op;
+            struct bytes encoded = reader_lp(&p->ops);
+            if (!p->ops.failed && op_decode(encoded, &op)) op_reads(&op, &view, want, p);
+        }
+        rows_warm(h->rows, p->hints, p->hint_count);
     }
 }
 

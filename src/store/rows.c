@@ -1,18 +1,18 @@
 /* rows.c - the bounded table of a store's newest rows, in front of the engine.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The table is a linear hash table (Litwin, 1980): a row more than buckets splits one bucket, so growing never stops
- * the loop. Rows are in one of three lists: cold and clean (in the order of CLOCK, the next to look at first) or dirty. A
- * row that is being fetched is in the table, and in no list: whoever changes it meanwhile cuts it off from its fetch.
+ * The table is far larger than the processor's caches, so time goes into waiting for memory: a row is one allocation, found
+ * through row_index.h, and linked to no other. It moves when its value needs another size. A row that is being fetched is in
+ * the table: whoever changes it meanwhile cuts it off from its fetch.
  *
- * Where memory is short, cold rows are cut to their front one after the other; then the hand of CLOCK goes round the clean
- * ones: a row not referenced since it passed is cut, and one that was cut before is evicted.
+ * Where memory is short, cold rows are cut to their front, the last written first, as they are still in the caches; then the
+ * hand of CLOCK goes round the index: a clean row not referenced since it passed is cut, and one that was cut before is evicted.
  *
  * Range deletions not yet flushed are a list. Putting one drops the rows of its range from the table, dirty ones, too;
  * so every dirty row in a range came after it, and a batch is: the ranges, then the dirty rows.
  *
  * There may be a million rows, and no order among the clean ones. So a range that is dropped is a *sweep*: it begins an era, and a row
- * of an earlier era that lies in the range counts as not there. Whoever meets one takes it out, and a hand goes over the buckets, some
+ * of an earlier era that lies in the range counts as not there. Whoever meets one takes it out, and a hand goes over the index, a segment
  * at each turn of the loop, until all of them have been seen. */
 #include "store/rows.h"
 
@@ -21,16 +21,17 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "store/row_index.h"
 
 enum {
     FETCH_THREADS = 8,
-    SEGMENT = 1024,   /* buckets */
     EVICT_STEPS = 64, /* second chances given before one is refused */
+    INDEX_COST = 24,  /* counted for a row's share of the index */
+    CACHE_LINE = 64,
     RANGE_COST = 64,  /* counted for a range deletion beside its keys */
     SHRINK_FACTOR = 4,
     SHRINK_BYTES = 1024,
     AHEAD = 4,           /* rows fetched into the cache while others are copied */
-    SWEEP_BUCKETS = 256, /* looked at in one go */
     SWEEPS_MAX = 100,    /* under way; fewer than half of the eras that can be told apart */
 };
 
@@ -38,24 +39,21 @@ enum row_kind {
     ROW_VALUE,
     ROW_ABSENT,
     ROW_FAILED,  /* the fetch failed with row.status */
-    ROW_UNKNOWN, /* being fetched */
+    ROW_UNKNOWN, /* being fetched: the value is a pointer to the fetch */
 };
 
 struct row {
-    struct link link; /* in cold, clean or dirty */
-    struct row *next; /* in the bucket */
-    struct fetch *fetch;
-    uint8_t *value; /* in bytes, after the key, or outside */
     uint32_t hash;
-    uint32_t key_n, value_n;
-    uint32_t value_cap, inside_cap;
+    uint32_t key_n, value_n, value_cap;
+    uint32_t dirty_at; /* its place in rows.dirty, until that is sorted */
     uint8_t kind, status;
     uint8_t era; /* when it came, or was last found to be in no sweep */
     bool dirty : 1, referenced : 1;
     bool cut : 1;   /* the value is the front of a longer one */
     bool cold : 1;  /* cut before others */
     bool brief : 1; /* it leaves once the engine has it */
-    uint8_t bytes[];
+    bool stacked : 1; /* its hash is in rows.cold */
+    uint8_t bytes[]; /* the key, then the value */
 };
 
 struct waiter {
@@ -106,16 +104,15 @@ struct rows {
     uint64_t seed;
     uint64_t bytes_max, dirty_bytes_max;
 
-    struct row ***segments;
-    size_t segments_n, segments_cap;
-    size_t buckets; /* low_buckets … 2 * low_buckets - 1 */
-    size_t low_buckets;
+    struct row_index index;
+    struct buf cold;                 /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
+    uint32_t clock_hash, clock_slot; /* the hand of CLOCK: a segment of the index, and a slot of it */
 
-    struct list cold, clean, dirty;
     struct range *ranges; /* deletions to be flushed */
     size_t ranges_n, ranges_cap;
     struct sweep sweeps[SWEEPS_MAX]; /* by rising era */
-    size_t sweeps_n, hand;           /* the next bucket that the hand looks at */
+    size_t sweeps_n;
+    uint32_t hand; /* the next segment that is swept */
     uint8_t era;
     struct engine_batch *batch;
     bool refused; /* the engine said ST_BUSY last time */
@@ -125,10 +122,9 @@ struct rows {
     void *written_ctx;
     uint8_t watched[2][4]; /* … what lies between these */
 
-    /* The dirty rows, for scans and for the engine: sorted up to index_sorted, then in the order in which they came. */
-    struct dirty *index;
-    size_t index_n, index_cap, index_sorted;
-    bool index_stale; /* to be made anew */
+    /* The dirty rows, for scans and for the engine: sorted up to dirty_sorted, then in the order in which they came. */
+    struct dirty *dirty;
+    size_t dirty_n, dirty_cap, dirty_sorted;
 
     unsigned fetches, waiters; /* under way */
     struct list ready;         /* waiters whose row is here */
@@ -142,47 +138,16 @@ struct rows {
 /* ---- the table ---- */
 
 static struct bytes key_of(const struct row *w) { return bytes_of(w->bytes, w->key_n); }
-static struct bytes value_of(const struct row *w) { return bytes_of(w->value, w->value_n); }
-static bool is_outside(const struct row *w) { return w->value != w->bytes + w->key_n; }
+static struct bytes value_of(const struct row *w) { return bytes_of(w->bytes + w->key_n, w->value_n); }
+static uint64_t cost(const struct row *w) { return sizeof *w + INDEX_COST + w->key_n + w->value_cap; }
+static bool can_cut(const struct row *w) { return w->kind == ROW_VALUE && w->value_n > ROWS_WHOLE_BYTES; }
 
-static uint64_t cost(const struct row *w)
+static struct fetch *fetch_of(const struct row *w)
 {
-    return sizeof *w + sizeof(void *) + w->key_n + w->inside_cap + (is_outside(w) ? w->value_cap : 0);
-}
-
-static struct row **bucket(const struct rows *r, uint32_t hash)
-{
-    size_t i = hash & (2 * r->low_buckets - 1);
-    if (i >= r->buckets) i = hash & (r->low_buckets - 1);
-    return &r->segments[i / SEGMENT][i % SEGMENT];
-}
-
-static void add_segment(struct rows *r)
-{
-    if (r->segments_n == r->segments_cap) {
-        r->segments_cap = r->segments_cap != 0 ? r->segments_cap * 2 : 16;
-        r->segments = mem_realloc(r->segments, r->segments_cap * sizeof *r->segments);
-    }
-    r->segments[r->segments_n++] = mem_zalloc(SEGMENT * sizeof(struct row *));
-}
-
-static void split_bucket(struct rows *r)
-{
-    size_t from = r->buckets - r->low_buckets, to = r->buckets;
-    if (to / SEGMENT == r->segments_n) add_segment(r);
-    struct row **low = &r->segments[from / SEGMENT][from % SEGMENT];
-    struct row **high = &r->segments[to / SEGMENT][to % SEGMENT];
-    while (*low != NULL) {
-        struct row *w = *low;
-        if ((w->hash & (2 * r->low_buckets - 1)) == to) {
-            *low = w->next;
-            w->next = *high;
-            *high = w;
-        } else {
-            low = &w->next;
-        }
-    }
-    if (++r->buckets == 2 * r->low_buckets) r->low_buckets *= 2;
+    struct fetch *f;
+    ASSERT(w->kind == ROW_UNKNOWN);
+    memcpy(&f, value_of(w).p, sizeof(struct fetch *));
+    return f;
 }
 
 static uint32_t hash_of(const struct rows *r, struct bytes key) { return (uint32_t)hash64(key, r->seed); }
@@ -201,150 +166,62 @@ static bool is_swept(const struct rows *r, const struct row *w)
     return false;
 }
 
-static void overtake(struct row *w)
+static void overtake(const struct row *w)
 {
-    if (w->fetch == NULL) return;
-    w->fetch->row = NULL;
-    w->fetch = NULL;
+    if (w->kind == ROW_UNKNOWN) fetch_of(w)->row = NULL;
 }
 
-/* Takes the row at *at out of the table and frees it. */
-static void drop(struct rows *r, struct row **at)
+static struct row_slot *slot_of(const struct rows *r, const struct row *w)
 {
-    struct row *w = *at;
-    *at = w->next;
+    struct row_slot *slot = row_index_find(&r->index, w->hash, NULL);
+    while (slot->row != w) slot = row_index_find(&r->index, w->hash, slot);
+    return slot;
+}
+
+/* Takes a row that is not dirty out of the table and frees it. */
+static void drop(struct rows *r, struct row *w)
+{
+    ASSERT(!w->dirty);
+    row_index_remove(&r->index, slot_of(r, w));
     overtake(w);
     r->stats.bytes -= cost(w);
     r->stats.count--;
-    if (w->dirty) {
-        r->stats.dirty_bytes -= cost(w);
-        r->stats.dirty--;
-        r->index_stale = true;
-    }
-    if (link_linked(&w->link)) link_remove(&w->link);
-    if (is_outside(w)) mem_free(w->value);
     mem_free(w);
 }
 
-/* What points at the row in its bucket. */
-static struct row **place_of(const struct rows *r, const struct row *w)
+/* Its head, its key and the front of its value. */
+static void prefetch_row(const struct row *w)
 {
-    struct row **at = bucket(r, w->hash);
-    while (*at != w) at = &(*at)->next;
-    return at;
+    if (w == NULL) return;
+    __builtin_prefetch(w);
+    __builtin_prefetch((const char *)w + CACHE_LINE);
 }
 
 static struct row *find(struct rows *r, struct bytes key, uint32_t hash)
 {
-    struct row **at = bucket(r, hash);
-    while (*at != NULL && !((*at)->hash == hash && bytes_equal(key_of(*at), key))) at = &(*at)->next;
-    if (*at == NULL || !is_swept(r, *at)) return *at;
-    drop(r, at);
+    for (struct row_slot *slot = NULL; (slot = row_index_find(&r->index, hash, slot)) != NULL;) {
+        struct row *w = slot->row;
+        prefetch_row(w);
+        if (!bytes_equal(key_of(w), key)) continue;
+        if (!is_swept(r, w)) return w;
+        drop(r, w);
+        break;
+    }
     return NULL;
 }
 
-static void evict_one(struct rows *r, struct row *w)
-{
-    drop(r, place_of(r, w));
-    r->stats.evictions++;
-}
+uint32_t rows_hint(const struct rows *r, struct bytes key) { return hash_of(r, key); }
 
-/* Leaves the front of a clean row's value, in a smaller piece of memory. */
-static void cut_one(struct rows *r, struct row *w)
+void rows_warm(const struct rows *r, const uint32_t *hints, size_t count)
 {
-    struct row **at = place_of(r, w);
-    ASSERT(!w->dirty && w->fetch == NULL && w->value_n > ROWS_WHOLE_BYTES);
-    struct row *n = mem_alloc(sizeof *n + w->key_n + ROWS_FRONT_BYTES);
-    *n = (struct row){.next = w->next,
-                      .hash = w->hash,
-                      .key_n = w->key_n,
-                      .value_n = ROWS_FRONT_BYTES,
-                      .value_cap = ROWS_FRONT_BYTES,
-                      .inside_cap = ROWS_FRONT_BYTES,
-                      .kind = ROW_VALUE,
-                      .era = w->era,
-                      .cut = true};
-    memcpy(n->bytes, w->bytes, w->key_n);
-    n->value = n->bytes + n->key_n;
-    memcpy(n->value, w->value, ROWS_FRONT_BYTES);
-    link_remove(&w->link);
-    list_push_back(&r->clean, &n->link);
-    *at = n;
-    r->stats.bytes -= cost(w);
-    r->stats.bytes += cost(n);
-    r->stats.cuts++;
-    if (is_outside(w)) mem_free(w->value);
-    mem_free(w);
-}
-
-/* Makes room for `more` bytes, if clean rows can give it. Bounded: what is left to do is done by the next calls, as
- * each frees at least as much as it brings in or looks at EVICT_STEPS rows. */
-static void make_room(struct rows *r, uint64_t more)
-{
-    unsigned chances = EVICT_STEPS, steps = EVICT_STEPS;
-    while (r->stats.bytes + more > r->bytes_max && steps > 0) {
-        struct link *k = list_first(&r->cold);
-        if (k == NULL) k = list_first(&r->clean);
-        if (k == NULL) return; /* all is dirty: rows_full holds apply back */
-        struct row *w = CONTAINER_OF(k, struct row, link);
-        if (w->referenced && chances > 0) {
-            chances--;
-            w->referenced = w->cold = false;
-            link_remove(k);
-            list_push_back(&r->clean, k);
-            continue;
-        }
-        steps--;
-        if (w->kind == ROW_VALUE && !w->cut && w->value_n > ROWS_WHOLE_BYTES) cut_one(r, w);
-        else evict_one(r, w);
+    for (size_t i = 0; i < count; i++) row_index_prefetch(&r->index, hints[i]);
+    for (size_t i = 0; i < count; i++) {
+        const struct row_slot *slot = row_index_find(&r->index, hints[i], NULL);
+        if (slot != NULL) prefetch_row(slot->row);
     }
 }
 
-/* A row of unknown state, in no list. */
-static struct row *insert(struct rows *r, struct bytes key, uint32_t hash, size_t value_n)
-{
-    ASSERT(key.n <= UINT32_MAX && value_n <= UINT32_MAX);
-    uint32_t room = (uint32_t)(value_n + 7) & ~7u;
-    make_room(r, sizeof(struct row) + sizeof(void *) + key.n + room);
-    struct row *w = mem_alloc(sizeof *w + key.n + room);
-    *w = (struct row){.hash = hash,
-                      .key_n = (uint32_t)key.n,
-                      .value_cap = room,
-                      .inside_cap = room,
-                      .kind = ROW_UNKNOWN,
-                      .era = r->era};
-    memcpy(w->bytes, key.p, key.n);
-    w->value = w->bytes + key.n;
-    struct row **head = bucket(r, hash);
-    w->next = *head;
-    *head = w;
-    r->stats.bytes += cost(w);
-    r->stats.count++;
-    if (r->stats.count > r->buckets) split_bucket(r);
-    return w;
-}
-
-/* Gives a row its state. The row never moves. */
-static void set(struct rows *r, struct row *w, enum row_kind kind, struct bytes value)
-{
-    uint64_t before = cost(w);
-    bool too_wide = is_outside(w) && w->value_cap > SHRINK_FACTOR * value.n + SHRINK_BYTES;
-    if (value.n > w->value_cap || too_wide) {
-        if (is_outside(w)) mem_free(w->value);
-        w->value = w->bytes + w->key_n;
-        w->value_cap = w->inside_cap;
-        if (value.n > w->value_cap) {
-            w->value_cap = (uint32_t)(value.n + value.n / 8);
-            w->value = mem_alloc(w->value_cap);
-        }
-    }
-    if (value.n != 0) memcpy(w->value, value.p, value.n);
-    w->value_n = (uint32_t)value.n;
-    w->kind = (uint8_t)kind;
-    w->cut = false;
-    r->stats.bytes += cost(w) - before;
-    if (w->dirty) r->stats.dirty_bytes += cost(w) - before;
-}
+/* ---- dirty rows ---- */
 
 static uint64_t first_of(struct bytes key)
 {
@@ -353,14 +230,180 @@ static uint64_t first_of(struct bytes key)
     return get_be64(first);
 }
 
-static void index_add(struct rows *r, struct row *w)
+static void mark_dirty(struct rows *r, struct row *w)
 {
-    if (r->index_stale) return;
-    if (r->index_n == r->index_cap) {
-        r->index_cap = r->index_cap != 0 ? r->index_cap * 2 : 256;
-        r->index = mem_realloc(r->index, r->index_cap * sizeof *r->index);
+    if (r->dirty_n == r->dirty_cap) {
+        r->dirty_cap = r->dirty_cap != 0 ? r->dirty_cap * 2 : 256;
+        r->dirty = mem_realloc(r->dirty, r->dirty_cap * sizeof *r->dirty);
     }
-    r->index[r->index_n++] = (struct dirty){first_of(key_of(w)), w};
+    w->dirty = true;
+    w->dirty_at = (uint32_t)r->dirty_n;
+    r->dirty[r->dirty_n++] = (struct dirty){first_of(key_of(w)), w};
+    r->stats.dirty++;
+    r->stats.dirty_bytes += cost(w);
+}
+
+/* The caller takes it out of rows.dirty. */
+static void mark_clean(struct rows *r, struct row *w)
+{
+    w->dirty = false;
+    r->stats.dirty--;
+    r->stats.dirty_bytes -= cost(w);
+}
+
+/* How many of the sorted dirty rows are below the key. */
+static size_t dirty_below(const struct rows *r, struct bytes key)
+{
+    size_t lo = 0, hi = r->dirty_sorted;
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2;
+        if (bytes_compare(key_of(r->dirty[mid].row), key) < 0) lo = mid + 1;
+        else hi = mid;
+    }
+    return lo;
+}
+
+static struct dirty *dirty_of(const struct rows *r, const struct row *w)
+{
+    struct dirty *d = &r->dirty[w->dirty_at >= r->dirty_sorted ? w->dirty_at : dirty_below(r, key_of(w))];
+    ASSERT(d->row == w);
+    return d;
+}
+
+static void drop_dirty(struct rows *r, struct bytes lo, struct bytes hi)
+{
+    size_t kept = 0, sorted = r->dirty_sorted;
+    for (size_t i = 0; i < r->dirty_n; i++) {
+        struct row *w = r->dirty[i].row;
+        if (in_range(key_of(w), lo, hi)) {
+            r->dirty_sorted -= i < sorted;
+            mark_clean(r, w);
+            drop(r, w);
+        } else {
+            w->dirty_at = (uint32_t)kept;
+            r->dirty[kept++] = r->dirty[i];
+        }
+    }
+    r->dirty_n = kept;
+}
+
+/* ---- making room ---- */
+
+/* Moves a row to where there is room for `cap` bytes of value, with the first `keep` that it has. */
+static struct row *resize(struct rows *r, struct row *w, size_t cap, size_t keep)
+{
+    ASSERT(cap <= UINT32_MAX);
+    struct row *moved = mem_alloc(sizeof *w + w->key_n + cap);
+    memcpy(moved, w, sizeof *w + w->key_n + keep);
+    moved->value_cap = (uint32_t)cap;
+    moved->value_n = (uint32_t)keep;
+    slot_of(r, w)->row = moved;
+    r->stats.bytes += cost(moved) - cost(w);
+    if (w->dirty) {
+        dirty_of(r, w)->row = moved;
+        r->stats.dirty_bytes += cost(moved) - cost(w);
+    }
+    mem_free(w);
+    return moved;
+}
+
+static void cut(struct rows *r, struct row *w)
+{
+    ASSERT(!w->dirty && can_cut(w));
+    resize(r, w, ROWS_FRONT_BYTES, ROWS_FRONT_BYTES)->cut = true;
+    r->stats.cuts++;
+}
+
+static void push_cold(struct rows *r, struct row *w)
+{
+    /* Hashes of rows that were dropped stay until memory is short. A row for which they leave no place is CLOCK's. */
+    if (w->stacked || r->cold.n / sizeof w->hash >= 2 * r->stats.count) return;
+    w->stacked = true;
+    buf_put(&r->cold, &w->hash, sizeof w->hash);
+}
+
+/* Cuts the row on top of the stack, unless it was used since. */
+static void pop_cold(struct rows *r)
+{
+    uint32_t hash;
+    r->cold.n -= sizeof hash;
+    memcpy(&hash, r->cold.p + r->cold.n, sizeof hash);
+    struct row_slot *slot = row_index_find(&r->index, hash, NULL);
+    while (slot != NULL && !slot->row->stacked) slot = row_index_find(&r->index, hash, slot);
+    if (slot == NULL) return;
+    struct row *w = slot->row;
+    w->stacked = false;
+    if (w->cold && !w->dirty && !w->referenced && can_cut(w)) cut(r, w);
+}
+
+/* The next row that the hand of CLOCK meets. The table must not be empty. */
+static struct row *clock_next(struct rows *r)
+{
+    for (;;) {
+        uint32_t next;
+        struct row_slot *slots = row_index_segment(&r->index, r->clock_hash, &next);
+        while (r->clock_slot < ROW_INDEX_SLOTS) {
+            prefetch_row(slots[(r->clock_slot + 2 * AHEAD) % ROW_INDEX_SLOTS].row);
+            struct row *w = slots[r->clock_slot++].row;
+            if (w != NULL) return w;
+        }
+        r->clock_hash = next;
+        r->clock_slot = 0;
+    }
+}
+
+/* Makes room for `more` bytes, if clean rows can give it; if all are dirty, rows_full holds apply back. Any clean row may move or
+ * go. The work is bounded in proportion to `more`, and is enough to free as much from the smallest rows. */
+static void make_room(struct rows *r, uint64_t more)
+{
+    unsigned chances = EVICT_STEPS;
+    uint64_t steps = 2 * EVICT_STEPS + more / sizeof(struct row);
+    for (; steps > 0 && r->stats.bytes + more > r->bytes_max && r->stats.count > r->stats.dirty; steps--) {
+        if (r->cold.n != 0) {
+            pop_cold(r);
+            continue;
+        }
+        struct row *w = clock_next(r);
+        if (w->dirty || w->kind == ROW_UNKNOWN) continue;
+        if (w->referenced && chances > 0) {
+            chances--;
+            w->referenced = false;
+        } else if (can_cut(w)) {
+            cut(r, w);
+        } else {
+            drop(r, w);
+            r->stats.evictions++;
+        }
+    }
+}
+
+/* ---- a row's state ---- */
+
+/* Gives a row its state, and returns where it is then. */
+static struct row *set(struct rows *r, struct row *w, enum row_kind kind, struct bytes value)
+{
+    overtake(w);
+    if (value.n > w->value_cap) w = resize(r, w, value.n + (w->dirty ? value.n / 8 : 0), 0); /* it may grow again */
+    else if (w->value_cap > SHRINK_FACTOR * value.n + SHRINK_BYTES) w = resize(r, w, value.n, 0);
+    if (value.n != 0) memcpy(w->bytes + w->key_n, value.p, value.n);
+    w->value_n = (uint32_t)value.n;
+    w->kind = (uint8_t)kind;
+    w->cut = false;
+    return w;
+}
+
+/* A new, clean row. It is not referenced: a row used once goes before those used again. */
+static struct row *insert(struct rows *r, struct bytes key, uint32_t hash, enum row_kind kind, struct bytes value)
+{
+    ASSERT(key.n <= UINT32_MAX && value.n <= UINT32_MAX);
+    struct row *w = mem_alloc(sizeof *w + key.n + value.n);
+    *w = (struct row){.hash = hash, .key_n = (uint32_t)key.n, .value_cap = (uint32_t)value.n, .era = r->era};
+    memcpy(w->bytes, key.p, key.n);
+    make_room(r, cost(w));
+    row_index_add(&r->index, hash, w);
+    r->stats.bytes += cost(w);
+    r->stats.count++;
+    return set(r, w, kind, value);
 }
 
 static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kind, struct bytes value, bool cold)
@@ -369,28 +412,12 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
         r->written(r->written_ctx, key, kind == ROW_VALUE ? value : (struct bytes){0});
     uint32_t hash = hash_of(r, key);
     struct row *w = find(r, key, hash);
-    if (w == NULL)
-        w = insert(r, key, hash, value.n); /* not referenced: a row written once goes before those used again */
-    else w->referenced = !cold;
-    overtake(w);
-    set(r, w, kind, value);
+    bool again = w != NULL;
+    w = again ? set(r, w, kind, value) : insert(r, key, hash, kind, value);
+    w->referenced = again && !cold;
     w->cold = cold;
     w->brief = false;
-    if (w->dirty) return w;
-    if (link_linked(&w->link)) link_remove(&w->link);
-    list_push_back(&r->dirty, &w->link);
-    w->dirty = true;
-    r->stats.dirty++;
-    r->stats.dirty_bytes += cost(w);
-    index_add(r, w);
-    return w;
-}
-
-static struct row *clean_row(struct rows *r, struct bytes key, uint32_t hash, enum row_kind kind, struct bytes value)
-{
-    struct row *w = insert(r, key, hash, value.n);
-    set(r, w, kind, value);
-    list_push_back(&r->clean, &w->link);
+    if (!w->dirty) mark_dirty(r, w);
     return w;
 }
 
@@ -421,20 +448,15 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     if (deleted(r, key) != NULL) return ST_NOT_FOUND;
     struct engine_value v = {0};
     enum status st = engine_get(r->e, key, ENGINE_MEMORY, &v, NULL);
-    if (st == ST_NOT_FOUND) {
-        if (w == NULL) clean_row(r, key, hash, ROW_ABSENT, (struct bytes){0});
-        else set(r, w, ROW_ABSENT, (struct bytes){0});
-    } else if (st == ST_OK) {
-        if (w == NULL) {
-            w = clean_row(r, key, hash, ROW_VALUE, v.bytes);
-        } else { /* it was cut */
-            set(r, w, ROW_VALUE, v.bytes);
-            w->referenced = true;
-        }
-        engine_value_release(&v);
-        *out = value_of(w);
-    }
-    return st;
+    if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    bool was_cut = w != NULL;
+    if (was_cut) drop(r, w);
+    w = insert(r, key, hash, st == ST_OK ? ROW_VALUE : ROW_ABSENT, v.bytes);
+    w->referenced = was_cut;
+    if (st != ST_OK) return st;
+    engine_value_release(&v);
+    *out = value_of(w);
+    return ST_OK;
 }
 
 enum status rows_get(struct rows *r, struct bytes key, struct bytes *out) { return get(r, key, true, out); }
@@ -454,10 +476,7 @@ void rows_through_begin(struct rows *r) { engine_batch_clear(r->batch); }
 void rows_through_put(struct rows *r, struct bytes key, struct bytes value)
 {
     struct row *w = find(r, key, hash_of(r, key));
-    if (w != NULL) {
-        ASSERT(!w->dirty);
-        drop(r, place_of(r, w));
-    }
+    if (w != NULL) drop(r, w);
     engine_batch_put(r->batch, key, value);
 }
 
@@ -468,11 +487,9 @@ enum status rows_through_end(struct rows *r, struct error *err)
     return st;
 }
 
-/* Rows only ever move from a bucket to the last one, so a pass from the first to the last sees all that were there when it began. */
 static void end_pass(struct rows *r)
 {
     size_t done = 0;
-    r->hand = 0;
     for (size_t i = 0; i < r->sweeps_n; i++) r->sweeps[i].passes--;
     while (done < r->sweeps_n && r->sweeps[done].passes == 0) {
         buf_deinit(&r->sweeps[done].lo);
@@ -483,19 +500,15 @@ static void end_pass(struct rows *r)
     memmove(r->sweeps, r->sweeps + done, r->sweeps_n * sizeof *r->sweeps);
 }
 
-static void move_hand(struct rows *r, size_t buckets)
+static void sweep_segment(struct rows *r)
 {
-    for (; buckets > 0 && r->sweeps_n != 0; buckets--) {
-        for (struct row **at = &r->segments[r->hand / SEGMENT][r->hand % SEGMENT]; *at != NULL;) {
-            if (is_swept(r, *at)) {
-                drop(r, at);
-                continue;
-            }
-            (*at)->era = r->era;
-            at = &(*at)->next;
-        }
-        if (++r->hand == r->buckets) end_pass(r);
+    struct row_slot *slots = row_index_segment(&r->index, r->hand, &r->hand);
+    for (size_t i = 0; i < ROW_INDEX_SLOTS; i++) {
+        prefetch_row(slots[(i + 2 * AHEAD) % ROW_INDEX_SLOTS].row);
+        while (slots[i].row != NULL && is_swept(r, slots[i].row)) drop(r, slots[i].row);
+        if (slots[i].row != NULL) slots[i].row->era = r->era;
     }
+    if (r->hand == 0) end_pass(r);
 }
 
 static void queue_task(struct rows *r)
@@ -509,14 +522,10 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&
         (hi.n == 0 || bytes_compare(hi, bytes_of(r->watched[0], 4)) > 0))
         r->written(r->written_ctx, (struct bytes){0}, (struct bytes){0});
-    for (struct link *k = list_first(&r->dirty), *next; k != NULL; k = next) { /* the next batch must not have them */
-        struct row *w = CONTAINER_OF(k, struct row, link);
-        next = list_next(&r->dirty, k);
-        if (!in_range(key_of(w), lo, hi)) continue;
-        ASSERT(dirty_too);
-        drop(r, place_of(r, w));
-    }
-    while (r->sweeps_n == SWEEPS_MAX) move_hand(r, r->buckets);
+    size_t dirty = r->dirty_n;
+    drop_dirty(r, lo, hi); /* the next batch must not have them */
+    ASSERT(dirty_too || r->dirty_n == dirty);
+    while (r->sweeps_n == SWEEPS_MAX) sweep_segment(r);
     struct sweep *s = &r->sweeps[r->sweeps_n++];
     *s = (struct sweep){.era = ++r->era, .passes = r->hand == 0 ? 1 : 2};
     buf_put_bytes(&s->lo, lo);
@@ -553,26 +562,20 @@ static int by_key(const void *a, const void *b)
 }
 
 /* Sorts what came since the last time, and merges it from the back. */
-static void index_sort(struct rows *r)
+static void dirty_sort(struct rows *r)
 {
-    if (r->index_stale) {
-        r->index_stale = false;
-        r->index_n = r->index_sorted = 0;
-        for (struct link *k = list_first(&r->dirty); k != NULL; k = list_next(&r->dirty, k))
-            index_add(r, CONTAINER_OF(k, struct row, link));
-    }
-    size_t old = r->index_sorted, fresh = r->index_n - old;
+    size_t old = r->dirty_sorted, fresh = r->dirty_n - old;
     if (fresh == 0) return;
-    qsort(r->index + old, fresh, sizeof *r->index, by_key);
+    qsort(r->dirty + old, fresh, sizeof *r->dirty, by_key);
     if (old != 0) {
-        struct dirty *tail = mem_copy(r->index + old, fresh * sizeof *tail);
-        for (size_t at = r->index_n; fresh > 0;) {
-            bool take_old = old > 0 && by_key(&r->index[old - 1], &tail[fresh - 1]) > 0;
-            r->index[--at] = take_old ? r->index[--old] : tail[--fresh];
+        struct dirty *tail = mem_copy(r->dirty + old, fresh * sizeof *tail);
+        for (size_t at = r->dirty_n; fresh > 0;) {
+            bool take_old = old > 0 && by_key(&r->dirty[old - 1], &tail[fresh - 1]) > 0;
+            r->dirty[--at] = take_old ? r->dirty[--old] : tail[--fresh];
         }
         mem_free(tail);
     }
-    r->index_sorted = r->index_n;
+    r->dirty_sorted = r->dirty_n;
 }
 
 static void drop_ranges(struct rows *r)
@@ -590,6 +593,22 @@ static void batch_row(struct rows *r, const struct row *w)
 {
     if (w->kind == ROW_VALUE) engine_batch_put(r->batch, key_of(w), value_of(w));
     else engine_batch_delete(r->batch, key_of(w));
+}
+
+/* The engine has the dirty rows. Rows that grew by being written make room now, each for itself. */
+static void clean_all(struct rows *r)
+{
+    for (size_t i = 0; i < r->dirty_n; i++) r->stats.bytes -= cost(r->dirty[i].row);
+    for (size_t i = 0; i < r->dirty_n; i++) {
+        struct row *w = r->dirty[i].row;
+        if (i + AHEAD < r->dirty_n) row_index_prefetch(&r->index, r->dirty[i + AHEAD].row->hash);
+        make_room(r, w->brief ? 0 : cost(w));
+        r->stats.bytes += cost(w);
+        mark_clean(r, w);
+        if (w->brief) drop(r, w);
+        else if (w->cold && can_cut(w)) push_cold(r, w);
+    }
+    r->dirty_n = r->dirty_sorted = 0;
 }
 
 void rows_set_before_flush(struct rows *r, void (*before_flush)(void *ctx), void *ctx)
@@ -620,35 +639,25 @@ enum status rows_flush(struct rows *r, struct error *err)
     for (size_t i = 0; i < r->ranges_n; i++)
         engine_batch_delete_range(r->batch, buf_view(&r->ranges[i].lo), buf_view(&r->ranges[i].hi));
     if (MUTATION("applied_apart_from_data")) { /* the rows of tables before the others, which say how far they go */
-        for (struct link *k = list_first(&r->dirty); k != NULL; k = list_next(&r->dirty, k))
-            if (key_of(CONTAINER_OF(k, struct row, link)).p[0] != 0xff) batch_row(r, CONTAINER_OF(k, struct row, link));
+        for (size_t i = 0; i < r->dirty_n; i++)
+            if (r->dirty[i].row->bytes[0] != 0xff) batch_row(r, r->dirty[i].row);
         st = engine_write(r->e, r->batch, err);
         if (st != ST_OK) return st;
         engine_batch_clear(r->batch);
     }
-    index_sort(r);
-    ASSERT(r->index_n == r->stats.dirty);
-    for (size_t i = 0; i < r->index_n; i++) {
-        if (i + AHEAD < r->index_n) __builtin_prefetch(r->index[i + AHEAD].row->bytes);
-        batch_row(r, r->index[i].row);
+    dirty_sort(r);
+    ASSERT(r->dirty_n == r->stats.dirty);
+    for (size_t i = 0; i < r->dirty_n; i++) {
+        if (i + AHEAD < r->dirty_n) prefetch_row(r->dirty[i + AHEAD].row);
+        batch_row(r, r->dirty[i].row);
     }
     st = engine_write(r->e, r->batch, err);
     r->refused = st == ST_BUSY;
     if (st != ST_OK) return st;
 
-    for (struct link *k; (k = list_pop_front(&r->dirty)) != NULL;) {
-        struct row *w = CONTAINER_OF(k, struct row, link);
-        w->dirty = false;
-        r->stats.dirty_bytes -= cost(w);
-        if (w->brief) drop(r, place_of(r, w));
-        else list_push_back(w->cold ? &r->cold : &r->clean, k);
-    }
+    clean_all(r);
     drop_ranges(r);
-    r->stats.dirty = 0;
-    r->index_n = r->index_sorted = 0;
-    r->index_stale = false;
     ASSERT(r->stats.dirty_bytes == 0);
-    make_room(r, 0);
     return ST_OK;
 }
 
@@ -656,18 +665,6 @@ bool rows_dirty(const struct rows *r) { return r->stats.dirty != 0 || r->ranges_
 bool rows_full(const struct rows *r) { return r->stats.dirty_bytes > r->dirty_bytes_max; }
 
 /* ---- scanning ---- */
-
-/* How many dirty rows are below the key. */
-static size_t index_below(const struct rows *r, struct bytes key)
-{
-    size_t lo = 0, hi = r->index_n;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        if (bytes_compare(key_of(r->index[mid].row), key) < 0) lo = mid + 1;
-        else hi = mid;
-    }
-    return lo;
-}
 
 /* Moves off rows that a deletion still to be flushed covers. */
 static void skip_deleted(const struct rows *r, struct engine_iter *it, bool reverse)
@@ -701,7 +698,7 @@ static enum status merge(struct rows *r, struct engine_iter *it, size_t at, size
             if (st != ST_OK) return st;
             if (left == 0) return ST_OK;
         }
-        struct row *w = left != 0 ? r->index[reverse ? at + left - 1 : at].row : NULL;
+        struct row *w = left != 0 ? r->dirty[reverse ? at + left - 1 : at].row : NULL;
         int c = w == NULL ? 1 : !have ? -1 : bytes_compare(key_of(w), engine_iter_key(it));
         if (w != NULL && have && reverse) c = -c;
         if (c > 0) {
@@ -727,9 +724,9 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
     }
     size_t at = 0, end = 0;
     if (r->stats.dirty != 0) {
-        index_sort(r);
-        at = index_below(r, lo);
-        end = hi.n != 0 ? index_below(r, hi) : r->index_n;
+        dirty_sort(r);
+        at = dirty_below(r, lo);
+        end = hi.n != 0 ? dirty_below(r, hi) : r->dirty_n;
     }
     struct engine_iter *it = engine_iter_new(r->e, NULL, lo, hi, ENGINE_MEMORY);
     if (reverse) engine_iter_last(it);
@@ -767,7 +764,7 @@ static void on_task(struct env_task *task)
     r->fetches++; /* keeps r */
     run_waiters(r, &now);
     r->fetches--;
-    if (!r->closed) move_hand(r, SWEEP_BUCKETS);
+    if (!r->closed && r->sweeps_n != 0) sweep_segment(r);
     if (!r->closed && r->sweeps_n != 0) queue_task(r);
     free_rows_at_last(r);
 }
@@ -793,23 +790,18 @@ static void fetch_run(struct env_job *job)
 
 static void install(struct rows *r, struct fetch *f)
 {
+    make_room(r, f->value.n);
     struct row *w = f->row;
     if (w == NULL && MUTATION("fetch_overwrites_newer")) w = find(r, buf_view(&f->key), hash_of(r, buf_view(&f->key)));
     if (w != NULL && is_swept(r, w)) {
-        drop(r, place_of(r, w));
+        drop(r, w);
         return;
     }
     if (w == NULL) return;
-    bool listed = link_linked(&w->link);
-    overtake(w);
-    if (f->status == ST_OK) {
-        set(r, w, ROW_VALUE, buf_view(&f->value));
-    } else {
-        set(r, w, f->status == ST_NOT_FOUND ? ROW_ABSENT : ROW_FAILED, (struct bytes){0});
-        w->status = (uint8_t)f->status;
-    }
+    enum row_kind kind = f->status == ST_OK ? ROW_VALUE : f->status == ST_NOT_FOUND ? ROW_ABSENT : ROW_FAILED;
+    w = set(r, w, kind, buf_view(&f->value));
+    w->status = (uint8_t)f->status;
     w->referenced = true;
-    if (!listed) list_push_back(&r->clean, &w->link);
 }
 
 static void fetch_done(struct env_job *job)
@@ -818,7 +810,6 @@ static void fetch_done(struct env_job *job)
     struct rows *r = f->r;
     if (!r->closed) install(r, f);
     run_waiters(r, &f->waiters); /* before anything may evict the row */
-    if (!r->closed) make_room(r, 0);
     r->fetches--;
     buf_deinit(&f->key);
     buf_deinit(&f->value);
@@ -832,7 +823,7 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
     uint32_t hash = hash_of(r, key);
     struct row *w = find(r, key, hash);
     if (w != NULL && w->kind == ROW_UNKNOWN) {
-        add_waiter(r, &w->fetch->waiters, done, ctx);
+        add_waiter(r, &fetch_of(w)->waiters, done, ctx);
         return ST_OK;
     }
     if ((w != NULL && !w->cut) || deleted(r, key) != NULL) {
@@ -850,14 +841,8 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
     buf_put_bytes(&f->key, key);
     list_init(&f->waiters);
     add_waiter(r, &f->waiters, done, ctx);
-    if (w == NULL) {
-        w = insert(r, key, hash, 0);
-    } else { /* what was cut */
-        set(r, w, ROW_UNKNOWN, (struct bytes){0});
-        link_remove(&w->link);
-    }
-    f->row = w;
-    w->fetch = f;
+    if (w != NULL) drop(r, w); /* what was cut */
+    f->row = insert(r, key, hash, ROW_UNKNOWN, bytes_of(&f, sizeof(struct fetch *)));
     env_worker_submit(r->worker, r->loop, &f->job);
     return ST_OK;
 }
@@ -925,11 +910,7 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, uint64_t bytes_ma
     r->seed = env_random_u64(env_loop_env(loop));
     r->bytes_max = bytes_max;
     r->dirty_bytes_max = dirty_bytes_max;
-    add_segment(r);
-    r->buckets = r->low_buckets = SEGMENT;
-    list_init(&r->cold);
-    list_init(&r->clean);
-    list_init(&r->dirty);
+    row_index_init(&r->index);
     list_init(&r->ready);
     r->task.run = on_task;
     r->batch = engine_batch_new();
@@ -942,10 +923,13 @@ void rows_free(struct rows *r)
     ASSERT(!r->closed);
     r->closed = true;
     env_worker_free(r->worker); /* no read of the engine is under way after this */
-    for (size_t i = 0; i < r->buckets; i++)
-        for (struct row **at = &r->segments[i / SEGMENT][i % SEGMENT]; *at != NULL;) drop(r, at);
-    for (size_t i = 0; i < r->segments_n; i++) mem_free(r->segments[i]);
-    mem_free(r->segments);
+    uint32_t hash = 0;
+    do {
+        struct row_slot *slots = row_index_segment(&r->index, hash, &hash);
+        for (size_t i = 0; i < ROW_INDEX_SLOTS; i++) mem_free(slots[i].row);
+    } while (hash != 0);
+    row_index_deinit(&r->index);
+    buf_deinit(&r->cold);
     for (size_t i = 0; i < r->sweeps_n; i++) {
         buf_deinit(&r->sweeps[i].lo);
         buf_deinit(&r->sweeps[i].hi);
@@ -954,7 +938,7 @@ void rows_free(struct rows *r)
     mem_free(r->ranges);
     buf_deinit(&r->failed_range.lo);
     buf_deinit(&r->failed_range.hi);
-    mem_free(r->index);
+    mem_free(r->dirty);
     engine_batch_free(r->batch);
     run_waiters(r, &r->ready); /* closed: frees them only */
     free_rows_at_last(r);

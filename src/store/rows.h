@@ -8,7 +8,7 @@
  * Order:      a batch holds whole entries only: the caller puts all rows of an entry, applied row included, between two
  *             calls of rows_flush. Nothing else writes to the engine: rows_scan merges what is dirty, and never
  *             flushes, as it may be called in the middle of an entry.
- * Cost:       a get or put is a look-up in a hash table that grows by one bucket at a time and evicts a bounded number
+ * Cost:       a get or put is a look-up in a hash table that grows by one segment at a time and evicts a bounded number
  *             of rows at a time, so none is long. rows_delete_range and rows_forget look at every dirty row; the clean ones of the range
  *             are not found any more, and give back their memory in the next turns of the loop.
  * Errors:     what a fetch meets (ST_CORRUPT, ST_IO) is what the next rows_get of the key, or rows_scan of the range,
@@ -57,6 +57,11 @@ void rows_delete(struct rows *r, struct bytes key);
 /* [lo, hi), in order with the puts and deletes around it; also forgets rows held in memory. */
 void rows_delete_range(struct rows *r, struct bytes lo, struct bytes hi);
 bool rows_may_delete(const struct rows *r, size_t ranges); /* false: so many more would hold up the loop now */
+
+/* For speed alone: rows_warm has the processor load the rows of several keys at once, which takes about as long as one
+ * look-up. A hint stands for a key for as long as r lives. */
+uint32_t rows_hint(const struct rows *r, struct bytes key);
+void rows_warm(const struct rows *r, const uint32_t *hints, size_t count);
 
 /* Writes rows to the engine at once, past the table: large ones that nobody sees before a row that is put later names them,
  * and which are written again if that did not become durable. No other call on r between begin and end. A row of the key

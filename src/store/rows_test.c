@@ -271,7 +271,7 @@ static void rows_are_cut_before_they_go_cold_ones_first(void **state)
         whole[i % 2] += v.n == sizeof value;
     }
     assert_true(whole[0] > 9 * ROWS / 10 && whole[1] < ROWS / 2);
-    put_be64(key, 1);
+    put_be64(key, 2 * ROWS - 3); /* a cold one that came when memory was short */
     assert_int_equal(rows_get(f->r, bytes_of(key, 8), &v), ST_NOT_READY); /* the rest of it has to be fetched */
     assert_int_equal(rows_fetch(f->r, bytes_of(key, 8), count_done, &done), ST_OK);
     test_run_all(f->t);
@@ -279,6 +279,27 @@ static void rows_are_cut_before_they_go_cold_ones_first(void **state)
     assert_int_equal(rows_get(f->r, bytes_of(key, 8), &v), ST_OK);
     assert_int_equal(v.n, sizeof value);
     all_cold = false;
+}
+
+static void cut_rows_that_grow_again_make_room(void **state)
+{
+    struct fixture *f = *state;
+    enum { ROWS = 2000, MAX = ROWS * 200 };
+    reopen(f, 0, MAX, 8 << 20);
+    uint8_t key[8], value[1000] = {0};
+    struct bytes v;
+    for (uint64_t i = 0; i < 2 * ROWS; i++) { /* each by itself, then all again in large batches */
+        put_be64(key, i % ROWS);
+        rows_put_cold(f->r, bytes_of(key, 8), bytes_of(value, sizeof value));
+        if (i >= ROWS && i % 500 != 499) continue;
+        flush(f);
+        assert_in_range(stats(f).bytes, 0, MAX);
+    }
+    for (uint64_t i = 0; i < ROWS; i++) {
+        put_be64(key, i);
+        assert_int_equal(rows_get(f->r, bytes_of(key, 8), &v), ST_OK);
+        assert_in_range(stats(f).bytes, 0, MAX + sizeof value); /* one call's search for room is bounded */
+    }
 }
 
 static void dirty_rows_stay_while_the_engine_refuses(void **state)
@@ -940,6 +961,7 @@ int main(void)
         TEST(many_rows_are_found),
         TEST(clean_rows_are_evicted_and_hot_ones_stay),
         TEST(rows_are_cut_before_they_go_cold_ones_first),
+        TEST(cut_rows_that_grow_again_make_room),
         TEST(dirty_rows_stay_while_the_engine_refuses),
         TEST(a_fetch_brings_the_row_for_all_who_asked),
         TEST(a_fetched_row_never_overwrites_a_newer_state),
