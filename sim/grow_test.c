@@ -137,6 +137,7 @@ static bool grows_and_shrinks(uint64_t seed)
     world_on_diag(b.g.w, on_diag, &b.now);
     b.due_ns = world_now_ns(b.g.w);
     on_due(&b);
+    world_run(b.g.w, 15 * NS_PER_S); /* until the balancer takes the load for lasting (cluster/busy.h) */
     measure(&b, "warm-up");
     struct outcome before = measure(&b, "three nodes");
     for (unsigned i = 0; i < NODES; i++) cluster_add(c, NULL);

@@ -4,13 +4,16 @@
 
 #include "base/mem.h"
 
-#define AVERAGE_SECONDS 32
-#define IDLE_SECONDS    4 /* longer than a new leader takes to report its load */
+#define AVERAGE_SECONDS 64
+#define IDLE_SECONDS    4   /* longer than a new leader takes to report its load */
+#define FIRST_SECONDS   2   /* in which a new leader of meta hears of the load that was there before it */
+#define SETTLED_PART    4   /* of the reported load, that the averages have reached: 18 s after a start from idle */
+#define TRIFLE_US       100 /* of an idle partition: not worth an entry */
 
 struct average {
     double us;
-    uint64_t reported_us;
-    unsigned seconds, idle_seconds;
+    uint32_t reported_us, shown_us;
+    unsigned idle_seconds;
 };
 
 void busy_deinit(struct busy *b)
@@ -19,6 +22,7 @@ void busy_deinit(struct busy *b)
     void *a;
     for (size_t i = 0; map_each(&b->averages, &i, &id, &a);) mem_free(a);
     map_deinit(&b->averages);
+    *b = (struct busy){0};
 }
 
 uint64_t busy_hear(struct busy *b, uint64_t partition_id, uint64_t us)
@@ -28,21 +32,35 @@ uint64_t busy_hear(struct busy *b, uint64_t partition_id, uint64_t us)
     if (a == NULL && us == 0) return 0;
     if (a == NULL) {
         a = mem_zalloc(sizeof *a);
-        a->us = (double)us;
+        if (b->seconds <= FIRST_SECONDS) a->us = a->shown_us = (uint32_t)us;
         map_set(&b->averages, partition_id, a);
     }
-    a->reported_us = us;
-    return (uint64_t)a->us;
+    a->reported_us = (uint32_t)us;
+    return a->shown_us;
 }
 
-/* False: it is idle. */
-static bool advance(struct average *a)
+static bool is_idle(const struct average *a) { return a->idle_seconds == IDLE_SECONDS; }
+
+struct totals {
+    double us, reported_us;
+    bool idle;
+};
+
+static struct totals advance(struct busy *b)
 {
-    if (a->reported_us == 0) return ++a->idle_seconds < IDLE_SECONDS;
-    a->idle_seconds = 0;
-    a->seconds = MIN(a->seconds + 1, AVERAGE_SECONDS);
-    a->us += ((double)a->reported_us - a->us) / a->seconds;
-    return true;
+    struct totals all = {.idle = true};
+    uint64_t id;
+    void *value;
+    b->seconds++;
+    for (size_t i = 0; map_each(&b->averages, &i, &id, &value);) {
+        struct average *a = value;
+        a->idle_seconds = a->reported_us != 0 ? 0 : MIN(a->idle_seconds + 1, IDLE_SECONDS);
+        if (a->reported_us != 0 || is_idle(a)) a->us += (a->reported_us - a->us) / AVERAGE_SECONDS;
+        all.us += a->us;
+        all.reported_us += a->reported_us;
+        all.idle = all.idle && is_idle(a);
+    }
+    return all;
 }
 
 bool busy_tick(struct busy *b, struct leads *reports, uint64_t now_ns)
@@ -53,11 +71,14 @@ bool busy_tick(struct busy *b, struct leads *reports, uint64_t now_ns)
     void *value;
     if (now_ns < b->due_ns) return false;
     b->due_ns = now_ns + NS_PER_S;
+    struct totals all = advance(b);
     for (size_t i = 0; map_each(&b->averages, &i, &id, &value);) {
         struct average *a = value;
         struct plan_report r;
-        bool known = leads_get(reports, id, &r) != NULL, lives = known && advance(a);
-        r.busy = lives ? (uint64_t)a->us : 0;
+        bool known = leads_get(reports, id, &r) != NULL;
+        bool lives = known && !all.idle && !(is_idle(a) && a->us < TRIFLE_US);
+        if (all.us * SETTLED_PART >= all.reported_us) a->shown_us = (uint32_t)a->us;
+        r.busy = lives ? a->shown_us : 0;
         if (known) changed |= leads_put(reports, &r);
         if (lives) map_set(&kept, id, a);
         else mem_free(a);

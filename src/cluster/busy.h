@@ -3,7 +3,10 @@
  *
  * Purpose:    a new leader first reports nothing, then what it has measured in a few seconds, with cold caches. Taken at its word,
  *             each transfer would change the weights that it was planned by, and cause the next one. So meta's leader follows
- *             the reports slowly, by the clock. A partition that stays idle is forgotten.
+ *             the reports slowly, by the clock.
+ * Fairness:   the balancer compares partitions, so all averages cover the same time: one that was idle starts from 0. Just after
+ *             a surge they say more about which node reported first than about load, and are not shown yet. When the load ends,
+ *             all are forgotten together.
  * Bounds:     one entry for each partition that has load. All zero is empty.
  * Threading:  one owner; pure. */
 #ifndef CAIRN_CLUSTER_BUSY_H
@@ -14,6 +17,7 @@
 struct busy {
     struct map averages; /* by partition id */
     uint64_t due_ns;
+    uint64_t seconds; /* ticks so far */
 };
 
 void busy_deinit(struct busy *b);

@@ -326,7 +326,8 @@ double use_lead_gain(const struct use *u, const struct use_node *from, const str
     double us = w.busy + USE_LEAD_US, gain = gain_of(&from->leads, &to->leads, us);
     if (from->zone != to->zone) gain += gain_of(&u->zones[from->zone].leads, &u->zones[to->zone].leads, us);
     if (from->region != to->region) gain += gain_of(&u->regions[from->region].leads, &u->regions[to->region].leads, us);
-    return gain >= LEAD_GAIN_MIN ? gain : 0;
+    /* Counts are exact, measured time is not; and under load a new leader's cold rows cost the most. */
+    return gain >= LEAD_GAIN_MIN + USE_BUSY_SLACK * w.busy / us ? gain : 0;
 }
 
 double use_led(const struct use *u, const struct use_node *n, struct use_weight w)

@@ -192,7 +192,6 @@ struct replica {
         uint64_t hi; /* its hash */
         bool copies;
         uint16_t behind;
-        uint32_t busy_n;
         uint64_t promised;
     } told;           /* leader: what it last reported of itself, but for its members */
     struct link busy; /* in host.busy: has something to do at the end of this turn */

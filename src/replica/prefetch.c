@@ -18,7 +18,7 @@
 
 #define PREFETCH_READS_MAX 48 /* of ROWS_FETCHES_MAX: some are left for reads, and for apply */
 #define NAMED_MAX          4096
-#define AT_ONCE 32 /* rows that are looked for in memory together (rows_warm) */
+#define AT_ONCE            32 /* rows that are looked for in memory together (rows_warm) */
 #define PLANS_MAX          1024
 #define PLANNED_BYTES_MAX  (16u << 20)
 #define RANGE_BYTES        (256u << 10)

@@ -11,7 +11,6 @@
 #include "replica/host_internal.h"
 #include "table/place.h"
 
-#define BUSY_SECONDS      64u            /* what a partition takes is told as of a minute or so */
 #define TRANSFER_AGAIN_NS (3 * NS_PER_S) /* between attempts to hand leadership over */
 #define REPLAY_MAX        64u            /* entries that a member without anything is given from the log's beginning */
 
@@ -355,7 +354,7 @@ static void role_changed(struct replica *r)
             r->began_ts = view.config->acks == RAFT_ACKS_LEADER ? ahead_end_of(r, r->began) : 0;
             r->host->stats.elections++;
             r->load = (struct load){.time.began_ns = host_now(r->host)}; /* as a follower it saw no requests */
-            r->told.busy = r->told.busy_n = 0;
+            r->told.busy = 0;
             /* Who hands over because he stops does not want it back at once. */
             r->transfer_retry_ns = host_now(r->host) + TRANSFER_AGAIN_NS;
             spare_replay(r);
@@ -408,12 +407,7 @@ static void tell_news(struct replica *r, uint64_t now)
     if (replica_news_due(r) > now) return;
     struct load_counts rates = load_rates(&r->load, now);
     r->told.load = load_total(&rates);
-    /* Copies are not moved for what is over in a minute. A new leader tells the mean since it leads: told from 0 on, it would seem
-     * idle for that minute, and get others. */
-    r->told.busy_n = r->told.load != 0 ? MIN(r->told.busy_n + 1, BUSY_SECONDS) : 0;
-    r->told.busy = r->told.busy_n != 0
-                       ? (r->told.busy_n - 1) * (r->told.busy / r->told.busy_n) + rates.busy_ns / r->told.busy_n
-                       : 0;
+    r->told.busy = r->told.load != 0 ? rates.busy_ns : 0;
     r->told.keys = (uint64_t)r->counters.keys;
     r->told.bytes = r->bytes;
     r->told.plan_epoch = r->plan_epoch;

@@ -148,7 +148,7 @@ struct replica_info {
     struct op_counters counters;
     uint64_t bytes; /* about what its rows take on disk, as of the last flush */
     uint64_t
-        busy_us; /* leader: its loop's time for it, a second, of the last minute or so; 0: nobody asks it for anything */
+        busy_us; /* leader: its loop's time for it, a second, of the last seconds; 0: nobody asks it for anything */
     uint64_t promised, began; /* as in plan_report */
     hlc_t promised_ts, began_ts;
     uint64_t plan_epoch; /* the newest plan of a split or merge, or of none, that was applied */

@@ -28,11 +28,11 @@ enum {
     EVICT_STEPS = 64, /* second chances given before one is refused */
     INDEX_COST = 24,  /* counted for a row's share of the index */
     CACHE_LINE = 64,
-    RANGE_COST = 64,  /* counted for a range deletion beside its keys */
+    RANGE_COST = 64, /* counted for a range deletion beside its keys */
     SHRINK_FACTOR = 4,
     SHRINK_BYTES = 1024,
-    AHEAD = 4,           /* rows fetched into the cache while others are copied */
-    SWEEPS_MAX = 100,    /* under way; fewer than half of the eras that can be told apart */
+    AHEAD = 4,        /* rows fetched into the cache while others are copied */
+    SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
 };
 
 enum row_kind {
@@ -49,11 +49,11 @@ struct row {
     uint8_t kind, status;
     uint8_t era; /* when it came, or was last found to be in no sweep */
     bool dirty : 1, referenced : 1;
-    bool cut : 1;   /* the value is the front of a longer one */
-    bool cold : 1;  /* cut before others */
-    bool brief : 1; /* it leaves once the engine has it */
+    bool cut : 1;     /* the value is the front of a longer one */
+    bool cold : 1;    /* cut before others */
+    bool brief : 1;   /* it leaves once the engine has it */
     bool stacked : 1; /* its hash is in rows.cold */
-    uint8_t bytes[]; /* the key, then the value */
+    uint8_t bytes[];  /* the key, then the value */
 };
 
 struct waiter {
@@ -105,7 +105,7 @@ struct rows {
     uint64_t bytes_max, dirty_bytes_max;
 
     struct row_index index;
-    struct buf cold;                 /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
+    struct buf cold; /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
     uint32_t clock_hash, clock_slot; /* the hand of CLOCK: a segment of the index, and a slot of it */
 
     struct range *ranges; /* deletions to be flushed */
