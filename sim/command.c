@@ -644,7 +644,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"report of an election", c->elections_checked, 100, UINT32_MAX}, /* the text of it is what moves go by */
         {"snapshot", c->snapshots_installed, 100, UINT32_MAX},
         {"scrub", c->scrubs, 100, UINT32_MAX},
-        {"takeover by one of two replicas", c->takeovers, 1000, ALL_FAULTS},
+        {"takeover without a majority", c->takeovers, 1000, ALL_FAULTS},
         {"disk stall that cost leadership", c->stalls, 100, 1u << FAULT_DISK_STALL},
         {"read under a lease", c->reads_lease, 100, UINT32_MAX},
         {"read by an index", c->reads_index, 100, ALL_FAULTS},

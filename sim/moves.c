@@ -629,6 +629,31 @@ static void lose_leader(void *ctx)
     later(m, between(m, 500 * NS_PER_MS, 3 * NS_PER_S), lose_leader);
 }
 
+/* Where the two are cut off from only some, both sides of a group may reach the catalog. */
+static void lose_two(void *ctx)
+{
+    struct sim_moves *m = ctx;
+    struct sim_server *a = rng_chance(&m->rng, 4) ? other_than(m, NULL, NULL) : leader(m), *b = other_than(m, a, NULL);
+    if (!m->on) return;
+    bool kills = rng_chance(&m->rng, 4), from_all = rng_chance(&m->rng, 2);
+    for (unsigned i = 0; a != NULL && b != NULL && i < count_of(m); i++) {
+        struct sim_server *s = server(m, i);
+        if (s == a || s == b) {
+            if (kills && s->ready) crash(s, SIM_KILL, between(m, NS_PER_S, 5 * NS_PER_S));
+        } else if (!kills && (from_all || rng_chance(&m->rng, 2))) {
+            cut(s, a);
+            cut(s, b);
+        }
+    }
+    later(m, between(m, 1500 * NS_PER_MS, 5 * NS_PER_S), heal_and_rest);
+}
+
+static void sync_and_lose_two(struct sim_moves *m)
+{
+    admin_replication(m->cluster, rng_chance(&m->rng, 6) ? NULL : "primary:sync");
+    later(m, between(m, NS_PER_MS, NS_PER_S), lose_two);
+}
+
 /* ---- choosing ---- */
 
 static void begin(void *ctx)
@@ -640,7 +665,7 @@ static void begin(void *ctx)
                  {MOVE_PAUSE_LEADER, pause_leader}, {MOVE_CLOCK_AHEAD, clock_ahead},
                  {MOVE_LOSE_VOTES, lose_votes},     {MOVE_CUT_IN_TWO, cut_in_two},
                  {MOVE_DAMAGE_END, damage_end},     {MOVE_POWER, power},
-                 {MOVE_KILL_FILLED, fill}};
+                 {MOVE_KILL_FILLED, fill},          {MOVE_LOSE_TWO, sync_and_lose_two}};
     struct sim_moves *m = ctx;
     if (!m->on) return;
     if (!all_ready(m)) {

@@ -22,8 +22,9 @@ enum {
     MOVE_FORGET_CATALOG = 4096, /* who can't write what it hears of members is killed */
     MOVE_KILL_FILLED = 8192,    /* who was away is killed as soon as it has its snapshot */
     MOVE_REPLICATION =
-        16384,          /* the default table waits for other disks than before; a follower is cut off, or killed */
-    MOVE_ASYNC = 32768, /* the default table is asynchronous, and leaders are cut off or killed */
+        16384,             /* the default table waits for other disks than before; a follower is cut off, or killed */
+    MOVE_ASYNC = 32768,    /* the default table is asynchronous, and leaders are cut off or killed */
+    MOVE_LOSE_TWO = 65536, /* it is mostly primary:sync; a leader and another are killed, or cut off from some others */
 };
 
 struct sim_moves;

@@ -11,10 +11,10 @@
 const char *sim_profile_name(enum sim_profile p)
 {
     static const char *const names[PROFILE_COUNT] = {
-        "none",      "leases",    "restarts",     "pauses", "clocks",  "expiry", "elections", "repeats", "churn",
-        "transfers", "members",   "damage",       "power",  "caches",  "hashes", "watches",   "copies",  "figure8",
-        "catalogs",  "snapshots", "repartitions", "splits", "streams", "tables", "merges",    "levels",  "replication",
-        "changes",   "losses",    "async",        "locks",  "multi",   "paxos",  "pairs"};
+        "none",      "leases",    "restarts",     "pauses", "clocks",  "expiry", "elections", "repeats",  "churn",
+        "transfers", "members",   "damage",       "power",  "caches",  "hashes", "watches",   "copies",   "figure8",
+        "catalogs",  "snapshots", "repartitions", "splits", "streams", "tables", "merges",    "levels",   "replication",
+        "changes",   "losses",    "async",        "locks",  "multi",   "paxos",  "pairs",     "survivors"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -35,6 +35,7 @@ enum sim_profile sim_profile_of_seed(uint64_t seed)
     if (drawn >> 48 < 0x2000) return PROFILE_TABLES;
     if (drawn >> 48 < 0x3000) return PROFILE_LEVELS;
     if (drawn >> 48 < 0x3400) return PROFILE_PAIRS;
+    if (drawn >> 48 < 0x3800) return PROFILE_SURVIVORS;
     if (drawn >> 48 < 0x4000) return drawn & 1 ? PROFILE_REPLICATION : PROFILE_ASYNC;
     if (drawn >> 48 < 0x4800) return PROFILE_CHANGES;
     if (drawn >> 48 < 0x5000) return PROFILE_LOCKS;
@@ -345,6 +346,14 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->faults = only(c->faults, c->moves == MOVE_ASYNC ? ASYNC_FAULTS
                                                            : MULTI_FAULTS | F(DRAIN) | F(REMOVE_NODE) | F(REPARTITION) |
                                                                  F(SPLIT) | F(MERGE));
+        break;
+    case PROFILE_SURVIVORS: /* likewise; of five nodes the catalog keeps its majority */
+        busy_clients(k);
+        k->think_ns = 30 * NS_PER_MS;
+        c->nodes = 5;
+        c->moves = MOVE_LOSE_TWO;
+        c->partitions = 1 + (unsigned)rng_below(rng, 3);
+        c->faults = only(c->faults, MULTI_FAULTS | F(DRAIN) | F(REPARTITION) | F(SPLIT) | F(MERGE));
         break;
     case PROFILE_LEVELS:
         busy_clients(k);

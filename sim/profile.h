@@ -43,10 +43,11 @@ enum sim_profile {
     PROFILE_CHANGES, /* a table whose changes are followed (followers.h), and which is split and merged all the time */
     PROFILE_LOSSES,  /* logs or engines of a majority, or of all nodes, are damaged; then people give up what is lost */
     PROFILE_ASYNC, /* the default table is asynchronous, and leaders are lost: so are writes, and all are accounted for */
-    PROFILE_LOCKS, /* holders of locks that vanish, rest and write late, beside the other clients (locks.h) */
-    PROFILE_MULTI, /* a table whose replicas all take writes (multis.h), while they are cut off from each other */
-    PROFILE_PAXOS, /* the clients work in a table whose replicas agree on each write first */
-    PROFILE_PAIRS, /* the default table has a primary and one secondary, which take over from each other */
+    PROFILE_LOCKS,     /* holders of locks that vanish, rest and write late, beside the other clients (locks.h) */
+    PROFILE_MULTI,     /* a table whose replicas all take writes (multis.h), while they are cut off from each other */
+    PROFILE_PAXOS,     /* the clients work in a table whose replicas agree on each write first */
+    PROFILE_PAIRS,     /* the default table has a primary and one secondary, which take over from each other */
+    PROFILE_SURVIVORS, /* the default table is primary:sync, and two of its three replicas are lost or cut off together */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

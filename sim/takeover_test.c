@@ -68,6 +68,17 @@ static void test_each_is_lost_in_turn(void **state)
     }
 }
 
+static void test_one_returns_after_both_crashed(void **state)
+{
+    static struct pair p;
+    pair_init(&p, 1, "primary:sync");
+    server_crash(p.primary, SIM_KILL);
+    lose(&p, p.secondary);
+    bring_back(&p, p.secondary);
+    ask(&p, "INCR n", "2");
+    pair_deinit(&p);
+}
+
 static void test_a_disk_stalls(void **state)
 {
     static struct pair p;
@@ -123,8 +134,7 @@ static void test_returns_while_moves_are_paused(void **state)
 static bool stale_replica_waits(uint64_t seed)
 {
     static struct pair p;
-    pair_init(&p, seed, "primary:sync");
-    /* Cut off, not killed: after a restart it would not know that its configuration is committed, and not even ask. */
+    pair_init(&p, seed, seed % 2 != 0 ? "primary:async" : "primary:sync");
     net_cut_both(p.primary->machine, p.secondary->machine);
     net_cut_both(p.primary->machine, p.d.g.c->servers[p.third].machine);
     desk_run(&p.d, 2);
@@ -143,6 +153,7 @@ static bool stale_replica_waits(uint64_t seed)
 static void test_stale_replica_waits(void **state)
 {
     assert_true(stale_replica_waits(1));
+    assert_true(stale_replica_waits(2));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("takeover_granted_twice", stale_replica_waits, 1));
 #endif
@@ -151,7 +162,9 @@ static void test_stale_replica_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_is_lost_in_turn),
-                                       cmocka_unit_test(test_a_disk_stalls), cmocka_unit_test(test_promises_stay),
+                                       cmocka_unit_test(test_one_returns_after_both_crashed),
+                                       cmocka_unit_test(test_a_disk_stalls),
+                                       cmocka_unit_test(test_promises_stay),
                                        cmocka_unit_test(test_returns_while_moves_are_paused),
                                        cmocka_unit_test(test_stale_replica_waits)};
     return cmocka_run_group_tests(tests, NULL, NULL);

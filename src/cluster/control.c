@@ -899,27 +899,12 @@ static void on_planned(void *ctx, const struct catalog *on, const struct plan_ch
     if (c->catalog->map.unplaced > on->map.unplaced) make_plans(c);
 }
 
-static size_t note_who_is_behind(struct control *c)
-{
-    struct catalog_partition *wanted = mem_alloc(PLAN_STEPS_MAX * sizeof *wanted);
-    struct plan_input in = control_planning(c);
-    size_t n = plan_sync(&in, wanted, PLAN_STEPS_MAX);
-    for (size_t i = 0; i < n; i++) {
-        buf_clear(&c->message);
-        catalog_op_partition(&c->message, wanted[i].epoch, &wanted[i]);
-        c->options.propose(c->options.ctx, CATALOG_PARTITION, buf_view(&c->message));
-    }
-    mem_free(wanted);
-    return n;
-}
-
 static void make_plans(struct control *c)
 {
     if (c->planning_term != 0 || c->stopped) return;
     c->planning_term = c->led_term;
     c->planning_ns = c->throttle.now_ns = env_now_ns(c->env);
-    size_t n = note_who_is_behind(c); /* first: writes wait for it */
-    n += end_splits(c);
+    size_t n = end_splits(c);
     n += step_merges(c);
     c->plan_wanted = n != 0 || !throttle_admits(&c->throttle, THROTTLE_BALANCE, 1);
     c->use_changed = false;

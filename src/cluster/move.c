@@ -47,19 +47,19 @@ enum status move_may_cancel(const struct catalog_partition *p, const struct raft
 
 bool moves_held(const struct catalog *c) { return strcmp(catalog_setting(c, MOVES_HELD), "yes") == 0; }
 
-/* The other replica is a learner then, like one that is being moved here; but until it votes again every write is on one disk. */
-static bool is_alone_after_takeover(const struct catalog *c, const struct catalog_partition *p,
+/* The others are learners then, like replicas that are being moved here; but until they vote again writes are on too few disks. */
+static bool is_short_after_takeover(const struct catalog *c, const struct catalog_partition *p,
                                     const struct raft_config *now)
 {
     const struct catalog_table *t = catalog_table_of_rows(c, p->table);
-    for (size_t i = 0; i < now->count; i++)
-        if (now->members[i].roles != RAFT_LEARNER && now->members[i].replica_id != p->takeover.replica_id) return false;
-    return t != NULL && t->is.replicas > 1;
+    unsigned voters = 0;
+    for (size_t i = 0; i < now->count; i++) voters += now->members[i].roles != RAFT_LEARNER;
+    return p->takeover.epoch != 0 && t != NULL && voters < t->is.replicas;
 }
 
 bool move_is_paused(const struct catalog *c, const struct catalog_partition *p, const struct raft_config *now)
 {
-    return (p->held || moves_held(c)) && move_comes(p, now) && !is_alone_after_takeover(c, p, now);
+    return (p->held || moves_held(c)) && move_comes(p, now) && !is_short_after_takeover(c, p, now);
 }
 
 uint64_t move_rate(const struct catalog *c)

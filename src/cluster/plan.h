@@ -19,7 +19,7 @@
 struct plan_report {
     uint64_t partition_id, term;
     store_addr_t leader;       /* 0: it leads no more, and nobody has said that he does */
-    struct raft_config config; /* in force there, committed; but BEHIND is who is so now, whoever the group waits for */
+    struct raft_config config; /* in force there, committed */
     struct point hi;           /* where it ends, durably; in slot 0: a split or merge is on its way to the disk */
     uint64_t plan_epoch;       /* the newest plan of a split or merge that the group follows */
     uint64_t keys;             /* some moments ago */
@@ -109,9 +109,6 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
 /* Partitions that have keys of an assigned tenant beside others: where they should be split, so that it has its own. */
 size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t max);
 
-/* Of tables that wait for all copies that are in sync: which partition's copies have fallen behind, or caught up, by what their
- * leaders say. Fills in what these partitions should be, as plan_next does. */
-size_t plan_sync(const struct plan_input *in, struct catalog_partition *out, size_t max);
 /* Does the group have exactly the members that the catalog wants? r may be NULL. */
 bool plan_settled(const struct catalog_partition *q, const struct plan_report *r);
 /* Does the catalog want a replica on a node that is lost or removed? A group that has not settled then may never do so. */

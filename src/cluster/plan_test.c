@@ -133,35 +133,11 @@ static void test_not_now(void **state)
     assert_int_equal(steps[0].partition_id, 8);
 }
 
-static size_t sync_changes(struct test *t, struct catalog_partition *out)
-{
-    put_partitions(t->catalog, t->partitions, PARTITIONS);
-    hear_all(&t->heard, &t->map);
-    return plan_sync(&t->in, out, PARTITIONS);
-}
-
-static void test_who_is_in_sync(void **state)
+static void test_behind_is_no_change_of_members(void **state)
 {
     struct test *t = *state;
-    struct catalog_partition *p = &t->partitions[3], out[PARTITIONS + 1];
-    t->catalog->nodes = mem_zalloc(sizeof *t->catalog->nodes);
-    t->catalog->nodes[0] = (struct catalog_node){.id = 1, .state = NODE_UP, .stores = 1};
-    t->catalog->node_count = 1;
-    t->reports[3].leader = store_addr(1, 0);
-    t->reports[3].config.members[0].roles |= RAFT_BEHIND; /* its leader says so */
-    t->reports[5].config.members[0].roles |= RAFT_BEHIND; /* nobody leads that one: old news */
-    assert_int_equal(sync_changes(t, out), 0);            /* no write waits for who is in sync */
-    t->catalog->tables[0].is.acks = RAFT_ACKS_IN_SYNC;
-    assert_int_equal(sync_changes(t, out), 1);
-    assert_int_equal(out[0].id, p->id);
-    assert_int_equal(out[0].epoch, p->epoch); /* on which the change is to be made */
-    assert_true(out[0].replicas[0].behind);
-    assert_true(plan_settled(p, &t->reports[3])); /* no change of members */
-    *p = out[0];
-    assert_int_equal(sync_changes(t, out), 0);
-    t->reports[3].config.members[0].roles = RAFT_VOTER; /* it has caught up */
-    assert_int_equal(sync_changes(t, out), 1);
-    assert_false(out[0].replicas[0].behind);
+    t->reports[3].config.members[0].roles |= RAFT_BEHIND;
+    assert_true(plan_settled(&t->partitions[3], &t->reports[3]));
 }
 
 static void test_has_ended(void **state)
@@ -217,11 +193,12 @@ static void test_replicas_by_nodes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_who_is_in_sync, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_largest_first, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_by_load, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_not_now, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_has_ended, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_replicas_by_nodes, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_behind_is_no_change_of_members, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_largest_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_by_load, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_not_now, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_has_ended, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_replicas_by_nodes, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,6 +50,15 @@ uint64_t raft_quorum(const struct raft *r, uint64_t (*value)(const struct raft *
     return MIN(in, out);
 }
 
+uint64_t raft_in_sync_least(const struct raft *r, uint64_t (*value)(const struct raft *r, const struct raft_peer *p))
+{
+    const struct raft_config *c = raft_config_now(r);
+    uint64_t least = NEVER;
+    for (uint32_t i = 0; i < r->peer_count; i++)
+        if (raft_roles_in_sync(c, r->peers[i].roles)) least = MIN(least, value(r, &r->peers[i]));
+    return least;
+}
+
 /* ---- outputs ---- */
 
 struct raft_message raft_message_to(const struct raft *r, uint8_t type, uint64_t to, store_addr_t to_store)
@@ -587,7 +596,9 @@ void raft_view(const struct raft *r, struct raft_view *out)
                               .can_vote = raft_is_voter(r),
                               .config = &c->config,
                               .config_index = c->index,
-                              .config_committed = c->index <= r->commit};
+                              .config_committed = c->index <= r->commit,
+                              .barred = r->barred,
+                              .committed_epoch = r->configs[0].config.epoch};
 }
 
 void raft_answered(const struct raft *r, uint64_t index)
@@ -610,6 +621,7 @@ bool raft_peer_progress(const struct raft *r, uint64_t replica_id, struct raft_p
                                       .next = p->next,
                                       .snapshotting = p->state == PEER_SNAPSHOT,
                                       .paused = p->busy || p->fetching || (p->state == PEER_PROBE && p->probe_sent),
+                                      .fortified = p->id == r->id || raft_peer_fortified(r, p),
                                       .inflight_bytes = p->inflight_bytes,
                                       .last_active_ns = p->last_active_ns};
         return true;

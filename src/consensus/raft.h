@@ -35,7 +35,7 @@ enum {                     /* raft_member.roles: bits */
        RAFT_VOTER = 1,     /* in the (incoming) voter set */
        RAFT_VOTER_OUT = 2, /* in the outgoing voter set of a joint configuration */
        RAFT_LEARNER = 4,   /* receives entries, counts for nothing */
-       RAFT_BEHIND = 8,    /* with VOTER: it is not in sync, so no answer waits for it. It votes as ever */
+       RAFT_BEHIND = 8,    /* with VOTER: it is not in sync, so nothing waits for it. It votes as ever */
 };
 
 struct raft_member {
@@ -44,8 +44,8 @@ struct raft_member {
     uint8_t roles;
 };
 
-/* Which disks must have a write before its client is answered, beside those of a majority. The raft itself does not mind: what a
- * majority has is committed and stays, whoever leads (docs/decisions/0038-acknowledgements.md). */
+/* Which disks must have a write before its client is answered, beside those of a majority (docs/decisions/0038-acknowledgements.md).
+ * The raft itself minds only IN_SYNC: commits, leases and reads then need every voter that is in sync. Elections never do. */
 enum raft_acks {
     RAFT_ACKS_MAJORITY, /* no others */
     RAFT_ACKS_IN_SYNC,  /* of all voters but those that are BEHIND; `acks_least` of them at least */
@@ -55,7 +55,7 @@ enum raft_acks {
 
 /* Joint while any member has RAFT_VOTER_OUT: then decisions need a majority of both sets. */
 struct raft_config {
-    uint64_t epoch; /* of the catalog's plan that asked for it; for reports, not for safety */
+    uint64_t epoch; /* of the catalog's plan that asked for it */
     uint64_t floor; /* replicas with lower ids that are no members are not listened to: raft_recover; 0: none */
     uint8_t acks;   /* enum raft_acks */
     uint8_t acks_least;
@@ -68,6 +68,7 @@ struct raft_config {
 void raft_config_copy(struct raft_config *out, const struct raft_config *c);
 bool raft_config_joint(const struct raft_config *c);
 const struct raft_member *raft_config_find(const struct raft_config *c, uint64_t replica_id);
+bool raft_config_in_sync(const struct raft_config *c, uint64_t replica_id);    /* false but with RAFT_ACKS_IN_SYNC */
 enum status raft_config_check(const struct raft_config *c, struct error *err); /* sorted, at least one voter, … */
 void raft_config_encode(const struct raft_config *c, struct buf *out);
 bool raft_config_decode(struct bytes in, struct raft_config *out);
@@ -328,19 +329,33 @@ void raft_set_unfit(struct raft *r, bool unfit);
 /* Leader only: proposes a new member set (VOTER and LEARNER roles only; the raft goes through the joint configuration by
  * itself and leaves it once committed). ST_BUSY: a change is under way, or no own-term entry is committed yet. */
 enum status raft_change(struct raft *r, uint64_t now_ns, const struct raft_config *target, struct error *err);
+/* Leader only: the configuration in force with another epoch, rule for acknowledgements, or other voters BEHIND. Majorities stay what
+ * they are, so it need not wait for a commit, which may itself be waiting for a voter that is lost. ST_BUSY: a transfer is under way. */
+enum status raft_change_acks(struct raft *r, uint64_t now_ns, const struct raft_config *target);
 /* People have given up a majority of the voters: from here on this replica is the only one, with its log as it is. Appends that
  * configuration in a term far above all that the others can have reached, and campaigns. The others may come back, with entries
  * that contradict what is committed from now on: this group never listens to replicas below `floor` again, unless they are members.
+ * term_min: where a takeover that it may have missed began; else 0.
  * ops: of an ENTRY_OPS that stands before that configuration, and so before all that is proposed after it; empty: none.
  * ST_BUSY: somebody leads, or did a moment ago. Nobody can take it back. */
-enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64_t floor, struct bytes ops,
-                         struct error *err);
-/* Could this replica go on as the only voter, and lose nothing? It can if it is one of two voters, and so part of every quorum, its log
- * is whole, and nobody leads or holds its promise. The other voter may find the same: an arbiter must choose one of them
- * (docs/decisions/0046-takeover.md). out_epoch: of the last configuration that it knows to be committed. */
-bool raft_can_take_over(struct raft *r, uint64_t now_ns, uint64_t *out_epoch);
-/* It can, and was chosen at `epoch`: appends a configuration in which all others are learners, and campaigns. */
+enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64_t floor, uint64_t term_min,
+                         struct bytes ops, struct error *err);
+
+/* Each takeover begins an era of terms. A replica does not campaign in an era of which its log has no entry. */
+#define RAFT_ERA_TERMS (UINT64_C(1) << 30) /* a multiple of what recoveries add to terms */
+enum raft_claim {
+    RAFT_CLAIM_NONE,
+    RAFT_CLAIM_PAIR, /* it is one of two voters (docs/decisions/0046-takeover.md) */
+    RAFT_CLAIM_IN_SYNC, /* it is in sync, unless a leader was told otherwise since (docs/decisions/0053-in-sync-takeover.md) */
+};
+/* Could this replica go on as the only voter, and lose nothing? It can if it is part of every commit and lease, its log is whole, and
+ * nobody leads or holds its promise. Others may find the same: an arbiter must choose one of them. */
+enum raft_claim raft_claim(struct raft *r, uint64_t now_ns);
+/* It has a claim, and was chosen at `epoch`: appends a configuration in which all others are learners, and campaigns. */
 void raft_take_over(struct raft *r, uint64_t now_ns, uint64_t epoch);
+/* Another replica may have taken over: while barred, this one neither leads nor campaigns. */
+void raft_set_barred(struct raft *r, uint64_t now_ns, bool barred);
+
 /* Leader only: hands leadership to a voter once it has the whole log. Proposals are refused (ST_BUSY) and the lease is off
  * meanwhile. If it fails after TIMEOUT_NOW was sent, the leader's lease stays off for the rest of its term, since the target may
  * yet campaign with voters that were told not to honour their promises: it steps down and asks to be elected anew at once. */
@@ -370,6 +385,8 @@ struct raft_view {
     const struct raft_config *config; /* the one in force: the last in the log */
     uint64_t config_index;            /* of its entry */
     bool config_committed;
+    bool barred;              /* raft_set_barred */
+    uint64_t committed_epoch; /* of the last configuration that it knows to be committed */
 };
 void raft_view(const struct raft *r, struct raft_view *out);
 bool raft_leads(const struct raft *r);
@@ -379,6 +396,7 @@ uint64_t raft_term_at(const struct raft *r, uint64_t index);         /* 0: unkno
 struct raft_progress {
     uint64_t match, next;
     bool snapshotting, paused;
+    bool fortified; /* its promise holds, as of the raft's last call */
     uint64_t inflight_bytes;
     uint64_t last_active_ns;
 };

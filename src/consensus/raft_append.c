@@ -68,7 +68,7 @@ bool raft_store_supports(const struct raft *r, store_addr_t store)
     return l != NULL && l->from_until_ns > r->now_ns;
 }
 
-static bool fortified(const struct raft *r, const struct raft_peer *p)
+bool raft_peer_fortified(const struct raft *r, const struct raft_peer *p)
 {
     return p->epoch != 0 && liveness_until(r->liveness, p->store, p->epoch) > r->now_ns;
 }
@@ -78,7 +78,8 @@ bool raft_peer_settled(const struct raft *r, const struct raft_peer *p)
 {
     bool voter = (p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
     return p->state == PEER_REPLICATE && p->match == r->log.last_index && p->known_commit >= r->commit && !p->suspect &&
-           !p->busy && (!voter || fortified(r, p)) && (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
+           !p->busy && (!voter || raft_peer_fortified(r, p)) &&
+           (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
 }
 
 bool raft_stable(const struct raft *r)
@@ -87,7 +88,7 @@ bool raft_stable(const struct raft *r)
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
         if (!(p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) || !raft_store_supports(r, p->store)) continue;
-        if (!fortified(r, p) || p->known_commit < r->own_first) return false;
+        if (!raft_peer_fortified(r, p) || p->known_commit < r->own_first) return false;
     }
     return raft_lease_holds(r);
 }
@@ -388,16 +389,22 @@ void raft_append_on_reply(struct raft *r, const struct raft_message *m)
 
 /* ---- commit ---- */
 
+static uint64_t durable_of(const struct raft *r, const struct raft_peer *p)
+{
+    return p->id == r->id ? r->persisted : p->match; /* our own disk counts when it is done, like any other */
+}
+
 static uint64_t match_of(const struct raft *r, const struct raft_peer *p)
 {
-    if (p->id == r->id) return r->persisted; /* our own disk counts when it is done, like any other */
-    return p->suspect ? 0 : p->match;
+    return p->suspect && p->id != r->id ? 0 : durable_of(r, p);
 }
 
 void raft_commit_advance(struct raft *r)
 {
     ASSERT(r->role == RAFT_LEADER);
     uint64_t index = raft_quorum(r, match_of);
+    /* Here a suspect's disk does count: it is confirmed only after a commit. */
+    if (!MUTATION("sync_set_shrunk_silently")) index = MIN(index, raft_in_sync_least(r, durable_of));
     if (index == NEVER || index <= r->commit) return;
     /* Only entries of the own term commit by counting; earlier ones commit with them (Raft paper, 5.4.2, figure 8). */
     if (index < r->own_first && !MUTATION("commit_old_term_by_count")) return;

@@ -14,9 +14,10 @@ uint64_t raft_lease_until(const struct raft *r)
 {
     if (r->role != RAFT_LEADER || r->commit < r->own_first) return 0;
     if (!MUTATION("lease_kept_in_transfer") && (r->transfer_to != 0 || r->lease_void)) return 0;
-    const struct raft_config_at *c = &r->configs[r->config_count - 1];
-    if (c->index <= r->commit && !raft_is_voter(r)) return 0; /* removed: its followers are free (promise_outlived) */
-    return raft_quorum(r, support_of);
+    if (!raft_config_votes(&r->configs[0].config, r->id) && !raft_is_voter(r))
+        return 0; /* removed: its followers are free (promise_outlived) */
+    uint64_t majority = raft_quorum(r, support_of), in_sync = raft_in_sync_least(r, support_of);
+    return MUTATION("lease_without_in_sync") ? majority : MIN(majority, in_sync);
 }
 
 bool raft_lease_holds(const struct raft *r) { return raft_lease_until(r) > r->now_ns; }
@@ -37,6 +38,7 @@ hlc_t raft_hlc_limit(const struct raft *r, uint64_t now_ns)
             hlc_t v = support_of(r, p) > now_ns || MUTATION("limit_of_the_unsupporting")
                           ? liveness_limit(r->liveness, p->store)
                           : 0;
+            if (raft_roles_in_sync(raft_config_now(r), p->roles)) least = MIN(least, v);
             unsigned at = n++;
             for (; at > 0 && limits[at - 1] < v; at--) limits[at] = limits[at - 1];
             limits[at] = v;
@@ -124,7 +126,8 @@ static uint64_t read_seq_of(const struct raft *r, const struct raft_peer *p)
 void raft_reads_check(struct raft *r)
 {
     if (r->read_count == 0 || r->read_done_seq == r->read_seq) return;
-    uint64_t seq = raft_quorum(r, read_seq_of);
+    uint64_t majority = raft_quorum(r, read_seq_of), in_sync = raft_in_sync_least(r, read_seq_of),
+             seq = MIN(majority, in_sync);
     r->read_done_seq = MAX(r->read_done_seq, MIN(seq, r->read_seq));
     while (r->read_count > 0 && read_at(r, 0)->seq != 0 && read_at(r, 0)->seq <= r->read_done_seq) read_pop(r, ST_OK);
 }

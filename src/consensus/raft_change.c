@@ -8,10 +8,15 @@
 #include <inttypes.h>
 
 /* Reads may have been served up to a limit that only the old voters acknowledged. A joint configuration is in the log
- * of every leader that the new voters can elect; so its timestamp carries the limit over to them. */
+ * of every leader that the new voters can elect; so its timestamp carries the limit over to them. Likewise to a voter that
+ * comes into sync, and may take over. */
 static hlc_t config_ts(const struct raft *r, const struct raft_config *c)
 {
-    return raft_config_joint(c) ? MAX(raft_hlc_floor(r), r->liveness->limit_wanted) : r->log.last_ts;
+    bool carries = raft_config_joint(c);
+    for (unsigned i = 0; i < c->count; i++)
+        carries |= raft_roles_in_sync(c, c->members[i].roles) &&
+                   !raft_config_in_sync(raft_config_now(r), c->members[i].replica_id);
+    return carries ? MAX(raft_hlc_floor(r), r->liveness->limit_wanted) : r->log.last_ts;
 }
 
 static void append_config(struct raft *r, const struct raft_config *wanted)
@@ -102,6 +107,23 @@ enum status raft_change(struct raft *r, uint64_t now_ns, const struct raft_confi
     return ST_OK;
 }
 
+enum status raft_change_acks(struct raft *r, uint64_t now_ns, const struct raft_config *target)
+{
+    ASSERT(r->started && now_ns >= r->now_ns && target->count == r->peer_count);
+    for (unsigned i = 0; i < target->count; i++) {
+        ASSERT(target->members[i].replica_id == r->peers[i].id);
+        ASSERT(((target->members[i].roles ^ r->peers[i].roles) & ~RAFT_BEHIND) == 0);
+    }
+    r->now_ns = now_ns;
+    if (r->role != RAFT_LEADER) return ST_NOT_LEADER;
+    if (r->transfer_to != 0) return ST_BUSY;
+    append_config(r, target);
+    raft_reads_check(r);
+    raft_commit_advance(r);
+    raft_check(r);
+    return ST_OK;
+}
+
 static void leave_joint(struct raft *r)
 {
     struct raft_config c;
@@ -142,10 +164,10 @@ static void go_on_alone(struct raft *r, const struct raft_config *alone, const c
     raft_check(r);
 }
 
-/* ---- when one of two voters is lost ---- */
+/* ---- when a voter that has everything is left without a majority ---- */
 
 /* Of a joint configuration only the incoming voters count: they can leave it without the outgoing ones. */
-static bool in_every_quorum(const struct raft_config *c, uint64_t id)
+static bool is_one_of_two(const struct raft_config *c, uint64_t id)
 {
     const struct raft_member *self = raft_config_find(c, id);
     unsigned voters = 0;
@@ -153,29 +175,40 @@ static bool in_every_quorum(const struct raft_config *c, uint64_t id)
     return self != NULL && (self->roles & RAFT_VOTER) != 0 && voters <= 2;
 }
 
-bool raft_can_take_over(struct raft *r, uint64_t now_ns, uint64_t *out_epoch)
+enum raft_claim raft_claim(struct raft *r, uint64_t now_ns)
+{
+    bool pair = true, in_sync = true;
+    ASSERT(r->started && now_ns >= r->now_ns);
+    r->now_ns = now_ns;
+    if (r->role == RAFT_LEADER || r->leader != 0 || r->suspect || !raft_vote_able(r) || raft_sole_voter(r))
+        return RAFT_CLAIM_NONE;
+    if (raft_vote_silent(r) || raft_vote_bound(r, r->id)) return RAFT_CLAIM_NONE;
+    for (uint32_t i = 0; i < r->config_count; i++) { /* any of them may be the one that others act on */
+        pair = pair && is_one_of_two(&r->configs[i].config, r->id);
+        in_sync = in_sync && raft_config_in_sync(&r->configs[i].config, r->id);
+    }
+    return pair ? RAFT_CLAIM_PAIR : in_sync ? RAFT_CLAIM_IN_SYNC : RAFT_CLAIM_NONE;
+}
+
+void raft_set_barred(struct raft *r, uint64_t now_ns, bool barred)
 {
     ASSERT(r->started && now_ns >= r->now_ns);
     r->now_ns = now_ns;
-    if (r->role == RAFT_LEADER || r->leader != 0 || r->suspect || r->unfit || raft_sole_voter(r)) return false;
-    if (raft_vote_silent(r) || raft_vote_bound(r, r->id)) return false;
-    for (uint32_t i = 0; i < r->config_count; i++) /* any of them may be the one that others act on */
-        if (!in_every_quorum(&r->configs[i].config, r->id)) return false;
-    *out_epoch = r->configs[0].config.epoch;
-    return true;
+    r->barred = barred;
+    if (barred && r->role != RAFT_FOLLOWER) raft_become_follower(r, r->term, 0, 0);
+    raft_check(r);
 }
 
 void raft_take_over(struct raft *r, uint64_t now_ns, uint64_t epoch)
 {
     struct raft_config alone;
-    uint64_t committed_epoch;
-    bool can = raft_can_take_over(r, now_ns, &committed_epoch);
+    enum raft_claim claim = raft_claim(r, now_ns);
     raft_config_copy(&alone, raft_config_now(r));
-    ASSERT(can && epoch > alone.epoch);
+    ASSERT(claim != RAFT_CLAIM_NONE && epoch > alone.epoch);
     alone.epoch = epoch;
     for (unsigned i = 0; i < alone.count; i++)
         alone.members[i].roles = alone.members[i].replica_id == r->id ? RAFT_VOTER : RAFT_LEARNER;
-    raft_become_follower(r, r->term + 1, 0, 0); /* nobody leads that term: it would have needed our vote */
+    raft_become_follower(r, (r->term / RAFT_ERA_TERMS + 1) * RAFT_ERA_TERMS, 0, 0);
     go_on_alone(r, &alone, "took_over");
 }
 
@@ -193,8 +226,8 @@ bool raft_given_up(const struct raft *r, uint64_t replica_id)
     return replica_id < c->floor && raft_config_find(c, replica_id) == NULL && !MUTATION("given_up_heard");
 }
 
-enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64_t floor, struct bytes ops,
-                         struct error *err)
+enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64_t floor, uint64_t term_min,
+                         struct bytes ops, struct error *err)
 {
     ASSERT(r->started && now_ns >= r->now_ns && floor > r->id);
     r->now_ns = now_ns;
@@ -209,9 +242,9 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
                                 .acks_least = now->acks_least,
                                 .count = 1,
                                 .members = {{r->id, r->store, RAFT_VOTER}}};
-    raft_become_follower(r, r->term + RECOVERY_TERMS, 0, 0);
+    raft_become_follower(r, MAX(r->term, term_min) + RECOVERY_TERMS, 0, 0);
     r->suspect_cleared = r->suspect_cleared || r->suspect;
-    r->suspect = r->damaged = r->unfit = false;
+    r->suspect = r->damaged = r->unfit = r->barred = false;
     r->promise = (struct raft_promise){0}; /* it was to one of those given up */
     /* First: if a crash leaves only this of the two, nobody goes on alone without it. */
     if (ops.n != 0) {

@@ -28,6 +28,18 @@ const struct raft_member *raft_config_find(const struct raft_config *c, uint64_t
     return NULL;
 }
 
+bool raft_config_votes(const struct raft_config *c, uint64_t replica_id)
+{
+    const struct raft_member *m = raft_config_find(c, replica_id);
+    return m != NULL && (m->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
+}
+
+bool raft_config_in_sync(const struct raft_config *c, uint64_t replica_id)
+{
+    const struct raft_member *m = raft_config_find(c, replica_id);
+    return m != NULL && raft_roles_in_sync(c, m->roles);
+}
+
 static bool roles_valid(uint8_t roles)
 {
     switch (roles) {
@@ -112,11 +124,7 @@ bool raft_config_decode(struct bytes in, struct raft_config *out)
 
 const struct raft_config *raft_config_now(const struct raft *r) { return &r->configs[r->config_count - 1].config; }
 
-bool raft_is_voter(const struct raft *r)
-{
-    const struct raft_member *m = raft_config_find(raft_config_now(r), r->id);
-    return m != NULL && (m->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
-}
+bool raft_is_voter(const struct raft *r) { return raft_config_votes(raft_config_now(r), r->id); }
 
 bool raft_sole_voter(const struct raft *r)
 {

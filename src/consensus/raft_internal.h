@@ -181,7 +181,8 @@ struct raft {
     struct outbox *boxes; /* two; NULL while there is nothing to hand out */
     uint32_t box;         /* the one being filled */
     bool vote_changed, suspect_cleared;
-    bool unfit; /* can't lead: raft_set_unfit */
+    bool unfit;  /* can't lead: raft_set_unfit */
+    bool barred; /* must not lead: raft_set_barred */
     enum raft_role told_role;
     uint64_t told_term, told_leader;
 };
@@ -198,6 +199,8 @@ struct raft_peer *raft_peer_find(struct raft *r, uint64_t id);
 uint64_t raft_random_below(struct raft *r, uint64_t n);
 /* The largest value that a quorum of each voter set reaches; value() of the members that count for nothing is 0. */
 uint64_t raft_quorum(const struct raft *r, uint64_t (*value)(const struct raft *r, const struct raft_peer *p));
+/* The least value of the voters that are in sync; NEVER if the group waits for none. */
+uint64_t raft_in_sync_least(const struct raft *r, uint64_t (*value)(const struct raft *r, const struct raft_peer *p));
 void raft_event(const struct raft *r, const char *what);
 static inline void raft_trace(const struct raft *r, enum raft_trace_kind kind, const struct raft_message *m)
 {
@@ -205,8 +208,13 @@ static inline void raft_trace(const struct raft *r, enum raft_trace_kind kind, c
 }
 
 /* ---- raft_config.c ---- */
-const struct raft_config *raft_config_now(const struct raft *r); /* the last in the log */
-bool raft_is_voter(const struct raft *r);                        /* this replica, by the last config */
+const struct raft_config *raft_config_now(const struct raft *r);          /* the last in the log */
+bool raft_is_voter(const struct raft *r);                                 /* this replica, by the last config */
+bool raft_config_votes(const struct raft_config *c, uint64_t replica_id); /* in either voter set */
+static inline bool raft_roles_in_sync(const struct raft_config *c, uint8_t roles)
+{
+    return c->acks == RAFT_ACKS_IN_SYNC && (roles & (RAFT_VOTER | RAFT_BEHIND)) == RAFT_VOTER;
+}
 bool raft_sole_voter(const struct raft *r);
 void raft_config_push(struct raft *r, uint64_t index, uint64_t term, const struct raft_config *c);
 void raft_config_truncate(struct raft *r, uint64_t from); /* configs of entries from `from` on are undone */
@@ -241,6 +249,7 @@ void raft_append_on_request(struct raft *r, const struct raft_message *m);
 void raft_append_on_reply(struct raft *r, const struct raft_message *m);
 void raft_commit_advance(struct raft *r);
 void raft_commit_to(struct raft *r, uint64_t index);
+bool raft_peer_fortified(const struct raft *r, const struct raft_peer *p);
 bool raft_peer_settled(const struct raft *r, const struct raft_peer *p);
 /* A suspect that may be told to trust its log and votes again, once it has our log. */
 bool raft_peer_confirmable(const struct raft *r, const struct raft_peer *p);

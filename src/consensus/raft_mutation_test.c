@@ -77,7 +77,7 @@ static void test_mutations(void **state)
         "limit_not_in_votes",         "stale_read_index",       "limit_forgotten_at_restart",
         "limit_acked_before_durable", "own_limit_not_in_votes", "limit_of_former_boot",
         "limit_of_the_unsupporting",  "floor_not_in_log",       "given_up_heard",
-        "handover_unheard",           "suspects_follow"};
+        "handover_unheard",           "suspects_follow",        "takeover_outvoted"};
     static const char *const by[] = {"NOT CAUGHT", "random run", "script"};
     unsigned missed = 0;
     if (!planted) skip();

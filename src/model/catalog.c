@@ -439,9 +439,11 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
 
 #define REPLICA_LEFT        128 /* flags beside `was` */
 #define REPLICA_BEHIND      64
+#define REPLICA_BACK        32
 #define PARTITION_HELD      1
 #define PARTITION_RECOVERED 2
 #define PARTITION_TAKEOVER  4
+#define PARTITION_ERA       8
 #define PARTITION_STRANDED  16
 
 static void put_recovery(const struct catalog_recovery *x, struct buf *out)
@@ -478,18 +480,22 @@ void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
         buf_put_u8(out, p->replicas[i].roles);
         buf_put_u8(out, p->replicas[i].initial);
         buf_put_u8(out, (uint8_t)(p->replicas[i].was | (p->replicas[i].left ? REPLICA_LEFT : 0) |
-                                  (p->replicas[i].behind ? REPLICA_BEHIND : 0)));
+                                  (p->replicas[i].behind ? REPLICA_BEHIND : 0) |
+                                  (p->replicas[i].back_epoch != 0 ? REPLICA_BACK : 0)));
+        if (p->replicas[i].back_epoch != 0) buf_put_u64(out, p->replicas[i].back_epoch);
     }
     point_put(&p->first_hi, out);
     buf_put_u64(out, p->parent);
     buf_put_u8(out, (uint8_t)((p->held ? PARTITION_HELD : 0) | (p->recovered.epoch != 0 ? PARTITION_RECOVERED : 0) |
                               (p->takeover.epoch != 0 ? PARTITION_TAKEOVER : 0) |
+                              (p->takeover.era != 0 ? PARTITION_ERA : 0) |
                               (p->stranded.replica_id != 0 ? PARTITION_STRANDED : 0)));
     if (p->recovered.epoch != 0) put_recovery(&p->recovered, out);
     if (p->takeover.epoch != 0) {
         buf_put_u64(out, p->takeover.epoch);
         buf_put_u64(out, p->takeover.replica_id);
     }
+    if (p->takeover.era != 0) buf_put_u64(out, p->takeover.era);
     if (p->stranded.replica_id != 0) {
         buf_put_u64(out, p->stranded.replica_id);
         buf_put_u64(out, p->stranded.store);
@@ -543,7 +549,8 @@ bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
         m->roles = reader_u8(r);
         m->initial = reader_u8(r);
         uint8_t was = reader_u8(r);
-        m->was = was & (uint8_t) ~(REPLICA_LEFT | REPLICA_BEHIND);
+        m->was = was & (uint8_t) ~(REPLICA_LEFT | REPLICA_BEHIND | REPLICA_BACK);
+        if (was & REPLICA_BACK) m->back_epoch = reader_u64(r);
         m->behind = (was & REPLICA_BEHIND) != 0;
         m->left = (was & REPLICA_LEFT) != 0;
         if (!roles_valid(m->roles) || !roles_valid(m->was) || (m->left && m->roles != 0)) return false;
@@ -558,12 +565,14 @@ bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
         p->takeover.epoch = reader_u64(r);
         p->takeover.replica_id = reader_u64(r);
     }
+    if (flags & PARTITION_ERA) p->takeover.era = reader_u64(r);
     if (flags & PARTITION_STRANDED) {
         p->stranded.replica_id = reader_u64(r);
         p->stranded.store = reader_u64(r);
         p->stranded.initial = reader_u8(r);
     }
-    if (flags > (PARTITION_STRANDED | PARTITION_HELD | PARTITION_RECOVERED | PARTITION_TAKEOVER)) return false;
+    if (flags > (PARTITION_STRANDED | PARTITION_HELD | PARTITION_RECOVERED | PARTITION_TAKEOVER | PARTITION_ERA))
+        return false;
     p->gained = reader_u64(r);
     p->by_hand = reader_u8(r) != 0;
     p->merge.with = reader_u64(r);

@@ -115,7 +115,9 @@ struct catalog_replica {
     uint8_t was;     /* its roles before the members were last changed: what a move that is cancelled goes back to */
     bool left;       /* roles 0: no member any more. Its node frees it, and says so; then it is gone from here, too */
     bool behind;     /* RAFT_BEHIND: not in sync. Of tables that wait for all that are */
+    uint64_t back_epoch; /* at which it last became a voter in sync, having been something else; 0: never */
 };
+static inline bool catalog_in_sync(const struct catalog_replica *m) { return m->roles == RAFT_VOTER && !m->behind; }
 /* A split that is wanted (docs/decisions/0013-splits.md). Until it has ended the partition's members stay as they are. */
 struct catalog_split {
     struct point at;   /* where the child begins; in slot 0: none is wanted */
@@ -149,11 +151,12 @@ struct catalog_recovery {
     uint64_t replica_id;   /* 0: no copy was left, and it began anew, empty */
     uint64_t index, at_ms; /* of the last entry that the copy had */
 };
-/* The latest grant to one of two voters to go on without the other (docs/decisions/0046-takeover.md). */
+/* The latest grant to a voter to go on without the others (docs/decisions/0046-takeover.md). */
 struct catalog_takeover {
     uint64_t
         epoch; /* at which it was given; 0: none ever was. It is void once the group's configuration has this epoch */
     uint64_t replica_id;
+    uint64_t era; /* of that replica's term when it asked (RAFT_ERA_TERMS) */
 };
 struct catalog_partition {
     uint64_t id, epoch;
@@ -371,7 +374,7 @@ void catalog_op_move(struct buf *out, uint64_t expected_epoch, uint64_t partitio
 /* May a replica get the grant, and its request for it. committed_epoch: of the last configuration that it knows to be committed. */
 bool catalog_may_take_over(const struct catalog_partition *p, uint64_t replica_id, uint64_t committed_epoch);
 void catalog_op_takeover(struct buf *out, uint64_t expected_epoch, uint64_t partition_id, uint64_t replica_id,
-                         uint64_t committed_epoch);
+                         uint64_t committed_epoch, uint64_t era);
 /* People give up nodes, and a majority of the copies of these partitions: of each one copy goes on alone. `note` says who did it;
  * it is kept as the setting CATALOG_RECOVERIES followed by the new epoch. */
 struct catalog_choice {

@@ -71,12 +71,13 @@ void catalog_op_move(struct buf *out, uint64_t expected_epoch, uint64_t partitio
 }
 
 void catalog_op_takeover(struct buf *out, uint64_t expected_epoch, uint64_t partition_id, uint64_t replica_id,
-                         uint64_t committed_epoch)
+                         uint64_t committed_epoch, uint64_t era)
 {
     buf_put_u64(out, expected_epoch);
     buf_put_u64(out, partition_id);
     buf_put_u64(out, replica_id);
     buf_put_u64(out, committed_epoch);
+    if (era != 0) buf_put_u64(out, era);
 }
 
 void catalog_op_recover(struct buf *out, const char *note, const uint64_t *lost, size_t lost_count,

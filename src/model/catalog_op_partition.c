@@ -47,6 +47,16 @@ static void note_roles_before(struct catalog_partition *p, const struct catalog_
     }
 }
 
+static void note_who_is_back(struct catalog_partition *p, const struct catalog_partition *old, uint64_t epoch)
+{
+    for (struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++) {
+        m->back_epoch = 0;
+        for (const struct catalog_replica *was = old->replicas; was < old->replicas + old->count; was++)
+            if (was->replica_id == m->replica_id && catalog_in_sync(m))
+                m->back_epoch = catalog_in_sync(was) ? was->back_epoch : epoch;
+    }
+}
+
 /* The partition with its new epoch, and the head: one change of the catalog. */
 static enum status changed(struct change *c, struct catalog_partition *p)
 {
@@ -83,6 +93,7 @@ enum status change_run_partition(struct change *c, struct reader *r)
     p.recovered = old.recovered;
     p.takeover = old.takeover;
     note_roles_before(&p, &old);
+    note_who_is_back(&p, &old, c->head.epoch + 1);
     /* Ids are given here, in order, and never again: new replicas stand at the end. */
     for (size_t i = 0; i < p.count; i++) {
         if (p.replicas[i].replica_id == 0) p.replicas[i].replica_id = c->head.next_replica++;
@@ -101,6 +112,7 @@ bool catalog_may_take_over(const struct catalog_partition *p, uint64_t replica_i
 enum status change_run_takeover(struct change *c, struct reader *r)
 {
     uint64_t expected = reader_u64(r), id = reader_u64(r), replica_id = reader_u64(r), committed_epoch = reader_u64(r);
+    uint64_t era = reader_left(r) != 0 ? reader_u64(r) : 0;
     struct catalog_partition p;
     bool known;
     if (!reader_done(r)) return change_malformed(c);
@@ -111,7 +123,7 @@ enum status change_run_takeover(struct change *c, struct reader *r)
                      (unsigned long long)replica_id);
         return ST_OK;
     }
-    p.takeover = (struct catalog_takeover){c->head.epoch + 1, replica_id};
+    p.takeover = (struct catalog_takeover){c->head.epoch + 1, replica_id, era};
     return changed(c, &p);
 }
 
@@ -327,6 +339,7 @@ static void cancel_move(struct change *c, struct catalog_partition *p)
         moves = moves || m->roles != m->was;
         left = left || (m->left && m->was != 0);
         voters = voters || m->was == RAFT_VOTER;
+        if (m->roles != m->was && m->was == RAFT_VOTER) m->back_epoch = c->head.epoch + 1;
         m->roles = m->was;
     }
     if (!moves)

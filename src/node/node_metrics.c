@@ -106,7 +106,8 @@ static const struct sum sums[] = {
     {"cairn_leftovers_total", COUNTER, AT(hosts.leftovers),
      "dropped copies whose rows a crash had left, and that were removed"},
     {"cairn_applied_off_total", COUNTER, AT(hosts.applied_off), "entries run by a worker, on the disk"},
-    {"cairn_takeovers_total", COUNTER, AT(hosts.takeovers), "times one of two replicas went on without the other"},
+    {"cairn_takeovers_total", COUNTER, AT(hosts.takeovers),
+     "times a replica of a primary table went on without a majority"},
     {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "disk stalls that cost leadership"},
 };
 

@@ -50,8 +50,8 @@ static enum status meta_go_on(struct shard *s, struct replica *r, const struct r
     op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = CATALOG_RECOVER, .body = buf_view(&body)}, &op);
     struct catalog_partition meta = {0};
     catalog_partition(s->catalog, PARTITION_META, &meta);
-    enum status st = replica_recover(r, meta.epoch, s->catalog->next_replica + CATALOG_RECOVERY_JUMP / 2, buf_view(&op),
-                                     err);
+    enum status st = replica_recover(r, meta.epoch, s->catalog->next_replica + CATALOG_RECOVERY_JUMP / 2, 0,
+                                     buf_view(&op), err);
     buf_deinit(&body);
     buf_deinit(&op);
     return st;

@@ -73,6 +73,7 @@ static void add_replica(struct report_shard *out, struct replica *r, uint16_t st
                                  .last_ms = hlc_ms(info.raft.last_ts),
                                  .fenced = info.fenced,
                                  .suspect = info.raft.suspect,
+                                 .barred = info.raft.barred,
                                  .stopped = info.stopped};
     if (info.stopped && info.stopped_text != NULL)
         snprintf(p->stopped_text, sizeof p->stopped_text, "%s", info.stopped_text);

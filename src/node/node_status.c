@@ -355,6 +355,7 @@ static void put_replicas(struct json *j, struct shard *s, const struct node_repo
             json_put_u64(j, "watermark_ms", hlc_ms(p->counters.watermark));
             json_put_u64(j, "lease_left_ms", p->lease_left_ns / NS_PER_MS);
             json_put_bool(j, "suspect", p->suspect);
+            if (p->barred) json_put_bool(j, "barred", true);
             json_put_text(j, "stopped", p->stopped ? p->stopped_text : NULL);
             json_put_bool(j, "fenced", p->fenced);
             json_put_u64(j, "rebuilds", p->rebuilds);

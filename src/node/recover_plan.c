@@ -150,6 +150,7 @@ static const json_t *judge(const struct view *v, const json_t *partition, struct
     out->sure = MIN(out->sure, out->copy.last_index);
     bool can = can_elect(v, json_object_get(config, "voters_out"), out);
     can = can_elect(v, json_object_get(config, "voters"), out) && can;
+    can = can && !json_is_true(json_object_get(config, "barred")); /* by a takeover whose replica is lost */
     if (led) out->state = RECOVER_LED;
     else if (config == NULL)
         out->state = json_array_size(json_object_get(partition, "replicas")) != 0 ? RECOVER_EMPTY : RECOVER_WAITS;

@@ -9,6 +9,7 @@
 #include "model/catalog_set.h"
 #include "node/node_internal.h"
 #include "node/salvage.h"
+#include "replica/in_sync.h"
 #include "replica/takeover.h"
 #include "session/repartition.h"
 #include "table/place.h"
@@ -182,10 +183,7 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
     }
     /* A change of members counts once it is committed and applied. */
     news.settled = news.led && info->raft.config_committed;
-    if (news.settled) {
-        raft_config_copy(&news.report.config, info->raft.config);
-        replica_tell_behind(r, &news.report.config);
-    }
+    if (news.settled) raft_config_copy(&news.report.config, info->raft.config);
     for (uint16_t i = 0; i < n->shard_count; i++)
         if (i == s->index) hear_led(s, mem_copy(&news, sizeof news));
         else node_on_shard(n, i, hear_led, mem_copy(&news, sizeof news));
@@ -508,7 +506,8 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .reshaped = p->gained != 0};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
     spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
-    if (p->recovered.replica_id == 0) spec.term_min = p->recovered.epoch << CATALOG_TERM_SHIFT;
+    if (p->recovered.replica_id == 0)
+        spec.term_min = takeover_term_given_up(p) + (p->recovered.epoch << CATALOG_TERM_SHIFT);
     want_acks(table, &first); /* for its first write; if they were altered since, the log tells */
     enum status st = host_open_replica(h, &spec, &err);
     if (st == ST_EXISTS) host_drop_replica(h, p->id); /* an older replica of the partition: it has to go first */
@@ -786,14 +785,15 @@ static bool goes_on_alone(struct replica *r, const struct catalog_partition *p)
     if (p->recovered.replica_id != info.replica_id || info.raft.config->epoch >= p->recovered.epoch ||
         info.raft.role == RAFT_LEADER)
         return false;
-    replica_recover(r, p->recovered.epoch, p->recovered.floor, (struct bytes){0}, &err); /* until it can */
+    replica_recover(r, p->recovered.epoch, p->recovered.floor, takeover_term_given_up(p), (struct bytes){0},
+                    &err); /* until it can */
     return true;
 }
 
 static bool takes_over(struct shard *s, struct replica *r, const struct catalog_partition *p)
 {
     struct buf ask = {0};
-    bool under_way = takeover_step(r, p, &ask);
+    bool under_way = takeover_step(r, p, catalog_table_of_rows(s->catalog, p->table), &ask);
     if (ask.n != 0) shard_propose(s, CATALOG_TAKEOVER, buf_view(&ask), NS_PER_S);
     buf_deinit(&ask);
     return under_way;
@@ -806,6 +806,16 @@ static bool is_replaced(struct replica *r, const struct catalog_partition *p)
     if (p->recovered.epoch == 0 || p->recovered.replica_id != 0) return false;
     replica_info(r, &info);
     return info.replica_id < p->recovered.floor;
+}
+
+static bool steer_in_sync(struct shard *s, struct replica *r, const struct catalog_partition *p,
+                          const struct raft_config *wanted)
+{
+    struct buf ask = {0};
+    bool under_way = in_sync_step(r, p, wanted, &ask);
+    if (ask.n != 0) shard_propose(s, CATALOG_PARTITION, buf_view(&ask), NS_PER_S);
+    buf_deinit(&ask);
+    return under_way;
 }
 
 static bool opens(const struct shard *s)
@@ -830,6 +840,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     catalog_wanted(&p, &wanted);
     want_acks(t, &wanted);
     if (t != NULL) wanted.epoch = MAX(wanted.epoch, t->epoch);
+    if (steer_in_sync(s, r, &p, &wanted)) return RECONCILED_NOT_YET;
     struct replica_info info;
     replica_info(r, &info);
     bool settled = p.recovered.epoch == 0 || p.split.at.slot != 0 || p.merge.with != 0 || MUTATION("end_as_it_was");

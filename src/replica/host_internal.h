@@ -215,7 +215,8 @@ struct replica {
     struct buf applied_config; /* as of applied, encoded; empty: none yet */
     struct long_run *long_run; /* an entry whose rows are being written, some a turn */
     struct replica_stop *stop; /* NULL: it never was stopped */
-    uint64_t takeover_ns;      /* one of two voters, leaderless: when it asks the catalog (takeover.h); else 0 */
+    uint64_t
+        ask_catalog_ns;  /* when it may next propose something (takeover.h, in_sync.h); 0 while it follows a leader */
     struct unfit *unfit; /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
     char *damage_text;   /* what was found wrong with its log when it was opened; NULL: nothing */
     uint64_t durable_applied; /* as of the last flush */
@@ -450,8 +451,6 @@ void replica_stop(struct replica *r, const char *fmt, ...) __attribute__((format
 uint64_t acks_index(const struct replica *r); /* leader: answers about entries up to here may go */
 /* Leader: could a write be answered soon? If not, `why` says what is missing. */
 bool acks_possible(const struct replica *r, char *why, size_t size);
-bool acks_is_behind(const struct replica *r, uint64_t replica_id);
-void acks_watch(struct replica *r); /* who keeps answers waiting? In each turn */
 
 /* ahead.c: of asynchronous tables */
 void ahead_run(struct replica *r); /* answers what its own disk has by now */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "replica/in_sync.h"
 #include "table/place.h"
 
 #define TRANSFER_AGAIN_NS (3 * NS_PER_S) /* between attempts to hand leadership over */
@@ -346,6 +347,7 @@ static void role_changed(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
+    if (view.leader != 0 || r->led_term != 0) r->ask_catalog_ns = 0;
     if (view.role == RAFT_LEADER) {
         if (r->led_term != view.term) {
             if (r->led_term != 0) replica_lost_leadership(r); /* lost and won again between two turns */
@@ -430,7 +432,7 @@ void replica_turn(struct replica *r)
     for (int i = 0; more && i < 4; i++) more = take_ready(r);
     replica_apply(r);
     replica_answer_waiting(r);
-    acks_watch(r);
+    in_sync_watch(r);
     ahead_run(r);
     replica_run_reads(r);
     replica_run_waits(r);
@@ -519,7 +521,8 @@ void replica_want_retention(struct replica *r, uint64_t retention_ms)
     host_wake(r);
 }
 
-enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, struct bytes op, struct error *err)
+enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, uint64_t term_min, struct bytes op,
+                            struct error *err)
 {
     struct buf ops = {0};
     if (r->stopped && !r->fenced) return error_set(err, ST_DENIED, "%s", r->stop->text);
@@ -528,7 +531,7 @@ enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, s
         buf_put_varint(&ops, 1);
         buf_put_lp(&ops, op);
     }
-    enum status st = raft_recover(r->raft, host_now(r->host), epoch, floor, buf_view(&ops), err);
+    enum status st = raft_recover(r->raft, host_now(r->host), epoch, floor, term_min, buf_view(&ops), err);
     buf_deinit(&ops);
     if (st != ST_OK) return st;
     diag(DIAG_WARN, "replica.recovered partition=%llu replica=%llu fenced=%d damaged=\"%s\"",
@@ -550,28 +553,6 @@ static bool config_has_role(const struct raft_config *c, uint64_t replica_id, ui
     return m != NULL && (m->roles & role) != 0;
 }
 
-/* The configuration in force, with those answers wait for that the catalog wants. False: it is so already. */
-static bool next_acks(const struct replica *r, const struct raft_config *now, const struct raft_config *wanted,
-                      struct raft_config *out)
-{
-    bool changed = now->acks != wanted->acks || now->acks_least != wanted->acks_least;
-    raft_config_copy(out, now);
-    out->epoch = wanted->epoch;
-    out->acks = wanted->acks;
-    out->acks_least = wanted->acks_least;
-    for (size_t i = 0; i < now->count; i++) {
-        const struct raft_member *w = raft_config_find(wanted, now->members[i].replica_id);
-        uint8_t is = now->members[i].roles, roles = is & (uint8_t)~RAFT_BEHIND;
-        /* Of who is to leave, and has been lost, the catalog says no more than that: answers must not wait for it until it has left. */
-        bool leaves = w == NULL || !(w->roles & RAFT_VOTER);
-        if (leaves && acks_is_behind(r, now->members[i].replica_id)) is |= RAFT_BEHIND;
-        if (roles & RAFT_VOTER) roles |= (leaves ? is : w->roles) & RAFT_BEHIND;
-        changed = changed || roles != now->members[i].roles;
-        out->members[i].roles = roles;
-    }
-    return changed;
-}
-
 /* Is the peer's log close enough to ours that making it a voter does not cost availability? */
 static bool caught_up(const struct replica *r, uint64_t replica_id, uint64_t last_index)
 {
@@ -579,6 +560,25 @@ static bool caught_up(const struct replica *r, uint64_t replica_id, uint64_t las
     if (replica_id == r->replica_id) return true;
     return raft_peer_progress(r->raft, replica_id, &p) && !p.snapshotting && p.match + 1000 >= last_index &&
            p.match > 0;
+}
+
+/* After a takeover, learners that are back do not wait for those that are not. False: there is none. */
+static bool promote_some(const struct replica *r, const struct raft_view *view, const struct raft_config *wanted,
+                         struct raft_config *out)
+{
+    int missing = 0, promoted = 0;
+    raft_config_copy(out, view->config);
+    out->epoch = wanted->epoch;
+    for (size_t i = 0; i < wanted->count; i++) missing += (wanted->members[i].roles & RAFT_VOTER) != 0;
+    for (size_t i = 0; i < out->count; i++) missing -= (out->members[i].roles & RAFT_VOTER) != 0;
+    for (struct raft_member *m = out->members; m < out->members + out->count && promoted < missing; m++) {
+        if (m->roles != RAFT_LEARNER || !config_has_role(wanted, m->replica_id, RAFT_VOTER) ||
+            !caught_up(r, m->replica_id, view->last_index))
+            continue;
+        *m = *raft_config_find(wanted, m->replica_id);
+        promoted++;
+    }
+    return promoted != 0;
 }
 
 /* The next configuration on the way to `wanted`: first new members as learners, then, once these have caught up, the wanted
@@ -608,7 +608,8 @@ static bool next_config(const struct replica *r, const struct raft_view *view, c
             continue;
         }
         if ((w->roles & RAFT_VOTER) && !config_has_role(now, w->replica_id, RAFT_VOTER)) {
-            if (!caught_up(r, w->replica_id, view->last_index)) return false;
+            if (!caught_up(r, w->replica_id, view->last_index))
+                return now->acks == RAFT_ACKS_IN_SYNC && promote_some(r, view, wanted, out);
             same = false;
         }
         if ((w->roles & RAFT_LEARNER) && !config_has_role(now, w->replica_id, RAFT_LEARNER)) same = false;
@@ -675,10 +676,6 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
     /* A split that is committed and not applied yet decides how new members begin. */
     if (r->applied_term != view.term) return RECONCILED_NOT_YET;
     struct raft_config next;
-    if (next_acks(r, view.config, wanted, &next)) { /* at once: answers wait for it */
-        change_config(r, &view, &next, now);
-        return RECONCILED_NOT_YET;
-    }
     if (now >= r->change_retry_ns && next_config(r, &view, wanted, &next)) {
         spare_replay(r);
         change_config(r, &view, &next, now);

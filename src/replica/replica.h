@@ -118,8 +118,6 @@ enum reconciled {
 };
 enum reconciled replica_reconcile(struct replica *r, const struct raft_config *wanted, uint64_t preferred);
 
-/* Leader: marks in its configuration who is behind now (RAFT_BEHIND), for the catalog to decide who is in sync. */
-void replica_tell_behind(const struct replica *r, struct raft_config *c);
 /* Gives leadership to the member that is best prepared. True: not done yet, ask again; false: it does not lead, or nobody can. */
 bool replica_hand_over(struct replica *r);
 /* Rows are not sent to members that do not vote yet, until this is taken back. */
@@ -137,7 +135,8 @@ bool replica_copying(const struct replica *r, uint64_t to, struct replica_copy *
 /* People have given up a majority of the partition's voters: this copy goes on alone (raft_recover). A log that may have lost
  * something, and rows that were found wrong, count as they are from then on. op: encoded, without an id: applied before whatever is
  * proposed from then on; empty: none. ST_BUSY: somebody leads; ST_DENIED: it can't apply. */
-enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, struct bytes op, struct error *err);
+enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, uint64_t term_min, struct bytes op,
+                            struct error *err);
 
 struct replica_info {
     uint64_t partition_id, replica_id;

@@ -403,6 +403,8 @@ static void apply_config(struct replica *r, const struct entry *e)
         return;
     }
     replica_set_applied_config(r, &config);
+    /* To take over after a restart it has to know that this was committed, which only its rows tell. */
+    if (config.acks != RAFT_ACKS_MAJORITY) host_flush_soon(r->host);
     r->host->options.changed(r->host->options.ctx, r);
 }
 

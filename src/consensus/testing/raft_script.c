@@ -13,7 +13,7 @@
  *   deliver [from= to= type= count=]       until nothing that matches is queued
  *   drop, repeat [from= to= type=]         the messages queued that match are lost, or will arrive twice
  *   persist node= [count=]    queue    show    lease node=    sent    reported
- *   propose node= data= [times=] | read | step-down | transfer to= | change voters=1,2 [learners=3] | busy on= | recover floor= [ops=]  (all
+ *   propose node= data= [times=] | read | step-down | transfer to= | change voters=1,2 [learners=3 sync] | busy on= | take-over epoch= | recover floor= [ops=]  (all
  * node=) cut from= to= [both]      heal Stores (liveness alone): store, clock, send, receive, want, durable, stall,
  * tell, show-store. */
 #include <inttypes.h>
@@ -184,7 +184,8 @@ static void cmd_queue(struct script *s, struct cluster *c)
 
 static void cmd_change(struct script *s, struct cluster *c, unsigned node)
 {
-    struct raft_config target = {.epoch = script_u64(s, "epoch", 1)};
+    struct raft_config target = {.epoch = script_u64(s, "epoch", 1),
+                                 .acks = script_has(s, "sync") ? RAFT_ACKS_IN_SYNC : RAFT_ACKS_MAJORITY};
     struct error err = {0};
     for (unsigned i = 1; i <= c->options.nodes; i++) {
         char name[4] = {(char)('0' + i)};
@@ -236,7 +237,8 @@ static void on_node_command(struct script *s, struct world *w, unsigned node)
     else if (script_is(s, "transfer")) st = raft_transfer(n->raft, now, script_u64(s, "to", 0), &err);
     else if (script_is(s, "change")) cmd_change(s, c, node);
     else if (script_is(s, "recover"))
-        st = raft_recover(n->raft, now, 1, script_u64(s, "floor", 0), bytes_str(script_str(s, "ops", "")), &err);
+        st = raft_recover(n->raft, now, 1, script_u64(s, "floor", 0), 0, bytes_str(script_str(s, "ops", "")), &err);
+    else if (script_is(s, "take-over")) raft_take_over(n->raft, now, script_u64(s, "epoch", 2));
     else if (script_is(s, "busy")) raft_set_busy(n->raft, now, script_u64(s, "on", 1) != 0);
     else if (script_is(s, "clock")) n->clock_offset_ns = ms(script_u64(s, "ahead", 0)); /* of a node that is down */
     else if (script_is(s, "limit"))
