@@ -291,6 +291,7 @@ static uint64_t timestamps(const struct op *op, unsigned depth)
     }
     case KV_XGROUP_CREATE: /* the stream's, and the group's number */
     case KV_MERGE_WRITE:   /* a long string's, and that of what a replica knows of itself */
+    case KV_REGISTER:
     case KV_MERGE: return 2;
     case KV_MULTI:
     case KV_IF_THEN:
@@ -558,6 +559,7 @@ static void reads_elements(void *ctx, const struct op *op)
     case KV_SETRANGE:
     case KV_SETBIT: reads_pieces(c, op); break;
     case KV_CLEAN: reads_garbage(c, op); break;
+    case KV_REGISTER: reads_head(c, BYTES_LIT("")); /* fall through */
     case KV_MERGE_WRITE:
     case KV_MERGE: keys_of(&(struct keys_ctx){.each = reads_sums_each, .ctx = c}, op); break;
     case KV_TAKE:
@@ -596,6 +598,7 @@ static bool has_element_reads(uint16_t opcode)
     case KV_SETBIT:
     case KV_MERGE_WRITE:
     case KV_MERGE:
+    case KV_REGISTER:
     case KV_TAKE:
     case KV_XADD:
     case KV_XTRIM:

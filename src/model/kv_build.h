@@ -450,6 +450,7 @@ enum kv_page_of {
     KV_PAGE_DELETED,   /* and ids that have expired */
     KV_PAGE_SHOWN,     /* those that readers may see */
     KV_PAGE_CONFLICTS, /* those that may have siblings or losers */
+    KV_PAGE_REGISTERS, /* all, with the sums of conflicts paxos */
 };
 void kv_build_merge_page(struct buf *body, uint64_t first, uint64_t end, enum kv_page_of which, uint64_t count);
 void kv_build_merge_sums(struct buf *body, uint8_t level, uint16_t number);

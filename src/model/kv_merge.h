@@ -26,6 +26,8 @@ void kv_own_set_fence(struct kv_run *run, struct kv_own *own, uint64_t fence);
 bool kv_merge_is_spent(struct bytes value, uint64_t now_ms);
 /* 0: the key is absent. */
 uint64_t kv_merge_sum(struct bytes key, struct bytes value);
+/* With conflicts paxos: of the accepted value alone, since replicas that agree may differ in what they have promised. */
+uint64_t kv_register_sum(struct bytes key, struct bytes stored);
 /* The key's sum was `before`, and is `after` now. */
 enum status kv_tree_change(struct kv_run *run, struct kv_own *own, struct bytes key, uint64_t before, uint64_t after);
 

@@ -7,6 +7,21 @@
 
 #define NO_REGISTER "ERR this key holds no register"
 
+uint64_t kv_register_sum(struct bytes key, struct bytes stored)
+{
+    struct paxos_register r;
+    return paxos_register_load(stored, &r) ? kv_merge_sum(key, r.value) : 0;
+}
+
+static enum status store(struct kv_run *run, struct kv_key *k, struct bytes was, struct bytes is)
+{
+    struct kv_own own;
+    enum status st = kv_own_open(run, &own);
+    if (st == ST_OK) st = kv_tree_change(run, &own, k->key, kv_register_sum(k->key, was), kv_register_sum(k->key, is));
+    if (st == ST_OK) kv_set_string(run, k, is, NULL);
+    return st;
+}
+
 enum status kv_op_register(struct kv_run *run)
 {
     struct kv_key k;
@@ -23,18 +38,18 @@ enum status kv_op_register(struct kv_run *run)
     if (st == ST_OK && kv_is_string(&k)) st = kv_read(run, &k, 0, kv_length(&k), value);
     if (st != ST_OK) return st;
     if (!kv_may_be_string(&k) || !paxos_register_load(buf_view(value), &r)) return kv_error(run, NO_REGISTER);
-    bool changed = paxos_member_step(&r, &in, &answer);
+    if (paxos_member_step(&r, &in, &answer)) {
+        paxos_register_encode(&r, made);
+        st = store(run, &k, buf_view(value), buf_view(made));
+        if (st != ST_OK) return st;
+        buf_clear(made);
+    }
     if (answer.type != 0) {
         paxos_message_encode(&answer, made);
         result_bulk(run->out, buf_view(made));
         kv_gave(run, made->n);
     } else {
         result_nil(run->out);
-    }
-    buf_clear(made);
-    if (changed) {
-        paxos_register_encode(&r, made);
-        kv_set_string(run, &k, buf_view(made), NULL);
     }
     return ST_OK;
 }
@@ -50,6 +65,5 @@ enum status kv_register_take(struct kv_run *run, struct bytes key, unsigned memb
     if (member >= PAXOS_MEMBERS_MAX || !kv_may_be_string(&k) || !paxos_register_load(stored, &has) ||
         !paxos_tally_add(buf_view(tally), member, &has, next))
         return kv_error(run, NO_REGISTER);
-    kv_set_string(run, &k, buf_view(next), NULL);
-    return ST_OK;
+    return store(run, &k, buf_view(tally), buf_view(next));
 }

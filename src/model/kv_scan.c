@@ -341,7 +341,7 @@ static bool is_listed(const struct page *p, const struct kv_head *h)
 {
     struct crdt c;
     if (p->which == KV_PAGE_DELETED) return h->type == KV_STRING && kv_merge_is_spent(h->text, p->now_ms);
-    if (p->which == KV_PAGE_ALL || h->type != KV_STRING) return true;
+    if (p->which == KV_PAGE_ALL || p->which == KV_PAGE_REGISTERS || h->type != KV_STRING) return true;
     return crdt_read(h->text, &c) && (p->which == KV_PAGE_SHOWN ? crdt_kind(h->text) != 0 : crdt_has_losers(h->text));
 }
 
@@ -354,7 +354,9 @@ static bool page_each(void *ctx, uint64_t position, struct bytes key, const stru
     if (key.n == 0) return true; /* the replica's own */
     if (!is_listed(p, h)) return true;
     result_bulk(p->found, key);
-    result_int(p->found, h->type == KV_STRING ? (int64_t)kv_merge_sum(key, h->text) : 0);
+    if (h->type != KV_STRING) result_int(p->found, 0);
+    else if (p->which == KV_PAGE_REGISTERS) result_int(p->found, (int64_t)kv_register_sum(key, h->text));
+    else result_int(p->found, (int64_t)kv_merge_sum(key, h->text));
     p->count++;
     return true;
 }
@@ -364,7 +366,7 @@ enum status kv_op_merge_page(struct kv_run *run)
     uint64_t from = reader_u64(&run->body), end = reader_u64(&run->body), slot = run->op->slot;
     uint8_t which = reader_u8(&run->body);
     uint64_t count = reader_u64(&run->body);
-    if (!reader_done(&run->body) || from >= end || end > HASH48_MAX + 1 || which > KV_PAGE_CONFLICTS || count == 0 ||
+    if (!reader_done(&run->body) || from >= end || end > HASH48_MAX + 1 || which > KV_PAGE_REGISTERS || count == 0 ||
         !(run->op->flags & OP_PLACED))
         return kv_malformed(run);
     if (slot < run->view->lo->slot || slot >= run->view->hi->slot) return ST_STALE;

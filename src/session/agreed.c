@@ -68,6 +68,15 @@ static struct op op_of(const struct request *r)
         .semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
 }
 
+/* What runs on the register's bundle. A listing may write, as a read does: it removes the keys that it omits for having expired. */
+static struct op bundle_op_of(const struct request *r)
+{
+    struct reader body = reader_of(buf_view(&r->body));
+    if (r->opcode != KV_REGISTER_READ) return op_of(r);
+    reader_lp(&body);
+    return (struct op){.semantics = OP_SEMANTICS, .opcode = KV_KEYS, .body = reader_bytes(&body, reader_left(&body))};
+}
+
 static hlc_t now_of(const struct agreed *a) { return hlc_from_ms(clock_guard_wall_ms(gate_clock(a->gate))); }
 
 /* A register keeps results of PAXOS_RESULT_MAX bytes. Of a longer one it keeps a hash: then it is known whether the one that was computed
@@ -94,7 +103,7 @@ static bool change(void *ctx, struct bytes data, struct buf *out_data, struct bu
         buf_put_bytes(out_data, data);
         return true;
     }
-    const struct op op = op_of(first_of(s));
+    const struct op op = bundle_op_of(first_of(s));
     bool changed = false;
     buf_clear(&s->result);
     enum status st = kv_bundle_run(data, &op, now_of(s->all), out_data, &s->result, &changed);
@@ -119,6 +128,14 @@ static bool tag_each(void *ctx, struct bytes key, bool read)
     t->tag = tag;
     t->found = true;
     return !t->apart;
+}
+
+static struct tag tag_of(const struct request *r)
+{
+    const struct op op = op_of(r);
+    struct tag tag = {0};
+    if (r->kind <= REQUEST_READ && !needs_leader(r->opcode)) op_keys(&op, tag_each, &tag);
+    return tag;
 }
 
 /* ---- ending requests ---- */
@@ -352,7 +369,7 @@ static void begin(struct seat *s)
 static void on_read(struct seat *s, struct bytes data)
 {
     struct buf unused = {0};
-    const struct op op = op_of(first_of(s));
+    const struct op op = bundle_op_of(first_of(s));
     bool changed = false;
     buf_clear(&s->result);
     enum status st = kv_bundle_run(data, &op, now_of(s->all), &unused, &s->result, &changed);
@@ -475,6 +492,10 @@ static void refuse(struct agreed *a, struct request *r)
         result_error(&result,
                      "ERR not executed: locks, and commands that wait, are not for tables whose replicas agree on each "
                      "write (conflicts paxos)");
+    else if (!tag_of(r).apart)
+        result_error(
+            &result,
+            "ERR not executed: in a table with conflicts paxos a command names a key that is not empty, or is SCAN, KEYS or DBSIZE");
     else
         result_error(
             &result,
@@ -501,9 +522,7 @@ static void on_turn(struct env_task *task)
 void agreed_submit(struct agreed *a, struct request *r)
 {
     const struct catalog_table *t = gate_table(a->gate, r->table);
-    const struct op op = op_of(r);
-    struct tag tag = {0};
-    if (r->kind <= REQUEST_READ && !needs_leader(r->opcode)) op_keys(&op, tag_each, &tag);
+    const struct tag tag = tag_of(r);
     a->requests++;
     r->owner = a;
     r->link = (struct link){0};
@@ -523,6 +542,44 @@ void agreed_cancel(struct agreed *a, struct request *r)
     ASSERT(r->kind == REQUEST_AWAIT && r->owner == a);
     link_remove(&r->link); /* it waits to be refused */
     a->requests--;
+}
+
+/* ---- whole registers ---- */
+
+struct call {
+    struct request request;
+    agreed_done_fn done;
+    void *ctx;
+};
+
+static void on_called(struct request *r)
+{
+    struct call *c = CONTAINER_OF(r, struct call, request);
+    c->done(c->ctx, r);
+    buf_deinit(&r->body);
+    mem_free(c);
+}
+
+static void call(struct gate *g, const struct request *r, struct bytes tag, struct bytes rest, agreed_done_fn done,
+                 void *ctx)
+{
+    struct call *c = mem_alloc(sizeof *c);
+    *c = (struct call){*r, done, ctx};
+    c->request.done = on_called;
+    kv_build_key_rest(&c->request.body, tag, rest);
+    gate_submit(g, &c->request);
+}
+
+void agreed_renew(struct gate *g, uint32_t table, struct bytes tag, agreed_done_fn done, void *ctx)
+{
+    const struct request r = {.kind = REQUEST_WRITE, .table = table, .opcode = KV_REGISTER};
+    call(g, &r, tag, (struct bytes){0}, done, ctx);
+}
+
+void agreed_list(struct gate *g, uint32_t table, struct bytes tag, struct bytes pattern, agreed_done_fn done, void *ctx)
+{
+    const struct request r = {.kind = REQUEST_READ, .table = table, .opcode = KV_REGISTER_READ, .op_flags = OP_READ};
+    call(g, &r, tag, pattern, done, ctx);
 }
 
 /* ---- making and ending ---- */

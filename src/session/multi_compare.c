@@ -12,6 +12,7 @@
 #include "model/catalog.h"
 #include "model/kv_build.h"
 #include "model/result.h"
+#include "session/agreed.h"
 #include "session/multi_page.h"
 
 #define PAGE_KEYS   256u
@@ -78,7 +79,7 @@ static void fill_from(struct multi_compare *c, unsigned peer)
     multi_submit_filled(c->gate, &c->own, c->filling_epoch, &c->told, on_told);
 }
 
-static bool is_compared(const struct table_definition *d) { return definition_merges(d) && d->replicas > 1; }
+static bool is_compared(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->replicas > 1; }
 
 static void next_replica(struct multi_compare *c)
 {
@@ -88,7 +89,9 @@ static void next_replica(struct multi_compare *c)
         return;
     }
     unsigned replicas = c->own.set.replicas;
-    c->filling_epoch = multi_set_joins(c->gate, &c->own.set, c->own.replica) ? gate_epoch(c->gate) : 0;
+    bool fills = !c->own.set.registers &&
+                 multi_set_joins(c->gate, &c->own.set, c->own.replica); /* else: multi_renew.h */
+    c->filling_epoch = fills ? gate_epoch(c->gate) : 0;
     if (c->filling_epoch != 0) fill_from(c, 0);
     else begin_walk(c, (c->own.replica + 1 + c->round % (replicas - 1)) % replicas);
 }
@@ -160,10 +163,16 @@ static void on_repaired(void *ctx, const struct multi_answer *a)
     go_on(c);
 }
 
+static void on_renewed(void *ctx, const struct request *r)
+{
+    on_repaired(ctx, &(struct multi_answer){.status = r->status});
+}
+
 static void repair(struct multi_compare *c, struct bytes key)
 {
     c->repairing++;
-    multi_reconcile(c->multi, &c->own.set, 1u << c->own.replica | 1u << c->peer, key, on_repaired, c);
+    if (c->own.set.registers) agreed_renew(c->gate, c->own.set.table, key, on_renewed, c);
+    else multi_reconcile(c->multi, &c->own.set, 1u << c->own.replica | 1u << c->peer, key, on_repaired, c);
 }
 
 static bool compare_keys(struct multi_compare *c)
@@ -207,7 +216,9 @@ static void ask(struct multi_compare *c)
         s->all = c;
         *r = multi_set_request(&c->own.set, i == 0 ? c->own.replica : c->peer, REQUEST_READ,
                                keys ? KV_MERGE_PAGE : KV_MERGE_SUMS, on_answer);
-        if (keys) kv_build_merge_page(&r->body, c->from, c->end, KV_PAGE_ALL, PAGE_KEYS);
+        if (keys)
+            kv_build_merge_page(&r->body, c->from, c->end, c->own.set.registers ? KV_PAGE_REGISTERS : KV_PAGE_ALL,
+                                PAGE_KEYS);
         else kv_build_merge_sums(&r->body, (uint8_t)c->level, c->node[c->level]);
         c->running++;
         gate_submit(c->gate, r);

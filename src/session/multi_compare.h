@@ -3,7 +3,8 @@
  *
  * Purpose:   hints are gone with the node that had them. So each node compares each of its replicas with another one of its set, in turn: sums of
  *            all keys (a Merkle tree that each replica keeps as it writes: model/kv_merge.h), and below those that differ sums of
- *            fewer, down to the keys. Keys that differ are reconciled between the two at once (multi.h).
+ *            fewer, down to the keys. Keys that differ are reconciled between the two at once (multi.h);
+ *            registers that differ are agreed on anew (agreed.h).
  * Joining:   a replica that was lost and began anew, empty, counts for no quorum alone until it has what each of the others had
  *            (catalog_joins). Its node tells the catalog when that is so.
  * Cost:      where all is equal one question to each of the two; for a key that differs five.

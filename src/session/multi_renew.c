@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "model/catalog.h"
 #include "model/kv_build.h"
+#include "session/agreed.h"
 #include "session/multi_page.h"
 #include "session/multi_set.h"
 
@@ -18,12 +19,6 @@
 #define PAUSE_NS  (200 * NS_PER_MS)
 
 enum step { RESTING, LISTING, RENEWING, TELLING };
-
-struct renewal {
-    struct multi_renew *all;
-    struct request request;
-    bool running;
-};
 
 struct multi_renew {
     struct gate *gate;
@@ -39,7 +34,6 @@ struct multi_renew {
     struct request request;  /* LISTING, TELLING */
     struct buf listed;
     struct page page;
-    struct renewal renewals[RENEW_MAX];
     unsigned running; /* requests */
 };
 
@@ -90,32 +84,22 @@ static void tell(struct multi_renew *n)
     multi_submit_filled(n->gate, &n->own, n->epoch, &n->request, on_told);
 }
 
-static void on_renewed(struct request *r);
+static void on_renewed(void *ctx, const struct request *r);
 
 /* Has as many registers renewed as there is room for. */
 static void renew(struct multi_renew *n)
 {
-    for (unsigned i = 0; i < RENEW_MAX && n->page.row.at != PAGE_END; i++) {
-        struct renewal *one = &n->renewals[i];
-        if (one->running) continue;
-        *one = (struct renewal){.all = n, .running = true};
-        one->request = (struct request){
-            .kind = REQUEST_WRITE, .table = n->own.set.table, .opcode = KV_REGISTER, .done = on_renewed};
-        kv_build_key_rest(&one->request.body, n->page.row.key, (struct bytes){0});
-        page_step(&n->page);
+    for (; n->running < RENEW_MAX && n->page.row.at != PAGE_END; page_step(&n->page)) {
         n->running++;
-        gate_submit(n->gate, &one->request);
+        agreed_renew(n->gate, n->own.set.table, n->page.row.key, on_renewed, n);
     }
 }
 
-static void on_renewed(struct request *r)
+static void on_renewed(void *ctx, const struct request *r)
 {
-    struct renewal *one = CONTAINER_OF(r, struct renewal, request);
-    struct multi_renew *n = one->all;
-    buf_deinit(&r->body);
-    one->running = false;
+    struct multi_renew *n = ctx;
     n->running--;
-    n->failed = n->failed || r->status != ST_OK || r->result.n != 0; /* that is an error */
+    n->failed = n->failed || !agreed_renewed(r);
     if (n->stopped) return;
     if (!n->failed) renew(n);
     if (n->running != 0) return;

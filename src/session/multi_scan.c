@@ -7,6 +7,8 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv.h"
+#include "model/result.h"
+#include "session/agreed.h"
 #include "session/multi_page.h"
 
 enum { SET_SHIFT = 48, SETS_SHIFT = 55 };
@@ -79,6 +81,19 @@ static void read_key(struct scanning *s, struct bytes key)
     multi_read(s->multi, s->set.table, key, &s->asked.quorum, on_read, d);
 }
 
+static void on_register(void *ctx, const struct request *r)
+{
+    struct scanning *s = ctx;
+    struct reader in = reader_of(r->result);
+    struct result v;
+    if (r->status != ST_OK) error_set(&s->found.err, ST_UNAVAILABLE, "%s", r->err.text);
+    else if (!result_next(&in, &v) || v.tag != 'a')
+        error_set(&s->found.err, ST_UNAVAILABLE, "the keys of a register could not be listed: ask again");
+    while (s->found.err.status == ST_OK && result_next(&in, &v)) buf_put_lp(&s->found.keys, v.bytes);
+    s->reading--;
+    settle(s);
+}
+
 /* Goes through the pages side by side, as far as all of them reach. */
 static void merge_pages(struct scanning *s)
 {
@@ -99,6 +114,11 @@ static void merge_pages(struct scanning *s)
             if (page_compare(&pages[i].row, &least) != 0) continue;
             alike += least.sum != 0 && pages[i].row.sum == least.sum;
             page_step(&pages[i]);
+        }
+        if (s->set.registers) {
+            s->reading++;
+            agreed_list(s->gate, s->set.table, least.key, s->asked.pattern, on_register, s);
+            continue;
         }
         if (!kv_glob(s->asked.pattern, least.key)) continue;
         if (alike == count || MUTATION("scan_trusts_one_replica")) buf_put_lp(&s->found.keys, least.key);
@@ -135,26 +155,34 @@ static void on_page(struct request *r)
 enum status multi_scan(struct gate *g, struct multi *m, const struct multi_scan *scan, struct error *err)
 {
     const struct catalog_table *t = gate_table(g, scan->table);
-    if (t == NULL || !definition_merges(&t->is))
+    if (t == NULL || t->is.by.kind != EVERYWHERE)
         return error_set(err, ST_UNAVAILABLE, "the table has just been dropped, or its replication changed");
+    if (scan->conflicts && definition_agrees(&t->is))
+        return error_set(err, ST_INVALID, "a table with conflicts paxos has no conflicts to list");
     unsigned sets = sets_count(t->is.by), number = (scan->cursor >> SET_SHIFT) % SETS_MAX;
     bool goes_on = scan->cursor >> SETS_SHIFT == sets && number < sets;
     uint64_t from = goes_on ? scan->cursor % PAGE_END : 0;
     const struct multi_set set = multi_set_nth(g, t, goes_on ? number : 0);
     struct quorum_members members;
     multi_set_members(g, &set, &members);
-    enum status st = quorum_check(&scan->quorum, &members, gate_region(g, 0), err);
+    struct multi_scan asked = *scan;
+    if (set.registers && !MUTATION("scan_trusts_one_replica"))
+        asked.quorum = (struct quorum){QUORUM_COUNT, paxos_sizes_of(t->is.quorums, set.replicas).prepare};
+    enum status st = quorum_check(&asked.quorum, &members, gate_region(g, 0), err);
     if (st != ST_OK) return st;
 
     struct scanning *s = mem_zalloc(sizeof *s);
     *s = (struct scanning){
-        .gate = g, .multi = m, .asked = *scan, .set = set, .members = members, .listing = set.replicas};
+        .gate = g, .multi = m, .asked = asked, .set = set, .members = members, .listing = set.replicas};
     s->found = (struct multi_listing){.cursor = cursor_at(&set, from), .started_over = !goes_on};
     for (unsigned i = 0; i < set.replicas; i++) {
         struct request *r = &s->sources[i].request;
         s->sources[i].scanning = s;
         *r = multi_set_request(&set, i, REQUEST_READ, KV_MERGE_PAGE, on_page);
-        kv_build_merge_page(&r->body, from, PAGE_END, scan->conflicts ? KV_PAGE_CONFLICTS : KV_PAGE_SHOWN,
+        kv_build_merge_page(&r->body, from, PAGE_END,
+                            set.registers     ? KV_PAGE_REGISTERS
+                            : scan->conflicts ? KV_PAGE_CONFLICTS
+                                              : KV_PAGE_SHOWN,
                             MIN(MAX(scan->count, 1), MULTI_SCAN_KEYS));
         gate_submit(g, r);
     }

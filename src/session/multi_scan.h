@@ -1,8 +1,9 @@
-/* multi_scan.h - lists the keys of a multi table that merges, a page at a time.
+/* multi_scan.h - lists the keys of a multi table, a page at a time.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a key is listed if a read at the same level would find it. The replicas of one set are asked for their keys and sums;
  *            a key that those of the quorum do not all have alike is read (multi.h), which also repairs it.
+ *            With conflicts paxos a prepare quorum names the registers, and each is read for its keys (agreed.h).
  * Cursor:    0 to begin; else the table's number of sets << 55 | set << 48 | hash48. With a cursor from before a repartition the scan
  *            starts over, so no key is missed.
  * Bounds:    a page looks at up to MULTI_SCAN_KEYS keys of each replica.
@@ -23,7 +24,7 @@ struct multi_listing {
 
 struct multi_scan {
     uint32_t table;
-    struct quorum quorum;
+    struct quorum quorum; /* ignored with conflicts paxos */
     uint64_t cursor, count;
     bool conflicts;       /* only keys of which a replica has siblings or losers, deleted ones too */
     struct bytes pattern; /* has to stay until done */

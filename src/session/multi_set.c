@@ -8,7 +8,8 @@ struct multi_set multi_set_nth(struct gate *g, const struct catalog_table *t, un
 {
     ASSERT(t->is.by.kind == EVERYWHERE);
     ASSERT(number < sets_count(t->is.by));
-    return (struct multi_set){gate_epoch(g), t->id, t->rows, t->is.by, number, sets_replicas(t->is.by)};
+    return (struct multi_set){
+        gate_epoch(g), t->id, t->rows, t->is.by, number, sets_replicas(t->is.by), definition_agrees(&t->is)};
 }
 
 struct multi_set multi_set_of_key(struct gate *g, const struct catalog_table *t, struct bytes key)

@@ -21,6 +21,7 @@ struct multi_set {
     uint32_t table, rows;
     struct partitioner by;
     unsigned number, replicas;
+    bool registers; /* conflicts paxos */
 };
 
 struct multi_set multi_set_nth(struct gate *g, const struct catalog_table *t, unsigned number);

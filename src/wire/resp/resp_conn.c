@@ -839,6 +839,7 @@ static bool execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (command->scope == SCOPE_SLOT)
         return execute_slot(c, command, argv, argc, &at); /* building it says what is wrong */
     if (!resp_conn_quiet(c)) return false;
+    if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
     if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
     else resp_job_fanout(c, command, argv, argc);
     return true;
