@@ -244,10 +244,10 @@ void ahead_opened(struct replica *r)
 }
 
 /* until: the last timestamp of what was lost; 0: not known. */
-static void tell_lost(struct replica *r, uint64_t from, uint64_t to, bool exact, hlc_t until)
+static void tell_lost(struct replica *r, uint64_t term, uint64_t from, uint64_t to, bool exact, hlc_t until)
 {
     struct catalog_loss l = {.partition_id = r->partition_id,
-                             .term = r->log_end_term,
+                             .term = term,
                              .from = from,
                              .to = to,
                              .at_ms = env_wall_ms(r->host->env),
@@ -272,14 +272,17 @@ void ahead_replaced(struct replica *r, uint64_t from)
     raft_view(r->raft, &view);
     if (r->log_end < from || view.config->acks != RAFT_ACKS_LEADER) return;
     bool promised = r->promised_term == r->log_end_term; /* else another led, and this is what he may have promised */
-    tell_lost(r, from, promised ? r->promised : r->log_end, promised && !r->promised_at_most,
+    tell_lost(r, r->log_end_term, from, promised ? r->promised : r->log_end, promised && !r->promised_at_most,
               promised ? r->promised_ts : 0);
+    r->promised = MIN(r->promised, from - 1);
 }
 
 void ahead_discarded(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.config->acks != RAFT_ACKS_LEADER || r->promised_term != r->log_end_term) return;
-    tell_lost(r, view.commit + 1, r->promised, false, r->promised_ts);
+    if (view.config->acks != RAFT_ACKS_LEADER) return;
+    /* Also if entries of a later term follow them: it may have been elected again, and have committed nothing. */
+    tell_lost(r, r->promised_term, view.commit + 1, r->promised, false, r->promised_ts);
+    r->promised = MIN(r->promised, view.commit);
 }
