@@ -175,6 +175,8 @@ static void cut_off(struct rig *g, struct sim_server *one, bool cut)
     }
 }
 
+static void heal(void *world) { net_heal_all(world); }
+
 /* Where replicas agree on each write. What two of three have agreed on only one of them remembers after this. True: it is linearizable. */
 static bool agreed(uint64_t seed)
 {
@@ -200,6 +202,9 @@ static bool agreed(uint64_t seed)
         world_run(g.w, 3 * NS_PER_S);
         cut_off(&g, behind, false);
         cut_off(&g, g.at[i], true); /* nobody is told what it knows any more */
+        /* Nor does anti-entropy reach the one that is behind before the new replica is there. */
+        net_cut_both(behind->machine, g.at[(i + 2) % REPLICAS]->machine);
+        world_at(g.w, world_now_ns(g.w) + 8 * NS_PER_S, heal, g.w);
         replace(&g, "agreed", i);
         world_run(g.w, 2 * NS_PER_S);
     }

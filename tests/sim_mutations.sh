@@ -74,6 +74,9 @@ unassigned_unheard          tables
 sync_set_shrunk_silently    replication
 semi_sync_degrades          replication
 takeover_granted_twice      pairs
+takeover_out_of_sync        survivors
+lease_without_in_sync       survivors
+grant_holder_dropped        survivors
 loss_not_told               async
 promised_before_sync        async
 loss_of_another_time        async
