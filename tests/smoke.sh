@@ -8,7 +8,8 @@ work=$(mktemp -d)
 base=$((20000 + RANDOM % 12000)) # below the ports that the kernel gives to outgoing connections
 pids=() askers=()
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:abort_on_error=1}
-export TSAN_OPTIONS="${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}:suppressions=$(realpath "$(dirname "$0")/tsan.supp")"
+# io_sync=0: else every socket counts as ordering the threads that use it, which hides most races between shards.
+export TSAN_OPTIONS="${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:io_sync=0}:suppressions=$(realpath "$(dirname "$0")/tsan.supp")"
 
 finish() {
     local code=$?
