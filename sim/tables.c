@@ -246,7 +246,7 @@ static void send_command(struct owner *o)
     if (o->state == OWNER_LOOK || o->state == OWNER_DROP) {
         o->command = COMMAND_TABLE;
         if (o->state == OWNER_LOOK || o->epoch == 0) snprintf(line, sizeof line, "TABLE SHOW %s", o->name);
-        else snprintf(line, sizeof line, "TABLE DROP %s IF-EPOCH %" PRIu64, o->name, o->epoch);
+        else snprintf(line, sizeof line, "TABLE DROP %s IF-EPOCH %" PRIu64 " FORCE", o->name, o->epoch);
         if (o->state == OWNER_DROP && o->epoch != 0) o->may_be_gone = true;
         send(o, line);
         return;

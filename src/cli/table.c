@@ -236,40 +236,12 @@ static bool confirmed(const char *name)
     return false;
 }
 
-/* Has no client of a node that answers chosen the table? Else it says so. */
-static bool is_unused(const char *name)
-{
-    char path[200];
-    struct cluster c = {0};
-    uint64_t connections = 0;
-    size_t k;
-    json_t *use;
-    snprintf(path, sizeof path, "/api/tables?name=%s", name);
-    json_t *t = ask("GET", path, NULL);
-    if (t == NULL) return false;
-    uint64_t id = num(t, "id");
-    json_decref(t);
-    if (id == TABLE_DEFAULT) return true; /* refused for a better reason */
-    if (load_cluster(options.address, &c) != EXIT_OK) return false;
-    ask_all(&c, STATUS_PATH);
-    for (size_t i = 0; i < c.count; i++) {
-        json_t *uses = json_object_get(c.nodes[i].status, "tables_in_use");
-        for (k = 0; (use = json_array_get(uses, k)) != NULL; k++)
-            if (num(use, "table") == id) connections += num(use, "connections");
-    }
-    free_cluster(&c);
-    if (connections != 0)
-        cli_error("table '%s' is in use by %" PRIu64 " connection%s: nothing was dropped (--force drops it anyway)",
-                  name, connections, connections == 1 ? "" : "s");
-    return connections == 0;
-}
-
 static int drop(const char *name)
 {
     char path[300];
-    int n = snprintf(path, sizeof path, "/api/tables?name=%s", name);
+    int n = snprintf(path, sizeof path, "/api/tables?name=%s%s", name, options.force ? "&force=yes" : "");
     if (options.if_epoch != 0) snprintf(path + n, sizeof path - (size_t)n, "&if-epoch=%" PRIu64, options.if_epoch);
-    if ((!options.force && !is_unused(name)) || !confirmed(name)) return EXIT_FAILED;
+    if (!confirmed(name)) return EXIT_FAILED;
     json_t *answer = ask("DELETE", path, NULL);
     if (answer == NULL) return EXIT_FAILED;
     printf("table '%s' is dropped; its rows are being removed\n", name);

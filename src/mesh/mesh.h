@@ -60,6 +60,8 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_SWIM,    /* cluster: how the nodes do */
                  MESH_HOW_FAR, /* replica: a follower asks leaders for their commit indexes */
                  MESH_SO_FAR,
+                 MESH_USERS, /* node: how many connections have chosen a table? */
+                 MESH_USERS_REPLY,
                  MESH_KIND_COUNT
 };
 

@@ -64,6 +64,7 @@ struct shard {
     bool reconciled;          /* the replicas here are those that the catalog wants */
     bool freed;               /* … and nothing is left of those that have left their groups */
     uint32_t copying;         /* partitions of the cluster that copy rows, as meta's leader has heard */
+    struct list censuses;     /* node_users.c: questions to all nodes that are under way */
     struct id_queue steer;    /* partitions whose leader here has steps to take */
     struct id_queue transfer; /* partitions led here that another replica should lead as soon as it can */
 };
@@ -125,6 +126,8 @@ void shard_catalog_saved(struct shard *s, void *arg); /* likewise */
 /* A catalog op whose outcome is learned from the catalog. */
 void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns);
 void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitions of the cluster copy rows */
+/* Takes a round to the Redis doors of all shards, and back; ctx is the shard that asks. */
+void shard_go_round(void *ctx, struct resp_round *round);
 void shard_close(struct shard *s);
 void shard_free(struct shard *s);
 struct replica *shard_replica(struct shard *s, uint64_t partition_id);
@@ -142,6 +145,12 @@ void node_stop_joining(struct node *n);
 void node_make_control(struct node *n, struct catalog *first);
 /* Shard 0: tells the catalog, unless it knows. */
 void node_tell_lost(struct node *n, const struct catalog_loss *l);
+
+/* node_users.c */
+void users_count(void *ctx, struct table_users *u); /* table_guard.count_users; ctx is the shard */
+void users_on_question(struct shard *s, const struct mesh_frame *f);
+void users_on_answer(struct shard *s, const struct mesh_frame *f);
+void users_stop(struct shard *s); /* ends all questions; after gate_stop, so that no drop follows from them */
 
 /* node_info.c */
 void node_info(struct shard *s, const char *section, struct buf *out);

@@ -216,10 +216,6 @@ static void fill_meta(struct shard *s, enum report_scope scope, struct node_repo
 static void free_gathering(struct gathering *g)
 {
     for (uint16_t i = 0; i < g->report.shard_count; i++) {
-        uint64_t table;
-        void *count;
-        for (size_t at = 0; map_each(&g->report.shards[i].users, &at, &table, &count);) mem_free(count);
-        map_deinit(&g->report.shards[i].users);
         mem_free(g->report.shards[i].replicas);
         mem_free(g->report.shards[i].stores);
         mem_free(g->report.shards[i].peers);
@@ -262,7 +258,6 @@ static void fill_part(struct shard *s, void *arg)
     if (p->scope != REPORT_HEALTH) {
         fill_stores(s, &p->shard, p->scope == REPORT_EACH_REPLICA ? SIZE_MAX : REPORT_REPLICAS_MAX);
         fill_peers(s, &p->shard);
-        if (s->resp != NULL) resp_door_count_users(s->resp, &p->shard.users);
         fill_load(s, &p->shard);
     }
     node_on_shard(s->node, p->gathering->asker->index, hear_part, p);

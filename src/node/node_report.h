@@ -83,7 +83,6 @@ struct report_shard {
     size_t load_count;
     struct hot_rate *hot[2]; /* reads, writes: of all stores, as each tells them */
     size_t hot_count[2];
-    struct map users; /* resp_door_count_users */
 };
 
 struct node_report {

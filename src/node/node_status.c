@@ -275,23 +275,6 @@ static void put_tables(struct json *j, const struct catalog *c)
     json_end_array(j);
 }
 
-static void put_users(struct json *j, const struct node_report *r)
-{
-    uint64_t table;
-    void *count;
-    json_begin_array(j, "tables_in_use");
-    for (uint16_t i = 0; i < r->shard_count; i++) {
-        for (size_t at = 0; map_each(&r->shards[i].users, &at, &table, &count);) {
-            json_begin_object(j, NULL);
-            json_put_u64(j, "table", table);
-            json_put_u64(j, "shard", i);
-            json_put_u64(j, "connections", *(const uint64_t *)count);
-            json_end_object(j);
-        }
-    }
-    json_end_array(j);
-}
-
 static void put_followers(struct json *j, const struct report_replica *p)
 {
     json_begin_array(j, "followers");
@@ -303,9 +286,11 @@ static void put_followers(struct json *j, const struct report_replica *p)
         json_put_u64(j, "store", store_addr_store(f->store));
         json_put_text(j, "role", roles_text(f->roles));
         json_put_bool(j, "in_sync", !(f->roles & RAFT_BEHIND));
-        if (f->known) {
+        if (f->known && f->match != 0) { /* 0: it has not answered this leader, so its log is unknown */
             json_put_u64(j, "match", f->match);
             json_put_u64(j, "lag", p->last_index > f->match ? p->last_index - f->match : 0);
+        }
+        if (f->known) {
             json_put_u64(j, "active_ms", f->active_ns / NS_PER_MS);
             json_put_bool(j, "snapshotting", f->snapshotting);
             json_put_bool(j, "paused", f->paused);
@@ -481,7 +466,6 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     put_nodes(&j, s, r);
     put_losses(&j, s->catalog);
     put_tables(&j, s->catalog);
-    put_users(&j, r);
     put_partitions(&j, s, &leaders);
     leaders_deinit(&leaders);
     put_replicas(&j, s, r);

@@ -5,7 +5,7 @@
  * POST   /api/tables            {"name": NAME, OPTION: VALUE …}   makes one. A range table may have "split-at": [KEY, …], or
  *                               "partitions": N and "sample": [KEY, …]
  * PATCH  /api/tables            {"name": NAME, "if-epoch": N, OPTION: VALUE …}   alters one
- * DELETE /api/tables?name=NAME[&if-epoch=N]
+ * DELETE /api/tables?name=NAME[&if-epoch=N][&force=yes]
  * POST   /api/repartition       as POST /api/tables: changes how a table that is there is partitioned, while it is used
  * DELETE /api/repartition?name=NAME   gives that up
  * GET    /api/tenants?name=NAME {"tenants": [{"tenant", "partitions"} …]}: those of a directory table that have partitions of their
@@ -313,13 +313,17 @@ static void named(struct shard *s, struct http_exchange *x, const struct http_re
 {
     struct table_change c = {.verb = (uint8_t)verb};
     struct error err = {0};
-    char name[TABLE_NAME_MAX + 2], epoch[32];
+    char name[TABLE_NAME_MAX + 2], epoch[32], force[8];
     definition_init(&c.definition);
+    if (!http_query(r->query, "force", force, sizeof force)) snprintf(force, sizeof force, "no");
+    bool forced = strcmp(force, "yes") == 0;
+    if (verb == TABLE_DROP && !forced) c.guard = (struct table_guard){.count_users = users_count, .ctx = s};
     bool guarded = http_query(r->query, "if-epoch", epoch, sizeof epoch);
     if (!http_query(r->query, "name", name, sizeof name)) answer_error(x, 400, "say which table: ?name=NAME");
     else if (definition_name(&c.definition, bytes_str(name), &err) != ST_OK) answer_error(x, 400, err.text);
     else if (guarded && (!parse_number(epoch, &c.if_epoch) || c.if_epoch == 0))
         answer_error(x, 400, "if-epoch has to be the epoch that the table was seen at");
+    else if (!forced && strcmp(force, "no") != 0) answer_error(x, 400, "force is yes or no");
     else submit(s, x, &c, false);
 }
 

@@ -40,6 +40,10 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         node_on_join(s, f);
     } else if (f->kind == MESH_WHO) {
         if (s->index == 0 && f->conn != NULL) node_on_who(s, f);
+    } else if (f->kind == MESH_USERS) {
+        users_on_question(s, f);
+    } else if (f->kind == MESH_USERS_REPLY) {
+        users_on_answer(s, f);
     } else if (f->endpoint == MESH_NODE) {
         if (s->index == 0 && s->node->control != NULL) control_deliver(s->node->control, f);
     } else if (f->endpoint >= MESH_SHARD) {
@@ -104,7 +108,7 @@ static void round_here(struct shard *s, void *arg)
     else node_on_shard(s->node, t->asker, round_back, t);
 }
 
-static void go_round(void *ctx, struct resp_round *round)
+void shard_go_round(void *ctx, struct resp_round *round)
 {
     struct shard *s = ctx;
     struct round_trip t = {round, s->index};
@@ -1011,7 +1015,8 @@ void shard_open_doors(struct shard *s)
     resp.client_id_first = s->index + 1u;
     resp.client_id_step = n->shard_count;
     resp.left = resp_left;
-    resp.go_round = go_round;
+    resp.go_round = shard_go_round;
+    resp.count_users = users_count;
     resp.ctx = s;
     resp_door_config_value_max(&resp, n->options.value_bytes_max);
     s->resp = resp_door_new(&resp);
@@ -1030,6 +1035,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     *s = (struct shard){.node = n, .index = index, .loop = loop, .options = n->options};
     copy_identity(s);
     s->stats = mem_zalloc(n->shard_count * sizeof *s->stats);
+    list_init(&s->censuses);
     clock_guard_init(&s->clock, n->env, n->options.limits.clock_probation_ns);
     struct mesh_options mesh = {.loop = loop,
                                 .shard = index,
@@ -1096,6 +1102,7 @@ void shard_close(struct shard *s)
     s->opened = false; /* a catalog that is still on its way here opens no replicas */
     for (size_t i = 0; i < s->host_count; i++) host_stop(s->hosts[i]);
     gate_stop(s->gate);
+    users_stop(s);
 }
 
 void shard_free(struct shard *s)

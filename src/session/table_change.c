@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * propose ──► CREATE: ask the new partitions of which no leader is known yet, one after another ──► done
- *        └──► else:   ask the catalog, once this node has it as of the change ──► done */
+ *        └──► else:   ask the catalog, once this node has it as of the change ──► done
+ *
+ * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. */
 #include "session/table_change.h"
 
 #include "base/mutation.h"
@@ -24,12 +26,44 @@ static void end(struct table_change *t)
     t->done(t);
 }
 
+static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || t->guard.count_users != NULL; }
+
+static void counted(struct table_users *u)
+{
+    struct table_change *t = CONTAINER_OF(u, struct table_change, users);
+    uint64_t others = u->count - (u->count != 0 && t->guard.own_table == u->table);
+    if (others != 0) {
+        t->status = error_set(
+            &t->err, ST_DENIED,
+            "table '%s' is in use by %llu connection%s: nothing was dropped (the option 'force' drops it anyway)",
+            t->definition.name, (unsigned long long)others, others == 1 ? "" : "s");
+        end(t);
+        return;
+    }
+    t->guard.count_users = NULL;
+    buf_deinit(&t->request.body);
+    table_change_submit(t->gate, t);
+}
+
+/* This node knows what the catalog has answered, unless t->status says otherwise. */
+static void caught_up(struct table_change *t)
+{
+    if (t->status != ST_OK || t->guard.count_users == NULL) {
+        end(t);
+        return;
+    }
+    const struct catalog_table *table = gate_table_named(t->gate, bytes_str(t->definition.name));
+    t->users = (struct table_users){.table = table != NULL ? table->id : 0, .done = counted};
+    if (table == NULL || table->id == TABLE_DEFAULT) counted(&t->users); /* the catalog has a better reason */
+    else t->guard.count_users(t->guard.ctx, &t->users);
+}
+
 /* A change is made: whether it can be used already is not its outcome. */
 static void settled(struct request *r)
 {
     struct table_change *t = CONTAINER_OF(r, struct table_change, request);
-    if (t->verb == TABLE_LOOK && r->status != ST_OK) t->status = error_set(&t->err, r->status, "%s", r->err.text);
-    end(t);
+    if (looks(t) && r->status != ST_OK) t->status = error_set(&t->err, r->status, "%s", r->err.text);
+    caught_up(t);
 }
 
 static void wait_for_epoch(struct table_change *t, uint64_t epoch)
@@ -111,10 +145,9 @@ static void proposed(struct request *r)
     if (r->status != ST_OK) error_set(&t->err, r->status, "%s", r->err.text);
     else if (!result_next(&in, &result)) t->status = error_set(&t->err, ST_CORRUPT, "the catalog answered nothing");
     else if (result.tag == 'e') t->status = refusal(t, result.bytes);
-    bool known = t->verb == TABLE_LOOK &&
-                 (gate_epoch(t->gate) >= (uint64_t)result.number || MUTATION("table_by_old_map"));
+    bool known = looks(t) && (gate_epoch(t->gate) >= (uint64_t)result.number || MUTATION("table_by_old_map"));
     if (t->status != ST_OK || known) {
-        end(t);
+        caught_up(t);
     } else if (t->verb == TABLE_CREATE) {
         t->id = (uint32_t)result.number;
         ask_partition(t);
@@ -126,10 +159,11 @@ static void proposed(struct request *r)
 void table_change_submit(struct gate *g, struct table_change *t)
 {
     struct bytes name = bytes_str(t->definition.name);
+    ASSERT(t->guard.count_users == NULL || t->verb == TABLE_DROP);
     t->gate = g;
     t->partition = 0;
     t->request = (struct request){.kind = REQUEST_WRITE, .table = TABLE_CATALOG};
-    switch (t->verb) {
+    switch (looks(t) ? TABLE_LOOK : t->verb) {
     case TABLE_CREATE:
         t->request.opcode = CATALOG_TABLE_CREATE;
         catalog_op_table_create(&t->request.body, &t->definition, t->borders.at, t->borders.count);

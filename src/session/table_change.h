@@ -26,6 +26,21 @@ enum table_verb {
     TABLE_LOOK, /* changes nothing: when it is done, this node knows all changes of tables that were made before it began */
 };
 
+/* A question to all nodes: how many connections have chosen the table? */
+struct table_users {
+    uint32_t table;
+    uint64_t count; /* set before done; nodes that do not answer count for none */
+    void (*done)(struct table_users *u);
+};
+
+/* A drop is refused while other connections have chosen the table. This guards against mistakes and is no lock: a connection that
+ * chooses the table a moment later finds it dropped. */
+struct table_guard {
+    void (*count_users)(void *ctx, struct table_users *u); /* NULL: the drop is forced */
+    void *ctx;
+    uint32_t own_table; /* chosen by the connection that asks, which does not count; 0: none */
+};
+
 struct table_change {
     /* set by the caller */
     uint8_t verb;
@@ -36,6 +51,7 @@ struct table_change {
     uint32_t tenant_count;
     char on[TENANT_ON_MAX + 1]; /* ASSIGN: where (catalog_op_assign) */
     uint64_t if_epoch;          /* all but CREATE: only if the table is at this epoch still; 0: whatever it is */
+    struct table_guard guard;   /* DROP */
     void (*done)(struct table_change *t);
 
     /* set before done */
@@ -46,6 +62,7 @@ struct table_change {
     /* its own */
     struct gate *gate;
     struct request request;
+    struct table_users users;
     uint32_t partition; /* CREATE: how many have answered */
 };
 

@@ -185,7 +185,7 @@ static const char *const table_help[] = {
     "    Let them share partitions again.",
     "TENANTS <name>",
     "    Return the tenants that have partitions of their own, and how many.",
-    "DROP <name>",
+    "DROP <name> [FORCE]",
     "    Drop a table and all that is in it.",
     "USE <name>",
     "    Work on this table from now on.",

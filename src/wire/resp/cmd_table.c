@@ -244,7 +244,16 @@ void cmd_table_create(struct resp_conn *c, const struct bytes *argv, size_t argc
 }
 
 void cmd_table_alter(struct resp_conn *c, const struct bytes *argv, size_t argc) { change(c, argv, argc, TABLE_ALTER); }
-void cmd_table_drop(struct resp_conn *c, const struct bytes *argv, size_t argc) { change(c, argv, argc, TABLE_DROP); }
+
+/* name [IF-EPOCH n] [FORCE] */
+void cmd_table_drop(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    const struct resp_door_config *door = &c->door->config;
+    struct table_job j = {0};
+    if (argc > 3 && bytes_equal_nocase(argv[argc - 1], "force")) argc--;
+    else j.change.guard = (struct table_guard){door->count_users, door->ctx, c->table};
+    if (read_arguments(c, argv, argc, TABLE_DROP, &j.change)) begin(c, &j, TABLE_DROP, changed);
+}
 
 void cmd_table_repartition(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

@@ -164,14 +164,12 @@ void resp_door_clear_scratch(struct resp_door *d)
 
 size_t resp_door_clients(const struct resp_door *d) { return d->conn_count; }
 
-void resp_door_count_users(const struct resp_door *d, struct map *out)
+size_t resp_door_users(const struct resp_door *d, uint32_t table)
 {
-    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
-        uint32_t table = CONTAINER_OF(k, struct resp_conn, link)->table;
-        uint64_t *count = map_get(out, table);
-        if (count == NULL) map_set(out, table, count = mem_zalloc(sizeof *count));
-        ++*count;
-    }
+    size_t n = 0;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k))
+        n += CONTAINER_OF(k, struct resp_conn, link)->table == table;
+    return n;
 }
 
 size_t resp_door_busy(const struct resp_door *d)

@@ -13,6 +13,7 @@
 
 struct resp_conn;
 struct resp_door;
+struct table_users;
 
 /* A question that goes round all doors of the node, one after another, and comes back. */
 struct resp_round {
@@ -46,6 +47,8 @@ struct resp_door_config {
     uint64_t client_id_first, client_id_step;
     /* Takes a round to all doors of the node, the one that asks included, then back. NULL: this is the only door. */
     void (*go_round)(void *ctx, struct resp_round *r);
+    /* Asks all nodes before a table is dropped (session/table_change.h). NULL: nobody is asked. */
+    void (*count_users)(void *ctx, struct table_users *u);
     /* Called when a connection is gone, after the door has closed it. May be NULL. */
     void (*left)(void *ctx);
     void *ctx;
@@ -76,8 +79,7 @@ void resp_door_tick(struct resp_door *d);
 /* Changes what may be changed while it runs. Connections that are open, and values that are stored, stay. */
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects);
 size_t resp_door_clients(const struct resp_door *d);
-/* Counts the connections that have chosen each table: table id → uint64_t, which the caller frees. */
-void resp_door_count_users(const struct resp_door *d, struct map *out);
+size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */
 void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out);
 
