@@ -1,5 +1,7 @@
 /* cutover_test.c - a repartition pauses clients for 100 ms at most: also if a node stalls, it is cancelled, or the network is slow.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
 #include "sim/net.h"
 #include "sim/propose_test_util.h"
 #include "sim/rig_test_util.h"
@@ -122,9 +124,11 @@ static void test_too_slow_waits_for_a_higher_limit(void **state)
     net_options(b.g.w)->latency_ns = 15 * NS_PER_MS;
     run_until(&b, says_why);
     assert_false(was_closed(&b));
-    b.driver->node->shards[0].options.repartition_pause_ns = NS_PER_S;
+    uint64_t advised_ns = strtoull(strrchr(successor(&b)->refused, ' '), NULL, 10) * NS_PER_MS;
+    assert_in_range(advised_ns, 2 * PAUSE_NS, NS_PER_S);
+    b.driver->node->shards[0].options.repartition_pause_ns = advised_ns;
     run_until(&b, is_done);
-    assert_true(end(&b, NS_PER_S));
+    assert_true(end(&b, advised_ns));
 }
 
 int main(void)

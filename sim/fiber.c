@@ -31,7 +31,7 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-#define STACK_BYTES ((size_t)512 * 1024)
+#define STACK_BYTES ((size_t)1024 * 1024)
 #define GUARD_BYTES ((size_t)4096)
 
 /* Saves the registers that a call must keep (System V x86-64 ABI) on the stack, leaves its pointer in *save, and goes

@@ -28,7 +28,7 @@ static bool reached(struct rig *g, enum step step)
         bool has_all = left != NULL && left->hi.slot == SLOTS;
         merged += has_all;
         durable += has_all && left->split_index == 0 && replica_leads(left);
-        told += left != NULL && left->merge != NULL && left->merge->closed_count != 0;
+        told += left != NULL && left->merge != NULL && left->merge->closed_by.count != 0;
         proposed += left != NULL && left->merge_term != 0;
         marked += right == NULL || right->plan_epoch != 0;
         closing += right == NULL || right->closing || right->into != 0;

@@ -15,7 +15,7 @@
 #include "sim/cluster_internal.h"
 #include "sim/heap.h"
 
-enum { NODES_MAX = RAFT_MEMBERS_MAX, SENT_MAX = 1 << 16 };
+enum { NODES_MAX = RAFT_VOTERS_MAX, SENT_MAX = 1 << 16 };
 
 struct state {
     uint64_t term, vote, commit, log;

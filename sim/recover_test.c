@@ -81,7 +81,7 @@ static void recover_cut_short(struct rig *g)
     if (!sim_recover(g->c, true, &plan, why, sizeof why)) fail_msg("%s", why);
     recover_plan_deinit(&plan);
     world_run(g->w, 2 * NS_PER_S);
-    assert_true(give_ids(g, 9000) >= g->given + RAFT_MEMBERS_MAX);
+    assert_true(give_ids(g, 9000) >= g->given + RAFT_VOTERS_MAX);
     world_run(g->w, 3 * NS_PER_S);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "sim/cluster_internal.h"
+#include "sim/console.h"
 #include "sim/world_internal.h"
 
 #define PARTITIONS_A_TABLE 1000u
@@ -138,6 +139,14 @@ bool sim_scale(uint64_t seed, unsigned nodes, unsigned partitions)
     server_lose(&c->servers[nodes / 2]);
     good = good && run_until_whole(c, 2 + partitions);
     print_cost(c, "a node lost, another one joined", from);
+
+    struct console console;
+    console_init(&console, w, "console", c->addresses[0]);
+    world_run(w, AT_REST_NS);
+    from = cost_of(c);
+    console_ask(&console, "TABLE CREATE rates PARTITIONING single REPLICAS all", 1);
+    good = good && run_until_whole(c, 3 + partitions);
+    print_cost(c, "a table on every node", from);
     mem_free(m);
     world_free(w);
     return good;

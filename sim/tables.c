@@ -589,14 +589,6 @@ static void tenants_as_bytes(const struct catalog *c, struct buf *out)
     }
 }
 
-/* Partitions are split only while all of their copies vote: not those of a table that is on each of eight nodes or more. */
-static bool may_be_split(const struct catalog *c, const struct catalog_tenant *t)
-{
-    struct catalog_partition p;
-    const struct catalog_table *table = catalog_table(c, t->table);
-    return table == NULL || !catalog_partition_of(c, table->rows, &t->lo, &p) || catalog_all_vote(&p);
-}
-
 bool sim_tables_apart(struct sim_cluster *c, FILE *out)
 {
     const struct catalog *newest = cluster_catalog(c);
@@ -604,7 +596,7 @@ bool sim_tables_apart(struct sim_cluster *c, FILE *out)
     bool good = true;
     for (size_t i = 0; newest != NULL && i < newest->tenants->count && good; i++) {
         const struct catalog_tenant *t = &newest->tenants->items[i];
-        good = !t->assigned || catalog_tenant_partitions(newest, t) != 0 || !may_be_split(newest, t);
+        good = !t->assigned || catalog_tenant_partitions(newest, t) != 0;
         if (!good && out != NULL) fprintf(out, "a tenant of table %u shares a partition with others\n", t->table);
     }
     if (newest != NULL) tenants_as_bytes(newest, &wanted);

@@ -387,13 +387,17 @@ static size_t print_health(const struct cluster *c, uint64_t node_id, size_t n)
     return n;
 }
 
-static size_t print_full_tables(const struct cluster *c, size_t n)
+static size_t print_table_problems(const struct cluster *c, size_t n)
 {
     json_t *t;
     size_t i;
     json_array_foreach(json_object_get(c->seen, "tables"), i, t)
     {
         const char *limit = text(t, "full");
+        if (text(t, "waits")[0] != 0) {
+            n = problem(n);
+            printf("table '%s' is being repartitioned: %s\n", text(t, "name"), text(t, "waits"));
+        }
         if (limit[0] == 0) continue;
         n = problem(n);
         printf("table '%s' is full, and refuses writes that add to it: it has reached its %s\n", text(t, "name"),
@@ -425,7 +429,7 @@ static size_t print_losses(const struct cluster *c, size_t n)
 static size_t print_problems(const struct cluster *c)
 {
     json_t *p, *partitions = json_object_get(c->seen, "partitions"), *o;
-    size_t i, k, n = print_losses(c, print_full_tables(c, 0));
+    size_t i, k, n = print_losses(c, print_table_problems(c, 0));
     for (i = 0; i < c->count; i++) {
         const struct asked *a = &c->nodes[i];
         const json_t *health = json_object_get(a->status, "health");

@@ -112,6 +112,7 @@ static void print_table(const json_t *t)
         printf("%-13s %s\n", key, value);
     }
     if (text(t, "refused")[0] != 0) printf("%-13s %s\n", "refused", text(t, "refused"));
+    if (text(t, "waits")[0] != 0) printf("%-13s %s\n", "waits", text(t, "waits"));
 }
 
 static int list(void)

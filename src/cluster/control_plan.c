@@ -220,10 +220,10 @@ static void on_planned(void *ctx, const struct catalog *on, const struct plan_ch
         throttle_charge(&c->throttle, s->throttled_as, s->rest_ns);
         if (s->why >= PLAN_LEAVE && s->why != PLAN_LEAD)
             diag(DIAG_INFO, "plan.change partition=%llu why=\"%s\" from=%llu to=%llu bytes=%llu",
-                 (unsigned long long)s->to.id, plan_why_text(s->why), (unsigned long long)s->from_node,
+                 (unsigned long long)s->to->id, plan_why_text(s->why), (unsigned long long)s->from_node,
                  (unsigned long long)s->to_node, (unsigned long long)s->bytes);
         buf_clear(&c->message);
-        catalog_op_partition(&c->message, s->to.epoch, &s->to);
+        catalog_op_partition(&c->message, s->to->epoch, s->to);
         c->options.propose(c->options.ctx, CATALOG_PARTITION, buf_view(&c->message));
     }
     if (spread) c->spread_ns = now + SPREAD_NS;

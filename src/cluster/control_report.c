@@ -193,20 +193,17 @@ static void look_for_loss(struct control *c, const struct plan_report *known, co
 
 /* What a node leads by its own word. That it leads no more may come later than another's word that he does. A partition that a
  * split has made is heard of before the catalog names it. */
-static void hear_lead(struct control *c, uint64_t node, const struct plan_report *said)
+static void hear_lead(struct control *c, uint64_t node, struct plan_report *said)
 {
     struct plan_report before;
     const struct plan_report *known = leads_get(&c->reports, said->partition_id, &before);
     if (known != NULL && said->term < known->term) return;
     if (said->leader != 0) {
-        struct plan_report leader = {
-            .partition_id = said->partition_id, .term = said->term, .leader = said->leader, .copies = said->copies};
-        struct plan_report now = *said;
-        now.busy = busy_hear(&c->busy, said->partition_id, said->busy);
+        said->busy = busy_hear(&c->busy, said->partition_id, said->busy);
         if (known != NULL) look_for_loss(c, known, said);
         c->plan_wanted |= !leads_same_state(known, said);
-        c->use_changed |= leads_put(&c->reports, &now);
-        leads_put(&c->leaders, &leader);
+        c->use_changed |= leads_put(&c->reports, said);
+        leads_put(&c->leaders, said);
     } else if (known != NULL && store_addr_node(known->leader) == node) {
         leads_lost(&c->reports, said->partition_id);
         leads_lost(&c->leaders, said->partition_id);

@@ -58,7 +58,8 @@ static void settle(struct future *f, const struct catalog_partition *p)
 
 static void take(struct future *f, const struct plan_change *change)
 {
-    struct catalog_partition p = change->to;
+    struct catalog_partition p;
+    catalog_partition_copy(&p, change->to);
     for (size_t i = 0; i < p.count; i++)
         if (p.replicas[i].replica_id == 0) p.replicas[i].replica_id = f->catalog->next_replica++;
     catalog_set_partition(f->catalog, &p);
@@ -112,7 +113,9 @@ void explain_plan(const struct plan_input *in, struct explain *out)
             if (out->more) break;
             out->bytes += steps[i].bytes;
             out->changes[out->count++] = steps[i];
+            steps[i].to = NULL;
         }
+        plan_changes_deinit(steps, n);
     }
     explain_nodes(&then, out->after);
     mem_free(steps);
@@ -122,6 +125,7 @@ void explain_plan(const struct plan_input *in, struct explain *out)
 
 void explain_deinit(struct explain *e)
 {
+    plan_changes_deinit(e->changes, e->count);
     mem_free(e->changes);
     mem_free(e->before);
     mem_free(e->after);

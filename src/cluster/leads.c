@@ -130,10 +130,18 @@ static bool get_more(struct bytes in, struct plan_report *out)
     return !r.failed && raft_config_decode(reader_bytes(&r, reader_left(&r)), &out->config);
 }
 
+static void report_init(struct plan_report *r, uint64_t partition_id)
+{
+    memset(r, 0, offsetof(struct plan_report, config.members));
+    r->partition_id = partition_id;
+}
+
 static void report_of(const struct item *i, struct plan_report *out)
 {
-    *out = (struct plan_report){
-        .partition_id = i->partition_id, .term = i->term, .leader = i->leader, .copies = i->copies};
+    report_init(out, i->partition_id);
+    out->term = i->term;
+    out->leader = i->leader;
+    out->copies = i->copies;
     bool good = get_more(bytes_of(i->more, i->more_n), out);
     ASSERT(good);
 }
@@ -253,7 +261,7 @@ bool leads_next(struct reader *in, struct leads_reading *r, struct plan_report *
 {
     if (r->count == 0) return false;
     r->count--;
-    *out = (struct plan_report){.partition_id = reader_u64(in)};
+    report_init(out, reader_u64(in));
     out->term = reader_u64(in);
     out->leader = reader_u64(in);
     out->copies = reader_u8(in) != 0;

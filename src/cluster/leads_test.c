@@ -16,13 +16,11 @@ static const struct raft_config one = {.epoch = 5, .count = 1, .members = {{7, 3
 
 static bool put(struct leads *l, uint64_t partition, uint64_t term, bool led)
 {
-    struct plan_report r = {.partition_id = partition,
-                            .term = term,
-                            .leader = led ? store_addr(NODE, 0) : 0,
-                            .config = one,
-                            .hi.slot = 100,
-                            .plan_epoch = 7,
-                            .keys = partition};
+    static struct plan_report r = {.hi.slot = 100, .plan_epoch = 7}; /* too large to clear a million times */
+    r.partition_id = r.keys = partition;
+    r.term = term;
+    r.leader = led ? store_addr(NODE, 0) : 0;
+    raft_config_copy(&r.config, &one);
     return leads_put(l, &r);
 }
 

@@ -32,11 +32,12 @@ struct planning {
     size_t target_count;
     double least_size, least_busy;
     struct even_move *moves; /* the best of each node of use.nodes */
-    bool held;               /* all moves rest */
-    bool multi;              /* the table whose partitions are looked at is a multi table */
-    bool set_moves;          /* … and another replica of the same set is moving, missing or out of reach */
-    bool placed;             /* the partition looked at is not to be anywhere: some nodes are barred */
-    bool waits; /* a copy has to come, and can't yet: where it comes counts before anything is evened out */
+    unsigned up_nodes;
+    bool held;      /* all moves rest */
+    bool multi;     /* the table whose partitions are looked at is a multi table */
+    bool set_moves; /* … and another replica of the same set is moving, missing or out of reach */
+    bool placed;    /* the partition looked at is not to be anywhere: some nodes are barred */
+    bool waits;     /* a copy has to come, and can't yet: where it comes counts before anything is evened out */
 };
 
 const char *plan_why_text(enum plan_why why)
@@ -106,7 +107,7 @@ static unsigned replicas_with(const struct catalog *c, const struct catalog_part
     if (p->id == PARTITION_META) return nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1;
     const struct catalog_table *t = catalog_table_of_rows(c, p->table);
     unsigned wanted = t != NULL && t->is.by.kind != EVERYWHERE ? t->is.replicas : 1;
-    return MIN(MIN(wanted, nodes), RAFT_MEMBERS_MAX);
+    return wanted == TABLE_ON_ALL_NODES ? nodes : MIN(wanted, nodes);
 }
 
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p)
@@ -145,8 +146,9 @@ struct step {
     struct plan_change *out;
     const struct plan_report *r;
     struct use_weight w;
-    unsigned wanted; /* copies */
-    bool held;       /* only what has been left behind goes */
+    unsigned wanted;             /* copies */
+    bool held;                   /* only what has been left behind goes */
+    struct catalog_partition to; /* as it should be next */
 };
 
 /* Is nothing left of a copy that is no member any more? A node that is away looks for what it has left when it comes back. */
@@ -159,7 +161,7 @@ static bool is_freed(const struct plan_input *in, const struct catalog_replica *
 /* What is no member any more is freed by its node first. */
 static bool drop_removed(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     size_t kept = 0;
     bool changed = false;
     for (size_t i = 0; i < q->count; i++) {
@@ -171,7 +173,7 @@ static bool drop_removed(struct step *s)
         }
         q->replicas[kept++] = m;
     }
-    q->count = (uint8_t)kept;
+    q->count = (uint16_t)kept;
     s->out->why = PLAN_FORGET;
     return changed;
 }
@@ -204,7 +206,7 @@ static uint8_t next_role(const struct catalog_partition *q)
 
 static void put_replica(struct step *s, struct use_node *n)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     uint16_t store = q->id == PARTITION_META ? 0 : (uint16_t)(q->id % n->stores);
     uint8_t role = next_role(q); /* before the new one counts */
     ASSERT(q->count < RAFT_MEMBERS_MAX);
@@ -271,7 +273,7 @@ static bool will_have_place(const struct planning *p, const struct catalog_parti
 /* Where the partition's next copy goes; NULL: nowhere, or not yet (*out_wait). */
 static struct use_node *next_place(struct step *s, const struct catalog_replica *but, bool *out_wait)
 {
-    const struct catalog_partition *q = &s->out->to;
+    const struct catalog_partition *q = &s->to;
     struct use_node *n = q->count < RAFT_MEMBERS_MAX ? use_best(&s->p->use, q, but, s->w) : NULL;
     if (n == NULL) *out_wait = will_have_place(s->p, q);
     else *out_wait = is_full(s->p, n) || (can_wait(s->p, but) && !admit(s, THROTTLE_MOVE));
@@ -279,12 +281,44 @@ static struct use_node *next_place(struct step *s, const struct catalog_replica 
     return *out_wait ? NULL : n;
 }
 
+static unsigned voters_in_zone(const struct planning *p, const struct catalog_partition *q, uint32_t zone)
+{
+    unsigned voters = 0;
+    for (size_t i = 0; i < q->count; i++) {
+        const struct use_node *n = q->replicas[i].roles == RAFT_VOTER ? holder_of(p, &q->replicas[i]) : NULL;
+        voters += n != NULL && n->zone == zone;
+    }
+    return voters;
+}
+
+/* A learner takes the place of a voter that has gone: one on a live node, in the zone with the fewest voters. */
+static bool promote_learner(struct step *s)
+{
+    struct catalog_partition *q = &s->to;
+    struct catalog_replica *best = NULL;
+    unsigned fewest = UINT32_MAX;
+    if (next_role(q) != RAFT_VOTER) return false;
+    for (size_t i = 0; i < q->count; i++) {
+        const struct use_node *n = holder_of(s->p, &q->replicas[i]);
+        if (q->replicas[i].roles != RAFT_LEARNER || n == NULL || !use_may_get(n)) continue;
+        unsigned voters = voters_in_zone(s->p, q, n->zone);
+        if (voters >= fewest) continue;
+        fewest = voters;
+        best = &q->replicas[i];
+    }
+    if (best == NULL) return false;
+    best->roles = RAFT_VOTER;
+    s->out->to_node = node_of(best);
+    return true;
+}
+
 /* A copy on a node that leaves or is lost goes in one change with the one that takes its place: then a group of three never has two
- * only. Without such a place it stays, as its node may be of use, unless that was removed, or the group has no room for both. */
+ * only. Without such a place it stays, as its node may be of use, unless that was removed, or the group has learners to spare. */
 static bool leave(struct step *s, bool done)
 {
-    struct catalog_partition *q = &s->out->to;
-    bool missing = lasting_members(s->p, q) < s->wanted, no_room = wanted_members(q) == RAFT_MEMBERS_MAX;
+    struct catalog_partition *q = &s->to;
+    bool missing = lasting_members(s->p, q)<s->wanted, spare = wanted_members(q)> TABLE_REPLICAS_MAX &&
+                   !MUTATION("lost_voter_stays");
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
         const struct use_node *n = holder_of(s->p, m);
@@ -293,28 +327,50 @@ static bool leave(struct step *s, bool done)
         bool wait = false;
         if (m->roles == 0 || (!removed && !lost && n->stays)) continue;
         if (done ? s->p->use.leaders_leave && !lost : !removed && !lost) continue; /* leaders first */
-        if (wanted_members(q) == 1) continue; /* the last one: a new copy must exist first */
-        struct use_node *to = missing && !no_room ? next_place(s, m, &wait) : NULL;
-        if (wait || (to == NULL && missing && !removed && !no_room)) continue;
+        if (only_voter(q) == m) continue;                                          /* a new one must exist first */
+        struct use_node *to = missing && !spare ? next_place(s, m, &wait) : NULL;
+        if (wait || (to == NULL && missing && !removed && !spare)) continue;
         s->out->why = lost ? PLAN_LOST_COPY : PLAN_LEAVE;
         use_expect(&s->p->use, q, m, s->w, -1);
         take_replica(s, m);
         if (to != NULL) put_replica(s, to);
+        else promote_learner(s);
         return true;
     }
     return false;
+}
+
+static void place_beside(struct step *s, const struct catalog_partition *base, uint8_t roles)
+{
+    for (size_t i = 0; i < base->count; i++) {
+        struct use_node *n = holder_of(s->p, &base->replicas[i]);
+        if (base->replicas[i].roles == roles && n != NULL) put_replica(s, n);
+    }
+}
+
+/* Voters go where they are best. If more copies are wanted, all other nodes get a learner: there is nothing to choose. */
+static void place_anywhere(struct step *s)
+{
+    struct use *use = &s->p->use;
+    struct use_node *n;
+    while (s->to.count < MIN(s->wanted, TABLE_REPLICAS_MAX) && (n = use_best(use, &s->to, NULL, s->w)) != NULL)
+        put_replica(s, n);
+    for (size_t i = 0; s->wanted > TABLE_REPLICAS_MAX && i < use->count; i++)
+        if (use_may_get(&use->nodes[i]) && !has_node(&s->to, use->nodes[i].id)) put_replica(s, &use->nodes[i]);
 }
 
 /* A new table's partition gets all its copies at once, where nodes are alive: what is acknowledged is on a majority of them
  * from the first write on. Its voters are its first members. */
 static bool place(struct step *s, const struct catalog_partition *base)
 {
-    struct catalog_partition *q = &s->out->to;
-    struct use_node *n;
+    struct catalog_partition *q = &s->to;
     unsigned voters = 0;
-    for (size_t i = 0; base != NULL && i < base->count; i++)
-        if (base->replicas[i].roles != 0 && (n = holder_of(s->p, &base->replicas[i])) != NULL) put_replica(s, n);
-    while (base == NULL && q->count < s->wanted && (n = use_best(&s->p->use, q, NULL, s->w)) != NULL) put_replica(s, n);
+    if (base != NULL) {
+        place_beside(s, base, RAFT_VOTER);
+        place_beside(s, base, RAFT_LEARNER);
+    } else {
+        place_anywhere(s);
+    }
     for (size_t i = 0; i < q->count; i++) voters += q->replicas[i].roles == RAFT_VOTER;
     for (size_t i = 0; i < q->count; i++)
         if (q->replicas[i].roles == RAFT_VOTER) q->replicas[i].initial = (uint8_t)voters;
@@ -332,7 +388,7 @@ static struct catalog_replica *on_node(struct catalog_partition *q, uint64_t nod
 /* Stops wanting a replica on a lost node, so that its group does not wait for it. */
 static bool give_up_lost(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     for (size_t i = 0; i < q->count && wanted_members(q) > 1; i++) {
         if (q->replicas[i].roles == 0 || !is_lost(s->p->in, &q->replicas[i])) continue;
         s->out->why = PLAN_LOST_COPY;
@@ -345,8 +401,9 @@ static bool give_up_lost(struct step *s)
 /* One step of a partition toward where its base is: a copy there, in one change with one that goes; then roles; then who leads. */
 static bool follow(struct step *s, const struct catalog_partition *base)
 {
-    struct catalog_partition *q = &s->out->to, places = *base;
+    struct catalog_partition *q = &s->to, places;
     struct catalog_replica *leaves = NULL, *leads = NULL;
+    catalog_partition_copy(&places, base);
     s->out->why = PLAN_FOLLOW;
     for (size_t i = 0; i < q->count; i++) { /* a lost one goes first */
         struct catalog_replica *m = &q->replicas[i];
@@ -377,24 +434,15 @@ static bool follow(struct step *s, const struct catalog_partition *base)
     return true;
 }
 
-/* A copy that only followed takes the place of a voter that has gone. */
 static bool promote(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
-    if (next_role(q) != RAFT_VOTER) return false;
-    for (size_t i = 0; i < q->count; i++) {
-        if (q->replicas[i].roles != RAFT_LEARNER) continue;
-        q->replicas[i].roles = RAFT_VOTER;
-        s->out->why = PLAN_PROMOTE;
-        s->out->to_node = node_of(&q->replicas[i]);
-        return true;
-    }
-    return false;
+    s->out->why = PLAN_PROMOTE;
+    return promote_learner(s);
 }
 
 static bool add_replica(struct step *s)
 {
-    const struct catalog_partition *q = &s->out->to;
+    const struct catalog_partition *q = &s->to;
     bool wait;
     /* A copy on a node that leaves counts, as it is exchanged (leave); but the last one is not. */
     unsigned has = wanted_members(q) > 1 ? wanted_members(q) : lasting_members(s->p, q);
@@ -409,27 +457,44 @@ static bool add_replica(struct step *s)
  * in a crowd; its node has much. */
 static double burden(const struct step *s, const struct catalog_replica *m)
 {
-    const struct catalog_partition *q = &s->out->to;
+    const struct catalog_partition *q = &s->to;
     const struct use_node *n = holder_of(s->p, m);
     if (n == NULL) return 1e12;
     return (n->health != PLAN_ALIVE ? 1e9 : 0) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) +
            1e4 * use_crowd(&s->p->use, q, m, n->zone) + MIN(use_price(n, s->w, true), 9e3);
 }
 
+/* Of a table that is no longer on all nodes. They go at once, as no majority depends on them. */
+static bool drop_learners(struct step *s)
+{
+    struct catalog_partition *q = &s->to;
+    bool dropped = false;
+    for (size_t i = 0; i < q->count; i++) {
+        if (q->replicas[i].roles != RAFT_LEARNER) continue;
+        take_replica(s, &q->replicas[i]);
+        dropped = true;
+    }
+    return dropped;
+}
+
 static bool remove_surplus(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     struct catalog_replica *worst = NULL;
     if (wanted_members(q) <= MAX(s->wanted, 1)) return false; /* where all nodes leave, none is wanted */
+    s->out->why = PLAN_SURPLUS;
+    if (s->wanted < s->p->up_nodes && drop_learners(s)) return true;
+    const struct catalog_replica *last_voter = only_voter(q);
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
         const struct use_node *n = holder_of(s->p, m);
+        if (m == last_voter) continue;
         if (m->roles == 0 || (m->replica_id == q->preferred && n != NULL && use_may_get(n))) continue;
         if (worst == NULL || burden(s, m) > burden(s, worst)) worst = m;
     }
     if (worst == NULL) return false;
     take_replica(s, worst);
-    s->out->why = PLAN_SURPLUS;
+    promote_learner(s);
     return true;
 }
 
@@ -470,9 +535,9 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
 static bool choose_leader(struct step *s)
 {
     struct choice c;
-    if (!find_leader(s->p, &s->out->to, s->w, &c)) return false;
+    if (!find_leader(s->p, &s->to, s->w, &c)) return false;
     if (can_wait(s->p, c.was) && !admit(s, c.gain > 0 ? THROTTLE_BALANCE : THROTTLE_HANDOVER)) return false;
-    s->out->to.preferred = c.replica_id;
+    s->to.preferred = c.replica_id;
     use_lead(&s->p->use, c.to, s->w, 1);
     if (c.from != NULL) use_lead(&s->p->use, c.from, s->w, -1);
     s->out->why = c.why;
@@ -506,9 +571,10 @@ static bool is_less_crowded(const struct planning *p, const struct catalog_parti
  * gladdest to be rid of it. */
 static bool spread(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     struct catalog_replica *goes = NULL;
     bool wait;
+    if (s->wanted > TABLE_REPLICAS_MAX) return false;                /* it is on all nodes */
     if (lasting_members(s->p, q) != wanted_members(q)) return false; /* replacing the one that leaves may be enough */
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
@@ -529,7 +595,7 @@ static bool spread(struct step *s)
 /* A copy that is not where people want its tenant goes there. */
 static bool go_home(struct step *s)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
         const struct use_node *n = holder_of(s->p, m);
@@ -605,7 +671,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
 
 static bool even_out(struct step *s, const struct even_move *m)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     struct catalog_replica *goes = &q->replicas[m->replica];
     const struct use_node *from = holder_of(s->p, goes);
     if (!use_may_get(m->to) || is_full(s->p, m->to) || !admit(s, THROTTLE_MOVE)) return false;
@@ -641,7 +707,7 @@ static bool is_held(const struct planning *p, const struct catalog_partition *q)
 
 static bool next_step(struct step *s, bool done)
 {
-    struct catalog_partition *q = &s->out->to;
+    struct catalog_partition *q = &s->to;
     if (s->held) return done && drop_removed(s);
     if (s->p->base != NULL) {
         struct catalog_partition base;
@@ -661,8 +727,19 @@ static bool next_step(struct step *s, bool done)
 static void init_step(struct step *s, struct planning *p, const struct catalog_partition *q,
                       const struct plan_report *r, struct use_weight w, unsigned wanted, struct plan_change *out)
 {
-    *out = (struct plan_change){.to = *q};
-    *s = (struct step){p, out, r, w, wanted, is_held(p, q)};
+    *out = (struct plan_change){0};
+    s->p = p;
+    s->out = out;
+    s->r = r;
+    s->w = w;
+    s->wanted = wanted;
+    s->held = is_held(p, q);
+    catalog_partition_copy(&s->to, q);
+}
+
+void plan_changes_deinit(struct plan_change *changes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) mem_free(changes[i].to);
 }
 
 /* The best of those moves that are left, as things stand after the others; NULL: none. */
@@ -696,12 +773,12 @@ static size_t move_evenly(struct planning *p, struct plan_change *out, size_t n,
         struct plan_report report;
         bool twice = false; /* two nodes would give a copy of the same partition */
         if (!catalog_partition(p->in->catalog, m->partition_id, &q)) continue;
-        for (size_t i = 0; i < n; i++) twice = twice || same_keys(p->in->catalog, &out[i].to, &q);
+        for (size_t i = 0; i < n; i++) twice = twice || same_keys(p->in->catalog, out[i].to, &q);
         if (twice) continue;
         init_step(&s, p, &q, leads_get(p->in->reports, q.id, &report), m->w, 0, &out[n]);
         if (!even_out(&s, m)) continue;
         p->use.moving++;
-        n++;
+        out[n++].to = catalog_partition_keep(&s.to);
     }
     return n;
 }
@@ -741,7 +818,7 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
         const struct point at = sets_point(t->is.by, sets_of_slot(t->is.by, q->lo.slot), replica);
         if (!catalog_partition_of(c, q->table, &at, &other) || other.id == q->id) continue;
         for (size_t k = 0; k < n; k++)
-            if (planned[k].to.id == other.id) other = planned[k].to;
+            if (planned[k].to->id == other.id) catalog_partition_copy(&other, planned[k].to);
         p->set_moves = p->set_moves || other.count != 1 || !plan_all_there(p->in, &other) || catalog_joins(c, &other);
         for (size_t i = 0; i < other.count; i++) {
             use_take(&p->use, node_of(&other.replicas[i]));
@@ -755,10 +832,10 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
 size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max)
 {
     const struct catalog *c = in->catalog;
-    struct planning p = {.in = in, .held = moves_held(c)};
+    struct planning p = {.in = in, .up_nodes = up_nodes(c), .held = moves_held(c)};
     struct catalog_partition q, base;
     struct plan_report report;
-    unsigned nodes = up_nodes(c), wanted = 0;
+    unsigned wanted = 0;
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
     size_t n = 0;
@@ -770,7 +847,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
         struct step s;
         if (q.table != table) {
             p.base = plan_base(c, q.table);
-            wanted = replicas_with(c, &q, nodes);
+            wanted = replicas_with(c, &q, p.up_nodes);
             table = q.table;
             t = catalog_table_of_rows(c, q.table);
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
@@ -781,7 +858,8 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
         struct use_weight w = use_weight(&p.use, q.id, r);
         if (q.count == 0) {
             init_step(&s, &p, &q, r, w, wanted, &out[n]);
-            n += place(&s, p.base != NULL && catalog_partition_of(c, p.base->rows, &q.lo, &base) ? &base : NULL);
+            if (place(&s, p.base != NULL && catalog_partition_of(c, p.base->rows, &q.lo, &base) ? &base : NULL))
+                out[n++].to = catalog_partition_keep(&s.to);
             continue;
         }
         if (!use_is_led(in, r) || catalog_members_stay(&q))
@@ -793,13 +871,13 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
         if (!done || p.base != NULL || !rests(&p, &q, wanted, w)) {
             init_step(&s, &p, &q, r, w, wanted, &out[n]);
             if (next_step(&s, done)) {
-                p.use.moving += s.out->to.count > q.count;
-                n++;
+                p.use.moving += s.to.count > q.count;
+                out[n++].to = catalog_partition_keep(&s.to);
                 continue;
             }
         }
         if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
-            q.count < RAFT_MEMBERS_MAX && p.use.moving < PLAN_MOVES_MAX)
+            wanted <= TABLE_REPLICAS_MAX && p.use.moving < PLAN_MOVES_MAX)
             consider(&p, &q, w);
     }
     p.use.taken_count = 0;
@@ -836,7 +914,8 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
 }
 
 #define SPLITS_AT_ONCE 4
-#define PARTITIONS_MAX 4096
+#define PARTITIONS_A_NODE \
+    4096 /* none is split by itself beyond so many for each node: a bound that is too low must not fill the catalog */
 
 static bool inside(const struct catalog_partition *p, const struct point *at)
 {
@@ -873,7 +952,8 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
     struct plan_report report;
     uint32_t table = UINT32_MAX;
     size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
-    max = MIN(max, MIN(room, PARTITIONS_MAX - MIN(catalog_count(c) - of_tenants, PARTITIONS_MAX)));
+    size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
+    max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
     bool may = false;
     for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
         if (p.table != table) may = catalog_may_split(c, catalog_table_of_rows(c, p.table));
@@ -882,7 +962,7 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
         const struct plan_report *r = leads_get(in->reports, p.id, &report);
         struct plan_step step;
         if (p.id == PARTITION_META || p.split.at.slot != 0 || p.merge.with != 0 || !plan_settled(&p, r)) continue;
-        if (!catalog_all_vote(&p)) continue; /* the catalog would refuse it, each time anew */
+        if (!catalog_all_stay(&p)) continue; /* the catalog would refuse it, each time anew */
         /* The report of a moment before the last split counts what has gone since. */
         if (!point_equal(&r->hi, &p.hi) || !should_split(&p, r, bounds, &step)) continue;
         if (n == max && out[n - 1].excess >= step.excess) continue;

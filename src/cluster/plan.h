@@ -18,20 +18,21 @@
 /* What a partition's leader last said. */
 struct plan_report {
     uint64_t partition_id, term;
-    store_addr_t leader;       /* 0: it leads no more, and nobody has said that he does */
-    struct raft_config config; /* in force there, committed */
-    struct point hi;           /* where it ends, durably; in slot 0: a split or merge is on its way to the disk */
-    uint64_t plan_epoch;       /* the newest plan of a split or merge that the group follows */
-    uint64_t keys;             /* some moments ago */
-    uint64_t load;             /* lately, in reads a second (replica/load.h) */
-    struct point cut;          /* that halves the load; in slot 0: none does, or it is not known */
-    struct point middle;       /* that halves the keys of an ordered table; likewise */
-    bool copies;               /* it sends rows to a member */
-    uint64_t bytes;            /* about what a copy takes on disk */
-    uint64_t promised;         /* of an asynchronous table: up to which entry clients were answered, some moments ago */
-    uint64_t began;            /* the last entry before its leader's term */
+    store_addr_t leader; /* 0: it leads no more, and nobody has said that he does */
+    struct point hi;     /* where it ends, durably; in slot 0: a split or merge is on its way to the disk */
+    uint64_t plan_epoch; /* the newest plan of a split or merge that the group follows */
+    uint64_t keys;       /* some moments ago */
+    uint64_t load;       /* lately, in reads a second (replica/load.h) */
+    struct point cut;    /* that halves the load; in slot 0: none does, or it is not known */
+    struct point middle; /* that halves the keys of an ordered table; likewise */
+    bool copies;         /* it sends rows to a member */
+    uint64_t bytes;      /* about what a copy takes on disk */
+    uint64_t promised;   /* of an asynchronous table: up to which entry clients were answered, some moments ago */
+    uint64_t began;      /* the last entry before its leader's term */
     hlc_t promised_ts, began_ts; /* the last timestamps of these; 0: not known */
     uint64_t busy;               /* its leader's time for it: us a second, of the last minute or so */
+    /* In force there, committed. Last, as it is large (raft.h). */
+    struct raft_config config;
 };
 
 enum plan_health {
@@ -70,7 +71,7 @@ enum plan_why {
 const char *plan_why_text(enum plan_why why);
 
 struct plan_change {
-    struct catalog_partition to; /* as it should be next; its epoch is the one expected. New replicas have id 0 */
+    struct catalog_partition *to; /* as it should be next; its epoch is the one expected. New replicas have id 0 */
     enum plan_why why;
     uint64_t from_node, to_node;     /* of the copy, or of the leader; 0: none */
     uint64_t bytes;                  /* to be copied, about */
@@ -83,7 +84,9 @@ struct plan_change {
 #define PLAN_ARRIVALS_MAX   8  /* copies that a node gets at a time … */
 #define PLAN_LARGE_ARRIVALS 2  /* … and if they are large */
 #define PLAN_ARRIVAL_BYTES  (64u << 20)
+/* Returns how many changes it has written; release them with plan_changes_deinit. */
 size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max);
+void plan_changes_deinit(struct plan_change *changes, size_t count);
 
 /* What is to be done about the split that the catalog wants of this partition, by what its leader reports? */
 enum plan_split {

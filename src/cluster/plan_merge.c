@@ -37,24 +37,33 @@ static struct catalog_replica *copy_elsewhere(struct catalog_partition *q, struc
     return found;
 }
 
-/* The right one's next step toward the stores of the left one: a copy there, in one change with one that goes. */
+/* The right one's next step toward the stores of the left one: a copy there, in one change with one that goes. Where the left one
+ * has learners, each keeps its number of voters: a merge needs copies side by side, whatever their roles. */
 static bool approach(struct catalog_partition *q, struct catalog_partition left)
 {
+    bool all_vote = left.count <= TABLE_REPLICAS_MAX;
     for (size_t i = 0; i < left.count; i++) {
         store_addr_t store = left.replicas[i].store;
         struct catalog_replica *there = copy_on(q, store);
-        if (there != NULL && there->roles == RAFT_VOTER) continue;
+        if (there != NULL && (there->roles == RAFT_VOTER || !all_vote)) continue;
         if (there != NULL) {
             there->roles = RAFT_VOTER;
             return true;
         }
         if (q->count == RAFT_MEMBERS_MAX || is_leaving(q, store)) return false;
         struct catalog_replica *leaves = copy_elsewhere(q, &left, store_addr_node(store));
+        uint8_t roles = all_vote ? RAFT_VOTER : leaves != NULL ? leaves->roles : RAFT_LEARNER;
         if (leaves != NULL) leaves->roles = 0;
-        q->replicas[q->count++] = (struct catalog_replica){.store = store, .roles = RAFT_VOTER};
+        q->replicas[q->count++] = (struct catalog_replica){.store = store, .roles = roles};
         return true;
     }
     struct catalog_replica *leaves = copy_elsewhere(q, &left, 0);
+    for (size_t i = 0; leaves != NULL && leaves->roles == RAFT_VOTER && i < left.count; i++) {
+        struct catalog_replica *heir = copy_on(q, left.replicas[i].store);
+        if (heir == NULL || heir->roles != RAFT_LEARNER) continue;
+        heir->roles = RAFT_VOTER;
+        break;
+    }
     if (leaves != NULL) leaves->roles = 0;
     return leaves != NULL;
 }
@@ -73,7 +82,7 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
         out->right = right;
         bool stuck = !plan_settled(&right, of_right) && plan_wants_lost(in, &right); /* plan_next has to repair it */
         if (!there || stuck) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
-        else if (!catalog_all_vote(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
+        else if (!catalog_all_stay(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
                  !plan_settled(&right, of_right))
             return false; /* plan_next sees to that, and groups to the rest */
         else if (catalog_side_by_side(p, &right)) out->step = MERGE_BEGIN;
@@ -93,7 +102,7 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
 
 static bool is_quiet(const struct catalog_partition *p, const struct plan_report *r)
 {
-    return p->split.at.slot == 0 && p->merge.with == 0 && !p->held && catalog_all_vote(p) && plan_settled(p, r) &&
+    return p->split.at.slot == 0 && p->merge.with == 0 && !p->held && catalog_all_stay(p) && plan_settled(p, r) &&
            r->leader != 0 && point_equal(&r->hi, &p->hi);
 }
 
@@ -123,7 +132,7 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
                                      *b = leads_get(in->reports, next.id, &reports[1]);
             if (next.by_hand || !is_quiet(&p, a) || !is_quiet(&next, b) || !is_small(a, b, split) ||
                 catalog_tenant_border(c, table, &next.lo)) {
-                p = next;
+                catalog_partition_copy(&p, &next);
                 continue;
             }
             out[n++] = (struct plan_pair){p.id, next.id, p.epoch};

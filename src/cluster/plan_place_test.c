@@ -21,8 +21,10 @@ struct bed {
     struct catalog_partition partitions[PARTITIONS]; /* the catalog gets them with the next plan */
     struct map reports;
     struct leads heard;
-    uint64_t dead;    /* node */
-    uint64_t replica; /* the last one made */
+    uint64_t dead;                          /* node */
+    uint64_t replica;                       /* the last one made */
+    struct plan_change planned[PARTITIONS]; /* owns the last plan */
+    size_t planned_count;
 };
 
 static enum plan_health health(void *ctx, uint64_t node_id)
@@ -52,6 +54,7 @@ static void bed_deinit(struct bed *b)
     void *value;
     for (size_t i = 0; map_each(&b->reports, &i, &id, &value);) mem_free(value);
     map_deinit(&b->reports);
+    plan_changes_deinit(b->planned, b->planned_count);
     leads_deinit(&b->heard);
     catalog_unref(b->catalog);
 }
@@ -61,7 +64,10 @@ static size_t plan(struct bed *b, struct plan_change *out)
     struct plan_input in = {b->catalog, &b->heard, health, b};
     hear_all(&b->heard, &b->reports);
     put_partitions(b->catalog, b->partitions, PARTITIONS);
-    return plan_next(&in, out, PARTITIONS);
+    plan_changes_deinit(b->planned, b->planned_count);
+    b->planned_count = plan_next(&in, b->planned, PARTITIONS);
+    memcpy(out, b->planned, sizeof b->planned);
+    return b->planned_count;
 }
 
 /* Does what is planned, as if each partition had it at once, until nothing is left. */
@@ -73,10 +79,10 @@ static void settle(struct bed *b)
         if (n == 0) return;
         assert_true(rounds < 100);
         for (size_t i = 0; i < n; i++) {
-            struct catalog_partition *p = &b->partitions[next[i].to.id - 10];
+            struct catalog_partition *p = &b->partitions[next[i].to->id - 10];
             struct plan_report *r = map_get(&b->reports, p->id);
             if (r == NULL) map_set(&b->reports, p->id, r = mem_zalloc(sizeof *r));
-            *p = next[i].to;
+            catalog_partition_copy(p, next[i].to);
             for (size_t k = 0; k < p->count; k++)
                 if (p->replicas[k].replica_id == 0) p->replicas[k].replica_id = ++b->replica;
             r->partition_id = p->id;
@@ -99,11 +105,11 @@ static void test_new_partitions_get_all_copies_at_once(void **state)
     b.dead = 2;
     assert_int_equal(plan(&b, next), PARTITIONS);
     for (size_t i = 0; i < PARTITIONS; i++) {
-        assert_int_equal(next[i].to.count, 3);
+        assert_int_equal(next[i].to->count, 3);
         for (size_t k = 0; k < 3; k++) {
-            on_node[store_addr_node(next[i].to.replicas[k].store)]++;
-            assert_int_equal(next[i].to.replicas[k].roles, RAFT_VOTER);
-            assert_int_equal(next[i].to.replicas[k].initial, 3);
+            on_node[store_addr_node(next[i].to->replicas[k].store)]++;
+            assert_int_equal(next[i].to->replicas[k].roles, RAFT_VOTER);
+            assert_int_equal(next[i].to->replicas[k].initial, 3);
         }
     }
     assert_int_equal(on_node[2], 0);
@@ -127,6 +133,7 @@ static size_t throttled_moves(struct bed *b, struct throttle *t, uint64_t now_s,
     for (size_t i = 0, n = plan_next(&in, next, PARTITIONS); i < n; i++) {
         throttle_charge(t, next[i].throttled_as, next[i].rest_ns);
         moves += next[i].why == PLAN_LEAVE;
+        plan_changes_deinit(&next[i], 1);
     }
     return moves;
 }
@@ -192,22 +199,23 @@ static void test_copies_on_all_nodes(void **state)
     bed_deinit(&b);
 }
 
-/* A group has room for so many members: then one goes before another comes, and use moves none. */
-static void test_full_groups(void **state)
+/* As many nodes as there can be. All voters of a partition are removed at once, and learners take their places. */
+static void test_largest_cluster(void **state)
 {
     struct bed b;
-    bed_init(&b, RAFT_MEMBERS_MAX + 4, TABLE_ON_ALL_NODES);
-    b.catalog->node_count = RAFT_MEMBERS_MAX;
+    bed_init(&b, CATALOG_NODES_MAX, TABLE_ON_ALL_NODES);
+    b.catalog->node_count = CATALOG_NODES_MAX - 2;
     settle(&b);
-    b.catalog->node_count = RAFT_MEMBERS_MAX + 4;
+    b.catalog->node_count = CATALOG_NODES_MAX;
     settle(&b);
-    expect_members(&b, TABLE_REPLICAS_MAX, RAFT_MEMBERS_MAX - TABLE_REPLICAS_MAX);
-    b.catalog->nodes[0].state = NODE_DRAINING;
+    expect_members(&b, TABLE_REPLICAS_MAX, CATALOG_NODES_MAX - TABLE_REPLICAS_MAX);
+    for (size_t k = 0; k < TABLE_REPLICAS_MAX; k++)
+        b.catalog->nodes[store_addr_node(b.partitions[0].replicas[k].store) - 1].state = NODE_REMOVED;
     settle(&b);
-    expect_members(&b, TABLE_REPLICAS_MAX, RAFT_MEMBERS_MAX - TABLE_REPLICAS_MAX);
-    for (size_t i = 0; i < PARTITIONS; i++)
-        for (size_t k = 0; k < b.partitions[i].count; k++)
-            assert_int_not_equal(store_addr_node(b.partitions[i].replicas[k].store), 1);
+    expect_members(&b, TABLE_REPLICAS_MAX, CATALOG_NODES_MAX - 2 * TABLE_REPLICAS_MAX);
+    b.catalog->tables[0].is.replicas = 3;
+    settle(&b);
+    expect_members(&b, 3, 0);
     bed_deinit(&b);
 }
 
@@ -361,11 +369,11 @@ static void test_leader_of_meta(void **state)
                 b.partitions[i].preferred = b.partitions[i].replicas[k].replica_id;
     size_t n = plan(&b, next);
     assert_true(n > 0);
-    for (size_t i = 0; i < n; i++) assert_int_not_equal(next[i].to.id, PARTITION_META);
+    for (size_t i = 0; i < n; i++) assert_int_not_equal(next[i].to->id, PARTITION_META);
     b.catalog->nodes[0].state = NODE_DRAINING;
     n = plan(&b, next);
     assert_true(n > 0);
-    assert_int_equal(next[0].to.id, PARTITION_META);
+    assert_int_equal(next[0].to->id, PARTITION_META);
     assert_int_equal(next[0].why, PLAN_HANDOVER);
     bed_deinit(&b);
 }
@@ -382,7 +390,7 @@ static void test_without_leader(void **state)
     b.catalog->nodes[store_addr_node(b.partitions[0].replicas[0].store) - 1].state = NODE_DRAINING;
     size_t n = plan(&b, next);
     assert_true(n > 0);
-    for (size_t i = 0; i < n; i++) assert_int_not_equal(next[i].to.id, b.partitions[0].id);
+    for (size_t i = 0; i < n; i++) assert_int_not_equal(next[i].to->id, b.partitions[0].id);
     bed_deinit(&b);
 }
 
@@ -590,7 +598,7 @@ static void test_drained(void **state)
     size_t n = plan(&b, next);
     assert_true(n > 0);
     for (size_t i = 0; i < n; i++) {
-        assert_int_equal(next[i].to.count, 3);
+        assert_int_equal(next[i].to->count, 3);
         if (next[i].why == PLAN_HANDOVER) assert_int_equal(next[i].from_node, id);
         else assert_int_equal(next[i].why, PLAN_LEAD);
     }
@@ -613,7 +621,7 @@ int main(void)
         cmocka_unit_test(test_moves_wait_for_requests_and_repairs_do_not),
         cmocka_unit_test(test_tenants_have_their_places),
         cmocka_unit_test(test_copies_on_all_nodes),
-        cmocka_unit_test(test_full_groups),
+        cmocka_unit_test(test_largest_cluster),
         cmocka_unit_test(test_zones_are_introduced),
         cmocka_unit_test(test_leaders_over_zones),
         cmocka_unit_test(test_without_leader),

@@ -109,13 +109,13 @@ static unsigned copies_of(const struct catalog_partition *p)
 
 static void take(struct bed *b, const struct plan_change *s)
 {
-    struct catalog_partition *p = &b->partitions[s->to.id - 10];
-    if (copies_of(&s->to) < MIN(copies_of(p), plan_replicas(b->catalog, p)))
+    struct catalog_partition *p = &b->partitions[s->to->id - 10];
+    if (copies_of(s->to) < MIN(copies_of(p), plan_replicas(b->catalog, p)))
         found(b, "a copy goes before another has come");
-    *p = s->to;
+    catalog_partition_copy(p, s->to);
     for (size_t i = 0; i < p->count; i++)
         if (p->replicas[i].replica_id == 0) p->replicas[i].replica_id = b->catalog->next_replica++;
-    b->changing[s->to.id - 10] = true;
+    b->changing[s->to->id - 10] = true;
     b->moved += s->bytes;
 }
 
@@ -152,6 +152,7 @@ static void settle(struct bed *b)
         struct plan_input in = input(b);
         size_t n = plan_next(&in, steps, STEPS), changing = 0;
         for (size_t i = 0; i < n; i++) take(b, &steps[i]);
+        plan_changes_deinit(steps, n);
         for (size_t i = 0; i < b->partition_count; i++) {
             changing += b->changing[i];
             if (b->changing[i] && rng_chance(&b->rng, 3)) change(b, i);
@@ -346,7 +347,7 @@ static void evolve(struct bed *b)
         struct plan_input in = input(b);
         size_t count = explain_nodes(&in, before);
         b->moved = 0;
-        memcpy(b->before, b->partitions, sizeof b->before);
+        for (size_t k = 0; k < b->partition_count; k++) catalog_partition_copy(&b->before[k], &b->partitions[k]);
         if (!happens(b, e)) continue;
         settle(b);
         check_places(b);

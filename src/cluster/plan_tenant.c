@@ -21,7 +21,7 @@ size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t m
             struct point border;
             if (p.split.at.slot != 0 || p.merge.with != 0 || !catalog_tenant_within(c, table, &p, &border)) continue;
             const struct plan_report *r = leads_get(in->reports, p.id, &report);
-            if (!plan_settled(&p, r) || !catalog_all_vote(&p) || !point_equal(&r->hi, &p.hi)) continue;
+            if (!plan_settled(&p, r) || !catalog_all_stay(&p) || !point_equal(&r->hi, &p.hi)) continue;
             out[n++] = (struct plan_step){p.id, p.epoch, border, 0};
         }
     }

@@ -125,10 +125,13 @@ static void test_not_now(void **state)
     assert_int_equal(splits(t, &(struct plan_bounds){.keys = 100}, steps, ARRAY_COUNT(steps)), 2);
     assert_int_equal(steps[0].partition_id, 7);
     assert_int_equal(steps[1].partition_id, 8);
-    struct raft_config *config = &t->reports[6].config; /* a copy that only follows */
+    struct raft_config *config = &t->reports[6].config; /* a learner is no obstacle, a copy that is leaving is */
     p[6].replicas[p[6].count] = (struct catalog_replica){
         .replica_id = 99, .store = store_addr(9, 0), .roles = RAFT_LEARNER};
     config->members[config->count++] = (struct raft_member){99, p[6].replicas[p[6].count++].store, RAFT_LEARNER};
+    assert_int_equal(splits(t, &(struct plan_bounds){.keys = 100}, steps, ARRAY_COUNT(steps)), 2);
+    p[6].replicas[p[6].count - 1].roles = 0;
+    config->count--;
     assert_int_equal(splits(t, &(struct plan_bounds){.keys = 100}, steps, ARRAY_COUNT(steps)), 1);
     assert_int_equal(steps[0].partition_id, 8);
 }

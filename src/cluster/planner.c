@@ -62,6 +62,7 @@ static void finish(struct env_job *job)
     catalog_unref(j->catalog);
     map_deinit(&j->freed);
     mem_free(j->nodes);
+    plan_changes_deinit(j->changes, j->count);
     mem_free(j->changes);
     mem_free(j);
 }

@@ -227,7 +227,7 @@ unsigned use_crowd(const struct use *u, const struct catalog_partition *q, const
         same_zone += counts(n) && n->zone == zone;
         same_region += counts(n) && n->region == u->zones[zone].region;
     }
-    return same_zone * (RAFT_MEMBERS_MAX + 1) + same_region;
+    return same_zone * (RAFT_VOTERS_MAX + 1) + same_region;
 }
 
 static bool has_node(const struct catalog_partition *q, uint64_t node_id)

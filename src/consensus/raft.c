@@ -31,7 +31,7 @@ struct raft_peer *raft_peer_find(struct raft *r, uint64_t id)
 static uint64_t quorum_of_set(const struct raft *r, uint8_t role,
                               uint64_t (*value)(const struct raft *r, const struct raft_peer *p))
 {
-    uint64_t sorted[RAFT_MEMBERS_MAX];
+    uint64_t sorted[RAFT_VOTERS_MAX];
     unsigned n = 0;
     for (uint32_t i = 0; i < r->peer_count; i++) {
         if (!(r->peers[i].roles & role)) continue;
@@ -210,6 +210,7 @@ void raft_free(struct raft *r)
     free_boxes(r);
     raft_log_deinit(&r->log);
     mem_free(r->peers);
+    raft_config_forget(r);
     mem_free(r->configs);
     mem_free(r->reads);
     mem_free(r);
@@ -226,13 +227,12 @@ void raft_rest(struct raft *r)
         mem_free(r->reads);
         r->reads = NULL;
     }
-    raft_config_rest(r);
     raft_log_rest(&r->log);
 }
 
 bool raft_load(struct raft *r, struct entry *e)
 {
-    struct raft_config c = {0};
+    struct raft_config c;
     ASSERT(!r->started);
     if (e->kind == ENTRY_CONF && !raft_config_decode(entry_data(e), &c)) return false;
     raft_log_append(&r->log, e);
@@ -438,7 +438,10 @@ void raft_support_changed(struct raft *r, uint64_t now_ns, store_addr_t store)
     if (!supports && raft_lease_holds(r)) return; /* that store is dead or overloaded, and not needed */
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
-        if (p->store != store || p->id == r->id || raft_peer_settled(r, p)) continue;
+        if (p->store != store || p->id == r->id) continue;
+        /* It may have restarted, and forgotten its leader and the commit. A voter is asked anyway, for a new promise. */
+        if (supports && p->roles == RAFT_LEARNER && !MUTATION("restarted_learner_forgotten")) p->known_commit = 0;
+        if (raft_peer_settled(r, p)) continue;
         /* A quiet group's last answer is long ago: check-quorum must leave time for the next one. */
         if (supports) p->last_active_ns = now_ns;
         p->backoff_ns = r->limits->resend_ns;
@@ -500,7 +503,7 @@ void raft_restored(struct raft *r, uint64_t now_ns, uint64_t index, uint64_t ter
     raft_log_reset(&r->log, index, term, last_ts);
     r->commit = r->applied = r->persisted = index;
     r->persist_next = index + 1;
-    r->config_count = 0;
+    raft_config_forget(r);
     raft_config_push(r, index, term, config);
     r->verified = r->leader != 0 ? index : 0; /* committed, so every later leader has it */
     raft_trace(r, RAFT_TRACE_RESTORED, NULL);
@@ -594,11 +597,11 @@ void raft_view(const struct raft *r, struct raft_view *out)
                               .transferring = r->transfer_to != 0,
                               .busy = r->busy,
                               .can_vote = raft_is_voter(r),
-                              .config = &c->config,
+                              .config = c->config,
                               .config_index = c->index,
                               .config_committed = c->index <= r->commit,
                               .barred = r->barred,
-                              .committed_epoch = r->configs[0].config.epoch};
+                              .committed_epoch = r->configs[0].config->epoch};
 }
 
 void raft_answered(const struct raft *r, uint64_t index)
@@ -614,17 +617,16 @@ uint64_t raft_term_at(const struct raft *r, uint64_t index) { return raft_log_te
 
 bool raft_peer_progress(const struct raft *r, uint64_t replica_id, struct raft_progress *out)
 {
-    for (uint32_t i = 0; i < r->peer_count && r->role == RAFT_LEADER; i++) {
-        const struct raft_peer *p = &r->peers[i];
-        if (p->id != replica_id) continue;
-        *out = (struct raft_progress){.match = p->id == r->id ? r->persisted : p->match,
-                                      .next = p->next,
-                                      .snapshotting = p->state == PEER_SNAPSHOT,
-                                      .paused = p->busy || p->fetching || (p->state == PEER_PROBE && p->probe_sent),
-                                      .fortified = p->id == r->id || raft_peer_fortified(r, p),
-                                      .inflight_bytes = p->inflight_bytes,
-                                      .last_active_ns = p->last_active_ns};
-        return true;
-    }
-    return false;
+    const struct raft_config *c = raft_config_now(r);
+    const struct raft_member *m = raft_config_find(c, replica_id);
+    if (r->role != RAFT_LEADER || m == NULL) return false;
+    const struct raft_peer *p = &r->peers[m - c->members];
+    *out = (struct raft_progress){.match = p->id == r->id ? r->persisted : p->match,
+                                  .next = p->next,
+                                  .snapshotting = p->state == PEER_SNAPSHOT,
+                                  .paused = p->busy || p->fetching || (p->state == PEER_PROBE && p->probe_sent),
+                                  .fortified = p->id == r->id || raft_peer_fortified(r, p),
+                                  .inflight_bytes = p->inflight_bytes,
+                                  .last_active_ns = p->last_active_ns};
+    return true;
 }

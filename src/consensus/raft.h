@@ -29,7 +29,8 @@
 #include "consensus/entry.h"
 #include "consensus/liveness.h"
 
-#define RAFT_MEMBERS_MAX 16
+#define RAFT_VOTERS_MAX  16   /* in each voter set */
+#define RAFT_MEMBERS_MAX 1024 /* with learners: a broadcast table has a member on every node */
 
 enum {                     /* raft_member.roles: bits */
        RAFT_VOTER = 1,     /* in the (incoming) voter set */
@@ -59,13 +60,16 @@ struct raft_config {
     uint64_t floor; /* replicas with lower ids that are no members are not listened to: raft_recover; 0: none */
     uint8_t acks;   /* enum raft_acks */
     uint8_t acks_least;
-    uint8_t count;
+    uint16_t count;
     struct raft_member members[RAFT_MEMBERS_MAX]; /* by rising replica_id */
 };
 
-/* A group's configuration may lie in memory without room for members that it does not have: what a raft shows is copied by this, not as
- * a whole. */
+/* The whole struct is large, and is for the stack. What is kept has room for its own members only, so never assign a configuration:
+ * these functions touch only the members in use (docs/decisions/0055-broadcast-tables.md). */
+void raft_config_init(struct raft_config *c, uint64_t epoch); /* without members */
+size_t raft_config_size(const struct raft_config *c);         /* the bytes in use */
 void raft_config_copy(struct raft_config *out, const struct raft_config *c);
+struct raft_config *raft_config_keep(const struct raft_config *c); /* a copy that can't grow; mem_free it */
 bool raft_config_joint(const struct raft_config *c);
 const struct raft_member *raft_config_find(const struct raft_config *c, uint64_t replica_id);
 bool raft_config_in_sync(const struct raft_config *c, uint64_t replica_id);    /* false but with RAFT_ACKS_IN_SYNC */

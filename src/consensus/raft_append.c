@@ -149,12 +149,11 @@ static void fetch(struct raft *r, struct raft_peer *p, uint8_t kind)
 {
     struct outbox *b = raft_outbox(r);
     p->fetching = true;
-    if (b->fetches == NULL) b->fetches = mem_alloc(RAFT_MEMBERS_MAX * sizeof *b->fetches);
     for (uint32_t i = 0; i < b->fetch_count; i++)
         if (b->fetches[i].to == p->id) {
             b->fetches[i--] = b->fetches[--b->fetch_count];
         }
-    ASSERT(b->fetch_count < RAFT_MEMBERS_MAX);
+    b->fetches = mem_realloc(b->fetches, (b->fetch_count + 1) * sizeof *b->fetches);
     b->fetches[b->fetch_count++] = (struct raft_fetch){
         .kind = kind, .to = p->id, .index = p->next, .bytes_max = r->limits->append_bytes_max};
 }

@@ -14,7 +14,7 @@ uint64_t raft_lease_until(const struct raft *r)
 {
     if (r->role != RAFT_LEADER || r->commit < r->own_first) return 0;
     if (!MUTATION("lease_kept_in_transfer") && (r->transfer_to != 0 || r->lease_void)) return 0;
-    if (!raft_config_votes(&r->configs[0].config, r->id) && !raft_is_voter(r))
+    if (!raft_config_votes(r->configs[0].config, r->id) && !raft_is_voter(r))
         return 0; /* removed: its followers are free (promise_outlived) */
     uint64_t majority = raft_quorum(r, support_of), in_sync = raft_in_sync_least(r, support_of);
     return MUTATION("lease_without_in_sync") ? majority : MIN(majority, in_sync);
@@ -26,7 +26,7 @@ bool raft_lease_holds(const struct raft *r) { return raft_lease_until(r) > r->no
  * back since, and a joint configuration is stamped above what we want, to be above all that we used (docs/decisions/0012). */
 hlc_t raft_hlc_limit(const struct raft *r, uint64_t now_ns)
 {
-    uint64_t limits[RAFT_MEMBERS_MAX];
+    uint64_t limits[RAFT_VOTERS_MAX];
     if (raft_lease_until(r) <= now_ns) return 0;
     hlc_t least = UINT64_MAX;
     for (unsigned role = RAFT_VOTER; role <= RAFT_VOTER_OUT; role <<= 1) {

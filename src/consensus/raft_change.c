@@ -22,7 +22,8 @@ static hlc_t config_ts(const struct raft *r, const struct raft_config *c)
 static void append_config(struct raft *r, const struct raft_config *wanted)
 {
     struct buf b = {0};
-    struct raft_config c = *wanted;
+    struct raft_config c;
+    raft_config_copy(&c, wanted);
     c.floor = raft_config_now(r)->floor; /* for good */
     ASSERT(raft_config_check(&c, NULL) == ST_OK);
     raft_config_encode(&c, &b);
@@ -92,13 +93,13 @@ enum status raft_change(struct raft *r, uint64_t now_ns, const struct raft_confi
     if (r->commit < r->own_first && !MUTATION("config_before_own_term"))
         return error_set(err, ST_BUSY, "no entry of this term is committed yet");
     if (r->transfer_to != 0 || !raft_is_voter(r)) return error_set(err, ST_BUSY, "a transfer is under way");
-    if ((now->index > r->commit || raft_config_joint(&now->config)) && !MUTATION("config_before_own_term"))
+    if ((now->index > r->commit || raft_config_joint(now->config)) && !MUTATION("config_before_own_term"))
         return error_set(err, ST_BUSY, "a change of members is under way");
-    if (same_voters(&now->config, target) && same_voters(target, &now->config)) {
+    if (same_voters(now->config, target) && same_voters(target, now->config)) {
         append_config(r, target);
     } else {
         struct raft_config joint;
-        if (!make_joint(&now->config, target, &joint))
+        if (!make_joint(now->config, target, &joint))
             return error_set(err, ST_INVALID, "old and new members together are more than %d", RAFT_MEMBERS_MAX);
         append_config(r, &joint);
     }
@@ -127,7 +128,7 @@ enum status raft_change_acks(struct raft *r, uint64_t now_ns, const struct raft_
 static void leave_joint(struct raft *r)
 {
     struct raft_config c;
-    uint8_t n = 0;
+    uint16_t n = 0;
     raft_config_copy(&c, raft_config_now(r));
     for (unsigned i = 0; i < c.count; i++) {
         struct raft_member m = c.members[i];
@@ -144,7 +145,7 @@ void raft_change_committed(struct raft *r)
 {
     const struct raft_config_at *now = &r->configs[r->config_count - 1];
     if (r->role != RAFT_LEADER || r->commit < r->own_first || now->index > r->commit) return;
-    if (raft_config_joint(&now->config)) leave_joint(r);
+    if (raft_config_joint(now->config)) leave_joint(r);
     else if (!raft_is_voter(r) && r->transfer_to == 0) raft_transfer_away(r);
 }
 
@@ -184,8 +185,8 @@ enum raft_claim raft_claim(struct raft *r, uint64_t now_ns)
         return RAFT_CLAIM_NONE;
     if (raft_vote_silent(r) || raft_vote_bound(r, r->id)) return RAFT_CLAIM_NONE;
     for (uint32_t i = 0; i < r->config_count; i++) { /* any of them may be the one that others act on */
-        pair = pair && is_one_of_two(&r->configs[i].config, r->id);
-        in_sync = in_sync && raft_config_in_sync(&r->configs[i].config, r->id);
+        pair = pair && is_one_of_two(r->configs[i].config, r->id);
+        in_sync = in_sync && raft_config_in_sync(r->configs[i].config, r->id);
     }
     return pair ? RAFT_CLAIM_PAIR : in_sync ? RAFT_CLAIM_IN_SYNC : RAFT_CLAIM_NONE;
 }

@@ -34,10 +34,10 @@ static void check_config(const struct raft *r)
     }
     const struct raft_config_at *c = &r->configs[r->config_count - 1];
     ASSERT(r->config_count == 1 || c->index <= r->log.last_index);
-    ASSERT(c->config.count == r->peer_count);
+    ASSERT(c->config->count == r->peer_count);
     for (uint32_t i = 0; i < r->peer_count; i++) {
-        ASSERT(r->peers[i].id == c->config.members[i].replica_id);
-        ASSERT(r->peers[i].roles == c->config.members[i].roles);
+        ASSERT(r->peers[i].id == c->config->members[i].replica_id);
+        ASSERT(r->peers[i].roles == c->config->members[i].roles);
     }
 }
 

@@ -97,8 +97,8 @@ struct raft_peer {
 };
 
 struct raft_config_at {
-    uint64_t index, term; /* of its entry; 0, 0: it came with the state or a snapshot */
-    struct raft_config config;
+    uint64_t index, term;       /* of its entry; 0, 0: it came with the state or a snapshot */
+    struct raft_config *config; /* raft_config_keep */
 };
 
 /* While the store of this leader is supported under this epoch, we are bound (README, invariant 6). */
@@ -120,7 +120,7 @@ struct outbox {
     uint32_t before_count, before_cap, after_count, after_cap;
     struct entry **entries; /* references held for the messages in `before` */
     uint32_t entry_count, entry_cap;
-    struct raft_fetch *fetches; /* room for RAFT_MEMBERS_MAX; NULL: none was needed */
+    struct raft_fetch *fetches; /* at most one for each peer */
     uint32_t fetch_count;
     struct raft_read *reads;
     uint32_t read_count, read_cap;
@@ -154,9 +154,9 @@ struct raft {
     bool suspect, damaged, busy;
     bool split_off; /* raft_state.split_off */
 
-    struct raft_config_at *configs;    /* by rising index: the last one committed, then those after it */
-    uint32_t config_count, config_cap; /* cap 0: the first one is cut (raft_config_rest) */
-    struct raft_peer *peers;           /* the members of the last config, ourselves too, by rising id */
+    struct raft_config_at *configs; /* by rising index: the last one committed, then those after it */
+    uint32_t config_count;
+    struct raft_peer *peers; /* the members of the last config, ourselves too, by rising id */
     uint32_t peer_count;
 
     /* leader */
@@ -219,7 +219,7 @@ bool raft_sole_voter(const struct raft *r);
 void raft_config_push(struct raft *r, uint64_t index, uint64_t term, const struct raft_config *c);
 void raft_config_truncate(struct raft *r, uint64_t from); /* configs of entries from `from` on are undone */
 void raft_config_prune(struct raft *r);                   /* those before the last committed are forgotten */
-void raft_config_rest(struct raft *r);
+void raft_config_forget(struct raft *r);                  /* all of them */
 void raft_peers_sync(struct raft *r);
 static inline unsigned raft_quorum_of(unsigned voters) { return voters / 2 + 1; }
 

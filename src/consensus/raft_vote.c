@@ -55,7 +55,7 @@ bool raft_vote_silent(const struct raft *r)
 bool raft_vote_able(const struct raft *r)
 {
     bool voter = false;
-    for (uint32_t i = 0; i < r->config_count; i++) voter |= raft_config_votes(&r->configs[i].config, r->id);
+    for (uint32_t i = 0; i < r->config_count; i++) voter |= raft_config_votes(r->configs[i].config, r->id);
     /* Those who missed a takeover may be a majority: they must not outbid its term. A new group may begin in any era. */
     bool missed = r->log.last_index != 0 && raft_log_last_term(&r->log) / RAFT_ERA_TERMS < r->term / RAFT_ERA_TERMS &&
                   !MUTATION("takeover_outvoted");
@@ -70,7 +70,7 @@ static bool promise_outlived(const struct raft *r)
 {
     if (raft_log_last_term(&r->log) > r->promise.term) return true;
     if (raft_log_term(&r->log, r->commit) != r->promise.term) return false;
-    return !raft_config_votes(&r->configs[0].config, r->promise.leader); /* the last committed */
+    return !raft_config_votes(r->configs[0].config, r->promise.leader); /* the last committed */
 }
 
 bool raft_vote_bound(const struct raft *r, uint64_t candidate)

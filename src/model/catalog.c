@@ -201,10 +201,25 @@ bool catalog_may_split(const struct catalog *c, const struct catalog_table *t)
     return true;
 }
 
-bool catalog_all_vote(const struct catalog_partition *p)
+static size_t size_in_use(const struct catalog_partition *p)
+{
+    return offsetof(struct catalog_partition, replicas) + p->count * sizeof *p->replicas;
+}
+
+void catalog_partition_copy(struct catalog_partition *out, const struct catalog_partition *p)
+{
+    memcpy(out, p, size_in_use(p));
+}
+
+struct catalog_partition *catalog_partition_keep(const struct catalog_partition *p)
+{
+    return mem_copy(p, size_in_use(p));
+}
+
+bool catalog_all_stay(const struct catalog_partition *p)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (p->replicas[i].roles != RAFT_VOTER) return false;
+        if (p->replicas[i].roles == 0) return false;
     return p->count != 0;
 }
 
@@ -215,7 +230,8 @@ bool catalog_table_gone(const struct catalog *c, uint32_t id)
 
 void catalog_wanted(const struct catalog_partition *p, struct raft_config *out)
 {
-    *out = (struct raft_config){.epoch = p->epoch, .count = p->count};
+    raft_config_init(out, p->epoch);
+    out->count = p->count;
     for (size_t i = 0; i < p->count; i++) {
         const struct catalog_replica *m = &p->replicas[i];
         uint8_t behind = m->behind && m->roles == RAFT_VOTER ? RAFT_BEHIND : 0;
@@ -226,7 +242,7 @@ void catalog_wanted(const struct catalog_partition *p, struct raft_config *out)
 bool catalog_split_child(const struct catalog_partition *p, struct catalog_partition *out)
 {
     if (p->split.at.slot == 0) return false;
-    *out = *p;
+    catalog_partition_copy(out, p);
     out->id = p->split.child_id;
     out->epoch = p->split.epoch;
     out->lo = p->split.at;
@@ -239,17 +255,18 @@ bool catalog_split_child(const struct catalog_partition *p, struct catalog_parti
     out->recovered = (struct catalog_recovery){0};
     out->takeover = (struct catalog_takeover){0};
     for (size_t i = 0; i < p->count; i++) {
-        out->replicas[i].replica_id = p->split.replica_ids[i];
+        out->replicas[i].replica_id = p->split.first_replica_id + i;
         out->replicas[i].initial = 0; /* its group does not begin with an empty log */
         out->replicas[i].was = out->replicas[i].roles;
-        if (p->preferred != 0 && p->preferred == p->replicas[i].replica_id) out->preferred = p->split.replica_ids[i];
+        if (p->preferred != 0 && p->preferred == p->replicas[i].replica_id)
+            out->preferred = p->split.first_replica_id + i;
     }
     return true;
 }
 
 bool catalog_side_by_side(const struct catalog_partition *p, const struct catalog_partition *q)
 {
-    if (p->count != q->count || !catalog_all_vote(p) || !catalog_all_vote(q)) return false;
+    if (p->count != q->count || !catalog_all_stay(p) || !catalog_all_stay(q)) return false;
     for (size_t i = 0, k; i < p->count; i++) {
         for (k = 0; k < q->count && q->replicas[k].store != p->replicas[i].store; k++) continue;
         if (k == q->count) return false;
@@ -275,7 +292,7 @@ bool catalog_may_have_replica(const struct catalog *c, uint64_t partition_id, ui
     /* Or a split is to make it. */
     for (struct catalog_at at = {0}; !found && c->map.split != 0 && catalog_each(c, &at, &p);)
         for (size_t k = 0; k < p.count && p.split.at.slot != 0; k++)
-            found = found || p.split.replica_ids[k] == replica_id;
+            found = found || p.split.first_replica_id + k == replica_id;
     return found;
 }
 
@@ -285,7 +302,7 @@ bool catalog_first_config(const struct catalog_partition *p, uint64_t replica_id
 {
     bool found = false;
     unsigned first = 0;
-    *out = (struct raft_config){.epoch = 1};
+    raft_config_init(out, 1);
     for (size_t i = 0; i < p->count; i++) {
         if (p->replicas[i].initial == 0) continue;
         first = p->replicas[i].initial;
@@ -473,7 +490,7 @@ void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
     point_put(&p->lo, out);
     point_put(&p->hi, out);
     buf_put_u64(out, p->preferred);
-    buf_put_u8(out, p->count);
+    buf_put_varint(out, p->count);
     for (size_t i = 0; i < p->count; i++) {
         buf_put_u64(out, p->replicas[i].replica_id);
         buf_put_u64(out, p->replicas[i].store);
@@ -515,7 +532,7 @@ void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
     buf_put_u64(out, p->split.epoch);
     buf_put_u8(out, p->split.withdrawn);
     buf_put_u64(out, p->split.child_id);
-    for (size_t i = 0; i < p->count; i++) buf_put_u64(out, p->split.replica_ids[i]);
+    for (size_t i = 0; i < p->count; i++) buf_put_u64(out, p->split.first_replica_id + i);
 }
 
 static bool get_split(struct reader *r, const struct catalog_partition *p, struct catalog_split *s)
@@ -526,22 +543,19 @@ static bool get_split(struct reader *r, const struct catalog_partition *p, struc
     s->epoch = reader_u64(r);
     s->withdrawn = reader_u8(r) != 0;
     s->child_id = reader_u64(r);
-    for (size_t i = 0; i < p->count; i++) s->replica_ids[i] = reader_u64(r);
+    s->first_replica_id = p->count != 0 ? reader_u64(r) : 0;
+    for (size_t i = 1; i < p->count; i++)
+        if (reader_u64(r) != s->first_replica_id + i) return false;
     return !r->failed && point_compare(&s->at, &p->lo) > 0 && point_compare(&s->at, &p->hi) < 0;
 }
 
 static bool roles_valid(uint8_t roles) { return roles == 0 || roles == RAFT_VOTER || roles == RAFT_LEARNER; }
 
-bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
+static bool get_replicas(struct reader *r, struct catalog_partition *p)
 {
-    *p = (struct catalog_partition){.id = reader_u64(r),
-                                    .epoch = reader_u64(r),
-                                    .table = reader_u32(r),
-                                    .lo = point_get(r),
-                                    .hi = point_get(r),
-                                    .preferred = reader_u64(r),
-                                    .count = reader_u8(r)};
-    if (r->failed || p->count > RAFT_MEMBERS_MAX || !point_interval(&p->lo, &p->hi) || p->id == 0) return false;
+    uint64_t count = reader_varint(r), voters = 0;
+    if (r->failed || count > RAFT_MEMBERS_MAX) return false;
+    p->count = (uint16_t)count;
     for (size_t i = 0; i < p->count; i++) {
         struct catalog_replica *m = &p->replicas[i];
         *m = (struct catalog_replica){.replica_id = reader_u64(r)};
@@ -555,7 +569,21 @@ bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
         m->left = (was & REPLICA_LEFT) != 0;
         if (!roles_valid(m->roles) || !roles_valid(m->was) || (m->left && m->roles != 0)) return false;
         if (i > 0 && m->replica_id != 0 && m->replica_id <= p->replicas[i - 1].replica_id) return false;
+        voters += m->roles == RAFT_VOTER;
     }
+    return voters <= RAFT_VOTERS_MAX;
+}
+
+bool catalog_get_partition(struct reader *r, struct catalog_partition *p)
+{
+    memset(p, 0, offsetof(struct catalog_partition, replicas));
+    p->id = reader_u64(r);
+    p->epoch = reader_u64(r);
+    p->table = reader_u32(r);
+    p->lo = point_get(r);
+    p->hi = point_get(r);
+    p->preferred = reader_u64(r);
+    if (!get_replicas(r, p) || !point_interval(&p->lo, &p->hi) || p->id == 0) return false;
     p->first_hi = point_get(r);
     p->parent = reader_u64(r);
     uint8_t flags = reader_u8(r);

@@ -126,7 +126,7 @@ struct catalog_split {
     bool withdrawn;    /* it is to end without having happened, unless it has already */
     uint64_t child_id; /* the partition that will be */
     uint64_t
-        replica_ids[RAFT_MEMBERS_MAX]; /* the child's, one beside each of the partition's replicas, in their order */
+        first_replica_id; /* the child's ids count up from it: one beside each of the partition's replicas, in their order */
 };
 /* A merge that is wanted with a neighbour (docs/decisions/0015-merging.md): both partitions say so. First the right one's copies are
  * brought beside the left one's; from when the merge has its epoch until it has ended the members of both stay as they are. */
@@ -168,14 +168,18 @@ struct catalog_partition {
     bool by_hand;    /* people drew the border at which it begins: only they take it away */
     uint64_t preferred; /* replica that should lead; 0: no matter */
     bool held;          /* its members stay as they are until people say otherwise */
-    uint8_t count;      /* 0: of a new table, and not placed yet */
-    struct catalog_replica replicas[RAFT_MEMBERS_MAX];
     struct catalog_split split;
     struct catalog_merge merge;
     struct catalog_replica stranded; /* replaced, and kept for its writes (catalog_set.h); id 0: none */
     struct catalog_recovery recovered;
     struct catalog_takeover takeover;
+    uint16_t count;                                    /* 0: of a new table, and not placed yet */
+    struct catalog_replica replicas[RAFT_MEMBERS_MAX]; /* last: only `count` of them are initialized and copied */
 };
+_Static_assert(RAFT_MEMBERS_MAX >= CATALOG_NODES_MAX, "a broadcast table has a replica on every node");
+/* As with raft_config, the whole struct is for the stack. */
+void catalog_partition_copy(struct catalog_partition *out, const struct catalog_partition *p);
+struct catalog_partition *catalog_partition_keep(const struct catalog_partition *p); /* it can't grow; mem_free it */
 /* Of a directory table (table/tenant.h): it has partitions of its own. That is wanted; the planner splits until it is so. */
 struct catalog_tenant {
     uint64_t epoch;
@@ -285,8 +289,8 @@ const struct catalog_table *catalog_table_named(const struct catalog *c, struct 
 const struct catalog_table *catalog_base(const struct catalog *c, const struct catalog_table *t);
 /* Has its partition several points, which need not be where another table's are? Else it is not split. */
 bool catalog_may_split(const struct catalog *c, const struct catalog_table *t);
-/* Has it copies, and do all of them vote? Else it is not split either. */
-bool catalog_all_vote(const struct catalog_partition *p);
+/* Has it copies, and is none of them being removed? Else it is not split either. */
+bool catalog_all_stay(const struct catalog_partition *p);
 /* A table that was there, and is no more: its id is never given again. */
 bool catalog_table_gone(const struct catalog *c, uint32_t id);
 /* The members wanted of a partition, as a raft_config (roles 0 for those to be removed). */
@@ -296,7 +300,7 @@ bool catalog_first_config(const struct catalog_partition *p, uint64_t replica_id
 
 /* The partition that the wanted split makes, as it will be in the catalog. False: none is wanted. */
 bool catalog_split_child(const struct catalog_partition *p, struct catalog_partition *out);
-/* Has each a copy on every store where the other has one, and do all of them vote? */
+/* Has each a copy on every store where the other has one, and do all of them stay? */
 bool catalog_side_by_side(const struct catalog_partition *p, const struct catalog_partition *q);
 /* Must its members stay as they are? */
 static inline bool catalog_members_stay(const struct catalog_partition *p)

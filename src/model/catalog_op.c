@@ -108,13 +108,23 @@ enum status change_read_kinds(struct change *c, enum catalog_kind first, enum ca
     return st == ST_OK ? reading.status : st;
 }
 
-enum status change_read_maps(struct change *c, struct catalog **out)
+static enum status read_from_tables(struct change *c, uint8_t last_kind, struct catalog **out)
 {
     struct catalog *maps = catalog_new();
-    enum status st = change_read_kinds(c, CATALOG_KIND_TABLE, CATALOG_KIND_PARTITION, maps);
+    enum status st = change_read_kinds(c, CATALOG_KIND_TABLE, last_kind, maps);
     if (st == ST_OK) *out = maps;
     else catalog_unref(maps);
     return st;
+}
+
+enum status change_read_tables(struct change *c, struct catalog **out)
+{
+    return read_from_tables(c, CATALOG_KIND_TABLE, out);
+}
+
+enum status change_read_maps(struct change *c, struct catalog **out)
+{
+    return read_from_tables(c, CATALOG_KIND_PARTITION, out);
 }
 
 enum status change_read_maps_and_tenants(struct change *c, struct catalog **out)

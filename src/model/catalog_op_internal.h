@@ -30,6 +30,8 @@ enum status change_read_kinds(struct change *c, enum catalog_kind first, enum ca
 enum status change_read_maps(struct change *c, struct catalog **out);
 /* … and the tenants of directory tables. */
 enum status change_read_maps_and_tenants(struct change *c, struct catalog **out);
+/* The tables alone: for ops that are frequent or urgent, and must not take longer with the number of partitions. */
+enum status change_read_tables(struct change *c, struct catalog **out);
 enum status change_malformed(struct change *c);
 void change_write_setting(struct change *c, const struct catalog_setting *s);
 

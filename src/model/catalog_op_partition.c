@@ -39,11 +39,12 @@ static bool same_members(const struct catalog_partition *a, const struct catalog
 static void note_roles_before(struct catalog_partition *p, const struct catalog_partition *old)
 {
     bool same = same_members(p, old);
-    for (size_t i = 0; i < p->count; i++) {
-        p->replicas[i].was = 0;
-        for (size_t k = 0; k < old->count; k++)
-            if (old->replicas[k].replica_id == p->replicas[i].replica_id)
-                p->replicas[i].was = same ? old->replicas[k].was : old->replicas[k].roles;
+    for (size_t i = 0, k = 0; i < p->count; i++) { /* both by rising id; new ones have none yet */
+        struct catalog_replica *m = &p->replicas[i];
+        while (k < old->count && old->replicas[k].replica_id < m->replica_id) k++;
+        m->was = 0;
+        if (k < old->count && old->replicas[k].replica_id == m->replica_id)
+            m->was = same ? old->replicas[k].was : old->replicas[k].roles;
     }
 }
 
@@ -157,7 +158,7 @@ enum status change_run_split(struct change *c, struct reader *r)
         return ST_OK;
     }
     struct catalog *maps;
-    st = change_read_maps(c, &maps);
+    st = change_read_tables(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *table = catalog_table_of_rows(maps, p.table);
     bool may = catalog_may_split(maps, table);
@@ -181,14 +182,15 @@ enum status change_run_split(struct change *c, struct reader *r)
                      (unsigned long long)id);
         return ST_OK;
     }
-    if (!catalog_all_vote(&p)) {
+    if (!catalog_all_stay(&p)) {
         result_error(c->out, "DENIED the members of partition %llu are changing: try again later",
                      (unsigned long long)id);
         return ST_OK;
     }
     p.split = (struct catalog_split){
         .at = at, .by_hand = by_hand, .epoch = c->head.epoch + 1, .child_id = c->head.next_partition++};
-    for (size_t i = 0; i < p.count; i++) p.split.replica_ids[i] = c->head.next_replica++;
+    p.split.first_replica_id = c->head.next_replica;
+    c->head.next_replica += p.count;
     return changed(c, &p);
 }
 

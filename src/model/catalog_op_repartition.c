@@ -210,7 +210,7 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
         (how != REPARTITION_FILLING && (how == REPARTITION_GIVEN_UP) != (reason.n != 0)) ||
         reason.n > CATALOG_REASON_MAX || (reason.n != 0 && memchr(reason.p, 0, reason.n) != NULL))
         return change_malformed(c);
-    enum status st = change_read_maps(c, &maps);
+    enum status st = how == REPARTITION_NONE ? change_read_maps(c, &maps) : change_read_tables(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *is = catalog_table(maps, id);
     const struct catalog_table *of = is != NULL ? catalog_table(maps, is->successor_of) : NULL;
@@ -248,7 +248,7 @@ enum status change_run_repartition_cancel(struct change *c, struct reader *r)
     reader_u64(r);
     struct catalog *maps;
     if (!reader_done(r)) return change_malformed(c);
-    enum status st = change_read_maps(c, &maps);
+    enum status st = change_read_tables(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *t = catalog_table_named(maps, name);
     const struct catalog_table *is = t != NULL ? catalog_successor(maps, t) : NULL;

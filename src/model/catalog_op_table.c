@@ -316,7 +316,7 @@ enum status change_run_table_full(struct change *c, struct reader *r)
     uint8_t full = reader_u8(r);
     struct catalog *maps;
     if (!reader_done(r) || full > (FULL_KEYS | FULL_BYTES)) return change_malformed(c);
-    enum status st = change_read_maps(c, &maps);
+    enum status st = change_read_tables(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *t = catalog_table(maps, id);
     if (t != NULL && t->full != full) {

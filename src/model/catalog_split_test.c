@@ -172,7 +172,7 @@ static void test_withdrawn(void **state)
                      3); /* newer than the plan: it ends what was logged for that */
     assert_int_equal(end(t, 3, 2, false, error), 4);
     assert_int_equal(partition_of(t->copy, 2).hi.slot, 8192);
-    assert_false(catalog_may_have_replica(t->copy, s.child_id, s.replica_ids[0]));
+    assert_false(catalog_may_have_replica(t->copy, s.child_id, s.first_replica_id));
     assert_true(catalog_may_have_replica(t->copy, 2, t->copy->next_replica)); /* a later catalog's */
 }
 

@@ -213,7 +213,7 @@ static uint64_t replica_lag(const struct report_replica *p)
 {
     uint64_t lag = 0;
     for (size_t i = 0; i < p->follower_count; i++)
-        if (p->followers[i].match != 0 && p->last_index > p->followers[i].match)
+        if (p->followers[i].known && p->last_index > p->followers[i].match)
             lag = MAX(lag, p->last_index - p->followers[i].match);
     return lag;
 }

@@ -11,12 +11,19 @@
 #include "node/node_pages.h"
 
 /* The configuration in force, as the leader's report has it. */
-static struct raft_config config_of(const struct report_replica *p)
+static void config_of(const struct report_replica *p, struct raft_config *out)
 {
-    struct raft_config c = {.count = 1, .members = {{p->replica_id, 0, p->roles}}};
-    for (size_t i = 0; i < p->follower_count && c.count < RAFT_MEMBERS_MAX; i++)
-        c.members[c.count++] = (struct raft_member){p->followers[i].replica_id, 0, p->followers[i].roles};
-    return c;
+    size_t before = 0; /* followers with lower ids than the leader */
+    ASSERT(p->follower_count < RAFT_MEMBERS_MAX);
+    raft_config_init(out, 0);
+    for (size_t i = 0; i < p->follower_count; i++) {
+        const struct report_follower *f = &p->followers[i];
+        bool after = f->replica_id > p->replica_id;
+        out->members[i + after] = (struct raft_member){f->replica_id, 0, f->roles};
+        before += !after;
+    }
+    out->members[before] = (struct raft_member){p->replica_id, 0, p->roles};
+    out->count = p->follower_count + 1;
 }
 
 static const struct report_follower *follower_of(const struct report_replica *p, uint64_t replica_id)
@@ -48,7 +55,8 @@ static void put_moves(struct json *j, const struct shard *s, const struct report
     const struct catalog *c = s->catalog;
     struct catalog_partition p;
     if (!catalog_partition(c, lead->partition_id, &p)) return;
-    struct raft_config now = config_of(lead);
+    struct raft_config now;
+    config_of(lead, &now);
     for (size_t i = 0; i < p.count; i++) {
         const struct catalog_replica *m = &p.replicas[i];
         const struct report_follower *f = follower_of(lead, m->replica_id);
@@ -196,7 +204,8 @@ static void cancel_reported(void *ctx, struct shard *s, const struct node_report
     } else if (lead == NULL) {
         answer_elsewhere(s, c->exchange, &p);
     } else {
-        struct raft_config now = config_of(lead);
+        struct raft_config now;
+        config_of(lead, &now);
         if (move_may_cancel(&p, &now, &err) == ST_OK) want(s, c->exchange, &p, MOVE_CANCEL);
         else answer_error(c->exchange, err.status == ST_NOT_FOUND ? 404 : 409, err.text);
     }

@@ -29,7 +29,9 @@ struct part {
 static void add_followers(struct report_replica *out, struct replica *r, const struct replica_info *info, uint64_t now)
 {
     const struct raft_config *c = info->raft.config;
-    for (size_t i = 0; c != NULL && i < c->count; i++) {
+    if (c == NULL) return;
+    out->followers = mem_alloc(c->count * sizeof *out->followers);
+    for (size_t i = 0; i < c->count; i++) {
         struct raft_progress progress;
         if (c->members[i].replica_id == info->replica_id) {
             out->roles = c->members[i].roles;
@@ -216,6 +218,8 @@ static void fill_meta(struct shard *s, enum report_scope scope, struct node_repo
 static void free_gathering(struct gathering *g)
 {
     for (uint16_t i = 0; i < g->report.shard_count; i++) {
+        for (size_t k = 0; k < g->report.shards[i].replica_count; k++)
+            mem_free(g->report.shards[i].replicas[k].followers);
         mem_free(g->report.shards[i].replicas);
         mem_free(g->report.shards[i].stores);
         mem_free(g->report.shards[i].peers);

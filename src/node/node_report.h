@@ -38,11 +38,11 @@ struct report_replica {
     bool suspect, barred, stopped, fenced;
     char stopped_text[160];
     uint32_t rebuilds;
-    bool lost;              /* damaged, and the only copy */
-    bool others;            /* … but other replicas of its multi table have the keys */
-    char lost_text[256];    /* damaged, and nobody leads: what is gone; else "" */
-    uint8_t follower_count; /* the other members */
-    struct report_follower followers[RAFT_MEMBERS_MAX];
+    bool lost;               /* damaged, and the only copy */
+    bool others;             /* … but other replicas of its multi table have the keys */
+    char lost_text[256];     /* damaged, and nobody leads: what is gone; else "" */
+    uint16_t follower_count; /* the other members, by rising id */
+    struct report_follower *followers;
 };
 
 struct report_store {

@@ -188,9 +188,10 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
     /* A change of members counts once it is committed and applied. */
     news.settled = news.led && info->raft.config_committed;
     if (news.settled) raft_config_copy(&news.report.config, info->raft.config);
+    size_t size = offsetof(struct led_news, report.config) + raft_config_size(&news.report.config);
     for (uint16_t i = 0; i < n->shard_count; i++)
-        if (i == s->index) hear_led(s, mem_copy(&news, sizeof news));
-        else node_on_shard(n, i, hear_led, mem_copy(&news, sizeof news));
+        if (i == s->index) hear_led(s, mem_copy(&news, size));
+        else node_on_shard(n, i, hear_led, mem_copy(&news, size));
 }
 
 static void tick_soon(struct shard *s)
@@ -425,7 +426,7 @@ static void know_replicas(struct known *k)
         for (size_t i = 0; i < p.count; i++) {
             if (p.replicas[i].left) continue;
             map_set(&k->ids, p.replicas[i].replica_id, k);
-            if (p.split.at.slot != 0) map_set(&k->ids, p.split.replica_ids[i], k);
+            if (p.split.at.slot != 0) map_set(&k->ids, p.split.first_replica_id + i, k);
         }
     }
 }
@@ -775,8 +776,10 @@ static bool steer_merge(struct replica *r, const struct catalog *c, const struct
     if (m->withdrawn != 0) return m->takes && replica_want_split(r, &(struct replica_split){.epoch = m->withdrawn});
     if (!m->takes) return replica_want_closed(r, m->epoch, m->with);
     if (!catalog_partition(c, m->with, &right)) return false;
-    struct replica_merge wanted = {.epoch = m->epoch, .right_id = right.id, .lo = right.lo, .hi = right.hi};
-    catalog_wanted(&right, &wanted.right);
+    struct raft_config members;
+    catalog_wanted(&right, &members);
+    struct replica_merge wanted = {
+        .epoch = m->epoch, .right_id = right.id, .lo = right.lo, .hi = right.hi, .right = &members};
     return replica_want_merge(r, &wanted);
 }
 

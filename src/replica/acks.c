@@ -16,7 +16,7 @@ static bool waited_for(const struct raft_config *c, const struct raft_member *m)
 uint64_t acks_index(const struct replica *r)
 {
     struct raft_view view;
-    uint64_t sorted[RAFT_MEMBERS_MAX];
+    uint64_t sorted[RAFT_VOTERS_MAX];
     unsigned n = 0;
     raft_view(r->raft, &view);
     const struct raft_config *c = view.config;

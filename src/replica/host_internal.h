@@ -83,10 +83,9 @@ struct early_vote {
 
 /* Of few replicas: it has no place in all of them. */
 struct merge_wanted {
-    struct replica_merge is;
-    uint64_t closed_by[RAFT_MEMBERS_MAX]; /* members beside whom the right one is closed */
-    size_t closed_count;
-    uint64_t said_ns; /* when the right one's leader was last told that this one is ready */
+    struct replica_merge is; /* owns is.right */
+    struct map closed_by;    /* members beside whom the right one is closed */
+    uint64_t said_ns;        /* when the right one's leader was last told that this one is ready */
 };
 
 /* Of a replica that was stopped or fenced. */
@@ -160,12 +159,12 @@ struct replica {
     uint64_t partition_id, replica_id;
     uint32_t table;
     uint32_t fetch_tries;
-    uint32_t rebuilds; /* asked for since it was fenced */
-    unsigned sweeps;   /* proposals of the sweep under way */
-    unsigned jobs;     /* under way with a pointer to this replica: free only at 0 */
-    uint16_t behind;   /* bits, by the order in the configuration: members that keep answers waiting (acks.c) */
+    uint32_t rebuilds;                /* asked for since it was fenced */
+    unsigned sweeps;                  /* proposals of the sweep under way */
+    unsigned jobs;                    /* under way with a pointer to this replica: free only at 0 */
+    uint16_t behind;                  /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
     uint8_t admit_state, admit_class; /* the enums of these names */
-    uint8_t scrub_count, watched_count;
+    uint16_t scrub_count, watched_count;
     bool by_snapshot;   /* it has nothing, and the log from its beginning is not for it (split.c) */
     bool installing;    /* a snapshot is being put in place of the state: nothing is applied */
     bool applied_dirty; /* the applied row has to be put before the next engine batch */
@@ -217,7 +216,7 @@ struct replica {
     struct replica_stop *stop; /* NULL: it never was stopped */
     uint64_t
         ask_catalog_ns;  /* when it may next propose something (takeover.h, in_sync.h); 0 while it follows a leader */
-    struct unfit *unfit; /* leader: RAFT_MEMBERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
+    struct unfit *unfit; /* leader: RAFT_VOTERS_MAX who told that they are fenced, and so can't lead; NULL: nobody */
     char *damage_text;   /* what was found wrong with its log when it was opened; NULL: nothing */
     uint64_t durable_applied; /* as of the last flush */
     uint64_t bytes;           /* about what its rows take on disk, as of then */
@@ -231,7 +230,7 @@ struct replica {
     uint64_t began;                 /* leader: the last entry before its term */
     hlc_t began_ts;                 /* … of an asynchronous table: its last timestamp */
     uint64_t log_end, log_end_term; /* the last entry handed to the log */
-    struct follower *followers;     /* acks.c: RAFT_MEMBERS_MAX; NULL: nobody keeps answers waiting */
+    struct follower *followers;     /* acks.c: RAFT_VOTERS_MAX; NULL: nobody keeps answers waiting */
     uint64_t acks_due_ns;           /* … when they have to be looked at again; UINT64_MAX: no need */
     uint64_t read_id_next;
     uint64_t await_check_ns;
@@ -567,6 +566,7 @@ void split_free_early(struct host *h);
 /* merge.c */
 enum { MERGE_READY = 4, MERGE_CLOSED = 5 }; /* verdicts of scrub_send */
 void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch);
+void merge_free(struct replica *r);
 void merge_tick(struct replica *r, uint64_t now);
 uint64_t merge_due(const struct replica *r);                      /* when merge_tick has something to do */
 bool merge_apply_close(struct replica *r, const struct entry *e); /* false: it can't be read */

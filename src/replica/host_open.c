@@ -24,11 +24,11 @@ struct opening {
     struct link link; /* in host.open_queue */
     struct host *host;
     struct replica_spec spec;
-    struct raft_config first_config; /* what spec points at */
-    struct replica *replica;         /* being made, from when it left the queue */
-    bool dropped;                    /* it is no member any more */
-    bool forgotten;                  /* a split has made it meanwhile: this is to end without a word */
-    bool loaded;                     /* its rows have been read: its slots are those that they say */
+    struct raft_config *first_config; /* what spec points at */
+    struct replica *replica;          /* being made, from when it left the queue */
+    bool dropped;                     /* it is no member any more */
+    bool forgotten;                   /* a split has made it meanwhile: this is to end without a word */
+    bool loaded;                      /* its rows have been read: its slots are those that they say */
     /* what the worker read */
     enum status status;
     struct error err;
@@ -92,6 +92,7 @@ static void opening_free(struct opening *o)
     buf_deinit(&o->applied);
     buf_deinit(&o->fence);
     buf_deinit(&o->windows);
+    mem_free(o->first_config);
     mem_free(o);
 }
 
@@ -500,8 +501,8 @@ enum status host_open_replica(struct host *h, const struct replica_spec *spec, s
     o->host = h;
     o->spec = *spec;
     if (spec->first_config != NULL) {
-        o->first_config = *spec->first_config;
-        o->spec.first_config = &o->first_config;
+        o->first_config = raft_config_keep(spec->first_config);
+        o->spec.first_config = o->first_config;
     }
     map_set(&h->openings, spec->partition_id, o);
     if (map_get(&h->dropping, spec->partition_id) == NULL) list_push_back(&h->open_queue, &o->link);

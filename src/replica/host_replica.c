@@ -16,20 +16,34 @@ static void unwatch(struct host *h, store_addr_t *stores, size_t count)
     mem_free(stores);
 }
 
+/* The roles of the members that this replica sends heartbeats to. In a small group that is all of them, so that a learner has its
+ * leases before it votes. In a large one, all to all would be quadratic: only the leader watches learners, and they watch nobody. */
+static uint8_t watched_roles(const struct replica *r, const struct raft_view *view)
+{
+    const uint8_t voters = RAFT_VOTER | RAFT_VOTER_OUT;
+    if (view->config->count <= RAFT_VOTERS_MAX || view->role == RAFT_LEADER) return voters | RAFT_LEARNER;
+    const struct raft_member *self = raft_config_find(view->config, r->replica_id);
+    return self != NULL && self->roles == RAFT_LEARNER ? 0 : voters;
+}
+
 void host_watch_config(struct replica *r)
 {
     struct host *h = r->host;
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (r->watched_index == view.config_index && r->watched_count == view.config->count) return;
+    const struct raft_config *c = view.config;
+    uint8_t roles = watched_roles(r, &view);
+    size_t count = 0, old_count = r->watched_count;
+    for (size_t i = 0; i < c->count; i++) count += (c->members[i].roles & roles) != 0;
+    if (r->watched_index == view.config_index && old_count == count) return;
     store_addr_t *old = r->watched;
-    size_t old_count = r->watched_count;
     r->watched_index = view.config_index;
-    r->watched_count = view.config->count;
-    r->watched = mem_alloc(r->watched_count * sizeof *r->watched);
-    for (size_t i = 0; i < r->watched_count; i++) {
-        r->watched[i] = view.config->members[i].store;
-        if (r->watched[i] != h->self) liveness_ref(&h->liveness, r->watched[i]);
+    r->watched_count = 0;
+    r->watched = mem_alloc(count * sizeof *r->watched);
+    for (size_t i = 0; i < c->count; i++) {
+        if (!(c->members[i].roles & roles)) continue;
+        r->watched[r->watched_count++] = c->members[i].store;
+        liveness_ref(&h->liveness, c->members[i].store);
     }
     unwatch(h, old, old_count); /* after that, so that who stays is not forgotten in between */
 }

@@ -24,7 +24,7 @@ struct follower {
 
 static struct follower *find(const struct replica *r, uint64_t id)
 {
-    for (size_t i = 0; r->followers != NULL && i < RAFT_MEMBERS_MAX; i++)
+    for (size_t i = 0; r->followers != NULL && i < RAFT_VOTERS_MAX; i++)
         if (r->followers[i].id == id) return &r->followers[i];
     return NULL;
 }
@@ -66,8 +66,8 @@ void in_sync_watch(struct replica *r)
         r->behind = 0;
         return;
     }
-    if (r->followers == NULL) r->followers = mem_zalloc(RAFT_MEMBERS_MAX * sizeof *r->followers);
-    for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
+    if (r->followers == NULL) r->followers = mem_zalloc(RAFT_VOTERS_MAX * sizeof *r->followers);
+    for (size_t i = 0; i < RAFT_VOTERS_MAX; i++)
         if (!is_member(view.config, r->followers[i].id)) r->followers[i] = (struct follower){0};
     r->behind = 0;
     for (size_t i = 0; i < view.config->count; i++) {
@@ -83,7 +83,7 @@ void in_sync_watch(struct replica *r)
             f->behind = (m->roles & RAFT_BEHIND) != 0;
         }
         r->acks_due_ns = MIN(r->acks_due_ns, look(f, &p, &view, now));
-        r->behind |= (uint16_t)(f->behind << i);
+        r->behind |= (uint16_t)(f->behind << (f - r->followers));
     }
 }
 

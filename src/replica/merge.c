@@ -53,7 +53,7 @@ static void log_merge(struct replica *r, const struct replica_merge *m)
     buf_put_u64(&data, m->right_id);
     point_put(&m->lo, &data);
     point_put(&m->hi, &data);
-    raft_config_encode(&m->right, &data);
+    raft_config_encode(m->right, &data);
     if (split_propose(r, ENTRY_MERGE, &data)) r->merge_term = view.term;
     buf_deinit(&data);
 }
@@ -63,8 +63,17 @@ static void propose_merge(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    bool all = r->merge->closed_count == view.config->count || MUTATION("merge_before_all_closed");
+    bool all = r->merge->closed_by.count == view.config->count || MUTATION("merge_before_all_closed");
     if (all) log_merge(r, &r->merge->is);
+}
+
+void merge_free(struct replica *r)
+{
+    if (r->merge == NULL) return;
+    mem_free(r->merge->is.right);
+    map_deinit(&r->merge->closed_by);
+    mem_free(r->merge);
+    r->merge = NULL;
 }
 
 bool replica_want_merge(struct replica *r, const struct replica_merge *wanted)
@@ -75,8 +84,12 @@ bool replica_want_merge(struct replica *r, const struct replica_merge *wanted)
     raft_view(r->raft, &view);
     if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->plan_epoch) return false;
     if (!point_equal(&r->hi, &wanted->lo)) return false; /* it has happened */
-    if (r->merge == NULL) r->merge = mem_zalloc(sizeof *r->merge);
-    if (r->merge->is.epoch != wanted->epoch) *r->merge = (struct merge_wanted){.is = *wanted};
+    if (r->merge == NULL || r->merge->is.epoch != wanted->epoch) {
+        merge_free(r);
+        r->merge = mem_zalloc(sizeof *r->merge);
+        r->merge->is = *wanted;
+        r->merge->is.right = raft_config_keep(wanted->right);
+    }
     if (right == NULL || !can_reach(r, &view) || r->counters.handover.state != HANDOVER_NONE) return true;
     if (now >= r->merge->said_ns + SAY_NS && right->into == 0) {
         r->merge->said_ns = now;
@@ -107,15 +120,13 @@ bool replica_want_end(struct replica *r, uint64_t epoch, const struct point *hi)
         return replica_want_split(r, &s);
     }
     struct replica *right = closed_beside(r);
-    struct replica_merge m = {.epoch = epoch,
-                              .lo = r->hi,
-                              .hi = *hi,
-                              .right = {.count = 1, .members = {{r->replica_id, r->host->self, RAFT_VOTER}}}};
+    struct raft_config alone = {.count = 1, .members = {{r->replica_id, r->host->self, RAFT_VOTER}}};
+    struct replica_merge m = {.epoch = epoch, .lo = r->hi, .hi = *hi, .right = &alone};
     if (right != NULL) {
         m.epoch = right->plan_epoch;
         m.right_id = right->partition_id;
         m.hi = right->hi;
-        m.right.members[0].replica_id = right->replica_id; /* of its own store: nobody else is asked */
+        alone.members[0].replica_id = right->replica_id; /* of its own store: nobody else is asked */
     }
     log_merge(r, &m);
     return true;
@@ -128,10 +139,7 @@ static void heard_closed(struct replica *r, uint64_t from, uint64_t epoch)
     struct merge_wanted *m = r->merge;
     if (m == NULL || m->is.epoch != epoch || view.role != RAFT_LEADER || raft_config_find(view.config, from) == NULL)
         return;
-    size_t i = 0;
-    while (i < m->closed_count && m->closed_by[i] != from) i++;
-    if (i == RAFT_MEMBERS_MAX) return;
-    if (i == m->closed_count) m->closed_by[m->closed_count++] = from;
+    map_set(&m->closed_by, from, m);
     propose_merge(r);
 }
 

@@ -140,8 +140,8 @@ void rebuild_asked(struct replica *r, uint64_t by, uint64_t applied, bool wants)
     size_t at = 0;
     raft_view(r->raft, &view);
     if (view.role != RAFT_LEADER || raft_config_find(view.config, by) == NULL) return;
-    if (r->unfit == NULL) r->unfit = mem_zalloc(RAFT_MEMBERS_MAX * sizeof *r->unfit);
-    for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+    if (r->unfit == NULL) r->unfit = mem_zalloc(RAFT_VOTERS_MAX * sizeof *r->unfit);
+    for (size_t i = 0; i < RAFT_VOTERS_MAX; i++) {
         if (r->unfit[i].replica_id == by) {
             at = i;
             break;
@@ -155,7 +155,7 @@ void rebuild_asked(struct replica *r, uint64_t by, uint64_t applied, bool wants)
 
 bool rebuild_unfit(const struct replica *r, uint64_t replica_id, uint64_t now)
 {
-    for (size_t i = 0; r->unfit != NULL && i < RAFT_MEMBERS_MAX; i++)
+    for (size_t i = 0; r->unfit != NULL && i < RAFT_VOTERS_MAX; i++)
         if (r->unfit[i].replica_id == replica_id && now < r->unfit[i].until_ns) return true;
     return false;
 }

@@ -240,7 +240,7 @@ void replica_free(struct replica *r)
     mem_free(r->stop);
     mem_free(r->damage_text);
     mem_free(r->unfit);
-    mem_free(r->merge);
+    merge_free(r);
     mem_free(r->scrub);
     mem_free(r->watched);
     mem_free(r->followers);

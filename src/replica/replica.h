@@ -94,7 +94,7 @@ struct replica_merge {
     uint64_t epoch;    /* of the plan */
     uint64_t right_id; /* the partition that is to be taken over */
     struct point lo, hi;
-    struct raft_config right; /* its members, one beside each of the left one's */
+    struct raft_config *right; /* its members, one beside each of the left one's */
 };
 /* The left one's leader, and the right one's, take the next step toward it. True: there is more to do, ask again soon. */
 bool replica_want_merge(struct replica *r, const struct replica_merge *wanted);

@@ -65,11 +65,11 @@ static void judge(struct replica *r)
     struct raft_view view;
     bool own = false;
     raft_view(r->raft, &view);
+    bool outvoted = false; /* by most of all members: what only some of them say fences nobody */
+    for (size_t k = 0; k < r->scrub_count; k++) outvoted |= 2 * same_as(r, &r->scrub[k]) > view.config->count;
     for (size_t i = 0; i < r->scrub_count; i++) {
         const struct scrub_report *p = &r->scrub[i];
         if (2 * same_as(r, p) > r->scrub_count) continue; /* with the majority */
-        bool outvoted = false; /* by most of all members: what only some of them say fences nobody */
-        for (size_t k = 0; k < r->scrub_count; k++) outvoted |= 2 * same_as(r, &r->scrub[k]) > view.config->count;
         diag(DIAG_ERROR, "scrub.mismatch partition=%llu replica=%llu index=%llu rows=%llu hash=%016llx reports=%zu",
              (unsigned long long)r->partition_id, (unsigned long long)p->replica_id, (unsigned long long)p->index,
              (unsigned long long)p->rows, (unsigned long long)p->hash, (size_t)r->scrub_count);
@@ -94,7 +94,7 @@ static void add_report(struct replica *r, const struct scrub_report *p)
     if (view.role != RAFT_LEADER || p->index != r->scrub_index || r->scrub_count == RAFT_MEMBERS_MAX) return;
     for (size_t i = 0; i < r->scrub_count; i++)
         if (r->scrub[i].replica_id == p->replica_id) return;
-    if (r->scrub == NULL) r->scrub = mem_alloc(RAFT_MEMBERS_MAX * sizeof *r->scrub);
+    r->scrub = mem_realloc(r->scrub, (r->scrub_count + 1u) * sizeof *r->scrub);
     r->scrub[r->scrub_count++] = *p;
     if (r->scrub_count == view.config->count) judge(r);
 }

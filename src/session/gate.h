@@ -131,6 +131,8 @@ const struct catalog_table *gate_table(struct gate *g, uint32_t id);
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name);
 /* All that have a name, by id: *at begins with 0. NULL: that was the last one. */
 const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
+/* Why the cutover of its repartition is put off; "": it is not. */
+const char *gate_table_waits(struct gate *g, const struct catalog_table *t);
 /* As catalog_each_tenant. */
 bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out);
 /* What tokens of sessions are marked with: the cluster (upper 16 bits), and its incarnation, which changes when a majority of copies is

@@ -186,6 +186,12 @@ const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
     return NULL;
 }
 
+const char *gate_table_waits(struct gate *g, const struct catalog_table *t)
+{
+    const struct catalog_table *next = catalog_successor(g->catalog, t);
+    return next != NULL && next->repartition == REPARTITION_FILLING ? next->refused : "";
+}
+
 bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out)
 {
     return catalog_each_tenant(g->catalog, t, at, out);

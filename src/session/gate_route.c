@@ -53,7 +53,7 @@ static uint64_t distance(const struct gate *g, uint64_t node_id)
 
 store_addr_t gate_choose_near(struct gate *g, struct place *place)
 {
-    struct catalog_partition p = {0};
+    struct catalog_partition p;
     store_addr_t nearest[RAFT_MEMBERS_MAX];
     uint64_t least = UINT64_MAX;
     size_t n = 0;

@@ -115,6 +115,7 @@ struct table_keys {
     struct env_timer deadline; /* runs from CLOSE until CHANGE */
     uint64_t entered_ns, closed_ns, wait_ns;
     uint64_t probe_ns, catch_up_ns; /* what these steps took last */
+    uint64_t needed_ns;             /* the limit under which the last rehearsal would have passed */
     struct buf reason;              /* why it can't be done, until the catalog is told */
     uint64_t pause_from_ns;         /* it is not tried before to close them again */
     unsigned in_vain;               /* cutovers that were put off or aborted */
@@ -576,16 +577,23 @@ static void catalog_answered(struct request *r)
     go(k);
 }
 
+/* The limit that is advised is a power of two times the present one: each new text is a change of the catalog. */
+static void say_why_it_waits(const struct table_keys *k, struct buf *out)
+{
+    unsigned long long limit_ms = k->driver->pause_max_ns / NS_PER_MS, advised_ms = 2 * MAX(limit_ms, 1);
+    while (advised_ms * NS_PER_MS < k->needed_ns + k->needed_ns / 4) advised_ms *= 2;
+    buf_printf(
+        out,
+        "the keys are copied, but the cutover might pause clients for more than %llu ms, so it waits. To allow it, on every node: CONFIG SET repartition-pause %llums",
+        limit_ms, advised_ms);
+}
+
 static bool recorded(struct table_keys *k, enum repartition how)
 {
     struct call *c = &k->takers[0];
     if (k->next == 1 || k->running != 0 || k->failed) return k->next == 1;
     catalog_op_repartition_step(&new_body(c, k)->request.body, k->successor, how, k->run);
-    if (k->step == STEP_PROBE && k->in_vain >= QUIET_TRIES)
-        buf_printf(
-            &c->request.body,
-            "the cutover would pause clients for more than %llu ms: it is retried until it is quicker, or the setting repartition-pause allows more",
-            (unsigned long long)(k->driver->pause_max_ns / NS_PER_MS));
+    if (k->step == STEP_PROBE && k->in_vain >= QUIET_TRIES) say_why_it_waits(k, &c->request.body);
     submit(c, TABLE_CATALOG, &(struct point){0}, CATALOG_REPARTITION_STEP, catalog_answered);
     return false;
 }
@@ -633,9 +641,10 @@ static void restart(struct table_keys *k)
 /* What follows CATCH_UP. That took about as long as CLOSE and REST will, and PROBE as long as any one commit. */
 static enum step judge_rehearsal(struct table_keys *k)
 {
-    uint64_t half = k->driver->pause_max_ns / 2, before = k->catch_up_ns;
+    uint64_t before = k->catch_up_ns;
     k->catch_up_ns = now_of(k) - k->entered_ns;
-    if (k->catch_up_ns + k->probe_ns <= half && FINAL_COMMITS * k->probe_ns <= half) return STEP_CLOSE;
+    k->needed_ns = 2 * MAX(k->catch_up_ns + k->probe_ns, FINAL_COMMITS * k->probe_ns);
+    if (k->needed_ns <= k->driver->pause_max_ns) return STEP_CLOSE;
     if (k->catch_up_ns < before - before / 4) return STEP_PROBE; /* the backlog shrinks */
     put_off(k);
     return STEP_COPY;

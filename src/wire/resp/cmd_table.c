@@ -364,7 +364,8 @@ static void show(struct table_job *j, struct buf *out)
     }
     struct gate_map map;
     gate_map(j->cmd->door->gate, t->id, &map);
-    resp_put_map(out, j->cmd->proto, 3 + TABLE_OPTION_COUNT + (t->refused[0] != 0));
+    const char *waits = gate_table_waits(j->cmd->door->gate, t);
+    resp_put_map(out, j->cmd->proto, 3 + TABLE_OPTION_COUNT + (waits[0] != 0) + (t->refused[0] != 0));
     resp_put_bulk_str(out, "name");
     resp_put_bulk_str(out, t->is.name);
     resp_put_bulk_str(out, "id");
@@ -378,6 +379,10 @@ static void show(struct table_job *j, struct buf *out)
             snprintf(value, sizeof value, "%zu", map.partition_count); /* now */
         resp_put_bulk_str(out, definition_option(o));
         resp_put_bulk_str(out, value);
+    }
+    if (waits[0] != 0) {
+        resp_put_bulk_str(out, "waits");
+        resp_put_bulk_str(out, waits);
     }
     if (t->refused[0] == 0) return;
     resp_put_bulk_str(out, "refused"); /* why its last repartitioning was given up */
