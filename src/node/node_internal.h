@@ -131,6 +131,19 @@ void shard_go_round(void *ctx, struct resp_round *round);
 void shard_close(struct shard *s);
 void shard_free(struct shard *s);
 struct replica *shard_replica(struct shard *s, uint64_t partition_id);
+void shard_tick_soon(struct shard *s);
+
+/* shard_replicas.c */
+void shard_reconcile_replicas(struct shard *s); /* again with each tick, until `reconciled` and `freed` */
+void shard_clean_stores(struct shard *s);       /* of what a crash has left; likewise, until `cleaned` */
+
+/* shard_steer.c */
+void shard_steer(struct shard *s); /* one step for some of the partitions in `steer` and `transfer` */
+/* Sets which disks must have a write before it is answered. t is NULL for the catalog's own partition. */
+void shard_want_acks(const struct catalog_table *t, struct raft_config *out);
+
+/* shard_stats.c */
+void shard_tell_stats(struct shard *s);
 
 /* join.c */
 void node_found_or_join(struct node *n);

@@ -1,0 +1,101 @@
+/* shard_stats.c - the counters that each shard tells the others.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "node/node_internal.h"
+
+static void add_host_stats(struct shard_stats *t, struct host *h)
+{
+    struct host_stats x;
+    host_stats(h, &x);
+    uint64_t *sum = (uint64_t *)(void *)&t->hosts.replicas;
+    const uint64_t *add = (const uint64_t *)(const void *)&x.replicas;
+    _Static_assert(offsetof(struct host_stats, leftovers) + 8 == sizeof(struct host_stats),
+                   "counters are last and all u64");
+    for (size_t i = 0; i < (sizeof x - offsetof(struct host_stats, replicas)) / 8; i++) sum[i] += add[i];
+    t->hosts.log.bytes += x.log.bytes;
+    t->hosts.log.segments += x.log.segments;
+    t->hosts.log.batches += x.log.batches;
+    t->hosts.log.synced_bytes += x.log.synced_bytes;
+    t->hosts.log.sync_ns_total += x.log.sync_ns_total;
+    t->hosts.log.records_damaged += x.log.records_damaged;
+    t->hosts.log.batches_torn += x.log.batches_torn;
+    t->hosts.engine.memory_bytes += x.engine.memory_bytes;
+    t->hosts.engine.disk_bytes += x.engine.disk_bytes;
+    t->hosts.engine.flushes += x.engine.flushes;
+    t->hosts.rows.bytes += x.rows.bytes;
+    t->hosts.rows.hits += x.rows.hits;
+    t->hosts.rows.misses += x.rows.misses;
+}
+
+struct stats_news {
+    uint16_t from;
+    struct shard_stats stats;
+};
+
+/* The first copy here that can't serve because its log is damaged, for /health. */
+static void add_lost(struct shard_stats *t, const struct replica_info *info)
+{
+    if (info->lost_text == NULL || t->lost++ != 0) return;
+    snprintf(t->lost_text, sizeof t->lost_text, "partition %llu: %s; %s", (unsigned long long)info->partition_id,
+             info->lost_text,
+             info->others ? "other replicas of its table have the keys: cairn recover has one take its place"
+             : info->lost ? "there is no other copy. Put the file back as it was, or accept the loss (--accept-loss)"
+                          : "it waits for the other copies");
+}
+
+static void hear_stats(struct shard *s, void *arg)
+{
+    struct stats_news *news = arg;
+    s->stats[news->from] = news->stats;
+    mem_free(news);
+    if (s->index != 0 || s->node->control == NULL) return;
+    bool stalls = false;
+    for (uint16_t i = 0; i < s->node->shard_count; i++) stalls = stalls || s->stats[i].disk_stalls;
+    control_disk_stalls(s->node->control, stalls);
+}
+
+static void count_databases(struct shard *s, struct shard_stats *t)
+{
+    for (size_t i = 0; s->catalog != NULL && i < s->catalog->table_count; i++) {
+        const struct catalog_table *table = &s->catalog->tables[i];
+        struct catalog_partition p;
+        if (table->is.database == TABLE_NO_DATABASE) continue;
+        for (struct catalog_at at = {0}; catalog_each_of(s->catalog, table->rows, &at, &p);) {
+            struct replica *r = shard_replica(s, p.id);
+            struct replica_info info;
+            if (r == NULL || !replica_leads(r)) continue;
+            replica_info(r, &info);
+            t->databases[table->is.database].keys += (uint64_t)info.counters.keys;
+            t->databases[table->is.database].expires += (uint64_t)info.counters.expires;
+        }
+    }
+}
+
+void shard_tell_stats(struct shard *s)
+{
+    struct stats_news news = {.from = s->index};
+    gate_stats(s->gate, &news.stats.gate);
+    resp_door_stats(s->resp, &news.stats.resp);
+    port_stats(s->port, &news.stats.port);
+    news.stats.clients = resp_door_clients(s->resp);
+    for (size_t k = 0; k < s->host_count; k++) {
+        add_host_stats(&news.stats, s->hosts[k]);
+        news.stats.disk_stalls = news.stats.disk_stalls || host_liveness(s->hosts[k])->disk_stalled;
+    }
+    for (size_t k = 0; news.stats.hosts.damaged != 0 && k < s->host_count; k++) {
+        struct replica *r;
+        for (size_t i = 0; host_each_replica(s->hosts[k], &i, &r);) {
+            struct replica_info info;
+            replica_info(r, &info);
+            add_lost(&news.stats, &info);
+        }
+    }
+    count_databases(s, &news.stats);
+    news.stats.keys = news.stats.hosts.keys;
+    news.stats.expires = news.stats.hosts.expires;
+    for (uint16_t i = 0; i < s->node->shard_count; i++)
+        if (i == s->index) hear_stats(s, mem_copy(&news, sizeof news));
+        else node_on_shard(s->node, i, hear_stats, mem_copy(&news, sizeof news));
+}

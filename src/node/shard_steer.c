@@ -1,0 +1,145 @@
+/* shard_steer.c - steps a shard's leaders toward what the catalog wants: members, splits, merges, recovery.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutation.h"
+#include "cluster/move.h"
+#include "node/node_internal.h"
+#include "replica/in_sync.h"
+#include "replica/takeover.h"
+
+#define STEER_MAX    1024u /* partitions of shard.steer looked at in a tick */
+#define TRANSFER_MAX 128u  /* … and of shard.transfer */
+
+void shard_want_acks(const struct catalog_table *t, struct raft_config *out)
+{
+    if (t == NULL) return;
+    out->acks = t->is.acks;
+    out->acks_least = t->is.acks_least;
+    for (size_t i = 0; i < out->count && out->acks != RAFT_ACKS_IN_SYNC; i++) /* of when others were waited for */
+        out->members[i].roles &= (uint8_t)~RAFT_BEHIND;
+}
+
+static bool steer_split(struct replica *r, const struct catalog_partition *p, const struct catalog_table *t)
+{
+    struct catalog_partition child;
+    struct replica_split wanted = {.epoch = p->split.epoch};
+    catalog_split_child(p, &child);
+    if (!p->split.withdrawn) {
+        wanted.at = p->split.at;
+        wanted.child_id = child.id;
+        catalog_wanted(&child, &wanted.child);
+        shard_want_acks(t, &wanted.child);
+    }
+    return replica_want_split(r, &wanted);
+}
+
+/* True: there is more to do. */
+static bool steer_merge(struct replica *r, const struct catalog *c, const struct catalog_partition *p)
+{
+    const struct catalog_merge *m = &p->merge;
+    struct catalog_partition right;
+    struct replica_info info;
+    replica_info(r, &info);
+    if (m->epoch == 0) /* none is wanted any more: who was closed for one is opened by what is known to be newer */
+        return info.closed_for != 0 && p->epoch > info.plan_epoch &&
+               replica_want_split(r, &(struct replica_split){.epoch = p->epoch});
+    if (m->withdrawn != 0) return m->takes && replica_want_split(r, &(struct replica_split){.epoch = m->withdrawn});
+    if (!m->takes) return replica_want_closed(r, m->epoch, m->with);
+    if (!catalog_partition(c, m->with, &right)) return false;
+    struct raft_config members;
+    catalog_wanted(&right, &members);
+    struct replica_merge wanted = {
+        .epoch = m->epoch, .right_id = right.id, .lo = right.lo, .hi = right.hi, .right = &members};
+    return replica_want_merge(r, &wanted);
+}
+
+/* Its copy here is to go on without the others: people have given up a majority. The group's configuration tells whether it has. */
+static bool goes_on_alone(struct replica *r, const struct catalog_partition *p)
+{
+    struct replica_info info;
+    struct error err = {0};
+    replica_info(r, &info);
+    if (p->recovered.replica_id != info.replica_id || info.raft.config->epoch >= p->recovered.epoch ||
+        info.raft.role == RAFT_LEADER)
+        return false;
+    replica_recover(r, p->recovered.epoch, p->recovered.floor, takeover_term_given_up(p), (struct bytes){0},
+                    &err); /* until it can */
+    return true;
+}
+
+static bool takes_over(struct shard *s, struct replica *r, const struct catalog_partition *p)
+{
+    struct buf ask = {0};
+    bool under_way = takeover_step(r, p, catalog_table_of_rows(s->catalog, p->table), &ask);
+    if (ask.n != 0) shard_propose(s, CATALOG_TAKEOVER, buf_view(&ask), NS_PER_S);
+    buf_deinit(&ask);
+    return under_way;
+}
+
+/* The partition has begun anew without it: what the catalog wants is for another group. */
+static bool is_replaced(struct replica *r, const struct catalog_partition *p)
+{
+    struct replica_info info;
+    if (p->recovered.epoch == 0 || p->recovered.replica_id != 0) return false;
+    replica_info(r, &info);
+    return info.replica_id < p->recovered.floor;
+}
+
+static bool steer_in_sync(struct shard *s, struct replica *r, const struct catalog_partition *p,
+                          const struct raft_config *wanted)
+{
+    struct buf ask = {0};
+    bool under_way = in_sync_step(r, p, wanted, &ask);
+    if (ask.n != 0) shard_propose(s, CATALOG_PARTITION, buf_view(&ask), NS_PER_S);
+    buf_deinit(&ask);
+    return under_way;
+}
+
+static bool opens(const struct shard *s)
+{
+    for (size_t k = 0; k < s->host_count; k++)
+        if (host_opening(s->hosts[k]) != 0) return true;
+    return false;
+}
+
+static enum reconciled steer(struct shard *s, uint64_t partition_id)
+{
+    struct raft_config wanted;
+    struct replica *r = shard_replica(s, partition_id);
+    struct catalog_partition p;
+    if (!catalog_partition(s->catalog, partition_id, &p)) return RECONCILED_ALL;
+    if (r == NULL) return p.recovered.epoch != 0 && opens(s) ? RECONCILED_MEMBERS : RECONCILED_ALL;
+    if (is_replaced(r, &p)) return RECONCILED_ALL;
+    if (goes_on_alone(r, &p) || takes_over(s, r, &p)) return RECONCILED_NOT_YET;
+    if (!replica_leads(r)) return RECONCILED_ALL;
+    const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
+    if (t != NULL) replica_want_retention(r, t->is.retention_ms);
+    catalog_wanted(&p, &wanted);
+    shard_want_acks(t, &wanted);
+    if (t != NULL) wanted.epoch = MAX(wanted.epoch, t->epoch);
+    if (steer_in_sync(s, r, &p, &wanted)) return RECONCILED_NOT_YET;
+    struct replica_info info;
+    replica_info(r, &info);
+    bool settled = p.recovered.epoch == 0 || p.split.at.slot != 0 || p.merge.with != 0 || MUTATION("end_as_it_was");
+    if (!settled && replica_want_end(r, p.epoch, &p.hi)) return RECONCILED_NOT_YET;
+    bool rests = move_is_paused(s->catalog, &p, info.raft.config);
+    replica_hold_copies(r, rests);
+    if (rests) return RECONCILED_MEMBERS;
+    enum reconciled done = replica_reconcile(r, &wanted, catalog_members_stay(&p) ? 0 : p.preferred);
+    bool more = p.split.at.slot != 0 ? steer_split(r, &p, t) : steer_merge(r, s->catalog, &p);
+    return more ? RECONCILED_NOT_YET : done;
+}
+
+static void steer_some(struct shard *s, struct id_queue *q, size_t max)
+{
+    for (size_t n = MIN(id_queue_count(q), max); n > 0; n--) {
+        uint64_t id = id_queue_pop(q);
+        enum reconciled done = steer(s, id);
+        if (done != RECONCILED_ALL) id_queue_push(done == RECONCILED_NOT_YET ? &s->steer : &s->transfer, id);
+    }
+}
+
+void shard_steer(struct shard *s)
+{
+    steer_some(s, &s->transfer, TRANSFER_MAX);
+    steer_some(s, &s->steer, STEER_MAX);
+}
