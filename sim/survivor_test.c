@@ -70,9 +70,9 @@ static void leave_only(enum role survivor)
 }
 
 /* The primary and the second replica, a majority, keep each other. */
-static void cut_majority_from(enum role first, enum role last)
+static void cut_off_majority(void)
 {
-    for (enum role role = first; role <= last; role++) {
+    for (enum role role = THIRD; role <= OTHER_SPARE; role++) {
         net_cut_both(t.node[PRIMARY]->machine, t.node[role]->machine);
         net_cut_both(t.node[SECOND]->machine, t.node[role]->machine);
     }
@@ -133,7 +133,7 @@ static bool replica_behind_waits(uint64_t seed)
 static void take_over_from_majority(uint64_t seed)
 {
     begin(seed, "primary:sync");
-    cut_majority_from(THIRD, OTHER_SPARE);
+    cut_off_majority();
     run(5);
     expect("INCR n", "2");
 }
@@ -142,8 +142,12 @@ static bool majority_is_fenced(uint64_t seed)
 {
     take_over_from_majority(seed);
     if (answers(PRIMARY, "GET n", "1")) return false;
-    net_heal_all(t.g.w); /* now it reaches the catalog, but still not the survivor */
-    cut_majority_from(THIRD, THIRD);
+    for (enum role spare = SPARE; spare <= OTHER_SPARE;
+         spare++) { /* now it has the catalog, and the survivor is alone */
+        net_cut_both(t.node[spare]->machine, t.node[THIRD]->machine);
+        net_heal_both(t.node[spare]->machine, t.node[PRIMARY]->machine);
+        net_heal_both(t.node[spare]->machine, t.node[SECOND]->machine);
+    }
     run(10);
     if (answers(PRIMARY, "GET n", "1")) return false;
     net_heal_all(t.g.w);
