@@ -4,43 +4,32 @@
 
 #include "base/mutation.h"
 
-struct paxos_set paxos_set_of(uint32_t members, unsigned accept)
+struct paxos_quorums paxos_quorums_of(uint32_t members, unsigned accept)
 {
     unsigned n = (unsigned)__builtin_popcount(members);
     if (accept == 0) accept = n / 2 + 1;
     ASSERT(accept <= n);
     unsigned prepare = n - accept + 1;
-    return (struct paxos_set){members, (uint8_t)prepare, (uint8_t)accept, (uint8_t)((2 * n - prepare) / 2 + 1)};
-}
-
-static enum status check_set(const struct paxos_set *s, struct error *err)
-{
-    unsigned n = (unsigned)__builtin_popcount(s->members);
-    if (n == 0 || s->members >> PAXOS_MEMBERS_MAX != 0)
-        return error_set(err, ST_INVALID, "a register has 1 to %d members", PAXOS_MEMBERS_MAX);
-    if (s->prepare == 0 || s->accept == 0 || s->fast == 0 || s->prepare > n || s->accept > n || s->fast > n)
-        return error_set(err, ST_INVALID, "a quorum of %u members has 1 to %u of them", n, n);
-    if (s->prepare + s->accept + 0u <= n)
-        return error_set(
-            err, ST_INVALID,
-            "of %u members, %u that prepare and %u that accept need not meet: together they must be more than %u", n,
-            s->prepare, s->accept, n);
-    if (s->prepare + 2u * s->fast <= 2 * n)
-        return error_set(
-            err, ST_INVALID,
-            "of %u members, %u that prepare do not see which of two values a fast quorum of %u chose: it takes %u", n,
-            s->prepare, s->fast, (2 * n - s->prepare) / 2 + 1);
-    return ST_OK;
+    return (struct paxos_quorums){members, (uint8_t)prepare, (uint8_t)accept, (uint8_t)((2 * n - prepare) / 2 + 1)};
 }
 
 enum status paxos_check_quorums(const struct paxos_quorums *q, struct error *err)
 {
-    if (q->count < 1 || q->count > ARRAY_COUNT(q->set))
-        return error_set(err, ST_INVALID, "a register has one set of members, or two while they change");
-    for (unsigned i = 0; i < q->count; i++) {
-        enum status st = check_set(&q->set[i], err);
-        if (st != ST_OK) return st;
-    }
+    unsigned n = (unsigned)__builtin_popcount(q->members);
+    if (n == 0 || q->members >> PAXOS_MEMBERS_MAX != 0)
+        return error_set(err, ST_INVALID, "a register has 1 to %d members", PAXOS_MEMBERS_MAX);
+    if (q->prepare == 0 || q->accept == 0 || q->fast == 0 || q->prepare > n || q->accept > n || q->fast > n)
+        return error_set(err, ST_INVALID, "a quorum of %u members has 1 to %u of them", n, n);
+    if (q->prepare + q->accept + 0u <= n)
+        return error_set(
+            err, ST_INVALID,
+            "of %u members, %u that prepare and %u that accept need not meet: together they must be more than %u", n,
+            q->prepare, q->accept, n);
+    if (q->prepare + 2u * q->fast <= 2 * n)
+        return error_set(
+            err, ST_INVALID,
+            "of %u members, %u that prepare do not see which of two values a fast quorum of %u chose: it takes %u", n,
+            q->prepare, q->fast, (2 * n - q->prepare) / 2 + 1);
     return ST_OK;
 }
 

@@ -29,21 +29,16 @@
 
 #define PAXOS_MEMBERS_MAX 16
 
-/* How many members of a set have to agree. */
-struct paxos_set {
+/* How many members have to agree. */
+struct paxos_quorums {
     uint32_t members; /* bit i: member i */
     uint8_t prepare;  /* … to learn the newest value */
     uint8_t accept;   /* … to choose one */
     uint8_t fast;     /* … to choose one in a fast step */
 };
-/* While members change there are two sets, the former first, and every quorum is one in both. */
-struct paxos_quorums {
-    uint8_t count;
-    struct paxos_set set[2];
-};
 /* With `accept` members to choose a value (0: a majority), the smallest quorums that will do for the rest. Of 3 members: 2, 2
  * and 3; of 5: 3, 3 and 4. */
-struct paxos_set paxos_set_of(uint32_t members, unsigned accept);
+struct paxos_quorums paxos_quorums_of(uint32_t members, unsigned accept);
 /* ST_INVALID, with the text, unless quorums meet as they must: prepare + accept > n and prepare + 2 fast > 2n, of n members. */
 enum status paxos_check_quorums(const struct paxos_quorums *q, struct error *err);
 

@@ -240,7 +240,7 @@ static const char *run(uint64_t seed, size_t *out_applied)
     memset(&w, 0, sizeof w);
     rng_init(&w.rng, seed);
     w.members = seed % 2 != 0 ? 3 : 5;
-    w.quorums = (struct paxos_quorums){1, {paxos_set_of((1u << w.members) - 1, 0)}};
+    w.quorums = paxos_quorums_of((1u << w.members) - 1, 0);
     for (unsigned m = 0; m < w.members; m++) w.r[m] = paxos_register_new();
     for (unsigned i = 0; i < NODES; i++) restart(i, (enum paxos_rounds)(seed / 2 % 3));
     for (w.now = 1; w.now < 6000; w.now++) {
@@ -312,7 +312,7 @@ static void test_round_trips(void **state)
     static const unsigned expected[][3] = {{2, 2, 2}, {2, 1, 2}, {1, 1, 1}};
     for (unsigned rounds = 0; rounds < 3; rounds++) {
         memset(&w, 0, sizeof w);
-        w.quorums = (struct paxos_quorums){1, {paxos_set_of(7, 0)}};
+        w.quorums = paxos_quorums_of(7, 0);
         for (unsigned m = 0; m < 3; m++) w.r[m] = paxos_register_new();
         for (unsigned i = 0; i < 2; i++) restart(i, (enum paxos_rounds)rounds);
         unsigned first = trips(&w.node[0], 0, 1), second = trips(&w.node[0], 0, 2), other = trips(&w.node[1], 1, 3);

@@ -64,7 +64,7 @@ struct state {
 
 static struct world {
     const struct game *game;
-    struct paxos_set set;
+    struct paxos_quorums set;
     uint64_t *seen;
     size_t seen_count, seen_cap, request_count, value_count;
     struct request requests[REQUESTS_MAX]; /* each different one, once */
@@ -319,11 +319,10 @@ static const char *play(const struct game *game)
     memset(&w, 0, sizeof w);
     memset(&s, 0, sizeof s);
     w.game = game;
-    w.set = paxos_set_of(7, game->accept);
+    w.set = paxos_quorums_of(7, game->accept);
     s.chosen = "";
-    struct paxos_quorums q = {1, {w.set}};
     for (unsigned m = 0; m < MEMBERS; m++) s.memory[m] = s.disk[m] = paxos_register_new();
-    for (unsigned i = 0; i < PROPOSERS; i++) paxos_proposer_init(&s.proposer[i], i + 1, &q);
+    for (unsigned i = 0; i < PROPOSERS; i++) paxos_proposer_init(&s.proposer[i], i + 1, &w.set);
     explore(&s, 0);
     print_message("%-40s %8zu states, %3zu requests, %zu letters chosen: %s\n", game->name, w.seen_count,
                   w.request_count, w.chosen_most, w.wrong != NULL ? w.wrong : "all as promised");

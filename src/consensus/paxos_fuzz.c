@@ -27,7 +27,7 @@ static void check_member(struct paxos_register r, const struct paxos_message *m)
 /* Whatever comes while it reads, prepares and proposes. */
 static void check_proposer(const struct paxos_message *m)
 {
-    const struct paxos_quorums q = {1, {paxos_set_of(7, 0)}};
+    const struct paxos_quorums q = paxos_quorums_of(7, 0);
     struct paxos_proposer p;
     struct paxos_message out, echo = *m;
     paxos_proposer_init(&p, 1, &q);

@@ -11,36 +11,18 @@ void paxos_proposer_init(struct paxos_proposer *p, uint64_t id, const struct pax
     *p = (struct paxos_proposer){.id = id, .quorums = *quorums};
 }
 
-static unsigned count_of(const struct paxos_set *s, uint32_t who)
+static unsigned count_of(const struct paxos_quorums *q, uint32_t who)
 {
-    return (unsigned)__builtin_popcount(s->members & who);
-}
-
-static uint32_t members_of(const struct paxos_quorums *q)
-{
-    return q->set[0].members | (q->count > 1 ? q->set[1].members : 0);
-}
-
-/* How many of a set choose a value in this place. */
-static unsigned to_choose(const struct paxos_set *s, const struct paxos_ballot *ballot, uint64_t step)
-{
-    if (!ballot->fast || step <= 1) return s->accept;
-    return MUTATION("paxos_fast_quorum_too_small") ? s->accept : s->fast;
+    return (unsigned)__builtin_popcount(q->members & who);
 }
 
 static bool is_chosen_by(const struct paxos_quorums *q, uint32_t who, const struct paxos_ballot *ballot, uint64_t step)
 {
-    for (unsigned i = 0; i < q->count; i++)
-        if (count_of(&q->set[i], who) < to_choose(&q->set[i], ballot, step)) return false;
-    return true;
+    bool fast = ballot->fast && step > 1 && !MUTATION("paxos_fast_quorum_too_small");
+    return count_of(q, who) >= (fast ? q->fast : q->accept);
 }
 
-static bool has_prepared(const struct paxos_quorums *q, uint32_t who)
-{
-    for (unsigned i = 0; i < q->count; i++)
-        if (count_of(&q->set[i], who) < q->set[i].prepare) return false;
-    return true;
-}
+static bool has_prepared(const struct paxos_quorums *q, uint32_t who) { return count_of(q, who) >= q->prepare; }
 
 /* Who of those that answered has this very value. */
 static uint32_t who_has(const struct paxos_proposer *p, const struct paxos_register *r)
@@ -57,8 +39,7 @@ static uint32_t who_has(const struct paxos_proposer *p, const struct paxos_regis
 
 /* The newest value that may have been chosen, of what a quorum has. In a fast step members may have different ones. Of those at
  * most one can have been accepted by a fast quorum, as far as those who answered tell; if there is none, any will do, since all were
- * computed from what was chosen before ("Fast Paxos", 2.2, rule O4). A quorum of the former members, if they are changing, has whatever was
- * chosen until now. */
+ * computed from what was chosen before ("Fast Paxos", 2.2, rule O4). */
 static const struct paxos_register *newest(struct paxos_proposer *p)
 {
     const struct paxos_register *best = NULL;
@@ -69,10 +50,8 @@ static const struct paxos_register *newest(struct paxos_proposer *p)
         if (best != NULL && MUTATION("paxos_oldest_value_taken")) c = -c;
         if (c < 0 || (c == 0 && p->settled)) continue;
         uint32_t who = who_has(p, f);
-        const struct paxos_set *former = &p->quorums.set[0];
         p->settled = f->chosen || is_chosen_by(&p->quorums, who, &f->ballot, f->step);
-        if (c > 0 || p->settled || count_of(former, who | ~p->granted) >= to_choose(former, &f->ballot, f->step))
-            best = f;
+        if (c > 0 || p->settled || is_chosen_by(&p->quorums, who | ~p->granted, &f->ballot, f->step)) best = f;
     }
     return best;
 }
@@ -156,7 +135,7 @@ enum paxos_event paxos_proposer_step(struct paxos_proposer *p, unsigned member, 
                                     [PAXOS_PREPARING] = PAXOS_PREPARE,
                                     [PAXOS_READY] = PAXOS_PROPOSE, /* late ones: paxos_learn wants to know */
                                     [PAXOS_PROPOSING] = PAXOS_PROPOSE};
-    if (member >= PAXOS_MEMBERS_MAX || (members_of(&p->quorums) >> member & 1) == 0 || in->type != PAXOS_ANSWER)
+    if (member >= PAXOS_MEMBERS_MAX || (p->quorums.members >> member & 1) == 0 || in->type != PAXOS_ANSWER)
         return PAXOS_NOTHING;
     p->round_seen = MAX(p->round_seen, in->found.promised.round);
     const struct paxos_ballot none = {0};

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * One register of members 0, 1 …; proposers are numbered from 1.
- *   quorums members= [prepare= accept= fast= next=]   members: how many; next: how many the new set has, if they are changing
+ *   quorums members= [prepare= accept= fast=]   members: how many
  *   prepare | read p= [fast] [to=0,1,…]               sends a request and prints what comes of it; to: whom it reaches
  *   propose p= value= [to=]       again p= [to=]      again: the latest request once more
  *   take p= from=                                     goes on from what a member has
@@ -34,19 +34,16 @@ struct world {
 static void cmd_quorums(struct script *s, struct world *w)
 {
     struct error err;
-    struct paxos_quorums q = {1};
-    unsigned n = (unsigned)script_u64(s, "members", 3), next = (unsigned)script_u64(s, "next", 0);
-    struct paxos_set *set = &q.set[0];
-    *set = paxos_set_of((1u << n) - 1, (unsigned)script_u64(s, "accept", 0));
-    set->prepare = (uint8_t)script_u64(s, "prepare", set->prepare);
-    set->fast = (uint8_t)script_u64(s, "fast", set->fast);
-    if (next != 0) q.set[q.count++] = paxos_set_of((1u << next) - 1, 0);
+    unsigned n = (unsigned)script_u64(s, "members", 3);
+    struct paxos_quorums q = paxos_quorums_of((1u << n) - 1, (unsigned)script_u64(s, "accept", 0));
+    q.prepare = (uint8_t)script_u64(s, "prepare", q.prepare);
+    q.fast = (uint8_t)script_u64(s, "fast", q.fast);
     if (paxos_check_quorums(&q, &err) != ST_OK) {
         script_print(s, "refused: %s\n", err.text);
         return;
     }
-    script_print(s, "of %u: %u prepare, %u accept, %u fast\n", n, set->prepare, set->accept, set->fast);
-    *w = (struct world){.quorums = q, .members = MAX(n, next)};
+    script_print(s, "of %u: %u prepare, %u accept, %u fast\n", n, q.prepare, q.accept, q.fast);
+    *w = (struct world){.quorums = q, .members = n};
     for (unsigned m = 0; m < w->members; m++) w->r[m] = paxos_register_new();
     for (unsigned p = 1; p <= PROPOSERS; p++) paxos_proposer_init(&w->p[p], p, &w->quorums);
 }

@@ -212,8 +212,7 @@ static void end_first(struct seat *s, enum status st, struct bytes result, const
     env_timer_stop(&s->timer);
     r->consistency.got = (struct receipt){.level = LEVEL_STRONG,
                                           .coordinator = true,
-                                          .copies = r->kind == REQUEST_WRITE ? s->client.proposer.quorums.set[0].accept
-                                                                             : 0,
+                                          .copies = r->kind == REQUEST_WRITE ? s->client.proposer.quorums.accept : 0,
                                           .node_id = gate_self(a->gate),
                                           .ts = now_of(a)};
     finish(a, r, st, result, why);
@@ -431,7 +430,7 @@ static void aim(struct seat *s, const struct catalog_table *t)
 {
     s->set = multi_set_of_key(s->all->gate, t, buf_view(&s->key));
     const struct paxos_sizes q = paxos_sizes_of(t->is.quorums, s->set.replicas);
-    const struct paxos_quorums quorums = {1, {{(1u << s->set.replicas) - 1, q.prepare, q.accept, q.fast}}};
+    const struct paxos_quorums quorums = {(1u << s->set.replicas) - 1, q.prepare, q.accept, q.fast};
     paxos_client_init(&s->client, env_random_u64(s->all->env) | 1, &quorums, rounds_of(t));
 }
 

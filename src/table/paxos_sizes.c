@@ -50,7 +50,7 @@ struct paxos_sizes paxos_sizes_of(struct paxos_sizes s, unsigned replicas)
 {
     ASSERT(replicas >= 1 && replicas <= PAXOS_MEMBERS_MAX);
     if (s.prepare == 0) {
-        const struct paxos_set majority = paxos_set_of((1u << replicas) - 1, 0);
+        const struct paxos_quorums majority = paxos_quorums_of((1u << replicas) - 1, 0);
         return (struct paxos_sizes){majority.prepare, majority.accept, majority.fast};
     }
     unsigned least = (2 * replicas - MIN(s.prepare, replicas)) / 2 + 1;
@@ -61,7 +61,7 @@ struct paxos_sizes paxos_sizes_of(struct paxos_sizes s, unsigned replicas)
 enum status paxos_sizes_check(struct paxos_sizes s, unsigned replicas, struct error *err)
 {
     s = paxos_sizes_of(s, replicas);
-    const struct paxos_quorums q = {1, {{(1u << replicas) - 1, s.prepare, s.accept, s.fast}}};
+    const struct paxos_quorums q = {(1u << replicas) - 1, s.prepare, s.accept, s.fast};
     if (paxos_check_quorums(&q, err) != ST_OK) return error_prefix(err, ST_INVALID, "quorums: ");
     if (s.fast < s.accept) /* safe, but `accept` is also the durability that receipts state */
         return error_set(err, ST_INVALID, "quorums: a fast round would put a write on %u disks, and accept asks for %u",
