@@ -303,7 +303,7 @@ other=$!
 for _ in $(seq 200); do grep -q 'is ready' o.out && break; sleep 0.05; done
 kill -TERM $other; wait $other
 cp -r other/store-0 data7/store-0 # a store of another node
-expect 1 "data7/store-0" serve --listen 127.0.0.1:0 --data data7
+expect 1 "data7/store-0" serve --listen 127.0.0.1:0 --data data7 --log-level error # other shards open their stores meanwhile
 start --data data && { # it was told to join one cluster, and has the data of another
     expect 1 "127.0.0.1:$port. is of another cluster than the data in 'other'.*leave --join out" \
         serve --listen 127.0.0.1:0 --data other --join "127.0.0.1:$port" --log-level error
@@ -610,9 +610,8 @@ hot=$!
 SECONDS=0
 until "$cairn" hot --json --address "127.0.0.1:$((port + 11))" | grep -q '"keys":\[{"key":"planted' || ((SECONDS > 10)); do sleep 0.2; done
 if ((SECONDS <= 10)); then good; else bad "a hot key is named within ten seconds" "$("$cairn" hot --address "127.0.0.1:$((port + 11))")"; fi
-sleep 1
-says 'The key "planted\\x1b\[31m:0*" takes [0-9]+ % of what node [12] is asked for.*reads' hot --address "127.0.0.1:$((port + 10))"
-says 'one key takes [0-9]+ % of what node [12] is asked for: "planted' status --address "127.0.0.1:$((port + 10))"
+comes 'The key "planted\\x1b\[31m:0*" takes [0-9]+ % of what node [12] is asked for.*reads' hot --address "127.0.0.1:$((port + 10))"
+comes 'one key takes [0-9]+ % of what node [12] is asked for: "planted' status --address "127.0.0.1:$((port + 10))"
 kill $cold $hot 2>/dev/null
 wait $cold $hot 2>/dev/null
 

@@ -27,6 +27,8 @@ void busy_deinit(struct busy *b)
 
 uint64_t busy_hear(struct busy *b, uint64_t partition_id, uint64_t us)
 {
+    /* Its load is the balancer's own work: each leader that left meta's node would be a reason for the next to leave. */
+    if (partition_id == PARTITION_META) return 0;
     us = MIN(us, UINT32_MAX); /* it came over the network, and has to survive a double */
     struct average *a = map_get(&b->averages, partition_id);
     if (a == NULL && us == 0) return 0;

@@ -34,7 +34,9 @@ static void test_equal_load_weighs_the_same(void **state)
     for (uint64_t s = 0; s < END + 10; s++) {
         report(&b, &reports, 2, s < BEGIN ? 10 : s < END ? US : 0);
         report(&b, &reports, 3, s > BEGIN && s <= END ? US : 0);
+        report(&b, &reports, PARTITION_META, US);
         busy_tick(&b, &reports, s * NS_PER_S);
+        assert_int_equal(weight(&reports, PARTITION_META), 0);
         uint64_t one = weight(&reports, 2), other = weight(&reports, 3);
         assert_in_range(MAX(one, other), 0, MIN(one, other) * 11 / 10 + 10);
         if (s >= BEGIN + 20 && s < END) assert_in_range(one, US / 4, US);

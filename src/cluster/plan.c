@@ -652,7 +652,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
         if (from == NULL ||
             (use_size(from) < p->least_size + USE_GAIN_MIN && use_busy(from) < p->least_busy + USE_BUSY_SLACK))
             continue;
-        bool leads = q->replicas[i].replica_id == q->preferred;
+        bool leads = plan_leads(q, &q->replicas[i]);
         if (leads && q->id == PARTITION_META) continue; /* as in find_leader */
         struct even_move *best = &p->moves[from - p->use.nodes];
         unsigned crowd = use_crowd(&p->use, q, &q->replicas[i], from->zone);
