@@ -50,16 +50,21 @@ bool raft_vote_silent(const struct raft *r)
     return r->now_ns < liveness_silent_until(r->liveness) && !alone;
 }
 
+/* Those who missed a takeover may be a majority: they must not outbid its term. A new group may begin in any era. */
+static bool is_barred(const struct raft *r)
+{
+    if (r->barred) return true;
+    if (r->term < RAFT_ERA_TERMS || r->log.last_index == 0 || MUTATION("takeover_outvoted")) return false;
+    return raft_log_last_term(&r->log) / RAFT_ERA_TERMS < r->term / RAFT_ERA_TERMS;
+}
+
 /* A replica that the last configuration removes is needed as a candidate until that configuration is committed: it may
  * be the only one with the entry (dissertation, 4.2.2). It asks the voters of its last configuration like everyone. */
 bool raft_vote_able(const struct raft *r)
 {
     bool voter = false;
     for (uint32_t i = 0; i < r->config_count; i++) voter |= raft_config_votes(r->configs[i].config, r->id);
-    /* Those who missed a takeover may be a majority: they must not outbid its term. A new group may begin in any era. */
-    bool missed = r->log.last_index != 0 && raft_log_last_term(&r->log) / RAFT_ERA_TERMS < r->term / RAFT_ERA_TERMS &&
-                  !MUTATION("takeover_outvoted");
-    return voter && !r->unfit && !r->barred && !missed && !(r->damaged && raft_sole_voter(r));
+    return voter && !r->unfit && !is_barred(r) && !(r->damaged && raft_sole_voter(r));
 }
 
 /* The promise is void if our log has an entry of a later term: its leader was elected, so the one of the promise had no
@@ -265,7 +270,9 @@ static void answer(struct raft *r, const struct raft_message *m, bool grant)
     reply.flags = (uint8_t)((grant ? 0 : RAFT_FLAG_REJECT) | suspect_flags(r));
     if (reply.flags & RAFT_FLAG_SUSPECT) reply.read_seq = r->liveness->options.boot_count;
     reply.bound = MUTATION("limit_not_in_votes") ? 0 : liveness_vote_bound(r->liveness);
-    if (pre || MUTATION("vote_not_persisted_first")) raft_send_before(r, &reply);
+    /* A refusal shows our term. If a crash then undid our takeover, others would be in an era that has no entry. */
+    bool era_durable = raft_log_term(&r->log, r->persisted) / RAFT_ERA_TERMS == r->term / RAFT_ERA_TERMS;
+    if ((pre && era_durable) || MUTATION("vote_not_persisted_first")) raft_send_before(r, &reply);
     else raft_send_after(r, &reply);
 }
 
