@@ -10,6 +10,7 @@
 
 #include "base/mutation.h"
 #include "model/catalog_set.h"
+#include "node/node_internal.h"
 #include "sim/cluster_internal.h"
 #include "sim/console.h"
 #include "sim/net.h"
@@ -121,6 +122,35 @@ static bool comes_back(uint64_t seed)
     return right;
 }
 
+/* Its node crashes before it has saved the release, and meets the replicas again after the tombstone is purged. True: the key stays deleted. */
+static bool misses_release(uint64_t seed)
+{
+    struct rig g;
+    rig_init(&g, seed, "lww", (struct sim_cluster_options){0});
+    expect(&g, g.b, "AT all SET deleted 1", "OK");
+    lose_first(&g);
+    expect(&g, g.b, "AT all DEL deleted", "1");
+    set_links(&g, g.a, net_heal_both);
+    for (unsigned i = 0; first_set(&g).replicas[0].stranded.replica_id != 0; i++) {
+        assert_true(i < 200000);
+        world_run(g.w, NS_PER_MS / 10);
+    }
+    set_links(&g, g.a, net_cut_both);
+    server_crash(&g.c->servers[g.a], SIM_POWER_LOSS);
+    server_restart_later(&g.c->servers[g.a], NS_PER_S);
+    run(&g, 15);
+    struct replica *stranded = shard_replica(g.c->servers[g.a].node->shards, first_set(&g).replicas[0].id);
+    struct replica_info info;
+    assert_non_null(stranded);
+    replica_info(stranded, &info);
+    assert_int_equal(info.counters.handover.run, UINT64_MAX); /* it knows that it has been merged (node/salvage.c) */
+    set_links(&g, g.a, net_heal_both);
+    run(&g, 10);
+    bool right = answers(&g, g.b, "EXISTS deleted", "0");
+    rig_deinit(&g);
+    return right;
+}
+
 /* The former replica meets one of the others, while the third and the new one go on. True: only these two are a quorum. */
 static bool one_quorum(uint64_t seed)
 {
@@ -142,6 +172,7 @@ static void test_replaced(void **state)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         assert_true(comes_back(seed));
+        assert_true(misses_release(seed));
         assert_true(one_quorum(seed));
     }
 }
