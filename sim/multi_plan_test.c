@@ -122,7 +122,8 @@ static bool comes_back(uint64_t seed)
     return right;
 }
 
-/* Its node crashes before it has saved the release, and meets the replicas again after the tombstone is purged. True: the key stays deleted. */
+/* Its node crashes before it has saved the release, and meets the replicas again after the tombstone is purged. The key stays deleted.
+ * False: the crash came too late. */
 static bool misses_release(uint64_t seed)
 {
     struct rig g;
@@ -139,16 +140,21 @@ static bool misses_release(uint64_t seed)
     server_crash(&g.c->servers[g.a], SIM_POWER_LOSS);
     server_restart_later(&g.c->servers[g.a], NS_PER_S);
     run(&g, 15);
-    struct replica *stranded = shard_replica(g.c->servers[g.a].node->shards, first_set(&g).replicas[0].id);
+    struct shard *shard = g.c->servers[g.a].node->shards;
+    struct catalog_partition known;
     struct replica_info info;
-    assert_non_null(stranded);
-    replica_info(stranded, &info);
-    assert_int_equal(info.counters.handover.run, UINT64_MAX); /* it knows that it has been merged (node/salvage.c) */
+    assert_true(catalog_partition(shard->saved, first_set(&g).replicas[0].id, &known));
+    bool missed = known.stranded.replica_id != 0;
+    if (missed) {
+        assert_non_null(shard_replica(shard, known.id));
+        replica_info(shard_replica(shard, known.id), &info);
+        assert_int_equal(info.counters.handover.run, UINT64_MAX); /* it knows that it was merged (node/salvage.c) */
+    }
     set_links(&g, g.a, net_heal_both);
     run(&g, 10);
-    bool right = answers(&g, g.b, "EXISTS deleted", "0");
+    expect(&g, g.b, "EXISTS deleted", "0");
     rig_deinit(&g);
-    return right;
+    return missed;
 }
 
 /* The former replica meets one of the others, while the third and the new one go on. True: only these two are a quorum. */
@@ -172,9 +178,15 @@ static void test_replaced(void **state)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         assert_true(comes_back(seed));
-        assert_true(misses_release(seed));
         assert_true(one_quorum(seed));
     }
+}
+
+static void test_release_missed(void **state)
+{
+    unsigned missed = 0;
+    for (uint64_t seed = 1; seed <= 20 && missed < 4; seed++) missed += misses_release(seed);
+    assert_int_equal(missed, 4);
 }
 
 /* Two of three may have had writes of a quorum that the third lacks: giving those up is for people. */
@@ -269,9 +281,9 @@ static void test_planted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replaced),       cmocka_unit_test(test_majority_waits),
-                                       cmocka_unit_test(test_decommissioned), cmocka_unit_test(test_ids_expire),
-                                       cmocka_unit_test(test_grows_by_size),  cmocka_unit_test(test_grows_by_load),
-                                       cmocka_unit_test(test_planted)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replaced),       cmocka_unit_test(test_release_missed),
+                                       cmocka_unit_test(test_majority_waits), cmocka_unit_test(test_decommissioned),
+                                       cmocka_unit_test(test_ids_expire),     cmocka_unit_test(test_grows_by_size),
+                                       cmocka_unit_test(test_grows_by_load),  cmocka_unit_test(test_planted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
