@@ -65,7 +65,6 @@ table_by_old_map            tables
 dropped_rows_stay           tables
 session_ignored             levels
 closed_too_new              levels
-bound_from_reply_time       levels
 once_forgets                leases
 range_by_old_map            tables
 range_past_border           tables

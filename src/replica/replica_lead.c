@@ -225,17 +225,18 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
     applied_view(r, ahead_ts(r), &counters, &view);
     enum status st = op_evaluate(op, &view, &q->evaluated, &result);
     stage_clear(&h->stage);
-    if (q->evaluated.n > REPLICA_OP_BYTES_MAX) { /* it names the keys once more, so it can outgrow the op */
+    if (q->evaluated.n > h->limits.pending_bytes_max) { /* it names the keys once more, so it can outgrow the op */
         buf_deinit(&q->evaluated);
         result_error(&result, "ERR not executed: the transaction is too large for one log entry: send it in parts");
     }
+    bool to_log = st == ST_OK && q->evaluated.n != 0; /* q may be freed by its answer */
     if (st == ST_NOT_READY) {
         host_fetch(r, buf_view(&h->stage.missing), buf_view(&h->stage.missing_hi));
         *out_wait = true;
     } else if (st != ST_OK) {
         qs->pending_bytes -= q->op.n;
         finish(q, st == ST_STALE ? ST_MOVED : ST_IO, false, (struct bytes){0});
-    } else if (q->evaluated.n == 0) {
+    } else if (!to_log) {
         /* It changes nothing; but what it read must be the last word: only true under the lease, with nothing before it. */
         if (host_now(h) < raft_lease_until(r->raft) && caught_up(r) && !in_flight(r) && acks_index(r) >= r->applied) {
             /* It may have been applied before, its answer lost: then it met what it had changed itself. */
@@ -252,7 +253,7 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
         }
     }
     buf_deinit(&result);
-    return st != ST_OK || q->evaluated.n == 0;
+    return !to_log;
 }
 
 static void hold_back(struct replica *r, bool held)
