@@ -30,7 +30,9 @@ endif()
 option(CAIRN_LTO "Optimise the binary at link time (gcc)" OFF)
 if(CAIRN_LTO)
   add_compile_options(-flto=auto -ffat-lto-objects)
-  add_link_options(-fno-lto)
+  # Not for the binary, even with -flto behind it: it turns off the linker's plugin, and libraries are then linked as they are.
+  add_link_options($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,cairn>>:-fno-lto>)
+  set_source_files_properties(sim/fiber.c PROPERTIES COMPILE_OPTIONS -fno-lto) # its assembly defines and calls symbols
   set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
   set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
 endif()
