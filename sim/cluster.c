@@ -290,7 +290,7 @@ static void shrink_limits(struct sim_cluster *c)
     l->flush_bytes = 256 << 10;
     l->flush_ns = 2 * NS_PER_S + rng_below(rng, 8 * NS_PER_S);
     l->apply_fetches_max = (uint32_t)rng_below(rng, 4);
-    l->keep_entries_bytes = rng_chance(rng, 2) ? 0 : 256 << 10;
+    l->keep_entries_bytes = rng_chance(rng, 2) ? l->flush_ns % 4096 : 256 << 10;
     l->snapshot_chunk_bytes = 512 + (uint32_t)rng_below(rng, 8192);
     l->raft.tail_bytes_max = 4096 + (uint32_t)rng_below(rng, 65536);
     l->raft.append_bytes_max = 512 + (uint32_t)rng_below(rng, 16384);

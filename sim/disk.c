@@ -160,15 +160,11 @@ enum status sim_file_read(struct env_file *file, uint64_t offset, void *out, siz
                          n, offset, i->size);
     for (size_t at = 0; at < n;) {
         size_t in = (offset + at) % PAGE_BYTES, part = MIN(n - at, PAGE_BYTES - in);
-        const struct page *p = &i->pages[(offset + at) / PAGE_BYTES];
-        if (p->data != NULL) memcpy((uint8_t *)out + at, p->data + in, part);
-        else memset((uint8_t *)out + at, 0, part);
+        content_read(&i->pages[(offset + at) / PAGE_BYTES].data, in, (uint8_t *)out + at, part);
         at += part;
     }
     return ST_OK;
 }
-
-#define HASH_PART_BYTES ((size_t)8 * PAGE_BYTES)
 
 static enum status for_reading_only(const struct sim_file *f, const char *what, struct error *err)
 {
@@ -198,13 +194,7 @@ enum status sim_file_write(struct env_file *file, uint64_t offset, const void *p
     }
     if (n == 0) return st;
     inode_extend(i, offset + n);
-    uint64_t hash = offset;
-    for (size_t at = 0, part; at < n; at += part) { /* each part is still in the processor's cache when it is hashed */
-        part = MIN(n - at, HASH_PART_BYTES);
-        pages_write(i, offset + at, (const uint8_t *)p + at, part);
-        hash = hash64(bytes_of((const uint8_t *)p + at, part), hash);
-    }
-    world_mix(w, EV_WRITE, d->node->id, hash);
+    world_mix(w, EV_WRITE, d->node->id, pages_write(i, offset, p, n));
     w->counters.bytes_written += n;
     return st;
 }

@@ -63,12 +63,12 @@ static void sector_corrupt(struct inode *i, uint64_t sector)
     struct disk *d = i->disk;
     struct world *w = disk_world(d);
     struct page *p = &i->pages[sector / PAGE_SECTORS];
-    page_fill(d, p);
+    uint8_t *data = content_sector(d, &p->data, sector % PAGE_SECTORS);
     uint64_t bytes = MIN(i->size - sector * SIM_SECTOR, (uint64_t)SIM_SECTOR);
     uint64_t bits = rng_between(&w->rng_driver, 1, 8), first = rng_below(&w->rng_driver, bytes * 8);
     for (uint64_t b = 0; b < bits; b++) { /* different ones, so that something does change */
         uint64_t bit = (first + b * 37) % (bytes * 8);
-        p->data[sector % PAGE_SECTORS * SIM_SECTOR + bit / 8] ^= (uint8_t)(1u << bit % 8);
+        data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     w->counters.sectors_corrupted++;
 }
@@ -142,8 +142,7 @@ static bool sector_holds_something(struct inode *i, uint64_t sector)
     static const uint8_t zeros[SIM_SECTOR];
     struct page *p = &i->pages[sector / PAGE_SECTORS];
     if (!sector_stored(i, sector)) return false;
-    page_fill(i->disk, p);
-    return memcmp(p->data + sector % PAGE_SECTORS * SIM_SECTOR, zeros, sizeof zeros) != 0;
+    return memcmp(content_sector(i->disk, &p->data, sector % PAGE_SECTORS), zeros, sizeof zeros) != 0;
 }
 
 static void last_candidate(struct inode *dir, char *path, size_t n, const char *part, struct candidate *out)

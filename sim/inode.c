@@ -18,36 +18,47 @@ static void grow(struct disk *d, void **array, size_t count, size_t *cap, size_t
     *cap = more;
 }
 
-/* ---- memory for pages ---- */
+/* ---- the bytes of a page ---- */
 
-#define SLAB_PAGES_MIN 4   /* the first; each next one is twice as large */
-#define SLAB_PAGES_MAX 255 /* with the head of its block, 1 MiB */
+static const uint8_t zeros[PAGE_BYTES];
 
-/* Taken from a pool of the world: a page just given back is still in the processor's cache. */
-static uint8_t *page_take(struct disk *d)
+/* From now on the bytes before `end` are kept. */
+static void content_keep(struct disk *d, struct content *c, size_t end)
 {
-    struct world *w = disk_world(d);
-    if (w->pages_free == NULL) {
-        size_t n = w->slab_pages = MIN(MAX(w->slab_pages * 2, SLAB_PAGES_MIN), SLAB_PAGES_MAX);
-        uint8_t *slab = heap_alloc(&w->heap, n * PAGE_BYTES);
-        for (size_t k = 0; k < n; k++) {
-            void *next = w->pages_free;
-            w->pages_free = slab + k * PAGE_BYTES;
-            memcpy(w->pages_free, &next, sizeof next);
-        }
-    }
-    uint8_t *p = w->pages_free;
-    memcpy(&w->pages_free, p, sizeof w->pages_free);
-    __builtin_prefetch(w->pages_free);
-    return p;
+    if (end <= c->n) return;
+    size_t n = (end + SIM_SECTOR - 1) / SIM_SECTOR * SIM_SECTOR;
+    c->p = c->p != NULL ? mem_realloc(c->p, n) : heap_alloc(&disk_world(d)->heap, n);
+    memset(c->p + c->n, 0, n - c->n);
+    c->n = n;
 }
 
-static void page_give(struct disk *d, uint8_t *p)
+uint8_t *content_sector(struct disk *d, struct content *c, unsigned sector)
 {
-    struct world *w = disk_world(d);
-    if (p == NULL) return;
-    memcpy(p, &w->pages_free, sizeof w->pages_free);
-    w->pages_free = p;
+    content_keep(d, c, (sector + 1) * SIM_SECTOR);
+    return c->p + sector * SIM_SECTOR;
+}
+
+void content_read(const struct content *c, size_t at, uint8_t *out, size_t n)
+{
+    size_t kept = at < c->n ? MIN(n, c->n - at) : 0;
+    if (kept != 0) memcpy(out, c->p + at, kept);
+    memset(out + kept, 0, n - kept);
+}
+
+/* Returns how many of the bytes are not zeros at their end, or some more. */
+static size_t content_write(struct disk *d, struct content *c, size_t at, const uint8_t *p, size_t n)
+{
+    size_t used = 0;
+    while (used < n && memcmp(p + used, zeros, n - used) != 0) used = MIN(used + SIM_SECTOR, n);
+    if (used != 0) content_keep(d, c, at + used);
+    if (at < c->n) memcpy(c->p + at, p, MIN(n, c->n - at));
+    return used;
+}
+
+static void sector_copy(struct disk *d, struct content *to, const struct content *from, unsigned sector)
+{
+    size_t at = sector * SIM_SECTOR;
+    if (at < from->n || at < to->n) content_read(from, at, content_sector(d, to, sector), SIM_SECTOR);
 }
 
 /* ---- inodes ---- */
@@ -63,13 +74,13 @@ struct inode *inode_new(struct disk *d, bool dir)
 }
 
 void inode_ref(struct inode *i) { i->refs++; }
-static void page_drop_layers(struct disk *d, struct page *p);
+static void page_drop_layers(struct page *p);
 
 static void inode_free(struct inode *i)
 {
     for (size_t k = 0; k < i->page_count; k++) {
-        page_drop_layers(i->disk, &i->pages[k]);
-        page_give(i->disk, i->pages[k].data);
+        page_drop_layers(&i->pages[k]);
+        mem_free(i->pages[k].data.p);
     }
     i->disk->used_pages -= i->page_count;
     for (size_t k = 0; k < i->entry_count; k++) {
@@ -112,18 +123,18 @@ static void inode_clean_if(struct inode *i)
 
 /* ---- pages ---- */
 
-static void layer_free(struct disk *d, struct layer *l)
+static void layer_free(struct layer *l)
 {
-    page_give(d, l->old);
+    mem_free(l->old.p);
     mem_free(l);
 }
 
-static void page_drop_layers(struct disk *d, struct page *p)
+static void page_drop_layers(struct page *p)
 {
     while (p->layers != NULL) {
         struct layer *l = p->layers;
         p->layers = l->below;
-        layer_free(d, l);
+        layer_free(l);
     }
 }
 
@@ -156,18 +167,14 @@ static void page_save(struct inode *i, size_t index, uint8_t mask, bool whole)
     }
     uint8_t fresh = mask & (uint8_t)~top->mask;
     top->mask |= fresh;
-    if (fresh == 0 || p->data == NULL) return;
+    if (fresh == 0 || p->data.n == 0) return;
     if (fresh == 0xff && whole) { /* every byte changes: no copy */
         top->old = p->data;
-        p->data = NULL;
+        p->data = (struct content){0};
         return;
     }
-    if (top->old == NULL) {
-        top->old = page_take(d);
-        memset(top->old, 0, PAGE_BYTES);
-    }
     for (unsigned s = 0; s < PAGE_SECTORS; s++)
-        if (fresh & 1u << s) memcpy(top->old + s * SIM_SECTOR, p->data + s * SIM_SECTOR, SIM_SECTOR);
+        if (fresh & 1u << s) sector_copy(d, &top->old, &p->data, s);
 }
 
 static uint8_t sector_mask(size_t from, size_t n)
@@ -177,28 +184,22 @@ static uint8_t sector_mask(size_t from, size_t n)
 }
 
 /* Changes bytes of pages that exist; p NULL: to zeros. */
-void pages_write(struct inode *i, uint64_t offset, const uint8_t *p, uint64_t n)
+uint64_t pages_write(struct inode *i, uint64_t offset, const uint8_t *p, uint64_t n)
 {
-    struct disk *d = i->disk;
+    uint64_t hash = hash_u64(offset) ^ n;
     inode_dirty(i);
     while (n > 0) {
         size_t index = offset / PAGE_BYTES, at = offset % PAGE_BYTES;
         size_t part = (size_t)MIN(n, (uint64_t)(PAGE_BYTES - at));
         struct page *page = &i->pages[index];
         page_save(i, index, sector_mask(at, part), part == PAGE_BYTES);
-        if (page->data == NULL && p != NULL) {
-            page->data = page_take(d);
-            if (part != PAGE_BYTES) memset(page->data, 0, PAGE_BYTES);
-        }
-        if (p != NULL) {
-            memcpy(page->data + at, p, part);
-            p += part;
-        } else if (page->data != NULL) {
-            memset(page->data + at, 0, part);
-        }
+        const uint8_t *from = p != NULL ? p : zeros;
+        hash = hash_u64(hash) ^ hash64(bytes_of(from, content_write(i->disk, &page->data, at, from, part)), 0);
+        if (p != NULL) p += part;
         offset += part;
         n -= part;
     }
+    return hash;
 }
 
 /* Makes room up to `end`: the file's size grows, what is new is zero and unsynced. */
@@ -225,7 +226,7 @@ static void pages_trim(struct inode *i)
 {
     uint64_t need = (MAX(i->size, i->stable_size) + PAGE_BYTES - 1) / PAGE_BYTES;
     while (i->page_count > need && i->pages[i->page_count - 1].layers == NULL) {
-        page_give(i->disk, i->pages[--i->page_count].data);
+        mem_free(i->pages[--i->page_count].data.p);
         i->disk->used_pages--;
     }
 }
@@ -243,7 +244,7 @@ void inode_synced(struct inode *i, uint64_t epoch, uint64_t size)
             else if (l->epoch <= epoch) durable |= l->mask;
             if (l->lost ? l->mask == 0 : l->epoch <= epoch) {
                 *at = l->below;
-                layer_free(i->disk, l);
+                layer_free(l);
             } else {
                 at = &l->below;
             }
@@ -254,22 +255,6 @@ void inode_synced(struct inode *i, uint64_t epoch, uint64_t size)
     i->stable_size = size;
     pages_trim(i);
     inode_clean_if(i);
-}
-
-/* A page of zeros gets its own bytes. */
-void page_fill(struct disk *d, struct page *p)
-{
-    if (p->data != NULL) return;
-    p->data = page_take(d);
-    memset(p->data, 0, PAGE_BYTES);
-}
-
-static void sector_restore(struct disk *d, struct page *p, const struct layer *l, unsigned s)
-{
-    if (p->data == NULL && l->old == NULL) return;
-    page_fill(d, p);
-    if (l->old != NULL) memcpy(p->data + s * SIM_SECTOR, l->old + s * SIM_SECTOR, SIM_SECTOR);
-    else memset(p->data + s * SIM_SECTOR, 0, SIM_SECTOR);
 }
 
 /* A sync failed: the kernel calls the pages clean all the same, and the disk does not have them (fsyncgate). Some are
@@ -284,8 +269,8 @@ void inode_sync_failed(struct inode *i, uint64_t epoch)
         struct layer *top = p->layers;
         if (evict && top->below == NULL && !top->lost && top->epoch <= epoch) {
             for (unsigned s = 0; s < PAGE_SECTORS; s++)
-                if (top->mask & 1u << s) sector_restore(i->disk, p, top, s);
-            page_drop_layers(i->disk, p);
+                if (top->mask & 1u << s) sector_copy(i->disk, &p->data, &top->old, s);
+            page_drop_layers(p);
             continue;
         }
         for (struct layer *l = top; l != NULL; l = l->below)
@@ -325,10 +310,8 @@ static bool kept(struct rng *r, enum crash_mood m)
 static void sector_damage(struct disk *d, struct page *p, const struct layer *l, unsigned s, bool torn)
 {
     struct world *w = disk_world(d);
-    static const uint8_t zeros[SIM_SECTOR];
-    const uint8_t *old = l->old != NULL ? l->old + s * SIM_SECTOR : zeros;
-    page_fill(d, p);
-    uint8_t *now = p->data + s * SIM_SECTOR;
+    uint8_t old[SIM_SECTOR], *now = content_sector(d, &p->data, s);
+    content_read(&l->old, s * SIM_SECTOR, old, SIM_SECTOR);
     if (torn) {
         size_t cut = rng_below(&w->rng_disk, SIM_SECTOR);
         memcpy(now + cut, old + cut, SIM_SECTOR - cut);
@@ -359,7 +342,7 @@ static void sector_crash(struct disk *d, struct page *p, unsigned s, enum crash_
             w->counters.sectors_kept++;
             return;
         }
-        sector_restore(d, p, l, s);
+        sector_copy(d, &p->data, &l->old, s);
         w->counters.sectors_lost++;
     }
 }
@@ -386,17 +369,17 @@ static void file_crash(struct inode *i)
         struct page *p = &i->pages[i->dirty[k]];
         uint64_t first = (uint64_t)i->dirty[k] * PAGE_SECTORS;
         for (unsigned s = 0; s < PAGE_SECTORS; s++) sector_crash(d, p, s, m, first + s >= force_from);
-        page_drop_layers(d, p);
+        page_drop_layers(p);
     }
     i->dirty_count = 0;
     size_t pages = (size_t)((size + PAGE_BYTES - 1) / PAGE_BYTES);
     ASSERT(pages <= i->page_count);
     while (i->page_count > pages) {
-        page_give(d, i->pages[--i->page_count].data);
+        mem_free(i->pages[--i->page_count].data.p);
         d->used_pages--;
     }
-    if (size % PAGE_BYTES != 0 && i->pages[pages - 1].data != NULL)
-        memset(i->pages[pages - 1].data + size % PAGE_BYTES, 0, PAGE_BYTES - size % PAGE_BYTES);
+    if (size % PAGE_BYTES != 0)
+        content_write(d, &i->pages[pages - 1].data, size % PAGE_BYTES, zeros, PAGE_BYTES - size % PAGE_BYTES);
     i->size = i->stable_size = size;
 }
 

@@ -20,16 +20,22 @@
 #define PAGE_SECTORS (PAGE_BYTES / SIM_SECTOR)
 #define NAME_MAX_    255
 
+/* The bytes of a page. Most pages are a small batch of a log and its padding: the zeros at the end are not kept. */
+struct content {
+    uint8_t *p;
+    size_t n; /* whole sectors */
+};
+
 struct layer {
     struct layer *below; /* older */
     uint64_t epoch;
     uint8_t mask; /* sectors whose old content is here */
     bool lost;    /* of a sync that failed: a later sync does not make these durable */
-    uint8_t *old; /* a page; NULL: zeros */
+    struct content old;
 };
 
 struct page {
-    uint8_t *data; /* NULL: zeros */
+    struct content data;
     struct layer *layers;
 };
 
@@ -107,18 +113,19 @@ void inode_ref(struct inode *i);
 void inode_unref(struct inode *i);
 /* Puts i (NULL: none) in the slot, and lets go of what was there. */
 void inode_set_ref(struct inode **slot, struct inode *i);
-/* In the page cache: what is overwritten is kept in layers until a sync. */
-void pages_write(struct inode *i, uint64_t offset, const uint8_t *p, uint64_t n);
+/* In the page cache: what is overwritten is kept in layers until a sync. p NULL: zeros. Returns a hash of the bytes. */
+uint64_t pages_write(struct inode *i, uint64_t offset, const uint8_t *p, uint64_t n);
 /* Longer, with zeros; not shorter. */
 void inode_extend(struct inode *i, uint64_t end);
 /* ST_FULL if the disk has no room for a file that ends there. */
 enum status inode_room_check(struct inode *i, uint64_t end, const char *path, struct error *err);
 /* A sync that began in this epoch, with this size, has succeeded … */
 void inode_synced(struct inode *i, uint64_t epoch, uint64_t size);
-/* Gives a page of zeros memory of its own. */
-void page_fill(struct disk *d, struct page *p);
 /* … or failed: what it should have made durable is gone. */
 void inode_sync_failed(struct inode *i, uint64_t epoch);
+void content_read(const struct content *c, size_t at, uint8_t *out, size_t n);
+/* A sector, to be changed in place. */
+uint8_t *content_sector(struct disk *d, struct content *c, unsigned sector);
 void inode_truncate(struct inode *i, uint64_t size);
 /* What a name in a directory stands for; NULL: nothing. */
 struct inode *entry_now(const struct inode *dir, const char *name);

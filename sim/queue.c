@@ -2,8 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/queue.h"
 
-#include <string.h>
-
 #include "base/mem.h"
 
 #define WAYS 4
@@ -16,13 +14,13 @@ static inline bool before(const struct queue_entry *a, const struct queue_entry 
     return ((unsigned __int128)a->time_ns << 64 | a->seq) < ((unsigned __int128)b->time_ns << 64 | b->seq);
 }
 
-static void place(struct queue *q, uint32_t i, struct queue_entry e)
+static void place(struct queue_part *q, uint32_t i, struct queue_entry e)
 {
     q->entries[i] = e;
     e.ev->place = i;
 }
 
-static void sift_up(struct queue *q, uint32_t i, struct queue_entry e)
+static void sift_up(struct queue_part *q, uint32_t i, struct queue_entry e)
 {
     while (i > 0) {
         uint32_t parent = (i - 1) / WAYS;
@@ -33,7 +31,7 @@ static void sift_up(struct queue *q, uint32_t i, struct queue_entry e)
     place(q, i, e);
 }
 
-static void sift_down(struct queue *q, uint32_t i, struct queue_entry e)
+static void sift_down(struct queue_part *q, uint32_t i, struct queue_entry e)
 {
     for (;;) {
         uint32_t first = i * WAYS + 1;
@@ -48,7 +46,7 @@ static void sift_down(struct queue *q, uint32_t i, struct queue_entry e)
     place(q, i, e);
 }
 
-static void settle(struct queue *q, uint32_t i, struct queue_entry e)
+static void settle(struct queue_part *q, uint32_t i, struct queue_entry e)
 {
     if (i > 0 && before(&e, &q->entries[(i - 1) / WAYS])) sift_up(q, i, e);
     else sift_down(q, i, e);
@@ -56,37 +54,49 @@ static void settle(struct queue *q, uint32_t i, struct queue_entry e)
 
 void queue_push(struct queue *q, struct event *ev, uint64_t time_ns)
 {
-    struct queue_entry e = {time_ns, q->seq++, ev};
+    queue_remove(q, ev);
     ev->time_ns = time_ns;
-    if (event_queued(ev)) {
-        settle(q, ev->place, e);
-        return;
+    ev->far = time_ns > q->popped_ns + QUEUE_NEAR_NS;
+    struct queue_part *p = &q->parts[ev->far];
+    if (p->count == p->cap) {
+        p->cap = p->cap != 0 ? p->cap * 2 : 256;
+        size_t bytes = p->cap * sizeof *p->entries;
+        p->entries = p->entries != NULL ? mem_realloc(p->entries, bytes) : heap_alloc(q->heap, bytes);
     }
-    if (q->count == q->cap) {
-        uint32_t cap = q->cap != 0 ? q->cap * 2 : 256;
-        struct queue_entry *entries = heap_alloc(q->heap, cap * sizeof *entries);
-        if (q->count != 0) memcpy(entries, q->entries, q->count * sizeof *entries);
-        mem_free(q->entries);
-        q->entries = entries;
-        q->cap = cap;
-    }
-    sift_up(q, q->count++, e);
+    sift_up(p, p->count++, (struct queue_entry){time_ns, q->seq++, ev});
 }
 
 void queue_remove(struct queue *q, struct event *ev)
 {
     if (!event_queued(ev)) return;
+    struct queue_part *p = &q->parts[ev->far];
     uint32_t i = ev->place;
-    ASSERT(i < q->count && q->entries[i].ev == ev);
+    ASSERT(i < p->count && p->entries[i].ev == ev);
     ev->place = EVENT_IDLE;
-    struct queue_entry last = q->entries[--q->count];
-    if (last.ev != ev) settle(q, i, last);
+    struct queue_entry last = p->entries[--p->count];
+    if (last.ev != ev) settle(p, i, last);
+}
+
+/* NULL if there is none. */
+static const struct queue_entry *earliest(const struct queue *q)
+{
+    const struct queue_part *near = &q->parts[false], *far = &q->parts[true];
+    if (near->count == 0) return far->count != 0 ? far->entries : NULL;
+    return far->count != 0 && before(far->entries, near->entries) ? far->entries : near->entries;
+}
+
+uint64_t queue_next_ns(const struct queue *q)
+{
+    const struct queue_entry *e = earliest(q);
+    return e != NULL ? e->time_ns : UINT64_MAX;
 }
 
 struct event *queue_pop(struct queue *q)
 {
-    if (q->count == 0) return NULL;
-    struct event *ev = q->entries[0].ev;
+    const struct queue_entry *e = earliest(q);
+    if (e == NULL) return NULL;
+    struct event *ev = e->ev;
+    q->popped_ns = e->time_ns;
     queue_remove(q, ev);
     return ev;
 }

@@ -3,7 +3,8 @@
  *
  * Purpose:    a heap of events keyed by (time, sequence); events of the same time run in the order they were pushed.
  * Ownership:  the caller owns the events: embedded in what they are about, or from the world's pool.
- * Cost:       push, move, remove and pop are O(log n); the keys lie in the heap itself (4-ary), not behind pointers. */
+ * Cost:       push, move, remove and pop are O(log n); the keys lie in the heap itself (4-ary), not behind pointers.
+ *             Most events are due soon after they are pushed, while most that wait are far timers: each kind has its own heap. */
 #ifndef CAIRN_SIM_QUEUE_H
 #define CAIRN_SIM_QUEUE_H
 
@@ -15,7 +16,8 @@
 
 struct world;
 
-#define EVENT_IDLE UINT32_MAX
+#define EVENT_IDLE    UINT32_MAX
+#define QUEUE_NEAR_NS 5000000u
 
 struct event {
     void (*run)(struct world *w, struct event *ev);
@@ -24,7 +26,8 @@ struct event {
     uint64_t time_ns; /* of the last push */
     struct link link; /* for its owner */
     uint32_t place;   /* in the heap; EVENT_IDLE: not queued */
-    uint16_t kind;    /* for the trace */
+    bool far;         /* which heap */
+    uint8_t kind;     /* for the trace */
     uint16_t node;    /* for the trace */
 };
 
@@ -34,12 +37,17 @@ struct queue_entry {
     struct event *ev;
 };
 
-struct queue {
-    struct heap *heap; /* where the array lives */
+struct queue_part {
     struct queue_entry *entries;
     uint32_t count;
     uint32_t cap;
+};
+
+struct queue {
+    struct heap *heap;          /* where the arrays live */
+    struct queue_part parts[2]; /* by event.far */
     uint64_t seq;
+    uint64_t popped_ns; /* the time of the last event that was popped */
 };
 
 void queue_init(struct queue *q, struct heap *heap);
@@ -48,9 +56,6 @@ static inline bool event_queued(const struct event *ev) { return ev->place != EV
 void queue_push(struct queue *q, struct event *ev, uint64_t time_ns);
 void queue_remove(struct queue *q, struct event *ev); /* may be idle */
 struct event *queue_pop(struct queue *q);             /* NULL if empty */
-static inline uint64_t queue_next_ns(const struct queue *q)
-{
-    return q->count != 0 ? q->entries[0].time_ns : UINT64_MAX;
-}
+uint64_t queue_next_ns(const struct queue *q);        /* UINT64_MAX if empty */
 
 #endif

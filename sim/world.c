@@ -16,7 +16,7 @@ static struct world *running; /* for the sink of diag and the assertion hook */
 void event_init(struct event *ev, enum event_kind kind, unsigned node, void *ptr,
                 void (*run)(struct world *, struct event *))
 {
-    *ev = (struct event){.run = run, .ptr = ptr, .kind = (uint16_t)kind, .node = (uint16_t)node, .place = EVENT_IDLE};
+    *ev = (struct event){.run = run, .ptr = ptr, .kind = (uint8_t)kind, .node = (uint16_t)node, .place = EVENT_IDLE};
 }
 
 struct event *event_take(struct world *w)

@@ -48,7 +48,7 @@ static void events_come_in_order(void **state)
             assert_ptr_equal(queue_pop(&q), least);
             break;
         }
-        default: queue_push(&q, &events[k], rng_below(&rng, 300)); seqs[k] = seq++;
+        default: queue_push(&q, &events[k], rng_below(&rng, 300) * (QUEUE_NEAR_NS / 100)); seqs[k] = seq++;
         }
     }
     heap_clear(&heap);

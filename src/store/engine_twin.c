@@ -5,7 +5,7 @@
  * flush can see. What was written since the last flush is also kept as a list of operations; a flush appends that to
  * the file, and so a crash goes back to a flush, between two batches. Its troubles, drawn from options.seed: it refuses
  * writes for a while, flushes by itself, writes its file anew, answers that rows are not in memory, and its file drops
- * take some of the rows only, at once and for every reader.
+ * take some of the rows only, at once and for every reader. Values are kept packed (twin_pack.h), in memory and on disk.
  *
  * There is one thread, but a simulated worker gives way to others within each file operation. So whoever uses the file
  * holds `file_used`, and whatever is done with the rows is done between two file operations. Calls from the loop write
@@ -16,6 +16,7 @@
 #include "store/engine_internal.h"
 #include "store/ordered.h"
 #include "store/twin_file.h"
+#include "store/twin_pack.h"
 
 enum {
     COLD_SLOTS = 4096,    /* keys share these by hash, as rows share a block */
@@ -29,12 +30,14 @@ enum {
     BUFFERS_MAX = 3,
     TAKE_TRIES_MAX = 1000,
     REWRITE_BYTES = 64 << 10,
+    REWRITE_SHARE = 1 << 10, /* bytes that rewrites by chance cost a flush, on average and at most */
 };
 
 struct version {
     struct version *older;
     uint64_t seq; /* of the batch that wrote it */
     uint32_t n;
+    uint32_t size;    /* unpacked */
     uint32_t readers; /* who were lent the value */
     bool deleted;
     uint8_t value[];
@@ -50,11 +53,13 @@ struct twin {
     struct ordered rows; /* value: the newest struct version */
     struct list snapshots;
     uint64_t seq, flushed_seq;
-    uint64_t unswept;      /* versions written since all rows were pruned */
-    struct buf delta;      /* operations not yet flushed, after … */
-    struct buf frozen;     /* … those up to frozen_seq, whose flush is due … */
-    uint64_t frozen_seq;   /* … (UINT64_MAX: none) … */
-    uint64_t flushing_seq; /* … and those up to here, being written (UINT64_MAX: none) */
+    uint64_t unswept;                   /* versions written since all rows were pruned */
+    struct buf delta;                   /* operations not yet flushed, after … */
+    struct buf frozen;                  /* … those up to frozen_seq, whose flush is due … */
+    uint64_t frozen_seq;                /* … (UINT64_MAX: none) … */
+    uint64_t flushing_seq;              /* … and those up to here, being written (UINT64_MAX: none) */
+    uint64_t delta_bytes, frozen_bytes; /* as they were written: not packed */
+    struct buf packed;                  /* scratch */
     struct twin_file file;
     char *dir;
     bool file_used;
@@ -95,6 +100,25 @@ static void version_leave(struct version *v)
     if (v != NULL && v->readers-- == 0) mem_free(v);
 }
 
+/* The value of a version that was lent. If it has to be unpacked, the reader gets a version of its own instead. */
+static struct bytes version_read(struct version **lent)
+{
+    struct version *v = *lent;
+    if (v->size <= v->n) return bytes_of(v->value, v->size);
+    struct version *own = *lent = mem_alloc(sizeof *own + v->size);
+    *own = (struct version){.n = v->size, .size = v->size};
+    twin_unpack(bytes_of(v->value, v->n), own->value);
+    version_leave(v);
+    return bytes_of(own->value, own->size);
+}
+
+static void encode_put(struct twin *t, struct buf *ops, struct bytes key, struct bytes value)
+{
+    buf_clear(&t->packed);
+    twin_pack(value, &t->packed);
+    engine_op_encode(ops, ENGINE_OP_PUT, key, buf_view(&t->packed));
+}
+
 static bool seen(const struct twin *t, uint64_t from, uint64_t below)
 {
     const uint64_t flushes[] = {t->flushed_seq, t->frozen_seq, t->flushing_seq};
@@ -111,6 +135,7 @@ static bool seen(const struct twin *t, uint64_t from, uint64_t below)
 static bool prune(struct twin *t, struct ordered_row *row, struct ordered_place *next)
 {
     struct version *newest = row->value;
+    ordered_set_weight(row, newest != NULL && !newest->deleted ? row->n + newest->size : 0);
     if (newest != NULL && newest->older == NULL && !newest->deleted) return false;
     uint64_t below = newest != NULL ? newest->seq : 0;
     for (struct version **at = newest != NULL ? &newest->older : NULL; at != NULL && *at != NULL;) {
@@ -142,6 +167,7 @@ static bool set(struct twin *t, struct ordered_row *row, struct bytes value, boo
     }
     v->seq = t->seq;
     v->n = (uint32_t)value.n;
+    v->size = deleted ? 0 : (uint32_t)twin_unpacked_size(value);
     v->readers = 0;
     v->deleted = deleted;
     if (value.n != 0) memcpy(v->value, value.p, value.n);
@@ -252,7 +278,7 @@ static enum status append(struct twin *t, struct bytes ops, struct error *err)
         return st;
     }
     if (st == ST_OK && (t->file.bytes > 2 * t->file.image_bytes + REWRITE_BYTES ||
-                        (t->troubled && rng_chance(&t->rng, REWRITE_ONE_IN + t->file.image_bytes / REWRITE_BYTES)))) {
+                        (t->troubled && rng_chance(&t->rng, REWRITE_ONE_IN + t->file.image_bytes / REWRITE_SHARE)))) {
         /* The image is of the flush before; what was just appended comes after it again. */
         struct buf b = {0};
         buf_reserve(&b, t->file.bytes); /* which has all of it, and more */
@@ -284,6 +310,8 @@ static void freeze(struct twin *t)
 {
     if (t->delta.n == 0) return;
     t->frozen_seq = t->seq;
+    t->frozen_bytes += t->delta_bytes;
+    t->delta_bytes = 0;
     if (t->frozen.n != 0) {
         buf_put_bytes(&t->frozen, buf_view(&t->delta));
         buf_clear(&t->delta);
@@ -313,6 +341,8 @@ static enum status flush_frozen(struct twin *t, struct error *err)
     enum status st = check_broken(t, err);
     if (st != ST_OK || t->frozen.n == 0) return st;
     struct buf ops = t->frozen;
+    uint64_t bytes = t->frozen_bytes;
+    t->frozen_bytes = 0;
     t->flushing_seq = t->frozen_seq;
     t->frozen = (struct buf){0};
     t->frozen_seq = UINT64_MAX;
@@ -328,6 +358,7 @@ static enum status flush_frozen(struct twin *t, struct error *err)
         buf_put_bytes(&ops, buf_view(&t->frozen));
         struct buf later = t->frozen;
         t->frozen = ops;
+        t->frozen_bytes += bytes;
         ops = later;
     }
     buf_deinit(&ops);
@@ -367,30 +398,44 @@ static void on_worker(struct twin *t)
     }
 }
 
+/* Returns the operations as they are kept: with packed values. */
+static struct bytes delta_add(struct twin *t, struct bytes ops)
+{
+    struct reader r = reader_of(ops);
+    struct engine_op op;
+    size_t before = t->delta.n;
+    while (engine_op_next(&r, &op))
+        if (op.kind == ENGINE_OP_PUT) encode_put(t, &t->delta, op.a, op.b);
+        else engine_op_encode(&t->delta, op.kind, op.a, op.b);
+    ASSERT(!r.failed);
+    t->delta_bytes += ops.n;
+    return bytes_of(t->delta.p + before, t->delta.n - before);
+}
+
 static enum status twin_write(struct engine *base, struct engine_batch *b, struct error *err)
 {
     struct twin *t = (struct twin *)base;
     enum status st = check_broken(t, err);
     if (st != ST_OK) return st;
-    bool full = t->frozen.n + t->delta.n > BUFFERS_MAX * t->write_buffer_bytes;
+    bool full = t->frozen_bytes + t->delta_bytes > BUFFERS_MAX * t->write_buffer_bytes;
     if (t->gate || refuses(t) || (full && t->file_used)) return error_set(err, ST_BUSY, "engine write");
     if (full) { /* nobody flushes: this once, the loop waits */
         st = flush_all(t, err);
         if (st != ST_OK) return st;
     }
-    if (t->delta.n > t->write_buffer_bytes || (t->troubled && rng_chance(&t->rng, FREEZE_ONE_IN))) freeze(t);
+    if (t->delta_bytes > t->write_buffer_bytes || (t->troubled && rng_chance(&t->rng, FREEZE_ONE_IN))) freeze(t);
     if (t->troubled && rng_chance(&t->rng, EPOCH_ONE_IN)) t->epoch++;
     t->seq++;
-    bool whole = apply(t, buf_view(&b->ops));
+    if (b->ops.n == 0) return ST_OK;
+    bool whole = apply(t, delta_add(t, buf_view(&b->ops)));
     ASSERT(whole);
-    buf_put_bytes(&t->delta, buf_view(&b->ops));
     return ST_OK;
 }
 
 static uint64_t twin_unflushed_bytes(const struct engine *base)
 {
     const struct twin *t = (const struct twin *)base;
-    return t->delta.n + t->frozen.n + (t->flushing_seq != UINT64_MAX);
+    return t->delta_bytes + t->frozen_bytes + (t->flushing_seq != UINT64_MAX);
 }
 
 /* ---- reading ---- */
@@ -403,7 +448,8 @@ static enum status get(struct twin *t, struct bytes key, uint64_t seq, struct en
     struct version *v = row != NULL ? visible(row, seq) : NULL;
     if (v == NULL) return ST_NOT_FOUND;
     v->readers++;
-    *out = (struct engine_value){bytes_of(v->value, v->n), &t->base, v};
+    struct bytes value = version_read(&v);
+    *out = (struct engine_value){value, &t->base, v};
     return ST_OK;
 }
 
@@ -559,8 +605,7 @@ static struct bytes twin_iter_key(const struct engine_iter *it)
 
 static struct bytes twin_iter_value(const struct engine_iter *it)
 {
-    const struct version *v = ((const struct twin_iter *)it)->value;
-    return bytes_of(v->value, v->n);
+    return version_read(&((struct twin_iter *)it)->value);
 }
 
 static void twin_iter_free(struct engine_iter *base)
@@ -640,6 +685,7 @@ static enum status twin_drop_ranges(struct engine *base, const struct engine_ran
         for (size_t i = 0; i < count; i++) {
             each_row(t, ranges[i].lo, ranges[i].hi, set_deleted);
             engine_op_encode(&t->delta, ENGINE_OP_DELETE_RANGE, ranges[i].lo, ranges[i].hi);
+            t->delta_bytes += ranges[i].lo.n + ranges[i].hi.n;
         }
         st = flush_all(t, err);
     }
@@ -685,8 +731,7 @@ static enum status twin_ingest_add(struct engine_ingest *base, struct bytes key,
         return error_set(err, ST_INVALID, "snapshot file: keys must come in rising order");
     buf_clear(&g->last);
     buf_put_bytes(&g->last, key);
-    if (g->ops.cap - g->ops.n < key.n + value.n + 16) buf_reserve(&g->ops, g->ops.n + key.n + value.n + 16);
-    engine_op_encode(&g->ops, ENGINE_OP_PUT, key, value);
+    encode_put(g->t, &g->ops, key, value);
     return ST_OK;
 }
 
@@ -727,15 +772,9 @@ out:
 
 static uint64_t twin_range_bytes(struct engine *base, struct bytes lo, struct bytes hi)
 {
-    struct twin *t = (struct twin *)base;
-    struct ordered_place place = ordered_seek(&t->rows, lo);
-    uint64_t bytes = 0;
-    for (struct ordered_row *row; (row = ordered_at(&t->rows, place)) != NULL; ordered_next(&t->rows, &place)) {
-        if (hi.n != 0 && bytes_compare(ordered_key(row), hi) >= 0) break;
-        const struct version *v = visible(row, t->seq);
-        if (v != NULL) bytes += ordered_key(row).n + v->n;
-    }
-    return bytes;
+    const struct ordered *rows = &((struct twin *)base)->rows;
+    struct ordered_place end = hi.n != 0 ? ordered_seek(rows, hi) : (struct ordered_place){rows->blocks, 0};
+    return ordered_weight(rows, ordered_seek(rows, lo), end);
 }
 
 static void twin_stats(struct engine *base, struct engine_stats *out)
@@ -764,6 +803,7 @@ static void twin_close(struct engine *base)
     ordered_deinit(&t->rows);
     buf_deinit(&t->delta);
     buf_deinit(&t->frozen);
+    buf_deinit(&t->packed);
     twin_file_close(&t->file);
     mem_free(t->dir);
     mem_free(t);

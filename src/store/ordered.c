@@ -13,6 +13,7 @@ struct slot {
 };
 struct ordered_block {
     unsigned count;
+    uint64_t weight; /* of its rows */
     struct slot slots[ORDERED_BLOCK];
 };
 struct ordered_top {
@@ -88,6 +89,39 @@ struct ordered_row *ordered_find(const struct ordered *o, struct bytes key)
     return r != NULL && bytes_equal(ordered_key(r), key) ? r : NULL;
 }
 
+void ordered_set_weight(struct ordered_row *r, uint32_t weight)
+{
+    if (weight == r->weight) return;
+    r->block->weight += (uint64_t)weight - r->weight;
+    r->weight = weight;
+}
+
+uint64_t ordered_weight(const struct ordered *o, struct ordered_place from, struct ordered_place to)
+{
+    uint64_t sum = 0;
+    for (size_t i = from.block; i <= to.block && i < o->blocks; i++) {
+        const struct ordered_block *b = o->top[i].block;
+        unsigned at = i == from.block ? from.at : 0, end = i == to.block ? to.at : b->count;
+        if (at == 0 && end == b->count) sum += b->weight;
+        else
+            for (; at < end; at++) sum += b->slots[at].row->weight;
+    }
+    return sum;
+}
+
+/* All but the first `keep` rows of a block go to the end of another. */
+static void move_rows(struct ordered_block *from, unsigned keep, struct ordered_block *to)
+{
+    for (unsigned i = keep; i < from->count; i++) {
+        struct ordered_row *r = from->slots[i].row;
+        from->weight -= r->weight;
+        to->weight += r->weight;
+        r->block = to;
+        to->slots[to->count++] = from->slots[i];
+    }
+    from->count = keep;
+}
+
 static void insert_block(struct ordered *o, size_t at, struct ordered_block *b)
 {
     if (o->blocks == o->blocks_cap) {
@@ -102,12 +136,10 @@ static void insert_block(struct ordered *o, size_t at, struct ordered_block *b)
 /* Halves the block; when rows come in rising order the new one starts empty instead, so that blocks fill up. */
 static void split(struct ordered *o, struct ordered_place *p)
 {
-    struct ordered_block *b = o->top[p->block].block, *high = mem_alloc(sizeof *high);
+    struct ordered_block *b = o->top[p->block].block, *high = mem_zalloc(sizeof *high);
     bool rising = p->block == o->blocks - 1 && p->at == b->count;
     unsigned keep = rising ? b->count : b->count / 2;
-    high->count = b->count - keep;
-    memcpy(high->slots, b->slots + keep, high->count * sizeof high->slots[0]);
-    b->count = keep;
+    move_rows(b, keep, high);
     insert_block(o, p->block + 1, high);
     if (p->at > keep || rising) *p = (struct ordered_place){p->block + 1, p->at - keep};
 }
@@ -118,13 +150,10 @@ struct ordered_row *ordered_insert(struct ordered *o, struct bytes key)
     struct ordered_row *r = ordered_at(o, p);
     if (r != NULL && bytes_equal(ordered_key(r), key)) return r;
     r = mem_alloc(sizeof *r + key.n);
-    r->value = NULL;
-    r->n = (uint32_t)key.n;
+    *r = (struct ordered_row){.n = (uint32_t)key.n};
     memcpy(r->key, key.p, key.n);
     if (o->blocks == 0) {
-        struct ordered_block *b = mem_alloc(sizeof *b);
-        b->count = 0;
-        insert_block(o, 0, b);
+        insert_block(o, 0, mem_zalloc(sizeof(struct ordered_block)));
     } else if (p.block == o->blocks) { /* above all: at the end of the last block */
         p.block--;
         p.at = o->top[p.block].block->count;
@@ -134,6 +163,7 @@ struct ordered_row *ordered_insert(struct ordered *o, struct bytes key)
     memmove(b->slots + p.at + 1, b->slots + p.at, (b->count - p.at) * sizeof b->slots[0]);
     b->slots[p.at] = (struct slot){prefix_of(key), r};
     b->count++;
+    r->block = b;
     o->rows++;
     o->changes++;
     return r;
@@ -147,13 +177,12 @@ struct ordered_place ordered_remove(struct ordered *o, struct bytes key)
     struct ordered_block *b = o->top[p.block].block;
     memmove(b->slots + p.at, b->slots + p.at + 1, (b->count - p.at - 1) * sizeof b->slots[0]);
     b->count--;
+    b->weight -= r->weight;
     size_t gone = p.block; /* a block to take out: this one when empty, or the next when it fits in here */
     if (b->count != 0) {
         gone++;
         if (gone == o->blocks || b->count + o->top[gone].block->count > ORDERED_BLOCK / 2) goto done;
-        struct ordered_block *next = o->top[gone].block;
-        memcpy(b->slots + b->count, next->slots, next->count * sizeof b->slots[0]);
-        b->count += next->count;
+        move_rows(o->top[gone].block, 0, b);
     }
     mem_free(o->top[gone].block);
     memmove(o->top + gone, o->top + gone + 1, (o->blocks - gone - 1) * sizeof *o->top);

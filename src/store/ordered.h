@@ -15,11 +15,12 @@
 
 struct ordered_row {
     void *value;
+    struct ordered_block *block; /* that it is in */
+    uint32_t weight;
     uint32_t n;
     uint8_t key[];
 };
 
-struct ordered_block;
 struct ordered {
     struct ordered_top *top;
     size_t blocks, blocks_cap;
@@ -45,5 +46,10 @@ struct ordered_place ordered_seek(const struct ordered *o, struct bytes key);   
 struct ordered_row *ordered_at(const struct ordered *o, struct ordered_place p); /* NULL at the end */
 void ordered_next(const struct ordered *o, struct ordered_place *p);
 bool ordered_prev(const struct ordered *o, struct ordered_place *p); /* false: it was the first row */
+
+/* A new row weighs nothing. */
+void ordered_set_weight(struct ordered_row *r, uint32_t weight);
+/* Of the rows of [from, to); it costs a step for each block between them. */
+uint64_t ordered_weight(const struct ordered *o, struct ordered_place from, struct ordered_place to);
 
 #endif
