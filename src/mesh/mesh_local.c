@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * What a shard sends to another in one turn goes into one batch, which is posted to the other's loop at the end of the
- * turn and comes back empty the same way. So a batch always has one owner, and nothing here is locked or counted by two
- * threads. The bytes that are under way are known when the batch is back.
+ * turn. The receiver marks it as delivered, and wakes nobody for that: the sender takes such batches back when it next
+ * sends. So a batch always has one owner, and that mark is all that two threads look at.
  *
  *   record   offset  size  meaning
  *            0       8     node that sent it
@@ -19,18 +19,18 @@ enum { RECORD_BYTES = 24 };
 
 struct batch {
     struct env_task task;
-    struct link all;  /* in mailbox.batches */
-    struct link free; /* in mailbox.spare when it is empty */
+    struct link link; /* in mailbox.used or mailbox.spare */
     struct mesh_mailbox *box;
-    struct buf records; /* empty on its way back if the receiver took them */
-    size_t bytes;       /* as counted in mailbox.bytes */
+    struct buf records;
+    size_t bytes;   /* as counted in mailbox.bytes */
+    bool delivered; /* atomic: the receiver is through with it */
 };
 
 struct mesh_mailbox {
     struct mesh *from;
     uint16_t to_shard;
     struct link dirty;
-    struct list batches; /* all of them, wherever they are */
+    struct list used; /* in the order of their delivery; `filling` is the last */
     struct list spare;
     size_t spare_count;
     struct batch *filling; /* NULL: nothing this turn */
@@ -44,53 +44,51 @@ void mesh_local_init(struct mesh *m)
     for (size_t i = 0; i < n; i++) {
         m->boxes[i].from = m;
         m->boxes[i].to_shard = (uint16_t)(i / MESH_LANES);
-        list_init(&m->boxes[i].batches);
+        list_init(&m->boxes[i].used);
         list_init(&m->boxes[i].spare);
     }
 }
 
 static void batch_free(struct batch *b)
 {
-    link_remove(&b->all);
     buf_deinit(&b->records);
     mem_free(b);
 }
 
 void mesh_local_deinit(struct mesh *m)
 {
-    for (size_t i = 0; i < (size_t)m->o.shard_count * MESH_LANES; i++)
-        for (struct link *k; (k = list_first(&m->boxes[i].batches)) != NULL;)
-            batch_free(CONTAINER_OF(k, struct batch, all));
+    for (size_t i = 0; i < (size_t)m->o.shard_count * MESH_LANES; i++) {
+        struct mesh_mailbox *box = &m->boxes[i];
+        for (struct link *k; (k = list_pop_front(&box->used)) != NULL || (k = list_pop_front(&box->spare)) != NULL;)
+            batch_free(CONTAINER_OF(k, struct batch, link));
+    }
     mem_free(m->boxes);
 }
 
 static struct batch *batch_take(struct mesh_mailbox *box)
 {
     struct link *k = list_pop_front(&box->spare);
-    if (k != NULL) {
-        box->spare_count--;
-        return CONTAINER_OF(k, struct batch, free);
-    }
-    struct batch *b = mem_zalloc(sizeof *b);
-    b->box = box;
-    list_push_back(&box->batches, &b->all);
+    struct batch *b = k != NULL ? CONTAINER_OF(k, struct batch, link) : mem_zalloc(sizeof *b);
+    box->spare_count -= k != NULL;
+    *b = (struct batch){.box = box, .records = b->records};
+    list_push_back(&box->used, &b->link);
     return b;
 }
 
-/* An empty batch is back with the shard that filled it. */
-static void batch_give(struct batch *b)
+static void take_back_delivered(struct mesh_mailbox *box)
 {
-    struct mesh_mailbox *box = b->box;
-    box->bytes -= b->bytes;
-    b->bytes = 0;
-    buf_clear(&b->records);
-    if (b->records.cap > MESH_KEEP_BYTES) buf_deinit(&b->records);
-    if (box->spare_count >= MESH_BATCHES_KEPT) {
-        batch_free(b);
-        return;
+    for (struct link *k; (k = list_first(&box->used)) != NULL;) {
+        struct batch *b = CONTAINER_OF(k, struct batch, link);
+        if (!__atomic_load_n(&b->delivered, __ATOMIC_ACQUIRE)) return;
+        link_remove(k);
+        box->bytes -= b->bytes;
+        if (box->spare_count == MESH_BATCHES_KEPT) {
+            batch_free(b);
+        } else {
+            box->spare_count++;
+            list_push_front(&box->spare, k);
+        }
     }
-    box->spare_count++;
-    list_push_back(&box->spare, &b->free);
 }
 
 enum status mesh_local_put(struct mesh *m, uint16_t shard, enum mesh_lane lane, const struct mesh_frame *f,
@@ -99,6 +97,7 @@ enum status mesh_local_put(struct mesh *m, uint16_t shard, enum mesh_lane lane, 
     ASSERT(shard < m->o.shard_count);
     struct mesh_mailbox *box = &m->boxes[shard * MESH_LANES + lane];
     size_t size = MESH_HEADER_BYTES + head.n + body.n;
+    take_back_delivered(box);
     if (box->bytes > 0 && box->bytes + RECORD_BYTES + size > m->o.queue_bytes_max[lane]) {
         m->stats.local_dropped++;
         return ST_OVERLOADED;
@@ -144,17 +143,15 @@ static void batch_deliver(struct batch *b, struct mesh *to)
         if (reader_left(&r) == 0) f.whole = &b->records;
         mesh_deliver(to, &f);
     }
+    buf_clear_keep(&b->records, MESH_KEEP_BYTES);
+    __atomic_store_n(&b->delivered, true, __ATOMIC_RELEASE);
 }
-
-static void batch_back(struct env_task *task) { batch_give(CONTAINER_OF(task, struct batch, task)); }
 
 static void batch_arrived(struct env_task *task)
 {
     struct batch *b = CONTAINER_OF(task, struct batch, task);
     struct mesh *from = b->box->from; /* set once: any thread may read them */
     batch_deliver(b, from->all[b->box->to_shard]);
-    b->task.run = batch_back;
-    env_post(from->o.loop, &b->task);
 }
 
 void mesh_local_flush(struct mesh *m, enum mesh_lane lane)
@@ -169,7 +166,6 @@ void mesh_local_flush(struct mesh *m, enum mesh_lane lane)
         box->filling = NULL;
         if (box->to_shard == m->o.shard) { /* no need to go round */
             batch_deliver(b, m);
-            batch_give(b);
         } else {
             b->task.run = batch_arrived;
             env_post(m->all[box->to_shard]->o.loop, &b->task);

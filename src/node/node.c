@@ -263,7 +263,8 @@ static void on_ready_timer(struct env_timer *timer)
             n->shards_asked = n->shard_count;
             for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, ask_ready, NULL);
         }
-        env_timer_start(&n->ready_timer, 2 * NS_PER_MS);
+        uint64_t waited_ns = env_now_ns(n->env) - n->started_ns; /* without a majority it may wait for days */
+        env_timer_start(&n->ready_timer, MIN(2 * NS_PER_MS + waited_ns / 16, 50 * NS_PER_MS));
         return;
     }
     n->ready_told = true;

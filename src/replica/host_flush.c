@@ -204,7 +204,7 @@ void host_flush_if_due(struct host *h, uint64_t now)
     log_stats(h->log, &log);
     if ((h->flush_wanted && !h->engine_busy) || bytes >= h->limits.flush_bytes ||
         (bytes > 0 && now > h->flushed_ns + h->limits.flush_ns) ||
-        log.needed_bytes >= h->flushed_needed_bytes + keep_bytes(h) / 2 ||
+        log.needed_bytes > h->flushed_needed_bytes + keep_bytes(h) / 2 ||
         (log.needed_bytes >= keep_bytes(h) && now > h->flushed_ns + NS_PER_S))
         start_flush(h);
 }

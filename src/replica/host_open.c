@@ -203,6 +203,12 @@ static void bits_of(const struct point *lo, const struct point *hi, uint32_t *fi
     *end = ordered ? 1 : hi->slot;
 }
 
+/* The bits of [first, end) in the word that has the first. */
+static uint64_t word_mask(uint32_t first, uint32_t end)
+{
+    return UINT64_MAX >> (64 - MIN(end - first, 64u)) << first % 64;
+}
+
 void host_takes_slots(struct replica *r)
 {
     uint32_t first, end;
@@ -212,7 +218,7 @@ void host_takes_slots(struct replica *r)
         map_set(&r->host->taken, r->table, bits);
     }
     bits_of(&r->lo, &r->hi, &first, &end);
-    for (uint32_t s = first; s < end; s++) bits[s / 64] |= UINT64_C(1) << s % 64;
+    for (uint32_t s = first; s < end; s = (s | 63) + 1) bits[s / 64] |= word_mask(s, end);
 }
 
 /* Most slots were never anyone else's here: then there is no need to ask all. */
@@ -222,7 +228,7 @@ static bool never_taken(const struct host *h, uint32_t table, const struct point
     const uint64_t *bits = map_get(&h->taken, table);
     uint64_t taken = 0;
     bits_of(lo, hi, &first, &end);
-    for (uint32_t s = first; bits != NULL && s < end; s++) taken |= bits[s / 64] >> s % 64 & 1;
+    for (uint32_t s = first; bits != NULL && s < end; s = (s | 63) + 1) taken |= bits[s / 64] & word_mask(s, end);
     return taken == 0;
 }
 

@@ -41,6 +41,7 @@ struct prefetch {
     unsigned named;  /* rows looked at: here and now, so that there must be an end to it */
     bool heads_read; /* rows hang on some of the heads read: look at all ops once more */
     bool second;     /* that was done */
+    bool awaited;    /* apply has stopped for it */
     bool again;      /* made because apply missed something: whatever it takes */
 };
 
@@ -69,7 +70,7 @@ static void finish(struct host *h, struct prefetch *p)
     p->e = NULL;
     buf_deinit(&p->wanted);
     if (link_linked(&p->link)) link_remove(&p->link);
-    if (p->r->applied + 1 == p->index) host_wake(p->r);
+    if (p->awaited || p->again) host_wake(p->r);
 }
 
 static void forget(struct host *h, struct prefetch *p)
@@ -278,6 +279,7 @@ bool prefetch_ready(struct replica *r, const struct entry *e)
     }
     if (p == NULL || p->index != e->index || complete(p)) return true;
     r->host->stats.apply_waits++;
+    p->awaited = true;
     return false;
 }
 

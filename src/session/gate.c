@@ -21,10 +21,11 @@
 #include "session/agreed.h"
 #include "session/gate_internal.h"
 
-#define TICK_NS          (10 * NS_PER_MS)
-#define RETRY_TICK_NS    NS_PER_MS /* while requests wait to be retried … */
-#define RETRY_TICK_MAX   1024      /* … and no more than these are under way: a tick looks at each */
-#define TAG_BITS         8         /* of a request id on the mesh: which attempt it is; the rest is the flight */
+#define TICK_NS          (10 * NS_PER_MS)  /* between ticks at least, but for retries … */
+#define SLOW_TICK_NS     (100 * NS_PER_MS) /* … and at most, while anything is under way */
+#define RETRY_TICK_NS    NS_PER_MS         /* while requests wait to be retried … */
+#define RETRY_TICK_MAX   1024              /* … and no more than these are under way: a tick looks at each */
+#define TAG_BITS         8 /* of a request id on the mesh: which attempt it is; the rest is the flight */
 #define TAGS             (1u << TAG_BITS)
 #define BACKOFF_MIN      (2 * NS_PER_MS)
 #define BACKOFF_MAX      (100 * NS_PER_MS)
@@ -33,7 +34,6 @@
 #define SLOW_NS_PER_BYTE 100             /* 10 MB/s: what a large request may take longer on each of its ways */
 /* An await is answered after so long in any case, and asked again: then it does not matter if an answer is lost, or a gate. */
 #define AWAIT_MS         5000
-#define AWAIT_TICK_NS    (10 * TICK_NS)    /* while there is nothing else */
 #define LEADER_ATTEMPTS  3                 /* then LEVEL_AVAILABLE takes an answer that may be old */
 #define NEAR_NS          (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
 
@@ -161,10 +161,18 @@ static void tick_within(struct gate *g, uint64_t now, uint64_t ns)
     if (g->tick.due_ns == 0 || g->tick.due_ns > now + ns) env_timer_start(&g->tick, ns);
 }
 
+/* Has that time come? If not there is a tick for it. Nearly all requests are answered long before any of their times. */
+static bool is_due(struct gate *g, uint64_t now, uint64_t at_ns)
+{
+    if (at_ns > now) tick_within(g, now, MIN(MAX(at_ns - now, TICK_NS), SLOW_TICK_NS));
+    return at_ns <= now;
+}
+
 /* A leader transfer or a cutover is over in a few milliseconds: a retry does not wait for the regular tick. */
 static void tick_for_retry(const struct flight *f, uint64_t now)
 {
-    if (f->gate->stats.under_way <= RETRY_TICK_MAX) tick_within(f->gate, now, MAX(f->retry_ns - now, RETRY_TICK_NS));
+    uint64_t least_ns = f->gate->stats.under_way <= RETRY_TICK_MAX ? RETRY_TICK_NS : TICK_NS;
+    tick_within(f->gate, now, MAX(f->retry_ns - now, least_ns));
 }
 
 static void retry_later(struct flight *f, uint64_t now)
@@ -752,7 +760,7 @@ void gate_submit(struct gate *g, struct request *r)
     r->owner = f;
     bool await = is_await(f);
     list_push_back(await ? &g->awaits : &g->all, &f->all);
-    tick_within(g, now, await ? AWAIT_TICK_NS : TICK_NS);
+    tick_within(g, now, MIN(MAX(r->deadline_ns - now, TICK_NS), SLOW_TICK_NS));
     map_set(&g->flights, f->id, f);
     *(await ? &g->stats.awaiting : &g->stats.under_way) += 1;
     if (r->kind == REQUEST_WRITE) g->stats.writes++;
@@ -984,8 +992,9 @@ static void on_tick(struct env_timer *timer)
         struct flight *f = CONTAINER_OF(k, struct flight, all);
         next = list_next(&g->all, k);
         /* Nearly all have the same timeout, so the list is nearly in the order of deadlines; WAIT may name its own. */
-        if (f->request->deadline_ns > now && f->request->timeout_ns == 0) break;
-        if (f->request->deadline_ns > now || is_patient(f, now)) continue;
+        bool late = is_due(g, now, f->request->deadline_ns);
+        if (!late && f->request->timeout_ns == 0) break;
+        if (!late || is_patient(f, now)) continue;
         give_up(f, f->place == NULL        ? "this node does not know the partitions yet"
                    : f->place->leader == 0 ? "the partition has no leader that this node can reach"
                                            : "the partition's leader did not answer in time");
@@ -993,7 +1002,7 @@ static void on_tick(struct env_timer *timer)
     for (struct link *k = list_first(&g->sent); k != NULL; k = next) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
         next = list_next(&g->sent, k);
-        if (f->sent_ns + g->options.attempt_ns > now) break; /* sent in order */
+        if (!is_due(g, now, f->sent_ns + g->options.attempt_ns)) break; /* sent in order */
         /* A large one takes its time on the way and on the disks: a second copy of it would only make it later. */
         if (f->sent_ns + g->options.attempt_ns + f->op.n * SLOW_NS_PER_BYTE > now || is_patient(f, now)) continue;
         f->unknown = f->unknown || f->request->kind == REQUEST_WRITE;
@@ -1002,7 +1011,7 @@ static void on_tick(struct env_timer *timer)
     }
     for (struct link *k; (k = list_first(&g->near_sent)) != NULL;) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
-        if (f->sent_ns + NEAR_NS > now) break;
+        if (!is_due(g, now, f->sent_ns + NEAR_NS)) break;
         is_near_answer(f, ST_TIMEOUT, (struct bytes){0});
     }
     for (struct link *k; (k = list_first(&g->awaits_sent)) != NULL;) {
@@ -1024,8 +1033,7 @@ static void on_tick(struct env_timer *timer)
         list_push_back(&due, k);
     }
     for (struct link *k; (k = list_pop_front(&due)) != NULL;) dispatch(CONTAINER_OF(k, struct flight, queue));
-    if (!list_empty(&g->all) || !list_empty(&g->waiting)) tick_within(g, now, TICK_NS);
-    else if (!list_empty(&g->awaits)) tick_within(g, now, AWAIT_TICK_NS);
+    if (!list_empty(&g->all) || !list_empty(&g->awaits)) tick_within(g, now, SLOW_TICK_NS);
 }
 
 void gate_set_self(struct gate *g, uint64_t node_id) { g->node_id = node_id; }
