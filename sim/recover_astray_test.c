@@ -157,8 +157,9 @@ static void move_child(struct astray *a)
         world_run(a->rig.w, 10 * NS_PER_MS);
         there = replica_on(&a->rig.c->servers[to], a->child_id);
     }
-    world_run(a->rig.w, NS_PER_S);
     assert_non_null(there);
+    /* Until this move is over, and no longer: the balancer might begin another. */
+    for (int i = 0; i < 600 && partition(a, a->child_id).count == p.count; i++) world_run(a->rig.w, 10 * NS_PER_MS);
 }
 
 static void recover(struct astray *a, struct recover_plan *out)

@@ -88,7 +88,7 @@ void buf_grow(struct buf *b, size_t more)
 {
     size_t cap = b->cap != 0 ? b->cap : 64, need = b->n + more;
     while (cap - b->n < more) cap *= 2;
-    if (need > LARGE_BYTES) cap = MIN(cap, need + need / 8); /* of large ones little is left unused */
+    if (need > LARGE_BYTES) cap = need + need / 8; /* little is left unused, but always room for a header (large.h) */
     b->p = mem_realloc(b->p, cap);
     b->cap = cap;
 }

@@ -161,8 +161,11 @@ static enum status send_body(struct mesh *m, uint64_t node_id, uint16_t endpoint
     enum status st;
     if (node_id == m->o.node_id) {
         uint16_t shard;
-        struct mesh_frame f = {
-            .kind = (uint8_t)kind, .endpoint = endpoint, .from_node = node_id, .from_shard = m->o.shard};
+        struct mesh_frame f = {.kind = (uint8_t)kind,
+                               .endpoint = endpoint,
+                               .from_node = node_id,
+                               .from_shard = m->o.shard,
+                               .whole = b->whole};
         if (!mesh_shard_of(m, endpoint, &shard)) return ST_NOT_FOUND;
         st = mesh_local_put(m, shard, lane, &f, head, body);
     } else {
@@ -177,7 +180,13 @@ static enum status send_body(struct mesh *m, uint64_t node_id, uint16_t endpoint
 enum status mesh_send2(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane, enum mesh_kind kind,
                        struct bytes head, struct bytes body)
 {
-    struct mesh_body b = {.bytes = body};
+    return mesh_send_taking(m, node_id, endpoint, lane, kind, head, body, NULL);
+}
+
+enum status mesh_send_taking(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane,
+                             enum mesh_kind kind, struct bytes head, struct bytes body, struct buf *whole)
+{
+    struct mesh_body b = {.bytes = body, .whole = whole};
     return send_body(m, node_id, endpoint, lane, kind, head, &b);
 }
 

@@ -137,6 +137,9 @@ enum status mesh_send(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum 
 /* The same with a body in two parts, to save a copy. */
 enum status mesh_send2(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane, enum mesh_kind kind,
                        struct bytes head, struct bytes body);
+/* The same with a body that may lie in *whole: if it is queued, a large one takes that buffer with it (base/large.h). */
+enum status mesh_send_taking(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane,
+                             enum mesh_kind kind, struct bytes head, struct bytes body, struct buf *whole);
 /* The same with a body that stays where it is until it has been sent or dropped: then release(owner) is called, once, perhaps
  * before this returns, also if this fails. What is sent within the process is copied all the same. */
 enum status mesh_send_ref(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane, enum mesh_kind kind,

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/large.h"
 
 _Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_ANSWER,
                "kinds of the layers above stay below the mesh's own");
@@ -13,19 +14,14 @@ _Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_ANSWER,
 void mesh_frame_put(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
                     bool with_crc)
 {
-    size_t n = head.n + body.n;
-    ASSERT(n <= UINT32_MAX - MESH_HEADER_BYTES);
-    uint8_t *p = buf_extend(out, MESH_HEADER_BYTES + n);
-    put_u32(p, (uint32_t)n);
-    p[8] = kind;
-    p[9] = 0;
-    put_u16(p + 10, endpoint);
-    if (head.n != 0) memcpy(p + MESH_HEADER_BYTES, head.p, head.n);
-    if (body.n != 0) memcpy(p + MESH_HEADER_BYTES + head.n, body.p, body.n);
-    put_u32(p + 4, with_crc ? crc32c(0, p + 8, MESH_HEADER_BYTES - 8 + n) : 0);
+    size_t at = out->n;
+    mesh_frame_put_head(out, kind, endpoint, head, body, false);
+    buf_put_bytes(out, body);
+    if (with_crc) put_u32(out->p + at + 4, crc32c(0, out->p + at + 8, out->n - at - 8));
 }
 
-void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body)
+void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
+                         bool with_crc)
 {
     size_t n = head.n + body.n;
     ASSERT(n <= UINT32_MAX - MESH_HEADER_BYTES);
@@ -35,7 +31,7 @@ void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struc
     p[9] = 0;
     put_u16(p + 10, endpoint);
     if (head.n != 0) memcpy(p + MESH_HEADER_BYTES, head.p, head.n);
-    put_u32(p + 4, crc32c(crc32c(0, p + 8, MESH_HEADER_BYTES - 8 + head.n), body.p, body.n));
+    put_u32(p + 4, with_crc ? crc32c(crc32c(0, p + 8, MESH_HEADER_BYTES - 8 + head.n), body.p, body.n) : 0);
 }
 
 enum status mesh_frame_size(struct bytes b, size_t body_max, size_t *out, struct error *err)
@@ -185,8 +181,8 @@ static enum status cutter_finish_partial(struct mesh_cutter *c, struct bytes *da
     if (c->partial.n < MESH_HEADER_BYTES && !cutter_fill(c, data, MESH_HEADER_BYTES)) return ST_OK;
     enum status st = mesh_frame_size(buf_view(&c->partial), c->body_max, &size, err);
     if (st != ST_OK) return st;
-    /* Room for all of a large frame once an eighth is there: doubling would copy all of it again. */
-    if (c->partial.n + data->n >= size / 8) buf_reserve(&c->partial, size - c->partial.n);
+    /* Room for all of a large frame once a good part is there: growing would copy all of it again. */
+    if (c->partial.n + data->n >= MIN(size / 8, LARGE_STEP)) buf_reserve(&c->partial, size - c->partial.n);
     if (!cutter_fill(c, data, size)) return ST_OK;
     st = mesh_frame_decode(buf_view(&c->partial), true, &f, err);
     if (st != ST_OK) return st;

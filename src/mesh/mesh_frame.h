@@ -68,8 +68,9 @@ enum mesh_refusal {
 /* Appends a frame whose body is head and then body. with_crc is false only between shards of a process. */
 void mesh_frame_put(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
                     bool with_crc);
-/* The same with CRC, but the body is to follow from where it lies. */
-void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body);
+/* The same without the body, which the caller has follow. */
+void mesh_frame_put_head(struct buf *out, uint8_t kind, uint16_t endpoint, struct bytes head, struct bytes body,
+                         bool with_crc);
 /* Size of the frame that begins at b: ST_OK, ST_NOT_READY (less than a header), ST_TOO_LARGE. */
 enum status mesh_frame_size(struct bytes b, size_t body_max, size_t *out, struct error *err);
 /* b is exactly one frame. Fills kind, endpoint and body (borrowed); the rest of out is zero. ST_CORRUPT. */

@@ -45,6 +45,7 @@ struct mesh_body {
     struct bytes bytes;
     void (*release)(void *owner);
     void *owner;
+    struct buf *whole; /* not NULL: the bytes may be taken with it (large_put) */
 };
 static inline void mesh_body_release(struct mesh_body *b)
 {

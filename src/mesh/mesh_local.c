@@ -12,6 +12,7 @@
  *            18      2     conn_shard
  *            20      4     bytes of the frame
  *            24      n     the frame; its CRC is only filled in the simulator, which decodes it in full */
+#include "base/large.h"
 #include "base/mem.h"
 #include "mesh/mesh_internal.h"
 
@@ -115,7 +116,8 @@ enum status mesh_local_put(struct mesh *m, uint16_t shard, enum mesh_lane lane, 
     put_u16(p + 16, f->from_shard);
     put_u16(p + 18, h != NULL ? h->shard : 0);
     put_u32(p + 20, (uint32_t)size);
-    mesh_frame_put(b, f->kind, f->endpoint, head, body, m->check_local);
+    mesh_frame_put_head(b, f->kind, f->endpoint, head, body, m->check_local);
+    large_put(b, body, f->whole);
     box->bytes += RECORD_BYTES + size;
     box->filling->bytes += RECORD_BYTES + size;
     m->stats.local_sent++;

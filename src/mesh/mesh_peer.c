@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/diag.h"
+#include "base/large.h"
 #include "base/mem.h"
 #include "mesh/mesh_internal.h"
 
@@ -70,9 +71,12 @@ static void out_put(struct mesh_link *l, uint16_t endpoint, uint8_t kind, struct
     size_t n = MESH_HEADER_BYTES + head.n + body->bytes.n;
     struct mesh_part *part = out_part(l, n);
     if (body->release != NULL && body->bytes.n != 0) {
-        mesh_frame_put_head(&part->own, kind, endpoint, head, body->bytes);
+        mesh_frame_put_head(&part->own, kind, endpoint, head, body->bytes, true);
         part->body = *body;
         body->release = NULL;
+    } else if (body->whole != NULL) {
+        mesh_frame_put_head(&part->own, kind, endpoint, head, body->bytes, true);
+        large_put(&part->own, body->bytes, body->whole);
     } else {
         mesh_frame_put(&part->own, kind, endpoint, head, body->bytes, true);
     }

@@ -199,11 +199,12 @@ static void wait_for(struct disk_read *d, struct replica_request *q)
     queues(d->replica)->reads_out++;
 }
 
-static void answer(const struct disk_read *d, struct replica_request *q)
+static void answer(struct disk_read *d, struct replica_request *q)
 {
     enum status st = d->status == ST_STALE ? ST_MOVED : d->status;
     if (st == ST_OK) expect_next(d); /* it is read while this part is on its way */
     q->seen_hi = d->hi;
+    q->result_whole = &d->result;
     /* The snapshot was taken after the read was confirmed, or shows the same, so it may be answered whatever happened since. */
     q->done(q, st, false, st == ST_OK ? buf_view(&d->result) : (struct bytes){0});
 }

@@ -46,8 +46,9 @@ struct replica_request {
     struct consistency consistency; /* asked for, by the submitter; before done with ST_OK: what it got */
     /* Set before done, if the status is ST_OK: where the partition ended as the op saw it. Who asks for all keys goes on there. */
     struct point seen_hi;
-    bool seen_before; /* set when it is accepted: the partition begins before `at` */
-    bool own;         /* the replica's own housekeeping: nobody asked for it, so it does not count as load */
+    bool seen_before;         /* set when it is accepted: the partition begins before `at` */
+    bool own;                 /* the replica's own housekeeping: nobody asked for it, so it does not count as load */
+    struct buf *result_whole; /* during done; not NULL: the result lies in it, and it may be taken (base/large.h) */
     /* result is borrowed for the call. Runs once, never inside replica_submit. */
     void (*done)(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result);
 

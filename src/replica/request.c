@@ -103,26 +103,27 @@ struct remote {
     struct buf op; /* what request.op lies in */
 };
 
-static enum status send_reply(struct host *h, uint64_t node, uint16_t endpoint, const struct reply_head *p)
+static enum status send_reply(struct host *h, uint64_t node, uint16_t endpoint, const struct reply_head *p,
+                              struct buf *whole)
 {
     struct buf *b = &h->message;
     struct reply_head head = *p;
     head.result = (struct bytes){0}; /* the frame's last part */
     buf_clear_keep(b, HOST_BUFFER_KEEP);
     reply_encode(&head, b);
-    return mesh_send2(h->mesh, node, endpoint, p->result.n > 64 << 10 ? MESH_BULK : MESH_URGENT, MESH_REPLY,
-                      buf_view(b), p->result);
+    return mesh_send_taking(h->mesh, node, endpoint, p->result.n > 64 << 10 ? MESH_BULK : MESH_URGENT, MESH_REPLY,
+                            buf_view(b), p->result, whole);
 }
 
-static void answer(struct host *h, uint64_t node, uint16_t endpoint, const struct reply_head *p)
+static void answer(struct host *h, uint64_t node, uint16_t endpoint, const struct reply_head *p, struct buf *whole)
 {
-    if (send_reply(h, node, endpoint, p) != ST_OVERLOADED || p->result.n == 0) return;
+    if (send_reply(h, node, endpoint, p, whole) != ST_OVERLOADED || p->result.n == 0) return;
     /* Other large answers are on their way there: the gate asks again in a moment, instead of waiting for this one. */
     struct reply_head busy = *p;
     busy.status = ST_BUSY;
     busy.maybe_executed = true;
     busy.result = (struct bytes){0};
-    send_reply(h, node, endpoint, &busy);
+    send_reply(h, node, endpoint, &busy, NULL);
 }
 
 static void note(struct remote *m, uint64_t bytes)
@@ -133,7 +134,7 @@ static void note(struct remote *m, uint64_t bytes)
                            .partition_id = m->partition_id,
                            .status = ST_NOT_READY,
                            .result = bytes_of(size, sizeof size)};
-    answer(m->host, m->node, m->endpoint, &p);
+    answer(m->host, m->node, m->endpoint, &p, NULL);
 }
 
 void request_tick(struct host *h, uint64_t now)
@@ -164,7 +165,7 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
                            .generation = q->consistency.generation,
                            .result = result};
     if (result.n > LARGE_REPLY) note(m, result.n);
-    answer(m->host, m->node, m->endpoint, &p);
+    answer(m->host, m->node, m->endpoint, &p, q->result_whole);
     link_remove(&m->link);
     buf_deinit(&m->op);
     mem_free(m);
@@ -252,5 +253,5 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
         }
         p.leader = replica_leader_store(r);
     }
-    answer(h, f->from_node, endpoint, &p);
+    answer(h, f->from_node, endpoint, &p, NULL);
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/large.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -31,6 +32,7 @@
 #define BACKOFF_MAX      (100 * NS_PER_MS)
 #define CUTOVER_BACKOFF  (6 * NS_PER_MS) /* a closed partition refuses through its log, which the cutover needs, too */
 #define BULK_BYTES       (64u << 10)     /* larger requests take the bulk lane */
+#define HEAD_ROOM        32              /* before the copy of a large op, for the head of its entry */
 #define SLOW_NS_PER_BYTE 100             /* 10 MB/s: what a large request may take longer on each of its ways */
 /* An await is answered after so long in any case, and asked again: then it does not matter if an answer is lost, or a gate. */
 #define AWAIT_MS         5000
@@ -70,7 +72,8 @@ struct flight {
     uint8_t misfit;                /* enum fit */
     bool abandoned;                /* `here` is with a replica, but the request was answered */
     struct buf op;
-    size_t body_n; /* not 0: op was made of the request's body, of so many bytes */
+    struct buf copy; /* of a large op, for one attempt: the mesh or the replica takes it, while op stays for the next */
+    size_t body_n;   /* not 0: op was made of the request's body, of so many bytes */
 };
 
 struct env_loop *gate_loop(struct gate *g) { return g->options.loop; }
@@ -97,6 +100,7 @@ static struct flight *flight_new(struct gate *g)
 static void flight_free(struct flight *f)
 {
     struct gate *g = f->gate;
+    buf_deinit(&f->copy);
     if (g->pool_count >= 1024 || f->op.cap > 4096) {
         buf_deinit(&f->op);
         mem_free(f);
@@ -175,17 +179,41 @@ static void tick_for_retry(const struct flight *f, uint64_t now)
     tick_within(f->gate, now, MAX(f->retry_ns - now, least_ns));
 }
 
-static void retry_later(struct flight *f, uint64_t now)
+static void dispatch_after(struct flight *f, uint64_t now, uint64_t ns)
 {
-    struct gate *g = f->gate;
     unqueue(f);
     f->state = FLIGHT_WAIT;
-    f->near_refused = false;
-    f->retry_ns = now + f->backoff_ns / 2 + rng_below(&g->rng, f->backoff_ns);
-    f->backoff_ns = MIN(f->backoff_ns * 2, BACKOFF_MAX);
-    list_push_back(&g->waiting, &f->queue);
-    g->stats.retries++;
+    f->retry_ns = now + ns;
+    list_push_back(&f->gate->waiting, &f->queue);
     tick_for_retry(f, now);
+}
+
+static void retry_later(struct flight *f, uint64_t now)
+{
+    f->near_refused = false;
+    dispatch_after(f, now, f->backoff_ns / 2 + rng_below(&f->gate->rng, f->backoff_ns));
+    f->backoff_ns = MIN(f->backoff_ns * 2, BACKOFF_MAX);
+    f->gate->stats.retries++;
+}
+
+/* Copies a large op for its next attempt, a step at a time. False: there is more to copy. */
+static bool copy_some(struct flight *f)
+{
+    if (f->op.n <= BULK_BYTES) return true;
+    if (f->copy.n == 0) {
+        buf_reserve(&f->copy, HEAD_ROOM + f->op.n);
+        f->copy.n = HEAD_ROOM;
+    }
+    size_t done = f->copy.n - HEAD_ROOM;
+    buf_put(&f->copy, f->op.p + done, MIN(f->op.n - done, LARGE_STEP));
+    return f->copy.n == HEAD_ROOM + f->op.n;
+}
+
+static struct buf *attempt_whole(struct flight *f) { return f->copy.n != 0 ? &f->copy : NULL; }
+
+static struct bytes attempt_op(const struct flight *f)
+{
+    return f->copy.n != 0 ? bytes_of(f->copy.p + HEAD_ROOM, f->op.n) : buf_view(&f->op);
 }
 
 /* ---- tables that were repartitioned ---- */
@@ -447,6 +475,9 @@ static void follow_heir(struct flight *f, struct replica *replica)
     if (heir != NULL) follow(f, replica_partition(heir), replica_gained(heir));
 }
 
+/* Such a result ends its request at once. */
+static bool is_large_string(struct bytes result) { return result.n > LARGE_MIN && result.p[0] == 'b'; }
+
 static void here_done(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     struct flight *f = CONTAINER_OF(q, struct flight, here);
@@ -457,6 +488,7 @@ static void here_done(struct replica_request *q, enum status st, bool maybe, str
     f->state = FLIGHT_NEW;
     if (f->near && !is_near_answer(f, st, result)) return;
     if (st == ST_OK) {
+        if (is_large_string(result)) f->request->result_whole = q->result_whole;
         f->request->seen_hi = q->seen_hi;
         f->request->seen_before = q->seen_before;
         f->request->consistency.got = q->consistency.got;
@@ -515,13 +547,14 @@ static struct consistency consistency_of(const struct flight *f)
     return c;
 }
 
-static struct replica_request request_here(const struct flight *f, uint64_t now)
+static struct replica_request request_here(struct flight *f, uint64_t now)
 {
     const struct request *r = f->request;
     return (struct replica_request){.kind = (uint8_t)kind_of(r),
                                     .at = r->at,
                                     .elsewhere = named_elsewhere(f),
-                                    .op = buf_view(&f->op),
+                                    .op = attempt_op(f),
+                                    .whole = attempt_whole(f),
                                     .wait_count = r->wait_count,
                                     .wait_ms = wait_ms(r, now),
                                     .waited_ms = waited_ms(r, now),
@@ -587,6 +620,10 @@ static void dispatch(struct flight *f)
         answer_anew(f, f->misfit == KEYS_APART ? put_apart : put_other_replication);
         return;
     }
+    if (!copy_some(f)) {
+        dispatch_after(f, now, 0);
+        return;
+    }
     if (r->attempts++ != 0) look_again(f);
     f->near = f->near || wants_any_copy(f);
     f->asked = f->place->partition_id;
@@ -617,8 +654,9 @@ static void dispatch(struct flight *f)
                              .consistency = consistency_of(f)};
     f->patient_ns = 0;
     request_encode(&q, &head);
-    enum status st = mesh_send2(g->options.mesh, store_addr_node(f->target), store_addr_store(f->target),
-                                bulk ? MESH_BULK : MESH_URGENT, MESH_REQUEST, buf_view(&head), buf_view(&f->op));
+    enum status st = mesh_send_taking(g->options.mesh, store_addr_node(f->target), store_addr_store(f->target),
+                                      bulk ? MESH_BULK : MESH_URGENT, MESH_REQUEST, buf_view(&head), attempt_op(f),
+                                      attempt_whole(f));
     buf_deinit(&head);
     if (st != ST_OK) {
         if (st == ST_TOO_LARGE && !f->unknown) {
@@ -675,6 +713,7 @@ static void encode_op(struct flight *f)
 {
     struct request *r = f->request;
     body_back(f);
+    buf_clear(&f->copy);
     struct place *p = f->place;
     struct op op = {.semantics = OP_SEMANTICS,
                     .opcode = r->opcode,
@@ -749,6 +788,7 @@ void gate_submit(struct gate *g, struct request *r)
 {
     uint64_t now = env_now_ns(g->env);
     r->attempts = 0;
+    r->result_whole = NULL;
     r->deadline_ns = now + (r->timeout_ns != 0 ? r->timeout_ns : g->options.timeout_ns) +
                      2 * r->body.n * SLOW_NS_PER_BYTE;
     if (is_agreed_on(g, r)) {
@@ -780,7 +820,7 @@ void gate_submit(struct gate *g, struct request *r)
     f->near = r->kind == REQUEST_READ && r->consistency.level.kind != LEVEL_STRONG &&
               r->consistency.level.kind != LEVEL_AVAILABLE;
     /* What refuses at once would answer inside this call: such flights are dispatched from a task. */
-    if (f->misfit != FITS || f->near || wants_any_copy(f)) {
+    if (f->misfit != FITS || f->near || wants_any_copy(f) || f->op.n > BULK_BYTES) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;
@@ -798,7 +838,7 @@ void gate_submit(struct gate *g, struct request *r)
                 f->sends++;
                 return;
             }
-        } else if (f->place->leader != 0 && !f->place->doubted && f->op.n <= BULK_BYTES) {
+        } else if (f->place->leader != 0 && !f->place->doubted) {
             dispatch(f); /* over the mesh, in one frame: that ends no request */
             return;
         }
@@ -900,6 +940,7 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
         f->target = 0; /* who answered is not who was asked last: it says nothing about that one */
     }
     if (p.status == ST_OK) {
+        if (is_large_string(p.result)) f->request->result_whole = frame->whole;
         f->request->seen_hi = p.seen_hi;
         f->request->seen_before = p.seen_before;
         f->request->consistency.got = p.got;

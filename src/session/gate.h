@@ -59,6 +59,8 @@ struct request {
     struct point seen_hi; /* with ST_OK: where the partition ended that answered. Who asks for all keys goes on there */
     bool seen_before; /* … and whether it began before the point that was asked for: he may have its keys already */
     struct bytes result; /* encoded (model/result.h); borrowed during done */
+    struct buf *
+        result_whole; /* during done; not NULL: the result is a large string in it, and it may be taken (base/large.h) */
     struct error err;
 
     /* the gate's own */

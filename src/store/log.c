@@ -220,8 +220,8 @@ static void summary_add(struct log_batch *b, struct replica *r, uint64_t first, 
 
 /* `large` is NULL, or the entry that has the record's data. Copying and checksumming that here could hold up the loop for longer
  * than a lease, so it ends its batch and the writer takes it from where it lies. */
-static uint64_t put(struct log *l, struct replica *r, const struct log_record *rec, struct entry *large, uint64_t first,
-                    uint64_t last)
+uint64_t log_put_large(struct log *l, struct replica *r, const struct log_record *rec, struct entry *large,
+                       uint64_t first, uint64_t last)
 {
     size_t size = log_record_size(rec->data.n);
     ASSERT(rec->data.n <= LOG_RECORD_BYTES_MAX);
@@ -257,7 +257,7 @@ static uint64_t put(struct log *l, struct replica *r, const struct log_record *r
 
 uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec, uint64_t first, uint64_t last)
 {
-    return put(l, r, rec, NULL, first, last);
+    return log_put_large(l, r, rec, NULL, first, last);
 }
 
 void log_put_state(struct log *l, struct replica *r, bool copy)
@@ -337,7 +337,7 @@ void log_append(struct log *l, uint64_t replica_id, struct entry *const *entries
                                  .ts = e->ts,
                                  .prev_term = r->view.last_term,
                                  .data = entry_data(e)};
-        uint64_t pos = put(l, r, &rec, e->size > l->limits.batch_bytes_max ? e : NULL, e->index, e->index);
+        uint64_t pos = log_put_large(l, r, &rec, e->size > l->limits.batch_bytes_max ? e : NULL, e->index, e->index);
         log_index_add(l, r, e->index, e->term, pos, (uint32_t)log_record_size(e->size));
         if (e->term > r->view.term) { /* as a reader would conclude */
             r->view.term = e->term;

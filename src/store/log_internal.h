@@ -181,6 +181,9 @@ struct replica *log_replica_new(struct log *l, uint64_t replica_id); /* no recor
 /* Appends one record; returns its position. For the summary: first is an entry's index, 0, or LOG_SUMMARY_COPIES; last
  * the replica's last index then. r may be NULL: a record of the store. */
 uint64_t log_put(struct log *l, struct replica *r, const struct log_record *rec, uint64_t first, uint64_t last);
+/* The same for a record whose data is that of `large`, which the writer takes from there. It ends its batch. */
+uint64_t log_put_large(struct log *l, struct replica *r, const struct log_record *rec, struct entry *large,
+                       uint64_t first, uint64_t last);
 void log_put_state(struct log *l, struct replica *r, bool copy);
 void log_put_compact(struct log *l, struct replica *r);
 /* A reference to the entry at pos, from its batch. NULL: no batch in memory has it. */

@@ -53,14 +53,19 @@ static void read_run(struct env_job *job)
     log_scan_deinit(&sc);
 }
 
-static void copy_entry(struct log *l, const struct log_record *rec, uint64_t pos)
+/* whole is not NULL for the last record in it: a large one takes it. */
+static void copy_entry(struct log *l, const struct log_record *rec, uint64_t pos, struct buf *whole)
 {
     struct replica *r = rec->type == LOG_ENTRY ? log_find(l, rec->replica_id) : NULL;
     if (r == NULL || rec->index <= r->view.base_index || rec->index > r->view.last_index) return;
     if (r->pos[r->start + (rec->index - r->view.base_index - 1)] != pos) return;
     struct log_record copy = *rec;
     copy.flags |= LOG_RECORD_COPY;
-    log_index_move(l, r, rec->index, log_put(l, r, &copy, LOG_SUMMARY_COPIES, r->view.last_index));
+    struct entry *large = NULL;
+    if (whole != NULL && rec->data.n > l->limits.batch_bytes_max)
+        large = entry_new_taking(rec->kind, rec->index, rec->term, rec->ts, rec->data, whole);
+    log_index_move(l, r, rec->index, log_put_large(l, r, &copy, large, LOG_SUMMARY_COPIES, r->view.last_index));
+    entry_unref(large);
     l->stats.rewritten_bytes += log_record_size(rec->data.n);
 }
 
@@ -74,8 +79,10 @@ static void copy_batches(struct log *l, struct log_reclaim *rc)
         if (!log_batch_header_peek(batch, &h)) return; /* it was checked on the worker */
         for (uint32_t at = h.header_bytes, end = at + h.payload_bytes; at < end;) {
             enum log_check check = log_record_decode(batch + at, end - at, seed, &r);
-            if (check == LOG_VALID) copy_entry(l, &r, h.position + at);
+            uint64_t pos = h.position + at;
             at += check == LOG_BAD_HEADER ? 8 : (uint32_t)log_record_size(r.data.n);
+            bool last = at == end && start + h.bytes == rc->batches.n;
+            if (check == LOG_VALID) copy_entry(l, &r, pos, last ? &rc->batches : NULL);
         }
     }
 }

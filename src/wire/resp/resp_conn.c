@@ -7,6 +7,7 @@
 #include "wire/resp/resp_conn.h"
 
 #include "base/diag.h"
+#include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv_build.h"
@@ -165,7 +166,7 @@ static void advance(struct resp_conn *c)
         if (cmd->state != CMD_DONE) break;
         if (!cmd->silent) {
             out_prepare(c);
-            buf_put_bytes(&c->out, buf_view(&cmd->reply));
+            large_put(&c->out, buf_view(&cmd->reply), &cmd->reply);
         }
         pending_remove(c, cmd);
         cmd_give(cmd);
@@ -341,6 +342,14 @@ struct buf *resp_cmd_out(struct resp_cmd *cmd)
     return &c->out;
 }
 
+static void put_result(struct buf *out, int proto, const struct request *r)
+{
+    struct reader in = reader_of(r->result);
+    struct result string;
+    if (r->result_whole != NULL && result_next(&in, &string)) resp_put_bulk_taking(out, string.bytes, r->result_whole);
+    else resp_put_result(out, proto, r->result);
+}
+
 /* The reply of a command, or of one of its group: `results` then stands at it, else it is NULL. */
 static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
 {
@@ -353,7 +362,7 @@ static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct requ
     if (results != NULL) {
         if (!resp_put_result_from(out, cmd->proto, results)) resp_put_errorf(out, MALFORMED);
     } else if (r->status == ST_OK) {
-        resp_put_result(out, cmd->proto, r->result);
+        put_result(out, cmd->proto, r);
     } else {
         c->door->stats.errors++;
         resp_put_status(out, cmd->write, r->status, r->err.text);
@@ -620,6 +629,12 @@ static bool execute_slot(struct resp_conn *c, const struct command *command, con
     if (cmd == NULL) {
         resp_put_status(resp_conn_out(c), true, ST_OVERLOADED, "too many commands under way");
         return true;
+    }
+    if (c->room.p != NULL) {
+        buf_deinit(&cmd->request.body);
+        buf_clear(&c->room);
+        cmd->request.body = c->room;
+        c->room = (struct buf){0};
     }
     struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
@@ -909,6 +924,7 @@ static size_t run_input(struct resp_conn *c, struct bytes in)
             c->stalled = true;
             break;
         }
+        if (c->room.p != NULL) buf_deinit(&c->room);
         done += used;
         c->door->stats.commands++;
         if (c->pending_count != 0) {
@@ -938,13 +954,15 @@ static void input_append(struct resp_conn *c, struct bytes data)
         c->in.n = have;
         c->in_at = 0;
     }
-    /* While a large argument arrives, the buffer grows to eight times what came, but not beyond what that argument needs: each
-     * time it grows all is copied, and memory that was not written to yet costs nothing. */
+    /* While a large argument arrives, the buffer grows to eight times what came, and after some megabytes to all that the argument
+     * needs: each time it grows all is copied, and memory that was not written to yet costs nothing. */
     size_t needs = resp_parse_needs(&c->parser, have);
     if (c->in.cap - c->in.n < data.n && needs > data.n) {
-        c->in.cap = MAX(c->in.n + data.n, MIN(MAX(8 * c->in.n, INPUT_AHEAD), c->in.n + needs));
+        size_t trusted = have < LARGE_STEP ? MAX(8 * c->in.n, INPUT_AHEAD) : SIZE_MAX;
+        c->in.cap = MAX(c->in.n + data.n, MIN(trusted, c->in.n + needs));
         c->in.p = mem_realloc(c->in.p, c->in.cap);
     }
+    if (have > LARGE_STEP && (needs > LARGE_STEP || c->room.p != NULL)) large_prepare(&c->room, have + needs, data.n);
     buf_put_bytes(&c->in, data);
 }
 
@@ -1113,6 +1131,7 @@ void resp_conn_close(struct resp_conn *c)
     buf_deinit(&c->watch_keys);
     resp_parser_deinit(&c->parser);
     buf_deinit(&c->in);
+    buf_deinit(&c->room);
     buf_deinit(&c->out);
     mem_free(c->written);
     mem_free(c->written_tables);

@@ -129,7 +129,8 @@ struct resp_conn {
     bool reply_off, reply_skip, reply_skip_next;
     bool readonly, capa_redirect;
     struct resp_parser parser;
-    struct buf in; /* bytes not yet executed, from in_at */
+    struct buf room; /* for the op of a large command, prepared while that arrives (base/large.h) */
+    struct buf in;   /* bytes not yet executed, from in_at */
     size_t in_at;
     struct buf out; /* replies, handed over up to out_at */
     size_t out_at;

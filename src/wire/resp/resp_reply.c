@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/large.h"
 #include "base/mem.h"
 #include "model/result.h"
 
@@ -70,6 +71,13 @@ void resp_put_bulk(struct buf *out, struct bytes s)
     p[s.n] = '\r';
     p[s.n + 1] = '\n';
     out->n += s.n + 2;
+}
+
+void resp_put_bulk_taking(struct buf *out, struct bytes s, struct buf *whole)
+{
+    head(out, '$', (int64_t)s.n);
+    large_put(out, s, whole);
+    buf_put(out, "\r\n", 2);
 }
 
 void resp_put_bulk_str(struct buf *out, const char *s) { resp_put_bulk(out, bytes_str(s)); }

@@ -20,6 +20,7 @@ void resp_put_error(struct buf *out, struct bytes text);
 void resp_put_errorf(struct buf *out, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void resp_put_int(struct buf *out, int64_t v);
 void resp_put_bulk(struct buf *out, struct bytes s);
+void resp_put_bulk_taking(struct buf *out, struct bytes s, struct buf *whole); /* as large_put */
 void resp_put_bulk_str(struct buf *out, const char *s);
 void resp_put_nil(struct buf *out, int proto);
 void resp_put_nil_array(struct buf *out, int proto);
