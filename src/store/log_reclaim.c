@@ -30,6 +30,8 @@ static bool worth_it(struct log *l)
     overfull(l, l->stats.needed_bytes >= l->limits.bytes_max / 4 * 3);
     if (total <= l->limits.bytes_max || l->segment_count < 2 || s == NULL) return false;
     if (s->stuck_live != 0 && s->live_bytes >= s->stuck_live) return false;
+    /* An entry larger than segments ever grow costs much to copy, and is soon given up: it stays while the rest fits. */
+    if (s->live_bytes > 2 * l->limits.segment_bytes && total - s->live_bytes <= l->limits.bytes_max) return false;
     if (s->live_bytes <= s->bytes / 4 || s->number < l->round_end) return true;
     if (l->progress - l->round_progress < total / 4) return false;
     l->round_end = l->gather_number;
