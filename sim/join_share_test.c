@@ -101,8 +101,29 @@ static void test_gets_its_share(void **state)
 #endif
 }
 
+/* One node becomes three, which join a moment apart: no partition changes its leader twice. */
+static void test_leaders_move_once(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct rig g = {.w = world_new(seed)};
+        g.c = sim_cluster_new(g.w,
+                              &(struct sim_cluster_options){.nodes = 1, .shards = 1, .partitions = 2 * PARTITIONS});
+        world_run(g.w, 5 * NS_PER_S);
+        cluster_add(g.c, NULL);
+        world_run(g.w, seed * 50 * NS_PER_MS);
+        cluster_add(g.c, NULL);
+        come_to_rest(&g);
+        for (unsigned i = 1; i <= 2 * PARTITIONS; i++) {
+            struct replica_info info;
+            replica_info(replica_on(&g.c->servers[0], PARTITION_META + i), &info);
+            assert_in_range(info.raft.term, 1, 2);
+        }
+        rig_deinit(&g);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_gets_its_share)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_gets_its_share), cmocka_unit_test(test_leaders_move_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,8 +56,7 @@ static size_t end_splits(struct control *c)
     struct plan_input in = control_planning(c);
     struct catalog_partition p;
     size_t n = 0;
-    for (struct catalog_at at = {0};
-         c->catalog->map.split != 0 && n < PLAN_STEPS_MAX && catalog_each(c->catalog, &at, &p);) {
+    for (struct catalog_at at = {0}; n < PLAN_SPLITS_MAX && catalog_each_split(c->catalog, &at, &p);) {
         enum plan_split state = plan_split_state(&in, &p);
         if (state == SPLIT_UNDER_WAY) continue;
         buf_clear(&c->message);
@@ -72,7 +71,7 @@ static size_t end_splits(struct control *c)
 
 static size_t begin_splits(struct control *c)
 {
-    struct plan_step steps[PLAN_STEPS_MAX];
+    struct plan_step steps[PLAN_SPLITS_MAX];
     struct plan_input in = control_planning(c);
     size_t n = plan_tenants(&in, steps, ARRAY_COUNT(steps));
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);

@@ -536,6 +536,9 @@ static bool choose_leader(struct step *s)
 {
     struct choice c;
     if (!find_leader(s->p, &s->to, s->w, &c)) return false;
+    /* Its next copy waits for its turn: a leader chosen among those it has would have to move again. */
+    if (c.why == PLAN_LEAD && wanted_members(&s->to) < s->wanted && s->p->use.moving != 0) return false;
+    if (c.gain > 0 && s->p->use.leaders_open) return false;
     if (can_wait(s->p, c.was) && !admit(s, c.gain > 0 ? THROTTLE_BALANCE : THROTTLE_HANDOVER)) return false;
     s->to.preferred = c.replica_id;
     use_lead(&s->p->use, c.to, s->w, 1);

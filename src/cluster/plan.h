@@ -80,9 +80,10 @@ struct plan_change {
     uint64_t rest_ns;
 };
 
-#define PLAN_MOVES_MAX      32 /* partitions whose members change at a time */
-#define PLAN_ARRIVALS_MAX   8  /* copies that a node gets at a time … */
-#define PLAN_LARGE_ARRIVALS 2  /* … and if they are large */
+#define PLAN_SPLITS_MAX     256 /* partitions that are split at a time, for tenants */
+#define PLAN_MOVES_MAX      32  /* partitions whose members change at a time */
+#define PLAN_ARRIVALS_MAX   8   /* copies that a node gets at a time … */
+#define PLAN_LARGE_ARRIVALS 2   /* … and if they are large */
 #define PLAN_ARRIVAL_BYTES  (64u << 20)
 /* Returns how many changes it has written; release them with plan_changes_deinit. */
 size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max);

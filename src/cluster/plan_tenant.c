@@ -4,7 +4,9 @@
  * A partition with many tenants is halved, then its halves: so all of them are apart after few rounds. */
 #include "cluster/leads.h"
 
-#define SPLITS_AT_ONCE 32
+/* A round of splits waits for one flush, however many they are; but only a small share of the partitions should be disturbed. */
+#define SPLITS_MIN    32
+#define SPLITS_ONE_IN 16
 
 size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t max)
 {
@@ -12,7 +14,8 @@ size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t m
     struct catalog_partition p;
     size_t n = 0;
     if (c->tenants->count == 0 || catalog_count(c) >= CATALOG_PARTITIONS_MAX) return 0;
-    max = MIN(max, SPLITS_AT_ONCE - MIN(c->map.split, SPLITS_AT_ONCE));
+    size_t at_once = MIN(MAX(catalog_count(c) / SPLITS_ONE_IN, SPLITS_MIN), PLAN_SPLITS_MAX);
+    max = MIN(max, at_once - MIN(c->map.split, at_once));
     for (size_t t = 0; t < c->table_count && n < max; t++) {
         const struct catalog_table *table = &c->tables[t];
         if (!is_directory(table->is.by) || !catalog_may_split(c, table)) continue;

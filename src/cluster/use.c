@@ -82,9 +82,10 @@ bool use_is_led(const struct plan_input *in, const struct plan_report *r)
 static bool counts(const struct use_node *n) { return n != NULL && n->stays && n->health != PLAN_LOST; }
 
 static void count_partition(struct use *u, const struct catalog_partition *q, const struct plan_report *r, bool led,
-                            bool follows)
+                            bool follows, bool multi)
 {
     struct use_weight w = weight_of(r);
+    bool chosen = false, alive = true;
     bool gets = false, led_away = false, others = false, settled = r != NULL && !raft_config_joint(&r->config);
     for (size_t k = 0; k < q->count; k++) {
         const struct catalog_replica *m = &q->replicas[k];
@@ -96,9 +97,12 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         if (n == NULL || !n->stays) led_away = led_away || m->replica_id == q->preferred;
         if (n == NULL) continue;
         use_add(n, w, 1);
+        alive = alive && n->health == PLAN_ALIVE;
+        chosen = chosen || plan_leads(q, m);
         others = others || (m->roles == RAFT_VOTER && is != NULL && use_may_get(n));
-        /* Leaders of what follows go where those of their base go: counted, they would push these on. */
-        if (!follows && plan_leads(q, m)) use_lead(u, n, w, 1);
+        /* Leaders of what follows go where those of their base go: counted, they would push these on. So would
+         * the replicas of a multi table, which lead only themselves. */
+        if (!follows && !multi && plan_leads(q, m)) use_lead(u, n, w, 1);
         /* What nobody leads gets no copy, and must not hold back what others need. */
         if (!led || (is != NULL && is->roles == m->roles) || n->health != PLAN_ALIVE) continue;
         gets = true;
@@ -110,6 +114,7 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
     u->busy += w.busy;
     bool may_change = !follows && !q->held && q->merge.with == 0 && q->split.at.slot == 0;
     u->leaders_leave = u->leaders_leave || (led_away && others && settled && may_change);
+    u->leaders_open = u->leaders_open || (!chosen && !multi && led && alive && others && may_change);
 }
 
 /* What the nodes have together, over the capacity of those that stay, is what a unit of capacity should have. */
@@ -175,6 +180,7 @@ void use_count(struct use *u, const struct plan_input *in)
     struct catalog_partition q;
     struct plan_report report;
     uint32_t table = TABLE_CATALOG;
+    bool multi = false;
     *u = (struct use){.nodes = mem_zalloc((c->node_count + 1) * sizeof *u->nodes)};
     for (size_t i = 0; i < c->node_count; i++) {
         const struct catalog_node *n = &c->nodes[i];
@@ -189,9 +195,13 @@ void use_count(struct use *u, const struct plan_input *in)
     number_sites(u, c);
     for (struct catalog_at at = {0}; catalog_each(c, &at, &q);) {
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
-        if (q.table != table) base = plan_base(c, q.table);
+        if (q.table != table) {
+            const struct catalog_table *t = catalog_table_of_rows(c, q.table);
+            multi = t != NULL && t->is.by.kind == EVERYWHERE;
+            base = plan_base(c, q.table);
+        }
         table = q.table;
-        count_partition(u, &q, r, use_is_led(in, r), base != NULL);
+        count_partition(u, &q, r, use_is_led(in, r), base != NULL, multi);
         if (base != NULL) goes_along(u, c, base, &q.lo, weight_of(r));
     }
     set_shares(u);

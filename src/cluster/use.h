@@ -73,6 +73,7 @@ struct use {
     double load, busy;  /* of all partitions */
     unsigned leaving;   /* replicas on nodes that leave or are lost */
     bool leaders_leave; /* some lead on nodes that leave, though others could */
+    bool leaders_open;  /* some partitions are about to be given a leader: until then the shares of leaders mislead */
 };
 
 void use_count(struct use *u, const struct plan_input *in);

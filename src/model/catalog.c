@@ -96,6 +96,11 @@ bool catalog_each_since(const struct catalog *c, uint64_t since, struct catalog_
     return give(catalog_map_each(&c->map, at, catalog_since(c, since) + 1), out);
 }
 
+bool catalog_each_split(const struct catalog *c, struct catalog_at *at, struct catalog_partition *out)
+{
+    return give(catalog_map_each_split(&c->map, at), out);
+}
+
 bool catalog_each(const struct catalog *c, struct catalog_at *at, struct catalog_partition *out)
 {
     return give(catalog_map_each(&c->map, at, 0), out);
@@ -278,8 +283,8 @@ bool catalog_partition_gone(const struct catalog *c, uint64_t id)
 {
     struct catalog_partition p;
     if (id >= c->next_partition || catalog_has(c, id)) return false;
-    for (struct catalog_at at = {0}; c->map.split != 0 && catalog_each(c, &at, &p);)
-        if (p.split.at.slot != 0 && p.split.child_id == id) return false;
+    for (struct catalog_at at = {0}; catalog_each_split(c, &at, &p);)
+        if (p.split.child_id == id) return false;
     return true;
 }
 
@@ -290,9 +295,8 @@ bool catalog_may_have_replica(const struct catalog *c, uint64_t partition_id, ui
     if (!found && catalog_partition(c, partition_id, &p))
         for (size_t k = 0; k < p.count; k++) found = found || p.replicas[k].replica_id == replica_id;
     /* Or a split is to make it. */
-    for (struct catalog_at at = {0}; !found && c->map.split != 0 && catalog_each(c, &at, &p);)
-        for (size_t k = 0; k < p.count && p.split.at.slot != 0; k++)
-            found = found || p.split.first_replica_id + k == replica_id;
+    for (struct catalog_at at = {0}; !found && catalog_each_split(c, &at, &p);)
+        for (size_t k = 0; k < p.count; k++) found = found || p.split.first_replica_id + k == replica_id;
     return found;
 }
 

@@ -259,6 +259,8 @@ static inline uint64_t catalog_since(const struct catalog *c, uint64_t epoch)
 /* Those that may be otherwise in a copy of that epoch; those of one table. */
 bool catalog_each_since(const struct catalog *c, uint64_t since, struct catalog_at *at, struct catalog_partition *out);
 bool catalog_each_of(const struct catalog *c, uint32_t table, struct catalog_at *at, struct catalog_partition *out);
+/* Those that are being split; the others are not decoded. */
+bool catalog_each_split(const struct catalog *c, struct catalog_at *at, struct catalog_partition *out);
 bool catalog_nth(const struct catalog *c, size_t i, struct catalog_partition *out); /* of all, from 0 */
 size_t catalog_count_of(const struct catalog *c, uint32_t table);
 static inline size_t catalog_count(const struct catalog *c) { return c->map.count; }

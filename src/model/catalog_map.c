@@ -322,6 +322,17 @@ struct bytes catalog_map_each(const struct catalog_map *m, struct catalog_at *at
     return (struct bytes){0};
 }
 
+struct bytes catalog_map_each_split(const struct catalog_map *m, struct catalog_at *at)
+{
+    const struct catalog_order *o = &m->by_place;
+    for (; m->split != 0 && at->page < o->page_count; at->page++, at->item = 0) {
+        const struct catalog_page *p = o->pages[at->page];
+        for (; at->item < p->count; at->item++)
+            if (p->items[at->item]->split) return give(p->items[at->item++]);
+    }
+    return (struct bytes){0};
+}
+
 struct catalog_at catalog_map_first(const struct catalog_map *m, uint32_t table)
 {
     struct spot s = find(&m->by_place, &(struct key){.lo = &(struct point){0}, .table = table});

@@ -50,6 +50,7 @@ struct bytes catalog_map_of(const struct catalog_map *m, uint32_t table, const s
                             uint64_t *out_gained);
 /* The next that changed at that epoch or later. */
 struct bytes catalog_map_each(const struct catalog_map *m, struct catalog_at *at, uint64_t epoch);
+struct bytes catalog_map_each_split(const struct catalog_map *m, struct catalog_at *at); /* the next being split */
 /* Before the first of the table. */
 struct catalog_at catalog_map_first(const struct catalog_map *m, uint32_t table);
 size_t catalog_map_count(const struct catalog_map *m, uint32_t table);

@@ -18,7 +18,7 @@
 #include "table/place.h"
 
 #define ROWS_PER_JOB  50000 /* looked at before others have the worker */
-#define EARLY_MAX     64
+#define EARLY_MAX     256
 #define EARLY_FOR_NS  NS_PER_S
 #define PARKED_MAX    4096
 #define PARKED_FOR_NS (100 * NS_PER_MS)
