@@ -28,6 +28,7 @@ struct group {
 
 struct raft_watch {
     struct map groups;
+    struct map primary; /* the set of partitions that were ever of a primary table */
     struct map durable; /* replica id → up to where its disk has had its log, as a number */
     uint64_t commits;
     struct raft_answers answers;
@@ -76,10 +77,12 @@ bool raft_watch_accounted(const struct raft_watch *w, uint64_t *out_group, uint6
     return true;
 }
 
-/* A partition that began anew is another group, beside which the former one may go on. */
+/* A partition that began anew is another group, beside which the former one may go on. The terms of a primary table jump
+ * with each takeover, and it stays the same group. */
 static struct group *group_of(struct raft_watch *w, uint64_t partition_id, uint64_t term)
 {
-    uint64_t id = partition_id ^ term >> CATALOG_TERM_SHIFT << 32;
+    uint64_t id = map_get(&w->primary, partition_id) != NULL ? partition_id
+                                                             : partition_id ^ term >> CATALOG_TERM_SHIFT << 32;
     struct group *g = map_get(&w->groups, id);
     if (g != NULL) return g;
     g = mem_zalloc(sizeof *g);
@@ -205,6 +208,7 @@ const char *raft_watch_event(struct raft_watch *w, const struct raft *r, enum ra
     struct heap *was = heap_enter(NULL);
     raft_trace_id(r, &id);
     raft_view(r, &v);
+    if (v.config->acks != RAFT_ACKS_MAJORITY) map_set(&w->primary, id.group_id, w);
     const struct entry *e = kind == RAFT_TRACE_ANSWERED ? raft_entry_peek(r, m->index) : NULL;
     if (disk) on_disk(w, id.replica_id, v.durable, kind == RAFT_TRACE_START);
     else if (kind == RAFT_TRACE_ANSWERED)
