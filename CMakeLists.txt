@@ -26,12 +26,11 @@ if(CAIRN_SANITIZE)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
 endif()
 
-# The binary is optimised as a whole; the many tests link the same objects the quick way.
+# Each program is optimised as a whole, which takes a minute for a large one: build tests with another preset.
 option(CAIRN_LTO "Optimise the binary at link time (gcc)" OFF)
 if(CAIRN_LTO)
-  add_compile_options(-flto=auto -ffat-lto-objects)
-  # Not for the binary, even with -flto behind it: it turns off the linker's plugin, and libraries are then linked as they are.
-  add_link_options($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,cairn>>:-fno-lto>)
+  add_compile_options(-flto=auto)
+  add_link_options(-flto=auto -O2)
   set_source_files_properties(sim/fiber.c PROPERTIES COMPILE_OPTIONS -fno-lto) # its assembly defines and calls symbols
   set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
   set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
@@ -94,9 +93,6 @@ if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   target_link_libraries(cairn PRIVATE ${BELOW})
   if(CAIRN_JEMALLOC AND NOT CAIRN_SANITIZE)
     target_link_libraries(cairn PRIVATE jemalloc)
-  endif()
-  if(CAIRN_LTO)
-    target_link_options(cairn PRIVATE -flto=auto -O2)
   endif()
   set_target_properties(cairn PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 endif()

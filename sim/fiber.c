@@ -138,9 +138,6 @@ struct fiber *fiber_take(void (*main)(void *arg), void *arg)
     struct link *k = list_pop_front(&unused);
     struct fiber *f = k != NULL ? CONTAINER_OF(k, struct fiber, link) : fiber_new();
     *f = (struct fiber){.stack = f->stack, .main = main, .arg = arg, .uses = f->uses, .sanitizer[3] = f->sanitizer[3]};
-#ifdef FIBER_ASAN
-    __asan_unpoison_memory_region(f->stack, STACK_BYTES);
-#endif
 #ifdef FIBER_TSAN
     if (f->sanitizer[3] == NULL) f->sanitizer[3] = __tsan_create_fiber(0);
 #endif
@@ -157,6 +154,9 @@ struct fiber *fiber_take(void (*main)(void *arg), void *arg)
 
 void fiber_give(struct fiber *f)
 {
+#ifdef FIBER_ASAN /* of the calls that never returned */
+    __asan_unpoison_memory_region(f->sp, (size_t)((uint8_t *)f->stack + STACK_BYTES - (uint8_t *)f->sp));
+#endif
 #ifdef FIBER_TSAN
     if (!f->done || ++f->uses % 1000 == 0) { /* its calls never returned, as far as the sanitizer knows */
         __tsan_destroy_fiber(f->sanitizer[3]);

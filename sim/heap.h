@@ -1,7 +1,7 @@
 /* heap.h - memory that belongs to somebody: each simulated process, the world itself, the harness.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    takes over mem_*, so that every block allocated while a process's code runs is linked into that process's
+ * Purpose:    takes over mem_*, so that every block allocated while a process's code runs belongs to that process's
  *             heap. A crash frees the whole heap at once; a clean stop finds what was leaked.
  * Ownership:  the caller owns struct heap; a block belongs to the heap that was current when it was allocated and stays
  *             there when it is resized. With the address sanitizer free really frees, so that it sees use after free.
@@ -15,11 +15,14 @@
 
 #include "base/list.h"
 
+#define HEAP_SMALL_CLASSES 64
+
 struct heap {
-    struct list blocks;
+    struct list extents;
     size_t block_count;
     size_t bytes;
     bool process; /* a simulated process's; others may be freed from anywhere */
+    struct block *spare[HEAP_SMALL_CLASSES]; /* small blocks that are free, by size */
 };
 
 /* Takes over mem_*. From then on a block that was allocated before must not be freed. Called by world_new. */

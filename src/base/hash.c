@@ -3,14 +3,25 @@
 #include "base/hash.h"
 
 #include <isa-l/crc.h>
+#include <nmmintrin.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "base/status.h"
 
+#define CRC_SHORT_BYTES 256 /* most frames and records: over before ISA-L has got going */
+
+static uint32_t crc32c_short(uint32_t crc, const uint8_t *p, size_t n)
+{
+    for (; n >= 8; p += 8, n -= 8) crc = (uint32_t)_mm_crc32_u64(crc, get_u64(p));
+    for (; n > 0; n--) crc = _mm_crc32_u8(crc, *p++);
+    return crc;
+}
+
 uint32_t crc32c(uint32_t crc, const void *p, size_t n)
 {
+    if (n <= CRC_SHORT_BYTES) return ~crc32c_short(~crc, p, n);
     /* ISA-L takes an int length and does no inversion. */
     const uint8_t *at = p;
     crc = ~crc;

@@ -5,10 +5,10 @@
 #include "base/mem.h"
 #include "base/status.h"
 
-/* The first eight bytes of the key as a number: where two differ they order the keys, where not the keys are compared.
+/* The first 16 bytes of the key as a number: where two differ they order the keys, where not the keys are compared.
  */
 struct slot {
-    uint64_t prefix;
+    unsigned __int128 prefix __attribute__((packed));
     struct ordered_row *row;
 };
 struct ordered_block {
@@ -20,15 +20,15 @@ struct ordered_top {
     struct ordered_block *block; /* never empty */
 };
 
-static uint64_t prefix_of(struct bytes key)
+static unsigned __int128 prefix_of(struct bytes key)
 {
-    uint8_t b[8] = {0};
-    if (key.n >= 8) return get_be64(key.p);
-    if (key.n != 0) memcpy(b, key.p, key.n);
-    return get_be64(b);
+    uint8_t b[16] = {0};
+    if (key.n != 0 && key.n < sizeof b) memcpy(b, key.p, key.n);
+    const uint8_t *p = key.n < sizeof b ? b : key.p;
+    return (unsigned __int128)get_be64(p) << 64 | get_be64(p + 8);
 }
 
-static bool slot_below(const struct slot *s, uint64_t prefix, struct bytes key)
+static bool slot_below(const struct slot *s, unsigned __int128 prefix, struct bytes key)
 {
     if (s->prefix != prefix) return s->prefix < prefix;
     return bytes_compare(ordered_key(s->row), key) < 0;
@@ -36,7 +36,7 @@ static bool slot_below(const struct slot *s, uint64_t prefix, struct bytes key)
 
 struct ordered_place ordered_seek(const struct ordered *o, struct bytes key)
 {
-    uint64_t prefix = prefix_of(key);
+    unsigned __int128 prefix = prefix_of(key);
     size_t lo = 0, hi = o->blocks; /* the first block whose last row is not below key */
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a sorted array cut into blocks of at most ORDERED_BLOCK rows, under one sorted array of blocks: two
- *             binary searches a look-up, with the first eight bytes of the keys beside the pointers, and cheap
+ *             binary searches a look-up, with the first 16 bytes of the keys beside the pointers, and cheap
  *             steps.
  * Ownership:  the set owns its rows; what `value` points at is the caller's.
  * Threading:  one owner. */
