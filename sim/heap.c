@@ -25,8 +25,8 @@ struct block {
 };
 _Static_assert(sizeof(struct block) % _Alignof(max_align_t) == 0, "the block after it must stay aligned");
 
-#define FREED UINT64_MAX /* as a size */
-#define SMALL_STEP sizeof(struct block)
+#define FREED        UINT64_MAX /* as a size */
+#define SMALL_STEP   sizeof(struct block)
 #define SMALL_EXTENT ((size_t)8 << 10)
 
 /* ---- where extents come from ----
@@ -44,9 +44,9 @@ static bool is_small(size_t size) { return false; }
 
 #else
 
-#define SMALL (HEAP_SMALL_CLASSES * SMALL_STEP) /* extents are larger, with four classes a doubling */
-#define LARGE       ((size_t)64 << 10) /* an extent as large as this may be … */
-#define LARGER      8                  /* … of a class so far above its own, up to four times its size */
+#define SMALL       (HEAP_SMALL_CLASSES * SMALL_STEP) /* extents are larger, with four classes a doubling */
+#define LARGE       ((size_t)64 << 10)                /* an extent as large as this may be … */
+#define LARGER      8 /* … of a class so far above its own, up to four times its size */
 #define REGION      ((size_t)64 << 20)
 #define HUGE_PAGE   ((size_t)2 << 20)
 #define CLASSES     (4 * 40)
@@ -54,7 +54,7 @@ static bool is_small(size_t size) { return false; }
 _Static_assert(SMALL == (size_t)1 << SMALL_LOG_2, "");
 
 static struct extent *spare[CLASSES]; /* link.next leads to the next one */
-static uint8_t *region;              /* what is left of the newest mapping */
+static uint8_t *region;               /* what is left of the newest mapping */
 static size_t region_left;
 
 static bool is_small(size_t size) { return size <= SMALL - SMALL_STEP; }
@@ -67,10 +67,7 @@ static size_t class_of(size_t size)
 }
 
 /* What extents of the class have, their heads included. */
-static size_t room_of(size_t class)
-{
-    return (class % 4 + 5) << (class / 4 + SMALL_LOG_2 - 2);
-}
+static size_t room_of(size_t class) { return (class % 4 + 5) << (class / 4 + SMALL_LOG_2 - 2); }
 
 static void *region_take(size_t room)
 {

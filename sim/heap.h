@@ -21,7 +21,7 @@ struct heap {
     struct list extents;
     size_t block_count;
     size_t bytes;
-    bool process; /* a simulated process's; others may be freed from anywhere */
+    bool process;                            /* a simulated process's; others may be freed from anywhere */
     struct block *spare[HEAP_SMALL_CLASSES]; /* small blocks that are free, by size */
 };
 

@@ -382,6 +382,33 @@ static void test_large_not_copied(void **state)
     }
 }
 
+/* An entry that is over the log's bound by itself stays where it is, until the garbage behind it is over the bound, too. */
+static void test_huge_entry_is_copied_late(void **state)
+{
+    struct rig g;
+    struct log_stats stats = {0};
+    rig_init(&g, NULL);
+    rig_open(&g);
+    size_t size = 2 * g.limits.bytes_max, garbage = 0;
+    for (uint64_t i = 0; stats.rewritten_bytes < size; i++) {
+        struct entry *e = i == 0 ? entry_make(1, 1, 1, size) : entry_make(2, i, 1, 20000);
+        log_append(g.log, i == 0 ? 1 : 2, &e, 1);
+        garbage += i == 0 ? 0 : e->size;
+        entry_unref(e);
+        fake_run(g.fake);
+        log_compact(g.log, 2, i);
+        log_stats(g.log, &stats);
+        assert_true(garbage <= 2 * g.limits.bytes_max);
+    }
+    assert_true(garbage >= g.limits.bytes_max / 2);
+    rig_reopen(&g);
+    struct reading r = reading_of(1, 1, 2, 1);
+    assert_int_equal(log_read_now(g.log, &r.q, NULL), ST_OK);
+    assert_true(entry_is(r.q.entries[0], 1, 1, 1, size));
+    log_read_release(&r.q);
+    rig_deinit(&g);
+}
+
 /* One replica needs its first entries for ever, the others are compacted: the log stays within its bound, the entries
  * are copied along, and stay right. */
 static void test_reclaim(void **state)
@@ -682,6 +709,7 @@ int main(void)
         cmocka_unit_test(test_large_record),
         cmocka_unit_test(test_large_not_copied),
         cmocka_unit_test(test_reclaim),
+        cmocka_unit_test(test_huge_entry_is_copied_late),
         cmocka_unit_test(test_read_under_reclaim),
         cmocka_unit_test(test_overfull),
         cmocka_unit_test(test_disk_failure),

@@ -142,6 +142,7 @@ static inline void entry_fill(uint8_t *p, size_t n, uint64_t id, uint64_t index,
 {
     struct rng rng;
     rng_init(&rng, id * 1000003 + index * 4099 + term);
+    for (; n >= 8; p += 8, n -= 8) put_u64(p, rng_next(&rng));
     for (size_t i = 0; i < n; i++) p[i] = (uint8_t)rng_next(&rng);
 }
 
