@@ -122,9 +122,9 @@ static bool comes_back(uint64_t seed)
     return right;
 }
 
-/* Its node crashes before it has saved the release, and meets the replicas again after the tombstone is purged. The key stays deleted.
- * False: the crash came too late. */
-static bool misses_release(uint64_t seed)
+/* Its node crashes before it has saved the release, and meets the replicas again after the tombstone is purged. True: the key stays
+ * deleted. *missed_count rises unless the crash came too late. */
+static bool misses_release(uint64_t seed, unsigned *missed_count)
 {
     struct rig g;
     rig_init(&g, seed, "lww", (struct sim_cluster_options){0});
@@ -144,18 +144,25 @@ static bool misses_release(uint64_t seed)
     struct catalog_partition known;
     struct replica_info info;
     assert_true(catalog_partition(shard->saved, first_set(&g).replicas[0].id, &known));
-    bool missed = known.stranded.replica_id != 0;
-    if (missed) {
+    if (known.stranded.replica_id != 0) {
+        ++*missed_count;
         assert_non_null(shard_replica(shard, known.id));
         replica_info(shard_replica(shard, known.id), &info);
         assert_int_equal(info.counters.handover.run, UINT64_MAX); /* it knows that it was merged (node/salvage.c) */
     }
+    /* It comes back while meta has no leader, which would tell it of the release at once. */
+    for (unsigned i = 0; i < NODES; i++) set_links(&g, i, net_cut_both);
+    run(&g, 5);
     set_links(&g, g.a, net_heal_both);
     run(&g, 10);
-    expect(&g, g.b, "EXISTS deleted", "0");
+    net_heal_all(g.w);
+    run(&g, 10);
+    bool right = answers(&g, g.b, "EXISTS deleted", "0");
     rig_deinit(&g);
-    return missed;
+    return right;
 }
+
+static bool merges_once(uint64_t seed) { return misses_release(seed, &(unsigned){0}); }
 
 /* The former replica meets one of the others, while the third and the new one go on. True: only these two are a quorum. */
 static bool one_quorum(uint64_t seed)
@@ -185,7 +192,7 @@ static void test_replaced(void **state)
 static void test_release_missed(void **state)
 {
     unsigned missed = 0;
-    for (uint64_t seed = 1; seed <= 20 && missed < 4; seed++) missed += misses_release(seed);
+    for (uint64_t seed = 1; seed <= 20 && missed < 4; seed++) assert_true(misses_release(seed, &missed));
     assert_int_equal(missed, 4);
 }
 
@@ -266,6 +273,7 @@ static void test_planted(void **state)
         bool (*right)(uint64_t seed);
     } bugs[] = {{"replaced_replica_dropped", comes_back},
                 {"purged_while_stranded", comes_back},
+                {"salvaged_twice", merges_once},
                 {"generation_ignored", one_quorum}};
 #ifndef CAIRN_MUTATIONS
     skip();
@@ -273,7 +281,7 @@ static void test_planted(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         bool right = true;
         mutation_set(bugs[i].name);
-        for (uint64_t seed = 1; seed <= 8 && right; seed++) right = bugs[i].right(seed);
+        for (uint64_t seed = 1; seed <= 20 && right; seed++) right = bugs[i].right(seed);
         mutation_set(NULL);
         if (right) fail_msg("%s was not caught", bugs[i].name);
     }

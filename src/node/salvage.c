@@ -11,6 +11,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/catalog_set.h"
 #include "model/kv_handover.h"
 #include "model/result.h"
@@ -104,7 +105,7 @@ static bool take_result(struct salvage *v, const struct call *c, struct bytes re
     if (!result_next(&r, &first)) return false;
     if (c->opcode == KV_HANDOVER) {
         bool marked = first.tag == 'e' && first.bytes.n >= 5 && memcmp(first.bytes.p, "STALE", 5) == 0;
-        if (marked) v->step = MARKING;
+        if (marked && !MUTATION("salvaged_twice")) v->step = MARKING;
         return marked || first.tag == 'a';
     }
     if (c->opcode == KV_GET)
