@@ -28,12 +28,13 @@ struct attempt {
     struct quorum quorum;
     uint64_t number;
     unsigned claims;
-    bool claimed;             /* its claim was seen */
-    bool may_withdraw;        /* it may have a claim, which is surely unused */
-    bool confirming;          /* the request under way is the read after a claim */
-    bool retried;             /* its write was not executed once */
-    uint64_t executing;       /* the attempt whose write is being made or spread */
-    struct multi_answer made; /* of the write, for its numbers: what it points at is gone */
+    bool claimed;              /* its claim was seen */
+    bool may_withdraw;         /* it may have a claim, which is surely unused */
+    bool confirming;           /* the request under way is the read after a claim */
+    bool retried;              /* its write was not executed once */
+    uint64_t executing;        /* the attempt whose write is being made or spread */
+    uint64_t executing_ttl_ms; /* … and for how long that wants the id kept */
+    struct multi_answer made;  /* of the write, for its numbers: what it points at is gone */
     struct buf result;
     char why[200]; /* it gives up */
     multi_done done;
@@ -77,7 +78,7 @@ static void write_claim(struct attempt *a, struct kv_claim claim, uint64_t holde
 {
     struct buf room = {0};
     if (!may_go_on(a)) return;
-    claim.ttl_ms = a->op->ttl_ms;
+    claim.ttl_ms = MAX(claim.ttl_ms, a->op->ttl_ms);
     const struct crdt_change change = kv_claim_change(&claim, &room);
     const struct kv_merge_write w = {.how = KV_MERGE_CLAIM, .changes = &change, .count = 1};
     multi_write_at(a->multi, a->table, a->op->id, &w, &majority, holder, done, a);
@@ -128,7 +129,8 @@ static void on_executed(void *ctx, const struct multi_answer *got)
     if (failed(a, got)) return;
     a->made = *got;
     if (own) buf_put_bytes(&a->result, got->result);
-    const struct kv_claim outcome = {a->executing, CLAIM_EXECUTED, .ts = got->written_ts, .result = got->result};
+    const struct kv_claim outcome = {a->executing, CLAIM_EXECUTED, a->executing_ttl_ms, .ts = got->written_ts,
+                                     .result = got->result};
     write_claim(a, outcome, 0, on_recorded);
 }
 
@@ -140,6 +142,7 @@ static void execute(struct attempt *a, const struct kv_claim *claim)
     if (!may_go_on(a)) return;
     w.id = a->op->id;
     w.attempt = a->executing = claim->attempt;
+    a->executing_ttl_ms = claim->ttl_ms;
     multi_write_at(a->multi, a->table, held ? a->op->key : claim->key, &w, held ? &a->quorum : &majority,
                    claim->dot.actor, on_executed, a);
 }
