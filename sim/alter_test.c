@@ -68,9 +68,10 @@ static void test_there_and_back(void **state)
         write_at_once(&b);
         alter(&b, "TABLE ALTER t CONFLICTS siblings", "\r\nsiblings\r\n");
         world_run(b.w, AGAIN_S * NS_PER_S);
-        alter(&b, "TABLE ALTER t REPLICATION primary:sync", "key \"v\" has 2 values that were written at once");
+        alter(&b, "TABLE ALTER t REPLICATION primary:sync CONFLICTS none",
+              "key \"v\" has 2 values that were written at once");
         alter(&b, "TABLE ALTER t CONFLICTS lww", "\r\nlww\r\n");
-        alter(&b, "TABLE ALTER t REPLICATION primary:sync", "\r\nprimary:sync\r\n");
+        alter(&b, "TABLE ALTER t REPLICATION primary:sync CONFLICTS none", "\r\nprimary:sync\r\n");
         expect(&b, 0, "GET v", "$1\r\nc\r\n");
         expect(&b, 1, "INCR n", ":8\r\n");
         expect(&b, 2, "HGETALL h", "*2\r\n$1\r\nf\r\n$1\r\n1\r\n");

@@ -67,6 +67,7 @@ struct sim_multis {
     } deleted[DELETED_MAX + WORKERS];
     unsigned deleted_n;
     bool made, finishing, finished, differs;
+    bool registers;            /* the policy is merge, not lww */
     bool leads_first, altered; /* with `alters`: it begins with leaders; it has been altered, or will be */
     uint64_t quiet_ns;         /* the audit begins then */
     size_t alters_at;          /* … once so many members were written */
@@ -287,8 +288,11 @@ static void send_step(struct worker *w)
     switch (w->step) {
     case CREATE:
         buf_printf(&b, "TABLE CREATE multis replication %s replicas 3", all->leads_first ? "raft" : "multi");
+        if (all->registers) buf_printf(&b, " conflicts merge");
         break;
-    case ALTER: buf_printf(&b, "TABLE ALTER multis replication %s", all->leads_first ? "multi" : "raft"); break;
+    case ALTER:
+        buf_printf(&b, "TABLE ALTER multis replication %s", all->leads_first ? "multi" : "raft conflicts none");
+        break;
     case ADD: buf_printf(&b, "SADD s%zu %zu", w->writing / SET_SIZE, w->writing); break;
     case READ_SET: buf_printf(&b, "%sSMEMBERS s%u", w->alone ? "AT one " : "", w->key); break;
     case COUNT: buf_printf(&b, "INCRBY c%u %u", w->key, w->amount); break;
@@ -520,7 +524,9 @@ struct sim_multis *sim_multis_new(struct world *w, const struct sim_multis_optio
     struct sim_multis *all = mem_zalloc(sizeof *all);
     all->world = w;
     all->options = *options;
-    rng_init(&all->rng, rng_next(world_rng(w)));
+    uint64_t seed = rng_next(world_rng(w));
+    rng_init(&all->rng, seed);
+    all->registers = !options->alters && seed % 2 == 0;
     all->leads_first = options->alters && rng_chance(&all->rng, 2);
     all->alters_at = options->alters ? rng_below(&all->rng, 400) : 0;
     for (unsigned i = 0; i <= WORKERS; i++) {

@@ -128,8 +128,16 @@ enum status change_replication(struct change *c, const struct catalog *maps, con
         result_error(c->out, "DENIED a multi table has no keys-max and no bytes-max: alter them to none first");
         return ST_OK;
     }
-    if (definition_check(&d, &err) != ST_OK) {
+    if (definition_may_create(&d, given, &err) != ST_OK) {
         result_error(c->out, "DENIED %s", err.text);
+        return ST_OK;
+    }
+    /* Also if there are none now: writes may conflict until the cutover. */
+    if (!multi && !(given & TABLE_GIVEN_NO_CONFLICTS)) {
+        result_error(c->out,
+                     "DENIED this discards the conflict records of table '%s' (SCAN 0 TYPE conflict lists them): "
+                     "add conflicts none to confirm",
+                     d.name);
         return ST_OK;
     }
     d.partitions = usual != NULL ? usual->is.partitions : 1;

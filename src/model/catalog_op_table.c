@@ -235,12 +235,14 @@ static bool refuse_alter_multi(struct change *c, const struct catalog_table *t, 
     const uint32_t fixed = 1u << TABLE_OPTION_KEYS_MAX | 1u << TABLE_OPTION_BYTES_MAX;
     bool paxos = t->is.conflicts >= CONFLICTS_PAXOS, conflicts = given & 1u << TABLE_OPTION_CONFLICTS;
     bool multi = t->is.by.kind == EVERYWHERE;
+    struct table_definition next = t->is;
+    struct error err;
+    definition_alter(&next, to, given);
     if (multi && given & fixed)
         result_error(c->out, "DENIED table '%s' is a multi table: it has no keys-max and no bytes-max", t->is.name);
     else if (given & 1u << TABLE_OPTION_QUORUMS && !paxos)
         result_error(c->out, "DENIED quorums is for multi tables with conflicts paxos, and '%s' is none", t->is.name);
-    else if (conflicts && !multi && to->conflicts != 0)
-        result_error(c->out, "DENIED table '%s' is no multi table: it has no conflicts", t->is.name);
+    else if (definition_conflicts_fit(&next, given, &err) != ST_OK) result_error(c->out, "DENIED %s", err.text);
     else if (conflicts && paxos != (to->conflicts >= CONFLICTS_PAXOS))
         result_error(c->out, "DENIED whether replicas agree on each write first is fixed when a table is made: make "
                              "another, and copy");

@@ -338,6 +338,8 @@ static const char *alter_replication(struct bed *b, const char *replication, con
     assert_int_equal(definition_name(&d, BYTES_LIT("orders"), NULL), ST_OK);
     assert_int_equal(definition_set(&d, BYTES_LIT("replication"), bytes_str(replication), &given, NULL), ST_OK);
     assert_int_equal(definition_set(&d, BYTES_LIT("replicas"), bytes_str(replicas), &given, NULL), ST_OK);
+    if (d.by.kind != EVERYWHERE)
+        assert_int_equal(definition_set(&d, BYTES_LIT("conflicts"), BYTES_LIT("none"), &given, NULL), ST_OK);
     catalog_op_table_alter(&b->body, BYTES_LIT("orders"), 0, given, &d);
     return run(b, CATALOG_TABLE_ALTER);
 }

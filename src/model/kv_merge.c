@@ -76,7 +76,7 @@ static bool take_write(struct kv_run *run, struct writing *w)
     }
     if (w->is.count != 0 && !crdt_write_valid(&(struct crdt_write){.changes = changes, .count = w->is.count}))
         return false;
-    return reader_done(r) && w->is.how <= KV_MERGE_CLAIM && w->is.reply <= KV_REPLY_EXISTED && is_crdt(w->known) &&
+    return reader_done(r) && w->is.how <= KV_MERGE_REGISTER && w->is.reply <= KV_REPLY_EXISTED && is_crdt(w->known) &&
            is_crdt(w->is.context);
 }
 
@@ -84,7 +84,7 @@ static bool take_write(struct kv_run *run, struct writing *w)
 static const char *refusal_of(const struct writing *w)
 {
     const uint8_t is = crdt_kind(w->value), kind = w->is.changes[0].kind;
-    bool fits = is == 0 || kind == is || kind == CRDT_VALUE || kind == CRDT_LOST;
+    bool fits = is == 0 || kind == is || (kind == CRDT_VALUE && w->is.how != KV_MERGE_REGISTER) || kind == CRDT_LOST;
     if (w->is.how == KV_MERGE_ALONE && crdt_conflicts(w->value)) return KV_MERGE_CONFLICT;
     if (!fits || (w->is.reply == KV_REPLY_BEFORE && (is == CRDT_MEMBER || is == CRDT_FIELD))) return KV_MERGE_WRONGTYPE;
     return w->value.n > VALUE_MAX ? "ERR the key's value has more than 64 MiB: use more keys" : NULL;

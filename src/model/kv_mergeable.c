@@ -63,17 +63,13 @@ static enum status check_key(struct bytes key, struct error *err)
 }
 
 /* A whole value or a deletion replaces what its writer may not have seen: the policy says whether it may. */
-static enum status follow_policy(struct kv_merge_write *w, enum table_conflicts conflicts, struct error *err)
+static void follow_policy(struct kv_merge_write *w, enum table_conflicts conflicts)
 {
     const struct crdt_change *change = &w->changes[0];
     if (change->kind == CRDT_LOST && conflicts != CONFLICTS_SIBLINGS) w->how = KV_MERGE_LOSERS;
-    if (change->kind != CRDT_VALUE) return ST_OK;
+    if (change->kind != CRDT_VALUE) return;
     if (conflicts == CONFLICTS_SIBLINGS) w->how = KV_MERGE_ALONE;
-    if (conflicts != CONFLICTS_MERGE || change->removes) return ST_OK;
-    return error_set(
-        err, ST_INVALID,
-        "ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one "
-        "would be lost: use INCR, SADD, HSET or SETBIT");
+    if (conflicts == CONFLICTS_MERGE && !change->removes) w->how = KV_MERGE_REGISTER;
 }
 
 /* False: it has a condition or an expiry. */
@@ -111,8 +107,8 @@ static enum status take_op(struct kv_mergeable *m, const struct op *op, enum tab
         return error_set(err, ST_INVALID,
                          "ERR not executed: in a multi table a key holds one flag, at offset 0: use a set for more");
     if (f == NULL || (f->writes && !take_changes(m, f, &body))) return error_set(err, ST_INVALID, NO_FORM);
-    enum status st = check_key(m->key, err);
-    return st == ST_OK && f->writes ? follow_policy(&m->write, conflicts, err) : st;
+    if (f->writes) follow_policy(&m->write, conflicts);
+    return check_key(m->key, err);
 }
 
 static enum status take_once(struct kv_mergeable *m, struct reader body, enum table_conflicts conflicts,
@@ -149,9 +145,10 @@ enum status kv_mergeable_init_change(struct kv_mergeable *m, struct bytes key, c
     if (context != NULL) {
         m->write.how = KV_MERGE_KNOWING;
         m->write.context = *context;
+    } else {
+        follow_policy(&m->write, conflicts);
     }
-    enum status st = check_key(key, err);
-    return st == ST_OK && context == NULL ? follow_policy(&m->write, conflicts, err) : st;
+    return check_key(key, err);
 }
 
 void kv_mergeable_deinit(struct kv_mergeable *m) { mem_free(m->owned); }

@@ -277,7 +277,7 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
     if (st == ST_OK && c->definition.name[0] == 0) st = error_set(err, ST_INVALID, "say which table: \"name\"");
     if (st == ST_OK && is_assignment(c)) st = read_tenants(c, root, err);
     else if (st == ST_OK)
-        st = c->verb == TABLE_CREATE  ? definition_check(&c->definition, err)
+        st = c->verb == TABLE_CREATE  ? definition_may_create(&c->definition, c->given, err)
              : c->verb == TABLE_ALTER ? definition_may_alter(c->given, err)
                                       : definition_may_repartition(&c->definition, c->given, err);
     if (st == ST_OK && (c->verb == TABLE_CREATE || c->verb == TABLE_REPARTITION)) st = read_borders(c, root, err);

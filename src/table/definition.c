@@ -56,8 +56,8 @@ static const struct {
     [TABLE_OPTION_CONFLICTS] =
         {"conflicts",
          "of a multi table, when several write a key at once. lww: the newest value counts, the others are "
-         "recorded; siblings: all stay until somebody resolves them; merge: it takes only what merges, "
-         "such as counters and sets; paxos, paxos:fast, paxos:classic: replicas agree on each write first, so that there "
+         "recorded; siblings: all stay until somebody resolves them; merge: each key merges by its type: counter, "
+         "set, map, flag or register; paxos, paxos:fast, paxos:classic: replicas agree on each write first, so that there "
          "are none",
          true},
     [TABLE_OPTION_CONSISTENCY] =
@@ -414,6 +414,7 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
                              ? set_value(d, o, text, *given, err)
                              : error_set(err, ST_INVALID, "%s has no such value: %s", options[o].name, options[o].help);
         if (st == ST_OK) *given |= 1u << o;
+        if (st == ST_OK && o == TABLE_OPTION_CONFLICTS && strcmp(text, "none") == 0) *given |= TABLE_GIVEN_NO_CONFLICTS;
         return st;
     }
     return error_set(err, ST_INVALID, "a table has no option '%.*s': it has %s", (int)MIN(option.n, 40),
@@ -437,6 +438,23 @@ enum status definition_replicas_fit(const struct table_definition *d, struct err
                      d->acks_least, d->replicas);
 }
 
+static enum status refuse_policy(const struct table_definition *d, struct error *err)
+{
+    return error_set(
+        err, ST_INVALID,
+        "conflicts %s is for tables whose copies all take writes: say replication multi, or conflicts none",
+        conflicts[d->conflicts]);
+}
+
+enum status definition_conflicts_fit(const struct table_definition *d, uint32_t given, struct error *err)
+{
+    bool multi = d->by.kind == EVERYWHERE, none = given & TABLE_GIVEN_NO_CONFLICTS;
+    if (multi && none)
+        return error_set(err, ST_INVALID,
+                         "a multi table needs a policy for conflicts: say lww, siblings, merge or paxos");
+    return !multi && !none && given & 1u << TABLE_OPTION_CONFLICTS ? refuse_policy(d, err) : ST_OK;
+}
+
 enum status definition_check(struct table_definition *d, struct error *err)
 {
     enum status st = definition_replicas_fit(d, err);
@@ -450,10 +468,7 @@ enum status definition_check(struct table_definition *d, struct error *err)
         if (d->partitions > SETS_MAX)
             return error_set(err, ST_INVALID, "a multi table has at most %u partitions", SETS_MAX);
     } else if (d->conflicts != 0) {
-        return error_set(
-            err, ST_INVALID,
-            "conflicts %s is for tables whose copies all take writes: say replication multi, or leave it away",
-            conflicts[d->conflicts]);
+        return refuse_policy(d, err);
     }
     if (d->quorums.prepare != 0 && !definition_agrees(d))
         return error_set(err, ST_INVALID,
@@ -474,6 +489,12 @@ enum status definition_check(struct table_definition *d, struct error *err)
                          "a single table has one partition: leave partitions away, or say partitioning hash");
     d->partitions = 1;
     return ST_OK;
+}
+
+enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err)
+{
+    enum status st = definition_conflicts_fit(d, given, err);
+    return st == ST_OK ? definition_check(d, err) : st;
 }
 
 void definition_lay_out(struct table_definition *d, unsigned sets)

@@ -29,7 +29,7 @@
 enum table_conflicts {
     CONFLICTS_LWW,      /* the newest is shown; the next write records the others */
     CONFLICTS_SIBLINGS, /* all stay until somebody resolves them */
-    CONFLICTS_MERGE,    /* there are none: it takes only what merges */
+    CONFLICTS_MERGE,    /* as lww, but a value is a register: it replaces no counter, set, map or flag */
     /* There are none, for replicas agree on each write before it is made. Whether they do is fixed when the table is made; not how: */
     CONFLICTS_PAXOS,         /* who wrote last writes in one round trip */
     CONFLICTS_PAXOS_FAST,    /* anybody does, if nobody else writes at once; it takes more replicas */
@@ -112,6 +112,8 @@ enum table_option {
     TABLE_OPTION_QUORUMS,
     TABLE_OPTION_COUNT
 };
+/* Beside the options' bits: `conflicts` was given as "none". A definition has the same number for that as for lww. */
+#define TABLE_GIVEN_NO_CONFLICTS (1u << 31)
 
 void definition_init(struct table_definition *d);
 /* Letters, digits, '-', '_', '.'; begins with a letter; not a word that TABLE's commands have. */
@@ -121,6 +123,10 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
                            struct error *err);
 /* Of a new table: what only the whole tells. */
 enum status definition_check(struct table_definition *d, struct error *err);
+/* Does `conflicts`, if it was given, fit d's replication? A multi table has a policy, and no other has. ST_INVALID. */
+enum status definition_conflicts_fit(const struct table_definition *d, uint32_t given, struct error *err);
+/* Both checks, for a new table of which these options were given. */
+enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err);
 /* Fixes the replica sets of a multi table. From then on `partitions` counts the catalog's: one for each replica of each set. */
 void definition_lay_out(struct table_definition *d, unsigned sets);
 /* Does its number of replicas fit its replication and its quorums? ST_INVALID; with replicas 0 that is not known yet. */

@@ -125,7 +125,7 @@ static void test_values(void **state)
         definition_init(&d);
         enum status st = set(&d, &given, rows[i].option, rows[i].value, &err);
         for (unsigned o = 0; o < TABLE_OPTION_COUNT; o++)
-            if (given == 1u << o) definition_show(&d, o, shown, sizeof shown);
+            if ((given & ~TABLE_GIVEN_NO_CONFLICTS) == 1u << o) definition_show(&d, o, shown, sizeof shown);
         if (st != rows[i].status || (rows[i].shown != NULL && strcmp(shown, rows[i].shown) != 0))
             fail_msg("%s %s: %s, '%s' (%s)", rows[i].option, rows[i].value, status_name(st), shown, err.text);
         if (st != ST_OK && (given != 0 || strstr(err.text, rows[i].option) == NULL))

@@ -213,7 +213,7 @@ static bool read_arguments(struct resp_conn *c, const struct bytes *argv, size_t
             st = definition_set(&t->definition, argv[i], argv[i + 1], &t->given, &err);
         }
     }
-    if (st == ST_OK && verb == TABLE_CREATE) st = definition_check(&t->definition, &err);
+    if (st == ST_OK && verb == TABLE_CREATE) st = definition_may_create(&t->definition, t->given, &err);
     if (st == ST_OK && verb == TABLE_REPARTITION) st = definition_may_repartition(&t->definition, t->given, &err);
     if (st == ST_OK && sample && exact) st = error_set(&err, ST_INVALID, "SPLIT-AT and SAMPLE: say one of them");
     if (st == ST_OK && sample && t->definition.partitions == 0)

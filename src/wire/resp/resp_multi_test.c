@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "model/kv_claim.h"
 #include "session/multi.h"
 #include "wire/resp/resp_bed_test_util.h"
 
@@ -228,24 +229,50 @@ static void test_once(void **state)
                   "kind of value\r\n");
     assert_answer(&b, s, "set {n}4 v\r\nonce {n}4 1m incr n\r\nget {n}4\r\n", "+OK\r\n-WRONGTYPE the id",
                   "$1\r\nv\r\n");
+    assert_answer(&b, s, "once {n}5 1m get n\r\noutcome {n}5\r\n", "-ERR", "\r\n*1\r\n+open\r\n");
     assert_answer(&b, s, "once elsewhere 1m incr n\r\n", "-CROSSSLOT", "\r\n");
     ask_all(&b, s, "del {n}1\r\noutcome {n}1\r\n", ":1\r\n*1\r\n+open\r\n");
     end(&b, s);
 }
 
-/* The coordinator is cut off after each of its requests in turn, with that request executed. Its retry counts once. */
+/* The coordinator of a ONCE is cut off after so many requests, with the next one executed. True: it had ended before. */
+static bool interrupt_once(struct bed *b, struct fake_stream *s, unsigned cut)
+{
+    say(s, "once {n}1 1m incr n\r\n");
+    fake_settle(&b->env);
+    for (unsigned i = 0; i < cut && b->gate.waiting_count != 0; i++) fake_gate_answer(&b->gate, 0, ST_OK, true);
+    if (b->gate.waiting_count == 0) return true;
+    fake_gate_answer(&b->gate, 0, ST_OUTCOME_UNKNOWN, true);
+    while (b->gate.waiting_count != 0) fake_gate_answer(&b->gate, 0, ST_UNAVAILABLE, false);
+    return false;
+}
+
 static void test_once_interrupted(void **state)
 {
     for (unsigned cut = 0, whole = false; !whole; cut++) {
         struct bed b;
         struct fake_stream *s = begin(&b);
-        say(s, "once {n}1 1m incr n\r\n");
-        fake_settle(&b.env);
-        for (unsigned i = 0; i < cut && b.gate.waiting_count != 0; i++) fake_gate_answer(&b.gate, 0, ST_OK, true);
-        whole = b.gate.waiting_count == 0;
-        if (!whole) fake_gate_answer(&b.gate, 0, ST_OUTCOME_UNKNOWN, true);
-        while (b.gate.waiting_count != 0) fake_gate_answer(&b.gate, 0, ST_UNAVAILABLE, false);
+        whole = interrupt_once(&b, s, cut);
         assert_answer(&b, s, "once {n}1 1m incr n\r\nat all get n\r\n", "", "\r\n:1\r\n$1\r\n1\r\n");
+        end(&b, s);
+    }
+}
+
+static void read_claims(void *out, const struct multi_answer *got) { assert_true(kv_claims_read(got->value, 0, out)); }
+
+/* Whoever completes an interrupted attempt keeps its id for as long as that asked: else a timely retry would count again. */
+static void test_once_keeps_its_time(void **state)
+{
+    for (unsigned cut = 0, whole = false; !whole; cut++) {
+        struct bed b;
+        struct kv_claims id = {0};
+        struct fake_stream *s = begin(&b);
+        whole = interrupt_once(&b, s, cut);
+        assert_answer(&b, s, "outcome {n}1 close 1s\r\n", "", "\r\n");
+        multi_read(b.door->multi, gate_table_named(&b.gate, BYTES_LIT("m"))->id, BYTES_LIT("{n}1"),
+                   &(struct quorum){QUORUM_ALL, 0}, read_claims, &id);
+        settle_all(&b);
+        assert_int_equal(id.other.ttl_ms, id.other.state == CLAIM_CLOSED ? 1000 : 60000);
         end(&b, s);
     }
 }
@@ -299,16 +326,49 @@ static void test_policies(void **state)
     ask_all(&b, s, line, "+OK\r\n$4\r\nboth\r\n");
     ask_all(&b, s, "conflicts k\r\n", "*0\r\n");
     ask_all(&b, s, "resolve k what both\r\n", "-ERR that is no context: SIBLINGS answers it before the values\r\n");
-    ask_all(&b, s, "table alter m conflicts merge\r\n", "+OK\r\n");
-    ask_all(
-        &b, s, "set k c\r\n",
-        "-ERR not executed: the table takes only what merges (conflicts merge), and of two plain values one would be lost: "
-        "use INCR, SADD, HSET or SETBIT\r\n");
-    ask_all(&b, s, "incr n\r\nsadd s x\r\n", ":1\r\n:1\r\n");
     end(&b, s);
 }
 
-/* A replica has forgotten something: what was put together before is read again, and sent once more. */
+/* Of two values the later one is shown and the other recorded. A register replaces no other type. */
+static void test_registers(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "table alter m conflicts merge\r\nset other 1\r\n", "+OK\r\n+OK\r\n");
+    write_two(&b, s);
+    assert_answer(&b, s, "set k c get\r\nconflicts k\r\n",
+                  "$1\r\nb\r\n*1\r\n*4\r\n:", "$1\r\na\r\n$0\r\n\r\n$6\r\nstring\r\n");
+    ask_all(&b, s, "conflicts k replay 1\r\nget k\r\n", "+OK\r\n$1\r\na\r\n");
+    assert_answer(&b, s, "incr n\r\nset n 5\r\nincr n\r\n", ":1\r\n-WRONGTYPE", "\r\n:2\r\n");
+    ask_all(&b, s, "del n\r\nset n 5\r\n", ":1\r\n+OK\r\n");
+    end(&b, s);
+}
+
+static void test_policy_needs_multi(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    assert_answer(&b, s, "table create r conflicts lww\r\n", "-ERR conflicts lww is for", "\r\n");
+    ask_all(&b, s, "table create r conflicts none\r\ntable alter r conflicts none\r\n", "+OK\r\n+OK\r\n");
+    assert_answer(&b, s, "table alter r conflicts lww\r\n", "-ERR conflicts lww is for", "\r\n");
+    assert_answer(&b, s, "table alter m replication raft conflicts lww\r\n", "-ERR conflicts lww is for", "\r\n");
+    assert_answer(&b, s, "table alter m conflicts none\r\n", "-ERR a multi table needs a policy", "\r\n");
+    assert_answer(&b, s, "table alter r replication multi conflicts none\r\n", "-ERR a multi table needs a policy",
+                  "\r\n");
+    assert_answer(&b, s, "table create n replication multi conflicts none\r\n", "-ERR a multi table needs a policy",
+                  "\r\n");
+    end(&b, s);
+}
+
+static void test_leaving_is_confirmed(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    assert_answer(&b, s, "table alter m replication raft\r\n", "-ERR this discards the conflict records", "\r\n");
+    ask_all(&b, s, "table alter m replication raft conflicts none\r\n", "+OK\r\n");
+    end(&b, s);
+}
+
 /* The first command of a connection that chose the table may be one of these. */
 static void test_first_command(void **state)
 {
@@ -319,6 +379,7 @@ static void test_first_command(void **state)
     fake_stream_free(other);
 }
 
+/* A replica has forgotten something: what was put together before is read again, and sent once more. */
 static void test_fences(void **state)
 {
     struct bed b;
@@ -414,12 +475,25 @@ static void test_layouts_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_types),          cmocka_unit_test(test_conflicts),        cmocka_unit_test(test_too_few),
-        cmocka_unit_test(test_hidden_counter), cmocka_unit_test(test_fenced_clock),     cmocka_unit_test(test_flags),
-        cmocka_unit_test(test_paxos_quorums),  cmocka_unit_test(test_policies),         cmocka_unit_test(test_fences),
-        cmocka_unit_test(test_first_command),  cmocka_unit_test(test_losers_listed),    cmocka_unit_test(test_no_form),
-        cmocka_unit_test(test_once),           cmocka_unit_test(test_once_interrupted), cmocka_unit_test(test_listing),
-        cmocka_unit_test(test_layouts_refused)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_types),
+                                       cmocka_unit_test(test_conflicts),
+                                       cmocka_unit_test(test_too_few),
+                                       cmocka_unit_test(test_hidden_counter),
+                                       cmocka_unit_test(test_fenced_clock),
+                                       cmocka_unit_test(test_flags),
+                                       cmocka_unit_test(test_paxos_quorums),
+                                       cmocka_unit_test(test_policies),
+                                       cmocka_unit_test(test_fences),
+                                       cmocka_unit_test(test_first_command),
+                                       cmocka_unit_test(test_losers_listed),
+                                       cmocka_unit_test(test_no_form),
+                                       cmocka_unit_test(test_once),
+                                       cmocka_unit_test(test_once_interrupted),
+                                       cmocka_unit_test(test_listing),
+                                       cmocka_unit_test(test_layouts_refused),
+                                       cmocka_unit_test(test_once_keeps_its_time),
+                                       cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_policy_needs_multi),
+                                       cmocka_unit_test(test_leaving_is_confirmed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
