@@ -43,21 +43,33 @@ uint64_t hash64(struct bytes b, uint64_t seed)
                                    : XXH3_64bits_withSeed_dispatch(b.p, b.n, seed);
 }
 
+/* [k][x]: the CRC of the byte x with k zero bytes behind it. With these, eight bytes cost eight look-ups that do not wait for one another
+ * (Kounavis and Berry, "slicing-by-8", 2005). */
+static uint16_t crc16_tables[8][256];
+
+static uint16_t crc16_byte(uint16_t crc, uint8_t x) { return (uint16_t)(crc << 8) ^ crc16_tables[0][(crc >> 8) ^ x]; }
+
+__attribute__((constructor)) static void crc16_init(void)
+{
+    for (unsigned x = 0; x < 256; x++) {
+        uint16_t c = (uint16_t)(x << 8);
+        for (int bit = 0; bit < 8; bit++) c = (uint16_t)((c & 0x8000) ? (c << 1) ^ 0x1021 : c << 1);
+        crc16_tables[0][x] = c;
+    }
+    for (unsigned k = 1; k < 8; k++)
+        for (unsigned x = 0; x < 256; x++) crc16_tables[k][x] = crc16_byte(crc16_tables[k - 1][x], 0);
+}
+
 uint16_t crc16(struct bytes b)
 {
-    static uint16_t table[256];
-    static _Bool ready;
-    if (!__atomic_load_n(&ready, __ATOMIC_ACQUIRE)) {
-        for (unsigned i = 0; i < 256; i++) {
-            uint16_t c = (uint16_t)(i << 8);
-            for (int bit = 0; bit < 8; bit++) c = (uint16_t)((c & 0x8000) ? (c << 1) ^ 0x1021 : c << 1);
-            __atomic_store_n(&table[i], c, __ATOMIC_RELAXED);
-        }
-        __atomic_store_n(&ready, 1, __ATOMIC_RELEASE);
-    }
+    uint16_t(*t)[256] = crc16_tables;
+    const uint8_t *p = b.p;
     uint16_t crc = 0;
-    for (size_t i = 0; i < b.n; i++)
-        crc = (uint16_t)((crc << 8) ^ __atomic_load_n(&table[((crc >> 8) ^ b.p[i]) & 0xff], __ATOMIC_RELAXED));
+    size_t n = b.n;
+    for (; n >= 8; p += 8, n -= 8)
+        crc = t[7][p[0] ^ (crc >> 8)] ^ t[6][p[1] ^ (crc & 0xff)] ^ t[5][p[2]] ^ t[4][p[3]] ^ t[3][p[4]] ^ t[2][p[5]] ^
+              t[1][p[6]] ^ t[0][p[7]];
+    for (; n > 0; n--) crc = crc16_byte(crc, *p++);
     return crc;
 }
 

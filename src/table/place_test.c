@@ -206,6 +206,20 @@ static void test_partitioners(void **state)
     }
 }
 
+/* Redis Cluster specification, appendix A: CRC-16/XMODEM. */
+static void test_crc16_against_its_definition(void **state)
+{
+    uint8_t data[40];
+    uint16_t expected = 0;
+    assert_int_equal(crc16(BYTES_LIT("123456789")), 0x31c3);
+    for (size_t n = 0; n < sizeof data; n++) {
+        assert_int_equal(crc16(bytes_of(data, n)), expected);
+        data[n] = (uint8_t)hash_u64(n);
+        expected ^= (uint16_t)(data[n] << 8);
+        for (int bit = 0; bit < 8; bit++) expected = (uint16_t)(expected << 1 ^ (expected & 0x8000 ? 0x1021 : 0));
+    }
+}
+
 /* In every layout the sets cover the slots, and a set's replicas lie within its interval. */
 static void test_replica_sets(void **state)
 {
@@ -228,10 +242,15 @@ static void test_replica_sets(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_replica_sets),          cmocka_unit_test(test_slots),
-        cmocka_unit_test(test_partitioners),          cmocka_unit_test(test_rows_parse),
-        cmocka_unit_test(test_range_holds_its_slots), cmocka_unit_test(test_order),
-        cmocka_unit_test(test_borders_of_rows),       cmocka_unit_test(test_points),
+        cmocka_unit_test(test_crc16_against_its_definition),
+        cmocka_unit_test(test_replica_sets),
+        cmocka_unit_test(test_slots),
+        cmocka_unit_test(test_partitioners),
+        cmocka_unit_test(test_rows_parse),
+        cmocka_unit_test(test_range_holds_its_slots),
+        cmocka_unit_test(test_order),
+        cmocka_unit_test(test_borders_of_rows),
+        cmocka_unit_test(test_points),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
