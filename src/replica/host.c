@@ -314,6 +314,7 @@ static void on_turn(struct env_task *task)
     list_init(&now);
     for (unsigned n = 0; n < TURNS_MAX && !list_empty(&h->busy); n++) list_push_back(&now, list_pop_front(&h->busy));
     if (!list_empty(&h->busy)) env_defer(h->loop, &h->turn);
+    prefetch_warm(h, &now);
     for (struct link *k; (k = list_pop_front(&now)) != NULL;) replica_turn(CONTAINER_OF(k, struct replica, busy));
     admit_turn(h);
     if (h->parked_count != 0) split_unpark(h);

@@ -146,6 +146,7 @@ struct queues {
 
     /* apply */
     struct list prefetches;      /* of entries appended and not applied (prefetch.c) */
+    struct buf hints;            /* rows that these name (prefetch.c) */
     struct map windows_dirty;    /* sessions whose row has to be put */
     struct entry **read_entries; /* that raft no longer has in memory */
     size_t read_count, read_at;
@@ -497,6 +498,7 @@ void near_free(struct replica *r); /* forgets what was proved, too */
 void prefetch_entry(struct replica *r, struct entry *e); /* it is appended, in place of any at its index or above */
 bool prefetch_ready(struct replica *r, const struct entry *e); /* false: wait; the replica is woken */
 void prefetch_again(struct replica *r, const struct entry *e); /* the next to be applied, which missed something */
+void prefetch_warm(struct host *h, const struct list *busy);   /* these replicas are about to have their turn */
 void prefetch_applied(struct replica *r);
 void prefetch_forget_all(struct replica *r);
 void prefetch_pump(struct host *h);       /* now and then */

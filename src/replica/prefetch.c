@@ -10,6 +10,9 @@
  * was written meanwhile; so an entry that is cut from the log later, or a row that changes, does no harm. What was not named,
  * or was evicted again, apply fetches itself (replica_apply.c).
  *
+ * By the time an entry is committed its rows have left the processor's caches again. So a turn begins by loading those of all entries that
+ * it will apply, together (prefetch_warm), where apply would wait for one after another.
+ *
  * Bounds: NAMED_MAX rows that an entry names are looked at; PREFETCH_READS_MAX reads under way of a store; PLANS_MAX plans and
  * PLANNED_BYTES_MAX bytes of entries held for them; rows fetched for entries that are not applied yet take up to a quarter of the
  * rows' memory. What is beyond is not prefetched, but for the next entry to be applied. */
@@ -18,7 +21,8 @@
 
 #define PREFETCH_READS_MAX 48 /* of ROWS_FETCHES_MAX: some are left for reads, and for apply */
 #define NAMED_MAX          4096
-#define AT_ONCE            32 /* rows that are looked for in memory together (rows_warm) */
+#define AT_ONCE            32  /* rows that are looked for in memory together (rows_warm) */
+#define HINTS_MAX          512 /* of a replica; and warmed together: their rows fit a core's own cache */
 #define PLANS_MAX          1024
 #define PLANNED_BYTES_MAX  (16u << 20)
 #define RANGE_BYTES        (256u << 10)
@@ -52,6 +56,12 @@ struct prefetch_read {
     struct host *host;
     bool more;
     struct buf key; /* empty: a range */
+};
+
+/* A row that the entry at `index` names. */
+struct hint {
+    uint64_t index;
+    uint32_t row; /* rows_hint */
 };
 
 static bool complete(const struct prefetch *p) { return p->e == NULL; }
@@ -97,7 +107,12 @@ static void want(void *ctx, struct bytes lo, struct bytes hi, bool more)
     struct prefetch *p = ctx;
     if (p->named == NAMED_MAX) return; /* a worker runs the entry if these are missing */
     p->named++;
-    if (hi.n == 0 && p->hint_count < AT_ONCE) p->hints[p->hint_count++] = rows_hint(p->r->host->rows, lo);
+    if (hi.n == 0 && p->hint_count < AT_ONCE) {
+        struct hint hint = {p->index, rows_hint(p->r->host->rows, lo)};
+        struct buf *kept = &queues(p->r)->hints;
+        p->hints[p->hint_count++] = hint.row;
+        if (kept->n < HINTS_MAX * sizeof hint) buf_put(kept, &hint, sizeof hint);
+    }
     buf_put_lp(&p->wanted, lo);
     buf_put_lp(&p->wanted, hi);
     buf_put_u8(&p->wanted, more);
@@ -281,6 +296,25 @@ bool prefetch_ready(struct replica *r, const struct entry *e)
     r->host->stats.apply_waits++;
     p->awaited = true;
     return false;
+}
+
+void prefetch_warm(struct host *h, const struct list *busy)
+{
+    uint32_t rows[HINTS_MAX];
+    size_t count = 0;
+    for (struct link *k = list_first(busy); k != NULL; k = list_next(busy, k)) {
+        struct replica *r = CONTAINER_OF(k, struct replica, busy);
+        if (r->queues == NULL || r->queues->hints.n == 0) continue;
+        struct raft_view view;
+        raft_view(r->raft, &view);
+        struct buf *kept = &r->queues->hints;
+        const struct hint *hints = (const struct hint *)kept->p;
+        size_t due = 0;
+        for (; due < kept->n / sizeof *hints && hints[due].index <= view.commit; due++)
+            if (count < HINTS_MAX) rows[count++] = hints[due].row;
+        buf_consume(kept, due * sizeof *hints);
+    }
+    rows_warm(h->rows, rows, count);
 }
 
 void prefetch_again(struct replica *r, const struct entry *e)

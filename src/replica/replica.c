@@ -198,6 +198,7 @@ static void queues_free(struct queues *qs)
     buf_deinit(&qs->holds_at);
     buf_deinit(&qs->history_at);
     buf_deinit(&qs->batch);
+    buf_deinit(&qs->hints);
     mem_free(qs->batch_requests);
     mem_free(qs);
 }

@@ -116,6 +116,8 @@ struct rows {
     uint8_t era;
     struct engine_batch *batch;
     bool refused; /* the engine said ST_BUSY last time */
+    bool
+        in_flush; /* before_flush runs: room is made right after, from the rows just flushed, which are still in the caches */
     void (*before_flush)(void *ctx);
     void *before_flush_ctx;
     void (*written)(void *ctx, struct bytes key, struct bytes value); /* rows that begin with … */
@@ -195,6 +197,13 @@ static void prefetch_row(const struct row *w)
     if (w == NULL) return;
     __builtin_prefetch(w);
     __builtin_prefetch((const char *)w + CACHE_LINE);
+}
+
+/* What prefetch_row leaves out, up to where the processor sees by itself that a long value is being copied. */
+static void prefetch_rest(const struct row *w)
+{
+    size_t end = MIN(sizeof *w + w->key_n + w->value_n, 7 * CACHE_LINE) + CACHE_LINE;
+    for (size_t at = 2 * CACHE_LINE; at < end; at += CACHE_LINE) __builtin_prefetch((const char *)w + at);
 }
 
 static struct row *find(struct rows *r, struct bytes key, uint32_t hash)
@@ -399,7 +408,7 @@ static struct row *insert(struct rows *r, struct bytes key, uint32_t hash, enum 
     struct row *w = mem_alloc(sizeof *w + key.n + value.n);
     *w = (struct row){.hash = hash, .key_n = (uint32_t)key.n, .value_cap = (uint32_t)value.n, .era = r->era};
     memcpy(w->bytes, key.p, key.n);
-    make_room(r, cost(w));
+    if (!r->in_flush) make_room(r, cost(w));
     row_index_add(&r->index, hash, w);
     r->stats.bytes += cost(w);
     r->stats.count++;
@@ -634,7 +643,9 @@ enum status rows_flush(struct rows *r, struct error *err)
         st = engine_write(r->e, r->batch, err);
         if (st != ST_OK) return st;
     }
+    r->in_flush = true;
     if (r->before_flush != NULL) r->before_flush(r->before_flush_ctx);
+    r->in_flush = false;
     if (!rows_dirty(r)) return ST_OK;
     for (size_t i = 0; i < r->ranges_n; i++)
         engine_batch_delete_range(r->batch, buf_view(&r->ranges[i].lo), buf_view(&r->ranges[i].hi));
@@ -648,7 +659,8 @@ enum status rows_flush(struct rows *r, struct error *err)
     dirty_sort(r);
     ASSERT(r->dirty_n == r->stats.dirty);
     for (size_t i = 0; i < r->dirty_n; i++) {
-        if (i + AHEAD < r->dirty_n) prefetch_row(r->dirty[i + AHEAD].row);
+        if (i + 2 * AHEAD < r->dirty_n) prefetch_row(r->dirty[i + 2 * AHEAD].row);
+        if (i + AHEAD < r->dirty_n) prefetch_rest(r->dirty[i + AHEAD].row);
         batch_row(r, r->dirty[i].row);
     }
     st = engine_write(r->e, r->batch, err);
