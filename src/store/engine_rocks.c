@@ -1,4 +1,4 @@
-/* engine_rocks.c - the engine on RocksDB; the only file that sees it.
+/* engine_rocks.c - the engine on RocksDB; only this and engine_rocks_*.cc see it.
  * SPDX-License-Identifier: Apache-2.0
  *
  * What is relied upon, beside RocksDB's documentation (version 7.8):
@@ -169,11 +169,13 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_block_based_table_factory(p, t);
     rocksdb_block_based_options_destroy(t);
 
-    char *text = NULL; /* what the C interface has no function for */
+    char *text = NULL, more[256]; /* what the C interface has no function for */
+    snprintf(
+        more, sizeof more,
+        "avoid_flush_during_shutdown=true;memtable_whole_key_filtering=true;strict_bytes_per_sync=true;memtable=%s",
+        rocks_memtable());
     rocksdb_options_t *full = rocksdb_options_create();
-    rocksdb_get_options_from_string(
-        p, "avoid_flush_during_shutdown=true;memtable_whole_key_filtering=true;strict_bytes_per_sync=true", full,
-        &text);
+    rocksdb_get_options_from_string(p, more, full, &text);
     rocksdb_options_destroy(p);
     if (text != NULL) {
         rocksdb_options_destroy(full);

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    counting the look-ups in the block cache that found nothing, of the calling thread. See engine_rocks.c,
- *             "Reading from memory alone". */
+ *             "Reading from memory alone". And a memtable that is faster to insert into. */
 #ifndef CAIRN_STORE_ENGINE_ROCKS_EXTRA_H
 #define CAIRN_STORE_ENGINE_ROCKS_EXTRA_H
 
@@ -15,6 +15,9 @@ extern "C" {
 
 void rocks_count_misses(bool on);
 uint64_t rocks_misses(void); /* while counting was on; rises only */
+
+/* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
+const char *rocks_memtable(void);
 
 #ifdef __cplusplus
 }

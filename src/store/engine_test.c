@@ -746,6 +746,77 @@ static void the_twin_survives_a_power_cut_at_every_operation(void **state)
     }
 }
 
+enum { RACE_ROWS = 20000, RACE_BATCH = 50 };
+
+struct race {
+    struct engine *e;
+    bool over;
+    const char *wrong;
+};
+
+/* Row n of the race, spread over the key space. All of them share more than the memtable's prefix if n is odd. */
+static struct bytes race_key(uint64_t n, uint8_t out[static 24])
+{
+    memset(out, 'r', 24);
+    put_u64(out + (n % 2 != 0 ? 16 : 1), hash_u64(n));
+    return bytes_of(out, 24);
+}
+
+/* A snapshot has exactly the rows that its row "count" tells of, in order. */
+static const char *race_look(struct engine *e, bool reverse)
+{
+    struct engine_snapshot *snapshot = engine_snapshot_take(e);
+    struct engine_iter *it = engine_iter_new(e, snapshot, s(""), s(""), ENGINE_DISK);
+    struct buf last = {0};
+    uint64_t rows = 0, count = 0;
+    bool ordered = true;
+    for ((reverse ? engine_iter_last : engine_iter_first)(it); engine_iter_valid(it);
+         (reverse ? engine_iter_prev : engine_iter_next)(it)) {
+        struct bytes key = engine_iter_key(it);
+        if (last.n != 0 && (reverse ? -1 : 1) * bytes_compare(buf_view(&last), key) >= 0) ordered = false;
+        if (bytes_equal(key, s("count"))) count = get_u64(engine_iter_value(it).p);
+        else rows++;
+        buf_clear(&last);
+        buf_put_bytes(&last, key);
+    }
+    buf_deinit(&last);
+    engine_iter_free(it);
+    engine_snapshot_release(e, snapshot);
+    uint8_t key[24];
+    struct engine_value v = {0};
+    bool found = count == 0 || engine_get(e, race_key(count - 1, key), ENGINE_DISK, &v, NULL) == ST_OK;
+    engine_value_release(&v);
+    return !ordered ? "out of order" : rows != count ? "rows are missing" : !found ? "a get found nothing" : NULL;
+}
+
+static void race_read(void *arg)
+{
+    struct race *r = arg;
+    for (unsigned i = 0; r->wrong == NULL && (i < 2 || !__atomic_load_n(&r->over, __ATOMIC_ACQUIRE)); i++)
+        r->wrong = race_look(r->e, i % 2 != 0);
+}
+
+static void readers_run_beside_the_writer(void **state)
+{
+    struct race r = {.e = ((struct fixture *)*state)->e};
+    struct env_thread *reader = env_real_thread_new("reader", race_read, &r);
+    struct engine_batch *b = engine_batch_new();
+    enum status st = ST_OK;
+    for (uint64_t n = 0; n < RACE_ROWS && st == ST_OK;) {
+        uint8_t key[24], count[8];
+        engine_batch_clear(b);
+        for (unsigned i = 0; i < RACE_BATCH; i++) engine_batch_put(b, race_key(n++, key), s("v"));
+        put_u64(count, n);
+        engine_batch_put(b, s("count"), bytes_of(count, sizeof count));
+        while ((st = engine_write(r.e, b, NULL)) == ST_BUSY) usleep(1000);
+    }
+    __atomic_store_n(&r.over, true, __ATOMIC_RELEASE);
+    env_real_thread_join(reader);
+    engine_batch_free(b);
+    assert_int_equal(st, ST_OK);
+    if (r.wrong != NULL) fail_msg("%s", r.wrong);
+}
+
 #define BOTH(test) \
     {"rocks: " #test, test, set_up, tear_down, NULL}, { "twin: " #test, test, set_up, tear_down, (void *)"twin" }
 
@@ -772,6 +843,7 @@ int main(void)
         BOTH(ranges_have_sizes),
         BOTH(stats_say_something),
         BOTH(a_damaged_file_is_found),
+        {"rocks: readers_run_beside_the_writer", readers_run_beside_the_writer, set_up, tear_down, NULL},
         {"twin: the_twin_survives_a_power_cut_at_every_operation", the_twin_survives_a_power_cut_at_every_operation,
          set_up, tear_down, (void *)"twin"},
     };

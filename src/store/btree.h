@@ -1,0 +1,52 @@
+/* btree.h - an insert-only B+ tree of pointers: the index of a RocksDB memtable (engine_rocks_memtable.cc).
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    orders items that lie elsewhere. Nodes hold the first 16 bytes of each key beside its pointer, so a search seldom reads an
+ *             item and waits for memory about once, at the leaf (Comer, "The Ubiquitous B-Tree", 1979; docs/decisions/0060).
+ * Ownership:  items are the caller's and never move. Nodes come from the caller's arena and go with it: there is no deinit.
+ * Memory:     25 to 54 bytes an item.
+ * Threading:  the caller locks. Readers get copies of pointers, so they hold nothing of the tree between calls. */
+#ifndef CAIRN_STORE_BTREE_H
+#define CAIRN_STORE_BTREE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define BTREE_FANOUT 32u /* items of a leaf, children of an inner node */
+
+struct btree_node;
+
+struct btree_key {
+    uint64_t prefix[2]; /* keys with different prefixes are in the order of these */
+    const void *item;
+};
+
+struct btree {
+    /* The caller sets these, and zeroes the rest. */
+    int (*compare)(void *ctx, const void *a, const void *b); /* of items with equal prefixes; as memcmp */
+    void *(*allocate)(void *ctx, size_t size);               /* at any alignment; never NULL */
+    void *ctx;
+
+    struct btree_node *root;
+    unsigned height; /* levels of inner nodes */
+};
+
+/* The key of an item that sorts by these bytes before anything else. */
+struct btree_key btree_key_of(const void *item, const void *bytes, size_t n);
+
+/* No equal item may be there. */
+void btree_insert(struct btree *t, struct btree_key key);
+
+enum btree_from {
+    BTREE_AT_OR_ABOVE,
+    BTREE_ABOVE,
+    BTREE_AT_OR_BELOW,
+    BTREE_BELOW,
+};
+
+/* Copies the items nearest to `key` on one side of it to `out`, in rising order, and returns how many: 0 if there is none on that side. A NULL
+ * key is beyond the other end: it gives the first items for ABOVE, the last for BELOW. */
+size_t btree_read(const struct btree *t, const struct btree_key *key, enum btree_from from,
+                  const void *out[BTREE_FANOUT]);
+
+#endif
