@@ -290,7 +290,10 @@ static void send_step(struct worker *w)
     unsigned c = w->number, wait_ms = 100 + (unsigned)rng_below(&all->rng, 2500);
     bool audit = w->role == AUDITOR;
     switch (w->step) {
-    case ADD: put_command(&b, "XADD %s * v %" PRId64, key, all->added[w->added_at].value); break;
+    case ADD: /* the stream is never deleted: once it has an entry, NOMKSTREAM makes no difference */
+        put_command(&b, "XADD %s %s* v %" PRId64, key,
+                    all->counters.added != 0 && wait_ms % 2 == 0 ? "NOMKSTREAM " : "", all->added[w->added_at].value);
+        break;
     case FOLLOW:
         put_command(&b, "XREAD COUNT 50 BLOCK %u STREAMS %s %" PRIu64 "-%" PRIu64, wait_ms, key, w->last.ms,
                     w->last.seq);

@@ -58,6 +58,10 @@
 #define KV_DEALT_ID(ms, counter, place) ((struct kv_id){(ms), (uint64_t)(counter) << KV_PLACE_BITS | (place)})
 #define KV_STREAM_NAME_MAX              4096u /* bytes of a group's or a consumer's name: they are in row keys */
 
+#define KV_GROUP_NEEDS_KEY                                                                                        \
+    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " \
+    "option to create an empty stream automatically."
+
 enum kv_id_how {
     KV_ID_AUTO = 0, /* '*': from the op's time */
     KV_ID_PART = 1, /* 'ms-*': the sequence is chosen */

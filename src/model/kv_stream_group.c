@@ -5,9 +5,6 @@
 
 #define NO_GROUP      "NOGROUP No such consumer group '%.*s' for key name '%.*s'"
 #define NO_GROUP_READ "NOGROUP No such key '%.*s' or consumer group '%.*s' in XREADGROUP with GROUP option"
-#define NEEDS_KEY                                                                                                 \
-    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " \
-    "option to create an empty stream automatically."
 #define NAME_TOO_LONG "ERR the name of a group or consumer is longer than 4096 bytes"
 #define PART(s)       (int)MIN((s).n, 128), (const char *)(s).p
 
@@ -19,7 +16,7 @@ static bool open_group(struct kv_run *run, struct kv_key *k, struct bytes key, s
 {
     if (!stream_open(run, k, key, out_st)) return false;
     if (k->head.type == KV_NONE) {
-        *out_st = kv_error(run, NEEDS_KEY);
+        *out_st = kv_error(run, KV_GROUP_NEEDS_KEY);
         return false;
     }
     *out_st = stream_group_get(run, k, name, g);
@@ -42,7 +39,7 @@ enum status kv_op_xgroup_create(struct kv_run *run)
     if (g.name.n > KV_STREAM_NAME_MAX) return kv_error(run, NAME_TOO_LONG);
     if (!stream_open(run, &k, key, &st)) return st;
     if (k.head.type == KV_NONE) {
-        if (!(flags & KV_GROUP_MKSTREAM)) return kv_error(run, NEEDS_KEY);
+        if (!(flags & KV_GROUP_MKSTREAM)) return kv_error(run, KV_GROUP_NEEDS_KEY);
         stream_create(run, &k);
     } else {
         st = stream_group_get(run, &k, g.name, &old);
@@ -141,7 +138,7 @@ enum status kv_op_xgroup_destroy(struct kv_run *run)
     uint64_t most = reader_u32(&run->body);
     if (!reader_done(&run->body) || most == 0) return kv_malformed(run);
     if (!stream_open(run, &k, key, &st)) return st;
-    if (k.head.type == KV_NONE) return kv_error(run, NEEDS_KEY);
+    if (k.head.type == KV_NONE) return kv_error(run, KV_GROUP_NEEDS_KEY);
     st = stream_group_get(run, &k, name, &g);
     if (st == ST_NOT_FOUND) return kv_int(run, 0);
     if (st != ST_OK) return st;

@@ -18,20 +18,12 @@ static bool one_of(struct bytes word, const char *const *words)
     return *words != NULL;
 }
 
-/* The next place in turn. */
-static struct point next_place(struct resp_conn *c, struct bytes key)
+/* Is the word among argv[from …], before the id of an XADD? */
+static bool has_option(const struct bytes *argv, size_t argc, size_t from, const char *word)
 {
-    struct resp_door *d = c->door;
-    uint32_t *turn = &d->dealt[hash64(key, c->table) % ARRAY_COUNT(d->dealt)];
-    struct point at = {0};
-    /* One whose partition nobody leads is passed over, if there are others. */
-    for (uint32_t tries = 0; tries < c->by.argument; tries++) {
-        *turn = (*turn + 1) % c->by.argument;
-        at = point_of_slot(dealt_slot(c->by, *turn));
-        const struct gate_partition *p = gate_partition_of(d->gate, c->table, &at);
-        if (p == NULL || p->leader_node != 0) break;
-    }
-    return at;
+    for (size_t i = from; i < argc && !bytes_equal(argv[i], BYTES_LIT("*")); i++)
+        if (command_word(argv[i], word)) return true;
+    return false;
 }
 
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
@@ -42,12 +34,13 @@ bool resp_dealt_one(struct resp_conn *c, const struct command *command, const st
     struct bytes name = bytes_str(command->name);
     if (c->by.kind == SALTED_SETS) {
         if (argc != 3 || !one_of(name, members)) return false;
-        *out = MUTATION("member_in_turn") ? next_place(c, argv[1])
+        *out = MUTATION("member_in_turn") ? dealt_next(c, argv[1])
                                           : point_of_slot(dealt_slot(c->by, dealt_member(c->by, argv[2])));
         return true;
     }
     if (!one_of(name, c->by.kind == DEALT ? adds : counts)) return false;
-    *out = next_place(c, argv[1]);
+    if (c->by.kind == DEALT && has_option(argv, argc, 2, "nomkstream")) return false;
+    *out = dealt_next(c, argv[1]);
     return true;
 }
 
@@ -65,6 +58,23 @@ void dealt_ask(struct request *r, struct partitioner by, uint32_t place, uint16_
     r->at = point_of_slot(dealt_slot(by, place));
     r->opcode = opcode;
     r->op_flags = flags | OP_PLACED;
+}
+
+/* ---- is there a part anywhere? ---- */
+
+bool dealt_look_part(struct dealt_look *l, struct partitioner by, struct bytes key, struct request *r)
+{
+    if (l->found || l->next == by.argument) return false;
+    kv_build_keys(&r->body, &key, 1);
+    dealt_ask(r, by, l->next++, KV_EXISTS, OP_READ);
+    return true;
+}
+
+void dealt_look_result(struct dealt_look *l, struct bytes encoded)
+{
+    struct reader r = reader_of(encoded);
+    struct result v;
+    if (result_next(&r, &v) && v.tag == 'i' && v.number != 0) l->found = true;
 }
 
 /* ---- in the order of ids ---- */
@@ -139,6 +149,7 @@ static void put_id(struct buf *out, struct kv_id id)
 enum merge {
     SUM,     /* of numbers */
     HIGHEST, /* number, of each key; then the sum: a key is there, or deleted, where one of its parts is */
+    LOWEST,  /* number: a consumer is new only if it is new to all parts */
     OK,
     TYPE,
     BY_ID,   /* what begins with an id, in order */
@@ -151,6 +162,7 @@ enum merge {
     UNION,     /* of sets that have nothing in common */
     BY_MEMBER, /* in the order of the arguments */
     MEMBERS,   /* resp_dealt_set.c */
+    ADD,       /* resp_dealt_add.c */
 };
 
 static const struct rule {
@@ -159,6 +171,7 @@ static const struct rule {
     uint8_t ids; /* not 0: from this argument on there are ids, or members, each for its own place */
     uint8_t of;  /* of which kind of table; 0: of all */
 } rules[] = {
+    {"xadd", ADD, 0, DEALT},
     {"xlen", SUM, 0, DEALT},
     {"xtrim", SUM, 0, DEALT},
     {"xdel", SUM, 2, DEALT},
@@ -173,7 +186,7 @@ static const struct rule {
     {"xgroup|create", OK, 0, DEALT},
     {"xgroup|setid", OK, 0, DEALT},
     {"xgroup|destroy", HIGHEST, 0, DEALT},
-    {"xgroup|createconsumer", HIGHEST, 0, DEALT},
+    {"xgroup|createconsumer", LOWEST, 0, DEALT},
     {"xgroup|delconsumer", SUM, 0, DEALT},
     {"xinfo|stream", INFO, 0, DEALT},
     {"xinfo|groups", INFO, 0, DEALT},
@@ -209,14 +222,16 @@ struct spread {
     struct bytes *ids;         /* those that are of a place, in the order of places … */
     uint32_t *ends;            /* … of each place up to here */
     bool whole;                /* only the first place is asked, for all that the client has said */
-    uint32_t next;             /* a unit is a place and a key: key × places + place. The next one to be asked */
-    uint32_t *units;           /* of each part, by its number */
+    bool looking;              /* XGROUP CREATE without MKSTREAM: nothing is written until a part is found */
+    struct dealt_look look;
+    uint32_t next;   /* a unit is a place and a key: key × places + place. The next one to be asked */
+    uint32_t *units; /* of each part, by its number */
     size_t units_cap;
     uint32_t *more; /* COMMAND_IN_PARTS: units that have to go on */
     size_t more_count;
     size_t good;      /* places that did not answer an error */
-    struct buf error; /* of those that did, the last */
-    int64_t sum, *highest;
+    struct buf error; /* of those that did, the last; of those that have a part, if any has */
+    int64_t sum, lowest, *highest;
     __int128 total;     /* COUNTER */
     bool there;         /* … some part is */
     struct kv_id claim; /* XAUTOCLAIM: where to go on */
@@ -303,6 +318,15 @@ static bool spread_part(struct resp_job *j, struct request *r)
     struct spread *s = (struct spread *)j;
     uint32_t places = s->by.argument, all = s->whole ? 1 : places * (uint32_t)s->keys, unit;
     size_t argc = 0;
+    if (s->looking) {
+        if (dealt_look_part(&s->look, s->by, s->argv[s->first], r)) return true;
+        if (j->running != 0) return false;
+        s->looking = false;
+        if (!s->look.found) {
+            buf_put_bytes(&s->error, BYTES_LIT(KV_GROUP_NEEDS_KEY));
+            return false;
+        }
+    }
     if (s->more_count != 0) {
         unit = s->more[--s->more_count];
         argc = choose_arguments(s, unit % places, unit / places);
@@ -313,7 +337,7 @@ static bool spread_part(struct resp_job *j, struct request *r)
     }
     build_part(s, unit % places, argc, r);
     if (j->next >= s->units_cap) {
-        s->units_cap = MAX(2 * s->units_cap, 64);
+        s->units_cap = MAX(2 * j->next, 64);
         s->units = mem_realloc(s->units, s->units_cap * sizeof *s->units);
     }
     s->units[j->next] = unit;
@@ -325,8 +349,25 @@ static void take_number(struct spread *s, uint32_t unit, struct reader *r, struc
     bool more = s->more != NULL && v->tag == 'a' && v->count == 1 && result_next(r, v);
     int64_t *highest = &s->highest[unit / s->by.argument];
     s->sum += v->number;
+    s->lowest = MIN(s->lowest, v->number);
     *highest = MAX(*highest, v->number);
     if (more) s->more[s->more_count++] = unit;
+}
+
+static bool is_word(struct bytes b, const char *word) { return bytes_equal(b, bytes_str(word)); }
+
+/* "No such key" is true of the stream only if all places say it. */
+static void take_error(struct spread *s, struct bytes text)
+{
+    if (s->error.n != 0 && (is_word(text, KV_GROUP_NEEDS_KEY) || is_word(text, "ERR no such key"))) return;
+    buf_clear(&s->error);
+    buf_put_bytes(&s->error, text);
+}
+
+static bool spread_missed(struct resp_job *j, size_t number)
+{
+    const struct spread *s = (struct spread *)j;
+    return s->looking && s->look.found;
 }
 
 static void spread_result(struct resp_job *j, size_t number, struct bytes encoded)
@@ -334,14 +375,17 @@ static void spread_result(struct resp_job *j, size_t number, struct bytes encode
     struct spread *s = (struct spread *)j;
     struct result v = {0};
     struct reader r = reader_of(encoded);
+    if (s->looking) {
+        dealt_look_result(&s->look, encoded);
+        return;
+    }
     result_next(&r, &v);
     if (v.tag == 'e') {
-        buf_clear(&s->error);
-        buf_put_bytes(&s->error, v.bytes);
+        take_error(s, v.bytes);
         return;
     }
     s->good++;
-    if (s->merge == SUM || s->merge == HIGHEST) {
+    if (s->merge == SUM || s->merge == HIGHEST || s->merge == LOWEST) {
         take_number(s, s->units[number], &r, &v);
     } else if (s->merge == COUNTER) {
         int64_t part = 0;
@@ -358,8 +402,6 @@ static void spread_result(struct resp_job *j, size_t number, struct bytes encode
 }
 
 /* ---- putting answers together ---- */
-
-static bool is_word(struct bytes b, const char *word) { return bytes_equal(b, bytes_str(word)); }
 
 static void merge_type(struct spread *s, struct buf *out)
 {
@@ -641,6 +683,7 @@ static void spread_reply(struct resp_job *j, struct buf *out, int proto)
         for (size_t i = 0; i < s->keys; i++) s->sum += s->highest[i];
         result_int(&result, s->sum);
         break;
+    case LOWEST: result_int(&result, s->lowest); break;
     case OK: result_ok(&result); break;
     case TYPE: merge_type(s, &result); break;
     case PENDING: good = merge_pending(s, &result); break;
@@ -777,6 +820,8 @@ static struct spread *spread_new(struct resp_conn *c, const struct command *comm
     s->merge = rule->merge == PENDING && argc > 3 ? BY_ID : rule->merge;
     s->by = c->by;
     s->argc = argc;
+    s->lowest = INT64_MAX;
+    s->looking = strcmp(rule->name, "xgroup|create") == 0 && !has_option(argv, argc, 5, "mkstream");
     for (size_t i = 0; i < argc; i++) total += argv[i].n;
     buf_reserve(&s->bytes, total + 1); /* no moves: the views stay good */
     s->argv = mem_alloc(argc * sizeof *s->argv);
@@ -827,6 +872,8 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
     size_t ids_end = find_ids_end(c->by, rule, args, n), most = SPREAD_MAX / c->by.argument;
     if (st != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&error));
+    } else if (rule->merge == ADD) {
+        resp_dealt_add(c, command, args, n);
     } else if (n - (ids_end - rule->ids) > most) {
         resp_put_errorf(
             resp_conn_out(c),
@@ -850,6 +897,7 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
             s->job.takes_errors = !claims;
             s->job.part = claims ? claim_part : spread_part;
             s->job.result = claims ? claim_result : spread_result;
+            s->job.missed = spread_missed;
             s->job.reply = claims ? claim_reply : spread_reply;
             s->job.free = spread_free;
             resp_job_start(&s->job, cmd, claims ? 1 : JOB_PARTS_UNDER_WAY);

@@ -16,7 +16,7 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_job.h"
 
-/* Is the command one op as any, and in which place? XADD, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
+/* Is the command one op as any, and in which place? XADD without NOMKSTREAM, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out);
 /* The result of a command of this connection: if it is an id, reads go as far as that. */
@@ -35,6 +35,20 @@ void resp_dealt_group(struct resp_conn *c, const struct command *command, const 
 
 /* SPOP, SRANDMEMBER, SSCAN: they go from place to place. */
 void resp_dealt_members(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
+
+/* XADD with NOMKSTREAM. */
+void resp_dealt_add(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
+/* The place whose turn it is. */
+struct point dealt_next(struct resp_conn *c, struct bytes key);
+
+/* Does any place have a part of the key? A phase of a job; zeroed to begin. Once one is found, missed answers don't matter. */
+struct dealt_look {
+    uint32_t next;
+    bool found;
+};
+bool dealt_look_part(struct dealt_look *l, struct partitioner by, struct bytes key,
+                     struct request *r); /* false: no more */
+void dealt_look_result(struct dealt_look *l, struct bytes encoded);
 
 /* A request for what a place has. */
 void dealt_ask(struct request *r, struct partitioner by, uint32_t place, uint16_t opcode, uint8_t flags);

@@ -82,6 +82,7 @@ static void test_dealt_evenly(void **state)
     size_t per_place[PLACES] = {0};
     for (int i = 0; i < 10 * (int)PLACES; i++) {
         struct ids id = ids_of(&b, s, i % 2 != 0 ? "xadd s * f v\r\n" : "xadd s nomkstream * f v\r\nxadd s * f v\r\n");
+        assert_int_equal(id.n, i % 2 != 0 || i == 0 ? 1 : 2);
         for (size_t k = 0; k < id.n; k++) per_place[id.at[k].seq & KV_PLACE_MASK]++;
     }
     for (size_t i = 1; i < PLACES; i++) assert_in_range(per_place[i] + 1, per_place[0], per_place[0] + 2);
@@ -196,7 +197,7 @@ static void test_groups(void **state)
     struct fake_stream *s = begin(&b, true);
     ask_all(&b, s, "xreadgroup group g a streams s >\r\n",
             "-NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option\r\n");
-    ask_all(&b, s, "xgroup create s g 0\r\n", "+OK\r\n");
+    ask_all(&b, s, "xgroup create s g 0 mkstream\r\n", "+OK\r\n");
     ask_all(&b, s, "xgroup create s g 0\r\n", "-BUSYGROUP Consumer Group name already exists\r\n");
     ask_all(&b, s, "xreadgroup group g a streams s >\r\n", "*-1\r\n");
     add(&b, s, 40);
@@ -287,6 +288,51 @@ static void test_whole_and_refused(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) ask_all(&b, s, rows[i].in, rows[i].out);
     add(&b, s, 40);
     ask_all(&b, s, "flushdb\r\nxlen s\r\ndbsize\r\n", "+OK\r\n:0\r\n:0\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
+/* A stream exists if any place has a part of it. Each round puts the only entry into another place. */
+static void test_one_part_is_the_stream(void **state)
+{
+    static const char no_group[] = "-NOGROUP No such consumer group 'g' for key name 's'\r\n";
+    for (int read_now = 0; read_now < 2; read_now++) {
+        struct bed b;
+        struct fake_stream *s = begin(&b, read_now);
+        for (unsigned round = 0; round < PLACES; round++) {
+            ask_all(&b, s, "xadd s nomkstream * f v\r\n", "$-1\r\n");
+            ask_all(&b, s, "xgroup create s g $\r\n",
+                    "-ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use "
+                    "the MKSTREAM option to create an empty stream automatically.\r\n");
+            ask_all(&b, s, "exists s\r\n", ":0\r\n");
+            add(&b, s, 1);
+            ask_all(&b, s, "xgroup setid s g 0\r\n", no_group);
+            ask_all(&b, s, "xgroup createconsumer s g a\r\n", no_group);
+            ask_all(&b, s, "xgroup delconsumer s g a\r\n", no_group);
+            ask_all(&b, s, "xinfo consumers s g\r\n", no_group);
+            assert_int_equal(ids_of(&b, s, "xadd s maxlen 99 nomkstream * f v\r\n").n, 1);
+            ask_all(&b, s, "xlen s\r\nxgroup create s g 0\r\n", ":2\r\n+OK\r\n");
+            assert_int_equal(ids_of(&b, s, "xreadgroup group g a streams s >\r\n").n, 2);
+            ask_all(&b, s, "xgroup createconsumer s g a\r\nxgroup createconsumer s g b\r\n", ":0\r\n:1\r\n");
+            ask_all(&b, s, "del s\r\n", ":1\r\n");
+        }
+        bed_close(&b);
+        fake_stream_free(s);
+    }
+}
+
+/* If the place that does not answer may have the only part, the answer is not nil; and nothing was added. */
+static void test_nomkstream_needs_all_places(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b, false);
+    say(s, "xadd s nomkstream * f v\r\n");
+    fake_settle(&b.env);
+    fake_gate_answer(&b.gate, 0, ST_OK, true);
+    assert_int_equal(b.gate.waiting_count, PLACES);
+    fake_gate_answer(&b.gate, 5, ST_UNAVAILABLE, false);
+    settle_all(&b);
+    assert_said(s, "-UNAVAILABLE not executed: the test says so\r\n");
     bed_close(&b);
     fake_stream_free(s);
 }
@@ -458,12 +504,19 @@ static void test_many_keys(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_dealt_evenly), cmocka_unit_test(test_ranges),
-        cmocka_unit_test(test_closed),       cmocka_unit_test(test_blocks),
-        cmocka_unit_test(test_groups),       cmocka_unit_test(test_whole_and_refused),
-        cmocka_unit_test(test_unordered),    cmocka_unit_test(test_salted_counters),
-        cmocka_unit_test(test_salted_sets),  cmocka_unit_test(test_many_members),
+        cmocka_unit_test(test_dealt_evenly),
+        cmocka_unit_test(test_ranges),
+        cmocka_unit_test(test_closed),
+        cmocka_unit_test(test_blocks),
+        cmocka_unit_test(test_groups),
+        cmocka_unit_test(test_whole_and_refused),
+        cmocka_unit_test(test_unordered),
+        cmocka_unit_test(test_salted_counters),
+        cmocka_unit_test(test_salted_sets),
+        cmocka_unit_test(test_many_members),
         cmocka_unit_test(test_many_keys),
+        cmocka_unit_test(test_one_part_is_the_stream),
+        cmocka_unit_test(test_nomkstream_needs_all_places),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

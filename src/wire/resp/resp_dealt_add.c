@@ -1,0 +1,114 @@
+/* resp_dealt_add.c - which place takes an addition; XADD with NOMKSTREAM, which one place can't decide.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   TRY    the place whose turn it is gets the command as it is. If it has a part of the stream, that is all
+ *   LOOK   else all places are asked whether they have one. If none has, the answer is nil
+ *   ADD    else the first place gets it again, without NOMKSTREAM */
+#include "base/hash.h"
+#include "base/mem.h"
+#include "model/result.h"
+#include "wire/resp/resp_dealt.h"
+
+struct point dealt_next(struct resp_conn *c, struct bytes key)
+{
+    struct resp_door *d = c->door;
+    uint32_t *turn = &d->dealt[hash64(key, c->table) % ARRAY_COUNT(d->dealt)];
+    struct point at = {0};
+    /* One whose partition nobody leads is passed over, if there are others. */
+    for (uint32_t tries = 0; tries < c->by.argument; tries++) {
+        *turn = (*turn + 1) % c->by.argument;
+        at = point_of_slot(dealt_slot(c->by, *turn));
+        const struct gate_partition *p = gate_partition_of(d->gate, c->table, &at);
+        if (p == NULL || p->leader_node != 0) break;
+    }
+    return at;
+}
+
+enum phase { TRY, LOOK, ADD, DONE };
+
+struct add {
+    struct resp_job job;
+    struct partitioner by;
+    struct point at;
+    struct buf body;  /* of the op */
+    struct bytes key; /* in body */
+    uint8_t *flags;   /* likewise */
+    enum phase phase;
+    struct dealt_look look;
+    struct buf result;
+};
+
+static bool add_part(struct resp_job *j, struct request *r)
+{
+    struct add *a = (struct add *)j;
+    if (a->phase == LOOK && dealt_look_part(&a->look, a->by, a->key, r)) return true;
+    if (j->running != 0) return false;
+    if (a->phase == LOOK) a->phase = a->look.found ? ADD : DONE;
+    if (a->phase == DONE) return false;
+    if (a->phase == ADD) *a->flags &= (uint8_t)~KV_XADD_NOMKSTREAM;
+    buf_put_bytes(&r->body, buf_view(&a->body));
+    dealt_ask(r, a->by, dealt_place(a->by, a->at.slot), KV_XADD, 0);
+    resp_conn_wrote(j->cmd->conn, &r->at);
+    return true;
+}
+
+static void add_result(struct resp_job *j, size_t number, struct bytes encoded)
+{
+    struct add *a = (struct add *)j;
+    struct reader r = reader_of(encoded);
+    struct result v;
+    if (a->phase == LOOK) {
+        dealt_look_result(&a->look, encoded);
+        return;
+    }
+    buf_clear(&a->result);
+    buf_put_bytes(&a->result, encoded);
+    bool nil = result_next(&r, &v) && v.tag == 'n';
+    if (nil) j->executed = 0; /* nothing has changed: if the rest fails, the command was not executed */
+    a->phase = nil && a->phase == TRY ? LOOK : DONE;
+}
+
+static bool add_missed(struct resp_job *j, size_t number)
+{
+    const struct add *a = (struct add *)j;
+    return a->phase == LOOK && a->look.found;
+}
+
+static void add_reply(struct resp_job *j, struct buf *out, int proto)
+{
+    struct add *a = (struct add *)j;
+    resp_dealt_added(j->cmd->conn, reader_of(buf_view(&a->result)));
+    resp_put_result(out, proto, buf_view(&a->result));
+}
+
+static void add_free(struct resp_job *j)
+{
+    struct add *a = (struct add *)j;
+    buf_deinit(&a->body);
+    buf_deinit(&a->result);
+    mem_free(a);
+}
+
+void resp_dealt_add(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    struct resp_cmd *cmd = resp_conn_barrier(c, command, true);
+    if (cmd == NULL) return;
+    struct add *a = mem_zalloc(sizeof *a);
+    struct buf error = {0};
+    struct command_op op = resp_conn_op(c, &a->body, &error);
+    a->by = c->by;
+    a->at = dealt_next(c, argv[1]);
+    op.slot = a->at.slot;
+    enum status st = command->build(argv, argc, &op);
+    ASSERT(st == ST_OK);
+    buf_deinit(&error);
+    struct reader r = reader_of(buf_view(&a->body));
+    a->key = reader_lp(&r);
+    a->flags = a->body.p + (r.p - a->body.p);
+    a->job.part = add_part;
+    a->job.result = add_result;
+    a->job.missed = add_missed;
+    a->job.reply = add_reply;
+    a->job.free = add_free;
+    resp_job_start(&a->job, cmd, JOB_PARTS_UNDER_WAY);
+}
