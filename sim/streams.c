@@ -39,6 +39,7 @@ enum step {
     ALL,    /* XRANGE */
     COUNT,  /* INCR */
     SUM,    /* GET */
+    LIST,   /* SCAN, of the counters */
     MEMBER, /* of a set (set_owner.h) */
 };
 
@@ -228,7 +229,7 @@ static enum step next_step(struct worker *w)
     }
     if (w->role == COUNTER && all->finishing) return !all->summed && now(w) > all->quiet_ns + SETTLE_NS ? SUM : NOTHING;
     if (all->finishing) return NOTHING;
-    if (w->role == COUNTER) return rng_chance(&all->rng, 5) ? SUM : COUNT;
+    if (w->role == COUNTER) return rng_chance(&all->rng, 5) ? SUM : rng_chance(&all->rng, 20) ? LIST : COUNT;
     if (w->role == OWNER || w->role == PLAIN_OWNER) return MEMBER;
     return w->role == PRODUCER ? ADD : w->role == READER ? FOLLOW : consumer_step(w);
 }
@@ -312,6 +313,7 @@ static void send_step(struct worker *w)
     case ACK: put_acks(w, &b); break;
     case COUNT: put_command(&b, "INCR n"); break;
     case SUM: put_command(&b, "GET n"); break;
+    case LIST: put_command(&b, "SCAN 0"); break;
     case MEMBER:
         set_owner_next(&w->set, &all->rng, w->role == OWNER ? "s" : "plain-set", &b);
         buf_put_bytes(&b, BYTES_LIT("\r\n"));
@@ -414,6 +416,14 @@ static void on_sum(struct worker *w, const struct token *t)
     all->summed = all->finishing && w->invoke_ns > all->quiet_ns + SETTLE_NS;
 }
 
+/* [cursor, keys]. The only key is listed once, however many parts it has; it is there if an addition was answered before. */
+static void on_listed(struct worker *w, const struct token *t, size_t n)
+{
+    size_t times = 0;
+    for (size_t i = 0; i < n; i++) times += t[i].type == '$' && bytes_equal(t[i].text, BYTES_LIT("n"));
+    if (times > 1 || (times == 0 && w->floor != 0)) found(w->all, "SCAN listed a salted counter %zu times", times);
+}
+
 static void on_member(struct worker *w, const struct token *t, size_t n)
 {
     struct bytes names[64];
@@ -436,6 +446,7 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
     case ACK: on_acked(w); break;
     case COUNT: w->all->counted++; break;
     case SUM: on_sum(w, t); break;
+    case LIST: on_listed(w, t, n); break;
     case MEMBER: on_member(w, t, n); break;
     case AGAIN: w->missed = false; /* fall through */
     default: entries = on_entries(w, t, n); break;
@@ -505,7 +516,7 @@ static void on_wake(void *ctx)
     w->sent = false;
     if (w->step == ADD) begin_add(w);
     if (w->step == COUNT) all->begun++;
-    if (w->step == SUM) w->floor = MAX(all->counted, all->sum);
+    if (w->step == SUM || w->step == LIST) w->floor = MAX(all->counted, all->sum);
     if (rng_chance(&all->rng, 50)) caller_hang_up(&w->caller);
     unsigned i = (unsigned)rng_below(&all->rng, *all->options.address_count);
     caller_begin(&w->caller, all->options.addresses[i], all->options.timeout_ns);

@@ -32,6 +32,7 @@ lease_read_before_own_term  caches
 clean_wrong_incarnation     hashes
 delivered_not_pending       streams
 dealt_open_entries_read     streams
+parts_listed_as_keys        streams
 member_in_turn              streams
 set_lives_again             streams
 absent_has_no_version       watches

@@ -67,7 +67,8 @@
  *   SMOVE           from lp, to lp, member…                     1, 0
  *   SCOMBINE        list of keys, op u8 (enum kv_combine), only_count u8, count_max u64 (0: all)    set, number
  *   SSTORE          list (destination, sources), op u8          number of members
- *   SCAN            cursor u64, count u64, type u8, pattern…    array: bulk cursor, array of keys
+ *   SCAN            cursor u64, count u64, type u8, pattern…    array: bulk cursor, array of keys. With OP_PLACED: of that
+ *                                                               slot alone, which the cursor is in
  *   KEYS            pattern…                                    array of the partition's keys
  *   DBSIZE          (empty)                                     number of the partition's keys
  *   RANDOMKEY       random u64                                  bulk, nil

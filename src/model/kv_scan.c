@@ -100,6 +100,7 @@ struct scan {
     struct bytes pattern;
     uint8_t type;
     uint64_t found, seen, count_max, last;
+    uint64_t end; /* the first position that is not wanted */
     enum status status;
 };
 
@@ -112,7 +113,7 @@ static bool type_matches(uint8_t wanted, uint8_t type)
 static bool scan_each(void *ctx, uint64_t position, struct bytes key, const struct kv_head *h)
 {
     struct scan *s = ctx;
-    if (s->seen >= s->count_max && position != s->last) return false;
+    if (position >= s->end || (s->seen >= s->count_max && position != s->last)) return false;
     s->seen++;
     s->last = position;
     if (kv_head_expired(h, s->run->now_ms) || !type_matches(s->type, h->type)) return true;
@@ -151,22 +152,21 @@ enum status kv_op_scan(struct kv_run *run)
     if (run->body.failed) return kv_malformed(run);
     if (place_ordered(run->view->by))
         return kv_error(run, "ERR SCAN is not for ordered tables, whose keys no cursor can name: use RANGE with LIMIT");
+    bool placed = run->op->flags & OP_PLACED;
+    if (placed && cursor >> 48 != run->op->slot) return kv_malformed(run);
+    if (placed && !op_here(run->view, &(struct point){.slot = run->op->slot})) return ST_STALE;
     struct scan s = {.run = run, .keys = kv_temp(run), .type = type, .count_max = MAX(count, 1)};
     s.pattern = reader_bytes(&run->body, reader_left(&run->body));
-    struct heads walk = {.run = run, .each = scan_each, .ctx = &s};
+    s.end = POSITION_OF(placed ? run->op->slot + 1u : SLOTS, 0);
+    struct heads walk = {.run = run, .each = scan_each, .ctx = &s, .position = cursor};
     /* A cursor beyond the last slot, which SCAN never gave, is at the end. */
-    enum status st = cursor >> 48 < SLOTS ? start(run, cursor, &walk.position) : ST_OK;
+    enum status st = cursor < s.end ? start(run, cursor, &walk.position) : ST_OK;
     if (st == ST_OK) st = through_heads(run, s.count_max);
+    if (st == ST_OK && cursor < s.end) st = heads_walk(&walk, placed ? 1 : MAX(s.count_max, JUMPS_MIN));
+    if (st == ST_OK) st = s.status;
     if (st != ST_OK) return st;
-    if (cursor >> 48 < SLOTS) {
-        st = heads_walk(&walk, MAX(s.count_max, JUMPS_MIN));
-        if (st == ST_OK) st = s.status;
-        if (st != ST_OK) return st;
-    } else {
-        walk.end = true;
-    }
-    uint64_t next = walk.position;
-    if (walk.end) next = cursor >> 48 < SLOTS && run->view->hi->slot < SLOTS ? POSITION_OF(run->view->hi->slot, 0) : 0;
+    uint64_t next = walk.end ? POSITION_OF(run->view->hi->slot, 0) : walk.position;
+    if (next >= s.end) next = 0;
     char text[24];
     result_array(run->out, 2);
     result_bulk(run->out, bytes_of(text, u64_to_text(next, text)));
@@ -177,7 +177,8 @@ enum status kv_op_scan(struct kv_run *run)
 
 enum status kv_op_keys(struct kv_run *run)
 {
-    struct scan s = {.run = run, .keys = kv_temp(run), .pattern = run->op->body, .count_max = UINT64_MAX};
+    struct scan s = {
+        .run = run, .keys = kv_temp(run), .pattern = run->op->body, .count_max = UINT64_MAX, .end = UINT64_MAX};
     struct heads walk = {.run = run, .each = scan_each, .ctx = &s, .position = POSITION_OF(run->view->lo->slot, 0)};
     enum status st = through_heads(run, UINT64_MAX);
     if (st == ST_OK) st = heads_walk(&walk, UINT64_MAX);

@@ -162,10 +162,11 @@ struct bytes key_tag(struct bytes key); /* … that part; borrowed */
 /* Places of a table whose keys have parts. Each is one slot, for ever, so partitions are split and moved as any; there are as many in
  * each of the partitions that the table was made with. */
 #define PLACES_MAX 2048u
-static inline bool is_dealt(struct partitioner by)
+static inline bool keys_have_parts(struct partitioner by)
 {
-    return by.kind == DEALT || by.kind == SALTED_COUNTERS || by.kind == SALTED_SETS || by.kind == EVERYWHERE;
+    return by.kind == DEALT || by.kind == SALTED_COUNTERS || by.kind == SALTED_SETS;
 }
+static inline bool is_dealt(struct partitioner by) { return keys_have_parts(by) || by.kind == EVERYWHERE; }
 uint16_t dealt_places(uint32_t partitions); /* how many a table of so many partitions gets */
 uint16_t dealt_slot(struct partitioner by, uint32_t place);
 uint32_t dealt_place(struct partitioner by, uint16_t slot);        /* the first at or behind that slot */

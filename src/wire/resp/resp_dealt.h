@@ -25,6 +25,9 @@ void resp_dealt_added(struct resp_conn *c, struct reader result);
 /* All others; nothing is pending on the connection. */
 void resp_dealt(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 
+/* SCAN, KEYS, DBSIZE, given as the op that they would be on another table; cmd is a barrier. False: it is none of these. */
+bool resp_dealt_list(struct resp_cmd *cmd, uint16_t opcode, struct bytes body);
+
 /* ---- between the files of this module ---- */
 
 /* XRANGE, XREVRANGE, XREAD; XREADGROUP. unordered: a place that can't be reached holds nothing back. */

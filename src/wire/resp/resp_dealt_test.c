@@ -442,6 +442,61 @@ static void test_salted_sets(void **state)
     fake_stream_free(s);
 }
 
+/* Keys with one part, with some and with all: each is listed once, whatever the size of a page. */
+static void test_scan(void **state)
+{
+    enum { KEYS = 60 };
+    static const unsigned counts[] = {1, 3, 10, 1000};
+    char text[400], line[100];
+    struct bed b;
+    struct fake_stream *s = begin_as(&b, true, "salted-counters");
+    for (unsigned k = 0; k < KEYS; k++) {
+        snprintf(line, sizeof line, "incr k%u\r\n", k);
+        for (unsigned i = 0; i <= k % 20; i++) members_of(&b, s, line, text, sizeof text);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(counts); i++) {
+        unsigned seen[KEYS] = {0};
+        unsigned long long cursor = 0;
+        b.gate.read_now = i % 2 == 0;
+        do {
+            char *rest;
+            snprintf(line, sizeof line, "scan %llu count %u\r\n", cursor, counts[i]);
+            members_of(&b, s, line, text, sizeof text);
+            cursor = strtoull(text, &rest, 10);
+            while (*rest != 0) seen[strtoul(rest + 2, &rest, 10)]++;
+        } while (cursor != 0);
+        for (unsigned k = 0; k < KEYS; k++) assert_int_equal(seen[k], 1);
+    }
+    ask_all(&b, s, "scan 0 count 1000 match k19\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$3\r\nk19\r\n");
+    ask_all(&b, s, "scan 0 count 1000 type set\r\n", "*2\r\n$1\r\n0\r\n*0\r\n");
+    ask_all(&b, s, "scan 18446744073709551615\r\n", "*2\r\n$1\r\n0\r\n*0\r\n");
+    ask_all(&b, s, "multi\r\ndbsize\r\nexec\r\n", "+OK\r\n+QUEUED\r\n*1\r\n:60\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
+/* DBSIZE goes through the keys page by page, so the limit of a KEYS reply is not one of it. */
+static void test_dbsize_in_pages(void **state)
+{
+    char line[100];
+    struct bed b;
+    bed_init(&b, 1);
+    b.config.keys_reply_max = 1000;
+    bed_open(&b);
+    struct fake_stream *s = client_new(&b);
+    say(s, "table create c partitioning salted-counters:2\r\ntable use c\r\n");
+    for (unsigned k = 0; k < 5000; k++) {
+        snprintf(line, sizeof line, "incr counter-%u\r\nincr counter-%u\r\n", k, k);
+        say(s, line);
+        settle_all(&b);
+    }
+    buf_clear(&s->sent);
+    ask_all(&b, s, "dbsize\r\n", ":5000\r\n");
+    ask_all(&b, s, "keys *\r\n", "-ERR the reply of KEYS would be larger than 1000 bytes; use SCAN\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
 /* `name s m0 m1 …`, of so many words after the name. */
 static void say_many(struct fake_stream *s, const char *name, unsigned words)
 {
@@ -515,6 +570,8 @@ int main(void)
         cmocka_unit_test(test_salted_sets),
         cmocka_unit_test(test_many_members),
         cmocka_unit_test(test_many_keys),
+        cmocka_unit_test(test_scan),
+        cmocka_unit_test(test_dbsize_in_pages),
         cmocka_unit_test(test_one_part_is_the_stream),
         cmocka_unit_test(test_nomkstream_needs_all_places),
     };

@@ -9,6 +9,7 @@
 #include "model/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
+#include "wire/resp/resp_dealt.h"
 
 #define FLUSH_ROWS 4096u /* rows one FLUSH op deletes */
 
@@ -359,38 +360,8 @@ struct all {
     int64_t cursor;     /* FLUSH: within the partition; in an ordered table: */
     struct buf from;
     bool all_tables; /* FLUSHALL */
-    bool dealt;      /* the table is */
-    bool only_count; /* DBSIZE of such a table */
     bool done;
 };
-
-/* The keys of such a table have a part in each place: each is listed once. */
-static int compare_bytes(const void *a, const void *b)
-{
-    const struct bytes *x = a, *y = b;
-    int c = memcmp(x->p, y->p, MIN(x->n, y->n));
-    return c != 0 ? c : x->n < y->n ? -1 : x->n > y->n;
-}
-
-static void list_once(struct all *a)
-{
-    struct reader r = reader_of(buf_view(&a->results));
-    struct bytes *keys = mem_alloc((a->count + 1) * sizeof *keys);
-    struct buf once = {0};
-    struct result v;
-    size_t n = 0, kept = 0;
-    while (n < a->count && result_next(&r, &v)) keys[n++] = v.bytes;
-    qsort(keys, n, sizeof *keys, compare_bytes);
-    for (size_t i = 0; i < n; i++) {
-        if (i != 0 && bytes_equal(keys[i], keys[i - 1])) continue;
-        result_bulk(&once, keys[i]);
-        kept++;
-    }
-    mem_free(keys);
-    buf_deinit(&a->results);
-    a->results = once;
-    a->count = kept;
-}
 
 static bool at_end(const struct all *a) { return point_compare(&a->at, &a->end) >= 0; }
 
@@ -554,16 +525,11 @@ static void all_result(struct resp_job *j, size_t number, struct bytes encoded)
 static void all_reply(struct resp_job *j, struct buf *out, int proto)
 {
     struct all *a = (struct all *)j;
-    if (a->dealt && a->op.opcode == KV_KEYS) list_once(a);
     struct reader r = reader_of(buf_view(&a->results));
     switch (a->op.opcode) {
     case KV_DBSIZE: resp_put_int(out, a->sum); break;
     case KV_FLUSH: resp_put_ok(out); break;
     case KV_KEYS:
-        if (a->only_count) {
-            resp_put_int(out, (int64_t)a->count);
-            break;
-        }
         resp_put_array(out, a->count);
         for (uint64_t i = 0; i < a->count; i++)
             if (!resp_put_result_from(out, proto, &r)) resp_put_errorf(out, "ERR internal error: malformed result");
@@ -597,11 +563,9 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         all_free(&a->job);
         return;
     }
-    a->dealt = is_dealt(c->by);
-    a->only_count = a->dealt && a->op.opcode == KV_DBSIZE;
-    if (a->only_count) {
-        a->op.opcode = KV_KEYS;
-        buf_put_u8(&a->body, '*');
+    if (keys_have_parts(c->by) && resp_dealt_list(cmd, a->op.opcode, buf_view(&a->body))) {
+        all_free(&a->job);
+        return;
     }
     size_t width = a->op.opcode == KV_DBSIZE ? JOB_PARTS_UNDER_WAY : 1;
     a->all_tables = strcmp(command->name, "flushall") == 0;
