@@ -329,6 +329,8 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 "there is a table 'orders' already" table create orders --address "$at"
     expect 1 "there is no partitioning 'heap': hash .*, range .*, directory .*, single .*, round-robin .* and salted-sets" table create t --partitioning heap --address "$at"
     says 'partitioning *round-robin' table create log --partitioning round-robin --address "$at"
+    expect 1 "can't have keys-max" table create t --partitioning salted-sets --keys-max 10 --address "$at"
+    expect 1 "can't have keys-max" table alter log --keys-max 10 --address "$at"
     expect 1 'a single table has one partition' table create t --partitioning single --partitions 2 --address "$at"
     expect 1 "partitions is fixed when a table is made" table alter orders --partitions 4 --address "$at"
     expect 1 "there is no table 'nobody'" table show nobody --address "$at"

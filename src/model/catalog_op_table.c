@@ -228,9 +228,9 @@ const struct catalog_table *change_find_table(struct change *c, const struct cat
     return NULL;
 }
 
-/* What is otherwise in a multi table. */
-static bool refuse_alter_multi(struct change *c, const struct catalog_table *t, const struct table_definition *to,
-                               uint32_t given)
+/* Options that this kind of table can't have, or can't change. */
+static bool refuse_options(struct change *c, const struct catalog_table *t, const struct table_definition *to,
+                           uint32_t given)
 {
     const uint32_t fixed = 1u << TABLE_OPTION_KEYS_MAX | 1u << TABLE_OPTION_BYTES_MAX;
     bool paxos = t->is.conflicts >= CONFLICTS_PAXOS, conflicts = given & 1u << TABLE_OPTION_CONFLICTS;
@@ -242,7 +242,8 @@ static bool refuse_alter_multi(struct change *c, const struct catalog_table *t, 
         result_error(c->out, "DENIED table '%s' is a multi table: it has no keys-max and no bytes-max", t->is.name);
     else if (given & 1u << TABLE_OPTION_QUORUMS && !paxos)
         result_error(c->out, "DENIED quorums is for multi tables with conflicts paxos, and '%s' is none", t->is.name);
-    else if (definition_conflicts_fit(&next, given, &err) != ST_OK) result_error(c->out, "DENIED %s", err.text);
+    else if (definition_conflicts_fit(&next, given, &err) != ST_OK || definition_limits_fit(&next, &err) != ST_OK)
+        result_error(c->out, "DENIED %s", err.text);
     else if (conflicts && paxos != (to->conflicts >= CONFLICTS_PAXOS))
         result_error(c->out, "DENIED whether replicas agree on each write first is fixed when a table is made: make "
                              "another, and copy");
@@ -277,7 +278,7 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     } else if (old != NULL && given & 1u << TABLE_OPTION_REPLICATION &&
                (old->is.by.kind == EVERYWHERE) != (to.by.kind == EVERYWHERE)) {
         st = change_replication(c, maps, old, &to, given);
-    } else if (old != NULL && refuse_alter_multi(c, old, &to, given)) {
+    } else if (old != NULL && refuse_options(c, old, &to, given)) {
         /* the reason is the result */
     } else if (old != NULL && needs_new_sets(&old->is, &to, given)) {
         struct table_definition next = old->is;

@@ -455,6 +455,14 @@ enum status definition_conflicts_fit(const struct table_definition *d, uint32_t 
     return !multi && !none && given & 1u << TABLE_OPTION_CONFLICTS ? refuse_policy(d, err) : ST_OK;
 }
 
+enum status definition_limits_fit(const struct table_definition *d, struct error *err)
+{
+    if (!keys_have_parts(d->by) || d->keys_max == 0) return ST_OK;
+    return error_set(
+        err, ST_INVALID,
+        "a round-robin or salted table can't have keys-max: its partitions count parts of keys, not keys. Use bytes-max");
+}
+
 enum status definition_check(struct table_definition *d, struct error *err)
 {
     enum status st = definition_replicas_fit(d, err);
@@ -476,6 +484,7 @@ enum status definition_check(struct table_definition *d, struct error *err)
                          "consistency says how many replicas answer");
     st = level_given(definition_replication(d), &d->consistency, err);
     if (st != ST_OK) return st;
+    if ((st = definition_limits_fit(d, err)) != ST_OK) return st;
     if (is_dealt(d->by) && d->colocated[0] != 0)
         return error_set(err, ST_INVALID, "each key of such a table lies in all partitions: leave colocate-with away");
     if (is_dealt(d->by) && d->by.argument != 0 && d->partitions > d->by.argument)

@@ -125,6 +125,8 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
 enum status definition_check(struct table_definition *d, struct error *err);
 /* Does `conflicts`, if it was given, fit d's replication? A multi table has a policy, and no other has. ST_INVALID. */
 enum status definition_conflicts_fit(const struct table_definition *d, uint32_t given, struct error *err);
+/* Can a table that is partitioned so enforce its limits? */
+enum status definition_limits_fit(const struct table_definition *d, struct error *err);
 /* Both checks, for a new table of which these options were given. */
 enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err);
 /* Fixes the replica sets of a multi table. From then on `partitions` counts the catalog's: one for each replica of each set. */
