@@ -335,6 +335,7 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 "partitions is fixed when a table is made" table alter orders --partitions 4 --address "$at"
     expect 1 "there is no table 'nobody'" table show nobody --address "$at"
     says 'orders.*until:/' table list --address "$at"
+    says 'log .* round-robin .* parts' status --address "$at"
     says 'orders.*hash  *3' status --address "$at"
     epoch=$("$cairn" table show orders --address "$at" | sed -n 's/^epoch *//p')
     says 'retention *1h' table alter orders --retention 1h --if-epoch "$epoch" --address "$at"

@@ -129,16 +129,14 @@ const char *hot_key_text(const json_t *key, size_t max, char *out)
 
 static char *advise(struct view *v) { return v->advice_count < ADVICE_MAX ? v->advice[v->advice_count++] : NULL; }
 
-/* Does each key of that table lie in all partitions? */
-static bool is_spread(const struct cluster *c, uint64_t table)
+static const json_t *table_of(const struct cluster *c, const json_t *told)
 {
-    const char *how = text(find(json_object_get(c->seen, "tables"), "id", table), "partitioning");
-    return strcmp(how, "round-robin") == 0 || strncmp(how, "salted-", 7) == 0;
+    return find(json_object_get(c->seen, "tables"), "id", num(told, "table"));
 }
 
 unsigned hot_key_copies(const struct cluster *c, const json_t *key)
 {
-    const json_t *t = find(json_object_get(c->seen, "tables"), "id", num(key, "table"));
+    const json_t *t = table_of(c, key);
     const json_t *p = find(json_object_get(c->seen, "partitions"), "id", num(key, "partition"));
     size_t copies = json_array_size(json_object_get(p, "replicas"));
     bool read = num(key, "reads_per_s") * 2 >= num(key, "load_per_s");
@@ -148,7 +146,7 @@ unsigned hot_key_copies(const struct cluster *c, const json_t *key)
 static void advise_key(struct view *v, const struct cluster *c, const struct busy *key)
 {
     char name[KEY_WIDTH + 40];
-    if (is_spread(c, num(key->told, "table"))) return;
+    if (has_parts(table_of(c, key->told))) return;
     uint64_t load = node_load(c, key->node), share = permille(key->load, load);
     if (load < BUSY_LOAD || share <= HOT_KEY_PERCENT * 10) return;
     char *out = advise(v);

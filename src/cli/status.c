@@ -295,16 +295,24 @@ static void print_partitions(const struct cluster *c)
     if (hidden != 0) printf("   (%zu more, with a leader and all copies: --all shows them)\n", hidden);
 }
 
+bool has_parts(const json_t *table)
+{
+    const char *how = text(table, "partitioning");
+    return strncmp(how, "round-robin", 11) == 0 || strncmp(how, "salted-", 7) == 0;
+}
+
 static void print_tables(const struct cluster *c)
 {
     json_t *tables = json_object_get(c->seen, "tables"), *partitions = json_object_get(c->seen, "partitions"), *t, *p;
     size_t i, k;
-    printf("\n  %-20s %5s  %-12s %10s %8s %6s %14s\n", "table", "db", "partitioning", "partitions", "replicas", "led",
-           "keys");
+    int width = (int)strlen("partitioning");
+    json_array_foreach(tables, i, t) width = MAX(width, (int)strlen(text(t, "partitioning")));
+    printf("\n  %-20s %5s  %-*s %10s %8s %6s %14s\n", "table", "db", width, "partitioning", "partitions", "replicas",
+           "led", "keys");
     json_array_foreach(tables, i, t)
     {
         uint64_t count = 0, led = 0, keys = 0, keys_before = 0, led_before = 0;
-        char name[80], db[16], replicas[16], number[32], text_of_keys[34];
+        char name[80], db[16], replicas[16], number[32], text_of_keys[40];
         json_array_foreach(partitions, k, p)
         {
             if (num(p, "table") != num(t, "id")) continue;
@@ -319,16 +327,17 @@ static void print_tables(const struct cluster *c)
             keys = MAX(keys, keys_before + num(lead, "keys"));
         }
         /* Nobody who answers knows how many there are in a partition without a leader. */
-        snprintf(text_of_keys, sizeof text_of_keys, "%s%s", led == 0 && count != 0 ? "?" : cli_thousands(keys, number),
-                 led != 0 && led != count ? "+" : "");
+        snprintf(text_of_keys, sizeof text_of_keys, "%s%s%s",
+                 led == 0 && count != 0 ? "?" : cli_thousands(keys, number), led != 0 && led != count ? "+" : "",
+                 has_parts(t) ? " parts" : "");
         const char *which = json_object_get(t, "successor-of") == NULL   ? ""
                             : json_is_true(json_object_get(t, "former")) ? " (former)"
                                                                          : " (to be)";
         snprintf(name, sizeof name, "%s%s", text(t, "name"), which);
         snprintf(db, sizeof db, "%" PRIu64, num(t, "db"));
         snprintf(replicas, sizeof replicas, "%" PRIu64, num(t, "replicas"));
-        printf("  %-20s %5s  %-12s %10" PRIu64 " %8s %6" PRIu64 " %14s\n", name,
-               json_is_string(json_object_get(t, "db")) ? "-" : db, text(t, "partitioning"), count,
+        printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %6" PRIu64 " %14s\n", name,
+               json_is_string(json_object_get(t, "db")) ? "-" : db, width, text(t, "partitioning"), count,
                json_is_string(json_object_get(t, "replicas")) ? "all" : replicas, led, text_of_keys);
     }
 }

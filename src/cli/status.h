@@ -29,6 +29,7 @@ struct cluster {
 int load_cluster(const char *address, struct cluster *c); /* the exit code; an error was printed */
 void ask_all(struct cluster *c, const char *path);        /* once */
 void free_cluster(struct cluster *c);
+bool has_parts(const json_t *table); /* round-robin or salted: each key lies in all partitions */
 void print_nodes(const struct cluster *c);
 /* Asks whoever decides or knows: this node, and whoever is named instead: that may move while it is asked. NULL: an error was printed. */
 json_t *ask_leader(const char *first, const char *method, const char *path);
