@@ -117,23 +117,30 @@ static void print_table(const json_t *t)
 
 static int list(void)
 {
-    static const struct {
+    struct {
         const char *key;
-        int width;
-    } columns[] = {{"name", -16},      {"id", 4},       {"db", 5},         {"partitioning", 13}, {"hash-of", 9},
-                   {"partitions", 11}, {"replicas", 9}, {"retention", 10}, {"epoch", 7}};
+        int width; /* at least; each but the first has a blank before it */
+    } columns[] = {{"name", 16},       {"id", 3},       {"db", 4},        {"partitioning", 12}, {"hash-of", 8},
+                   {"partitions", 10}, {"replicas", 8}, {"retention", 9}, {"epoch", 6}};
     json_t *answer = ask("GET", "/api/tables", NULL), *t;
+    char value[100];
     size_t i;
     if (answer == NULL) return EXIT_FAILED;
     if (!options.json) {
-        for (size_t k = 0; k < ARRAY_COUNT(columns); k++) printf("%*s", columns[k].width, columns[k].key);
+        for (size_t k = 0; k < ARRAY_COUNT(columns); k++) {
+            json_array_foreach(json_object_get(answer, "tables"), i, t)
+            {
+                value_text(t, columns[k].key, value, sizeof value);
+                columns[k].width = MAX(columns[k].width, (int)strlen(value));
+            }
+            printf(k == 0 ? "%-*s" : " %*s", columns[k].width, columns[k].key);
+        }
         printf("\n");
         json_array_foreach(json_object_get(answer, "tables"), i, t)
         {
             for (size_t k = 0; k < ARRAY_COUNT(columns); k++) {
-                char value[100];
                 value_text(t, columns[k].key, value, sizeof value);
-                printf("%*s", columns[k].width, value);
+                printf(k == 0 ? "%-*s" : " %*s", columns[k].width, value);
             }
             printf("\n");
         }
