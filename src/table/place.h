@@ -102,7 +102,7 @@ void point_show(const struct point *p, char out[POINT_TEXT_MAX]);
 
 /* ---- partitioners ---- */
 
-/* How a table's keys find their places. Fixed when the table is made: all its rows lie by it, and every replica applies by it. */
+/* How a table's keys find their places. Fixed when its partitions are made: all their rows lie by it, and every replica applies by it. */
 enum partitioner_kind {
     HASH_TAG = 0,      /* Redis Cluster's function: the part in `{}` is hashed, if there is one, else the whole key */
     HASH_UNTIL = 1,    /* the key up to the first byte `argument`; the whole key if it has none */
