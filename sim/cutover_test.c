@@ -51,7 +51,7 @@ static void begin(struct bed *b, uint64_t seed)
     b->driver = &b->g.c->servers[leader_of(&b->g, PARTITION_META)];
     struct table_definition d = table(b)->is;
     d.partitions = TAKERS;
-    catalog_op_repartition(&body, BYTES_LIT("default"), 0, &d, NULL, 0);
+    catalog_op_repartition(&body, BYTES_LIT("default"), 0, true, &d, NULL, 0);
     assert_int_equal(propose(b->g.c, b->driver, CATALOG_REPARTITION, &body), 'i');
 }
 

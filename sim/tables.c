@@ -263,7 +263,7 @@ static void send_command(struct owner *o)
     }
     if (!t->finishing && !database(o) && rng_chance(&t->rng, 60)) {
         static const char *const kinds[] = {"PARTITIONING single",
-                                            "PARTITIONS 3",
+                                            "PARTITIONING hash PARTITIONS 3",
                                             "HASH-OF first:1 PARTITIONS 2",
                                             "HASH-OF until:y",
                                             "PARTITIONING range",

@@ -338,6 +338,8 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     says 'likes .* none salted-counters ' table list --address "$at"
     says "table 'likes' is dropped" table drop likes --yes --address "$at"
     says 'orders.*until:/' table list --address "$at"
+    expect 1 "table 'log' has parts in 16 fixed places.*cairn partition split" table repartition log --partitions 6 --address "$at"
+    expect 1 "can't be cut into the parts" table repartition orders --partitioning salted-sets --address "$at"
     says 'log .* round-robin .* parts' status --address "$at"
     says 'orders.*hash  *3' status --address "$at"
     epoch=$("$cairn" table show orders --address "$at" | sed -n 's/^epoch *//p')
@@ -388,6 +390,9 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     "$cairn" bench --address "$at" --table goods --fill --keys 300 --requests 1 --clients 2 --quiet >/dev/null
     says "table 'goods' is being repartitioned.*done.*partitioning *range.*partitions *3" \
         table repartition goods --partitioning range --split-at a,m --address "$at"
+    expect 1 'a number of partitions is not enough' table repartition goods --partitions 5 --address "$at"
+    says 'is there' table create carts --partitions 1 --hash-of until:/ --address "$at"
+    says 'done.*hash-of *until:/.*partitions *2' table repartition carts --partitions 2 --address "$at"
     "$cairn" bench --address "$at" --fill --keys 40000 --value-size 1000 --requests 1 --clients 8 --pipeline 16 --quiet >/dev/null
     says "table 'default' is being repartitioned" table repartition default --partitions 5 --no-wait --address "$at"
     says "table 'default' stays as it is" table repartition default --cancel --address "$at"

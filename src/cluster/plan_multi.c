@@ -121,7 +121,7 @@ static bool grow(struct planning *p, const struct plan_bounds *bounds, const str
     definition_init(&to);
     memcpy(to.name, t->is.name, sizeof to.name);
     to.partitions = MIN(2 * sets_count(t->is.by), SETS_MAX);
-    catalog_op_repartition(&p->body, bytes_str(t->is.name), t->epoch, &to, NULL, 0);
+    catalog_op_repartition(&p->body, bytes_str(t->is.name), t->epoch, true, &to, NULL, 0);
     return true;
 }
 

@@ -428,10 +428,10 @@ void catalog_op_table_drop(struct buf *out, struct bytes name, uint64_t epoch);
  * where, as catalog_tenant says; "any": anywhere; "": that is not said, and they have none yet. */
 void catalog_op_assign(struct buf *out, struct bytes name, uint64_t epoch, bool assigned, const char *on,
                        uint32_t count, struct bytes tenants);
-/* Gives the table a successor, partitioned as d says; the rest of d does not matter. */
+/* Gives the table a successor, partitioned as d says; the rest of d does not matter. only_count: it keeps its partitioner. */
 /* CATALOG_REPARTITION_CANCEL, with the body of TABLE_DROP, gives it up. Result of all but DROP: the catalog's epoch. */
-void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, const struct table_definition *d,
-                            const struct point *borders, size_t border_count);
+void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, bool only_count,
+                            const struct table_definition *d, const struct point *borders, size_t border_count);
 /* FILLING: it goes on, and from here on `run` drives it. DONE: the successor has all keys, and the
  * two change places, if `run` drives it. NONE: the successor is dropped, after DONE or if it was given up. Saying it twice does no harm. */
 void catalog_op_repartition_step(struct buf *out, uint32_t successor, enum repartition how, uint64_t run);

@@ -145,11 +145,12 @@ void catalog_op_assign(struct buf *out, struct bytes name, uint64_t epoch, bool 
     buf_put(out, tenants.p, tenants.n);
 }
 
-void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, const struct table_definition *d,
-                            const struct point *borders, size_t border_count)
+void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, bool only_count,
+                            const struct table_definition *d, const struct point *borders, size_t border_count)
 {
     buf_put_lp(out, name);
     buf_put_u64(out, epoch);
+    buf_put_u8(out, only_count);
     catalog_op_table_create(out, d, borders, border_count);
 }
 

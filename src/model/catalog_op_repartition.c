@@ -7,8 +7,6 @@
 #include "model/result.h"
 #include "table/replica_sets.h"
 
-static bool has_parts(const struct catalog_table *t) { return is_dealt(t->is.by) && t->is.by.kind != EVERYWHERE; }
-
 /* 0: no node has a stranded replica of the table. */
 static uint64_t stranded_on(const struct catalog *maps, const struct catalog_table *t)
 {
@@ -29,10 +27,16 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
     else if (change_colocated_with(maps, t) != NULL)
         result_error(c->out, "DENIED table '%s' lies where '%s' does, which would be left behind",
                      change_colocated_with(maps, t)->is.name, t->is.name);
-    else if (has_parts(t) || has_parts(next))
-        result_error(c->out,
-                     "DENIED a stream of a round-robin table lies on all partitions, so its keys can't go to one of "
-                     "another kind, or back: make a table, and copy");
+    else if (keys_have_parts(t->is.by))
+        result_error(
+            c->out,
+            "DENIED each key of table '%s' has parts in %u fixed places, so it can't be repartitioned: cairn partition split and merge change the number of its partitions",
+            t->is.name, t->is.by.argument);
+    else if (keys_have_parts(next->is.by))
+        result_error(
+            c->out,
+            "DENIED the keys of table '%s' can't be cut into the parts of a round-robin or salted table: make one, and copy",
+            t->is.name);
     else if (change_has_tenants(maps, t))
         result_error(c->out,
                      "DENIED table '%s' has tenants with partitions of their own: take them away first (cairn table "
@@ -150,6 +154,7 @@ enum status change_run_repartition(struct change *c, struct reader *r)
 {
     struct bytes name = reader_lp(r);
     uint64_t epoch = reader_u64(r);
+    bool only_count = reader_u8(r) != 0;
     struct table_definition d;
     struct catalog *maps;
     if (!definition_decode(r, &d)) return change_malformed(c);
@@ -164,9 +169,14 @@ enum status change_run_repartition(struct change *c, struct reader *r)
         result_error(
             c->out,
             "DENIED a multi table is partitioned by the hash of the tag: only the number of its partitions can be changed");
+    } else if (t != NULL && only_count && (place_ordered(t->is.by) || t->is.by.kind == SINGLE)) {
+        result_error(
+            c->out,
+            "DENIED table '%s' is not hashed, so a number of partitions is not enough: say its partitioning, too, and for keys in order split-at or sample",
+            t->is.name);
     } else if (t != NULL) {
         struct table_definition next = t->is;
-        next.by = d.by;
+        if (!only_count) next.by = d.by;
         if (d.partitions != 0) next.partitions = d.partitions;
         add_successor(c, maps, t, &next, borders);
     }

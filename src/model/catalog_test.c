@@ -246,7 +246,7 @@ static const char *repartition(struct bed *b, const char *name, uint8_t kind, ui
     assert_int_equal(definition_name(&d, bytes_str(name), NULL), ST_OK);
     d.by.kind = kind;
     d.partitions = partitions;
-    catalog_op_repartition(&b->body, bytes_str(name), 0, &d, NULL, 0);
+    catalog_op_repartition(&b->body, bytes_str(name), 0, false, &d, NULL, 0);
     return run(b, CATALOG_REPARTITION);
 }
 

@@ -174,7 +174,8 @@ void table_change_submit(struct gate *g, struct table_change *t)
         break;
     case TABLE_REPARTITION:
         t->request.opcode = CATALOG_REPARTITION;
-        catalog_op_repartition(&t->request.body, name, t->if_epoch, &t->definition, t->borders.at, t->borders.count);
+        catalog_op_repartition(&t->request.body, name, t->if_epoch, t->given == 1u << TABLE_OPTION_PARTITIONS,
+                               &t->definition, t->borders.at, t->borders.count);
         break;
     case TABLE_ASSIGN:
     case TABLE_UNASSIGN:
