@@ -200,32 +200,77 @@ static const char *why_whole(const struct cluster *c, const struct busy *part, b
                             : NULL;
 }
 
+/* The command that splits there. The node writes a key in double quotes, with \xNN for what is no printable ASCII. */
+static void put_split(struct buf *out, const struct cluster *c, const json_t *part)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_";
+    const json_t *cut = json_object_get(part, "cut");
+    const char *at = text(cut, "at");
+    size_t n = strlen(at);
+    buf_printf(out, "cairn partition split ");
+    if (n < 2) {
+        buf_printf(out, "%" PRIu64 " --at %" PRIu64, num(part, "partition"), num(cut, "slot"));
+        return;
+    }
+    if (strstr(at, "\\x00") != NULL) { /* no argument can hold that byte */
+        buf_printf(out, "%" PRIu64 " (in the middle of its keys; the best border is %s)", num(part, "partition"), at);
+        return;
+    }
+    bool bare = strspn(at + 1, plain) == n - 2;
+    buf_printf(out, "%s %s%s", text(table_of(c, part), "name"), strncmp(at + 1, "--", 2) == 0 ? "-- " : "",
+               bare ? "" : "$'");
+    for (size_t i = 1; i + 1 < n; i++) buf_printf(out, at[i] == '\'' ? "\\%c" : "%c", at[i]);
+    if (!bare) buf_put_u8(out, '\'');
+}
+
+/* Why no split helps. */
+static void put_indivisible(struct buf *out, const struct cluster *c, const json_t *part)
+{
+    const json_t *slot = json_array_get(json_object_get(part, "slots"), 0);
+    if (json_object_get(part, "from") != NULL)
+        buf_printf(
+            out,
+            "Keys that its table keeps together have %" PRIu64
+            " %% of that, so a split does not help. Let them begin differently where they need not be changed together.",
+            num(json_object_get(part, "cut"), "heaviest_permille") / 10);
+    else if (has_parts(table_of(c, part)))
+        buf_printf(out,
+                   "One place has %" PRIu64 " %% of that, so a split does not help: make a table with more places.",
+                   num(slot, "permille") / 10);
+    else
+        buf_printf(
+            out,
+            "Slot %" PRIu64 " has %" PRIu64
+            " %% of that, so a split does not help: its keys have the same {tag}. Give them different ones where "
+            "they need not be changed together.",
+            num(slot, "slot"), num(slot, "permille") / 10);
+}
+
 static void advise_partition(struct view *v, const struct cluster *c, const struct busy *part)
 {
-    const json_t *cut = json_object_get(part->told, "cut"),
-                 *slot = json_array_get(json_object_get(part->told, "slots"), 0);
+    const json_t *cut = json_object_get(part->told, "cut");
     const char *kind = text(cut, "kind");
     uint64_t id = num(part->told, "partition"), lower = num(cut, "lower_permille");
     bool stands_out = part->load * v->partitions >= 3 * v->load || (c->count > 1 && part->load * 2 >= v->load);
     if (!stands_out || node_load(c, part->node) < BUSY_LOAD || strcmp(kind, "unknown") == 0 || one_key(v, part)) return;
     char *out = advise(v);
     if (out == NULL) return;
-    int n = snprintf(out, ADVICE_BYTES, "Partition %" PRIu64 " takes %" PRIu64 " %% of the load, on node %" PRIu64 ". ",
-                     id, permille(part->load, v->load) / 10, part->node);
+    struct buf advice = {0};
+    buf_printf(&advice, "Partition %" PRIu64 " takes %" PRIu64 " %% of the load, on node %" PRIu64 ". ", id,
+               permille(part->load, v->load) / 10, part->node);
     bool at = strcmp(kind, "at") == 0;
     const char *whole = why_whole(c, part, at);
-    if (whole != NULL) snprintf(out + n, ADVICE_BYTES - (size_t)n, "%s", whole);
-    else if (at)
-        snprintf(out + n, ADVICE_BYTES - (size_t)n,
-                 "A split helps, its halves would get %" PRIu64 " and %" PRIu64
-                 " %% of that: cairn partition split %" PRIu64 " --at %" PRIu64,
-                 lower / 10, 100 - lower / 10, id, num(cut, "slot"));
-    else
-        snprintf(out + n, ADVICE_BYTES - (size_t)n,
-                 "Slot %" PRIu64 " has %" PRIu64
-                 " %% of that, so a split does not help: its keys have the same {tag}. Give them different ones where "
-                 "they need not be changed together.",
-                 num(slot, "slot"), num(slot, "permille") / 10);
+    if (whole != NULL) {
+        buf_printf(&advice, "%s", whole);
+    } else if (at) {
+        buf_printf(&advice, "A split helps, its halves would get %" PRIu64 " and %" PRIu64 " %% of that: ", lower / 10,
+                   100 - lower / 10);
+        put_split(&advice, c, part->told);
+    } else {
+        put_indivisible(&advice, c, part->told);
+    }
+    snprintf(out, ADVICE_BYTES, "%.*s", (int)advice.n, (const char *)advice.p);
+    buf_deinit(&advice);
 }
 
 static void view_init(struct view *v, const struct cluster *c)
@@ -263,7 +308,7 @@ static void print_share(uint64_t part, uint64_t of)
 
 static void print_keys(const struct view *v, const struct cluster *c)
 {
-    char reads[32], writes[32], name[KEY_WIDTH + 40];
+    char reads[32], writes[32], slot[24], name[KEY_WIDTH + 40];
     for (size_t i = 0; i < MIN(v->key_count, SHOWN); i++) {
         const struct busy *k = &v->keys[i];
         if (permille(k->load, v->load) == 0) break; /* one of many */
@@ -271,26 +316,30 @@ static void print_keys(const struct view *v, const struct cluster *c)
             printf("\n  %7s %11s %11s  %-10s %5s  %9s  %6s  %s\n", "load", "reads/s", "writes/s", "table", "slot",
                    "partition", "leader", "key");
         const struct busy *part = part_of(v, num(k->told, "partition"));
+        snprintf(slot, sizeof slot, "%" PRIu64, num(k->told, "slot"));
         print_share(k->load, v->load);
-        printf(" %11s %11s  %-10.10s %5" PRIu64 "  %9" PRIu64 "  %6" PRIu64 "  %s\n", cli_thousands(k->reads, reads),
-               cli_thousands(k->writes, writes), table_name(c, num(k->told, "table")), num(k->told, "slot"),
-               num(k->told, "partition"), part != NULL ? part->node : k->node, hot_key_text(k->told, KEY_WIDTH, name));
+        printf(" %11s %11s  %-10.10s %5s  %9" PRIu64 "  %6" PRIu64 "  %s\n", cli_thousands(k->reads, reads),
+               cli_thousands(k->writes, writes), table_name(c, num(k->told, "table")),
+               json_object_get(k->told, "slot") != NULL ? slot : "-", num(k->told, "partition"),
+               part != NULL ? part->node : k->node, hot_key_text(k->told, KEY_WIDTH, name));
     }
 }
 
 static void print_partitions(const struct view *v, const struct cluster *c)
 {
-    char reads[32], writes[32], bytes[32], slots[32];
-    printf("\n  %7s %11s %11s  %-10s %11s  %9s  %6s  %11s  %6s\n", "load", "reads/s", "writes/s", "table", "slots",
-           "partition", "leader", "written/s", "busy");
+    char reads[32], writes[32], bytes[32], slots[INTERVAL_TEXT_MAX];
+    int width = 11;
+    for (size_t i = 0; i < MIN(v->part_count, SHOWN); i++) width = MAX(width, interval_text(v->parts[i].told, slots));
+    printf("\n  %7s %11s %11s  %-10s %*s  %9s  %6s  %11s  %6s\n", "load", "reads/s", "writes/s", "table", width,
+           "slots", "partition", "leader", "written/s", "busy");
     for (size_t i = 0; i < MIN(v->part_count, SHOWN); i++) {
         const struct busy *p = &v->parts[i];
         uint64_t busy = num(p->told, "busy_permille");
-        snprintf(slots, sizeof slots, "%" PRIu64 "-%" PRIu64, num(p->told, "slot_first"), num(p->told, "slot_last"));
+        int blanks = width - interval_text(p->told, slots);
         print_share(p->load, v->load);
-        printf(" %11s %11s  %-10.10s %11s  %9" PRIu64 "  %6" PRIu64 "  %11s  %2" PRIu64 ".%" PRIu64 " %%\n",
+        printf(" %11s %11s  %-10.10s %*s%s  %9" PRIu64 "  %6" PRIu64 "  %11s  %2" PRIu64 ".%" PRIu64 " %%\n",
                cli_thousands(p->reads, reads), cli_thousands(p->writes, writes), table_name(c, num(p->told, "table")),
-               num(p->told, "table") == 0 ? "-" : slots, num(p->told, "partition"), p->node,
+               blanks, "", slots, num(p->told, "partition"), p->node,
                cli_bytes(num(p->told, "write_bytes_per_s"), bytes), busy / 10, busy % 10);
     }
     if (v->part_count > SHOWN) printf("   (%zu more)\n", v->part_count - SHOWN);
@@ -317,8 +366,11 @@ static void print_view(const struct view *v, const struct cluster *c)
 static void put_busy(struct json *j, const struct busy *b, const struct view *v)
 {
     static const char *const same_names[] = {"partition", "table", "slot", "slot_first", "slot_last", "key_bytes"};
+    static const char *const same_texts[] = {"key", "from", "to"};
     json_begin_object(j, NULL);
-    if (json_object_get(b->told, "key") != NULL) json_put_text(j, "key", text(b->told, "key"));
+    for (size_t i = 0; i < ARRAY_COUNT(same_texts); i++)
+        if (json_object_get(b->told, same_texts[i]) != NULL)
+            json_put_text(j, same_texts[i], text(b->told, same_texts[i]));
     for (size_t i = 0; i < ARRAY_COUNT(same_names); i++)
         if (json_object_get(b->told, same_names[i]) != NULL)
             json_put_u64(j, same_names[i], num(b->told, same_names[i]));
@@ -330,6 +382,9 @@ static void put_busy(struct json *j, const struct busy *b, const struct view *v)
     const json_t *cut = json_object_get(b->told, "cut");
     if (cut != NULL) json_put_text(j, "cut", text(cut, "kind"));
     if (json_object_get(cut, "slot") != NULL) json_put_u64(j, "cut_slot", num(cut, "slot"));
+    if (json_object_get(cut, "at") != NULL) json_put_text(j, "cut_at", text(cut, "at"));
+    if (json_object_get(cut, "lower_permille") != NULL)
+        json_put_u64(j, "cut_lower_permille", num(cut, "lower_permille"));
     json_end_object(j);
 }
 
@@ -360,6 +415,15 @@ static void print_json(const struct view *v, const struct cluster *c)
     buf_deinit(&out);
 }
 
+void hot_print(const struct cluster *c, bool json)
+{
+    struct view v;
+    view_init(&v, c);
+    if (json) print_json(&v, c);
+    else print_view(&v, c);
+    view_deinit(&v);
+}
+
 int hot_main(int argc, char **argv)
 {
     options.address = DEFAULT_ADDRESS;
@@ -367,16 +431,12 @@ int hot_main(int argc, char **argv)
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
     for (bool first = true;; first = false) {
         struct cluster c = {0};
-        struct view v;
         int code = load_cluster(options.address, &c);
         if (code != EXIT_OK) return code;
         ask_all(&c, HOT_PATH);
-        view_init(&v, &c);
         if (!options.json && isatty(STDOUT_FILENO) && options.watch) printf("\033[H\033[2J");
         else if (!options.json && !first) printf("\n");
-        if (options.json) print_json(&v, &c);
-        else print_view(&v, &c);
-        view_deinit(&v);
+        hot_print(&c, options.json);
         free_cluster(&c);
         if (!options.watch) return EXIT_OK;
         if (fflush(stdout) != 0) return EXIT_FAILED; /* who read it is gone */

@@ -249,18 +249,24 @@ static uint64_t leader_of(const struct cluster *c, const json_t *lead)
     return 0;
 }
 
+int interval_text(const json_t *p, char out[INTERVAL_TEXT_MAX])
+{
+    const json_t *set = json_object_get(p, "replica_set"), *has = set != NULL ? set : p;
+    if (num(p, "table") == 0) return snprintf(out, INTERVAL_TEXT_MAX, "-");
+    if (json_object_get(p, "from") == NULL)
+        return snprintf(out, INTERVAL_TEXT_MAX, "%" PRIu64 "-%" PRIu64, num(has, "slot_first"), num(has, "slot_last"));
+    return snprintf(out, INTERVAL_TEXT_MAX, "%.24s–%.24s", text(p, "from"), text(p, "to")) - (int)strlen("–") + 1;
+}
+
 static void print_partition(const struct cluster *c, const json_t *p, const json_t *lead)
 {
     const json_t *t = find(json_object_get(c->seen, "tables"), "id", num(p, "table"));
-    char slots[64], keys[32] = "?";
+    char slots[INTERVAL_TEXT_MAX], keys[32] = "?";
     bool meta = num(p, "table") == 0;
-    const json_t *set = json_object_get(p, "replica_set"), *has = set != NULL ? set : p;
-    snprintf(slots, sizeof slots, "%" PRIu64 "-%" PRIu64, num(has, "slot_first"), num(has, "slot_last"));
-    if (json_object_get(p, "from") != NULL)
-        snprintf(slots, sizeof slots, "%.24s–%.24s", text(p, "from"), text(p, "to")); /* "a"–"m" */
+    interval_text(p, slots);
     if (lead != NULL) cli_thousands(num(lead, "keys"), keys);
     printf("  %9" PRIu64 "  %-8s %-13s %12s %6" PRIu64 " %10" PRIu64, num(p, "id"), meta ? "meta" : text(t, "name"),
-           meta ? "-" : slots, meta ? "-" : keys, num(lead, "term"), num(lead, "commit"));
+           slots, meta ? "-" : keys, num(lead, "term"), num(lead, "commit"));
     print_copies(p, lead, leader_of(c, lead));
     const json_t *split = json_object_get(p, "split"), *merge = json_object_get(p, "merge");
     if (merge != NULL && json_is_true(json_object_get(merge, "takes")))

@@ -30,6 +30,9 @@ int load_cluster(const char *address, struct cluster *c); /* the exit code; an e
 void ask_all(struct cluster *c, const char *path);        /* once */
 void free_cluster(struct cluster *c);
 bool has_parts(const json_t *table); /* round-robin or salted: each key lies in all partitions */
+/* A partition's slots, 0-99, or its borders, "a"–"m". Returns how many columns that takes. */
+#define INTERVAL_TEXT_MAX 64
+int interval_text(const json_t *partition, char out[INTERVAL_TEXT_MAX]);
 void print_nodes(const struct cluster *c);
 /* Asks whoever decides or knows: this node, and whoever is named instead: that may move while it is asked. NULL: an error was printed. */
 json_t *ask_leader(const char *first, const char *method, const char *path);
@@ -37,6 +40,8 @@ json_t *ask_leader(const char *first, const char *method, const char *path);
 /* A node is busy from so much load on (reads a second; a write counts as several): below, a hot key is no problem. */
 #define BUSY_LOAD       5000
 #define HOT_KEY_PERCENT 25 /* of a busy node's load: a key that takes more is worth a word */
+/* What cairn hot prints, once all nodes were asked for /hot.json. */
+void hot_print(const struct cluster *c, bool json);
 /* A key as /hot.json tells it, in quotes, cut to about so many characters, with its length then. out has room for 40 more. */
 const char *hot_key_text(const json_t *key, size_t max, char *out);
 /* How many copies could share the reads of a key that its leader alone answers now; 0: it is mostly written, or they do. */

@@ -138,7 +138,7 @@ static void put_key(struct json *j, struct shard *s, const struct busy_key *k, c
     json_put_u64(j, "key_bytes", k->key->key_n);
     json_put_text(j, "hash", hash);
     json_put_u64(j, "table", table_id(s, k->key->table));
-    json_put_u64(j, "slot", k->key->at.slot);
+    if (k->key->at.slot < SLOT_ORDERED) json_put_u64(j, "slot", k->key->at.slot);
     json_put_u64(j, "partition", id);
     put_rates(j, &k->rates);
     json_put_u64(j, "permille", permille_of(&k->rates, all));
@@ -177,6 +177,7 @@ static void put_partition(struct json *j, const struct shard *s, const struct re
     json_put_u64(j, "busy_permille", p->load.rates.busy_ns / NS_PER_MS);
     json_begin_object(j, "cut");
     json_put_text(j, "kind", kinds[cut->kind]);
+    if (cut->kind != LOAD_CUT_UNKNOWN) json_put_u64(j, "heaviest_permille", cut->heaviest_permille);
     if (cut->kind == LOAD_CUT_AT) {
         put_point(j, "slot", "at", &cut->at);
         json_put_u64(j, "lower_permille", cut->lower_permille);
