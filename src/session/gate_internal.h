@@ -63,7 +63,7 @@ struct gate {
         uint32_t table;
         uint64_t version, used; /* version: g->map_version when it was made; 0: never */
         struct gate_partition *partitions;
-        size_t count, leaderless;
+        size_t count, leaderless, with_places;
     } maps[GATE_MAPS];
     uint64_t map_uses;
 };

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/result.h"
@@ -306,6 +305,7 @@ static void build_part(struct spread *s, uint32_t place, size_t argc, struct req
     struct resp_conn *c = s->job.cmd->conn;
     struct buf error = {0};
     struct command_op op = resp_conn_op(c, &r->body, &error);
+    dealt_aim(c, dealt_slot(s->by, place), &op);
     enum status st = s->command->build(s->part, argc, &op);
     ASSERT(st == ST_OK); /* the whole command was built before */
     buf_deinit(&error);

@@ -1,9 +1,9 @@
 /* resp_dealt.h - the commands of Redis on tables whose keys have a part in each place: round-robin, salted counters and sets.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:     XADD goes to one place, the next in turn; its id names the place, so that XDEL, XACK and XCLAIM find it. What else is
+ * Purpose:     XADD goes to a place of the next partition in turn; its id names the place, so that XDEL, XACK and XCLAIM find it. What else is
  *              about a stream is asked of all its parts, and put together here: numbers are added up, entries merged by their ids.
- *              Additions to salted counters go to one place after another, members of salted sets to the place of their hash.
+ *              Additions to salted counters go the same way, members of salted sets to the place of their hash.
  * Reading:     an answer of a part says up to which id there will be no further one (XPART: its read's timestamp). A reader is given
  *              what is at or below the least of these, so who goes on behind the last id that it got misses nothing. That is the closed
  *              timestamp; it costs nothing while nobody reads. A connection's own entries are always among them.
@@ -19,6 +19,8 @@
 /* Is the command one op as any, and in which place? XADD without NOMKSTREAM, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out);
+/* Before an op for the place at that slot is built. */
+void dealt_aim(const struct resp_conn *c, uint16_t slot, struct command_op *op);
 /* The result of a command of this connection: if it is an id, reads go as far as that. */
 void resp_dealt_added(struct resp_conn *c, struct reader result);
 

@@ -9,19 +9,43 @@
 #include "model/result.h"
 #include "wire/resp/resp_dealt.h"
 
+/* The places [first, end) that share a partition with this one. */
+struct neighbours {
+    uint32_t first, end;
+    bool led; /* by somebody, as far as is known */
+};
+
+static struct neighbours neighbours_of(const struct resp_conn *c, uint32_t place)
+{
+    struct point at = point_of_slot(dealt_slot(c->by, place));
+    const struct gate_partition *p = gate_partition_of(c->door->gate, c->table, &at);
+    if (p == NULL) return (struct neighbours){0, c->by.argument, true};
+    return (struct neighbours){dealt_place(c->by, p->lo.slot), dealt_place(c->by, p->hi.slot), p->leader_node != 0};
+}
+
+/* Partitions take turns, and within each its places do. Any place is right for an addition, so a map that is out of date costs only
+ * evenness; and a retry is the gate's, which keeps the request's slot. */
 struct point dealt_next(struct resp_conn *c, struct bytes key)
 {
     struct resp_door *d = c->door;
-    uint32_t *turn = &d->dealt[hash64(key, c->table) % ARRAY_COUNT(d->dealt)];
-    struct point at = {0};
-    /* One whose partition nobody leads is passed over, if there are others. */
-    for (uint32_t tries = 0; tries < c->by.argument; tries++) {
-        *turn = (*turn + 1) % c->by.argument;
-        at = point_of_slot(dealt_slot(c->by, *turn));
-        const struct gate_partition *p = gate_partition_of(d->gate, c->table, &at);
-        if (p == NULL || p->leader_node != 0) break;
+    struct dealt_turn *turn = &d->dealt[hash64(key, c->table) % ARRAY_COUNT(d->dealt)];
+    struct neighbours n = {0, 1, false};
+    /* A partition that nobody leads is passed over, if there are others. */
+    for (uint32_t passed = 0; passed < c->by.argument && !n.led; passed += n.end - n.first) {
+        if (turn->next >= c->by.argument) turn->round++;
+        n = neighbours_of(c, turn->next % c->by.argument);
+        turn->next = n.end;
     }
-    return at;
+    return point_of_slot(dealt_slot(c->by, n.first + turn->round % (n.end - n.first)));
+}
+
+void dealt_aim(const struct resp_conn *c, uint16_t slot, struct command_op *op)
+{
+    struct gate_map map;
+    struct neighbours n = neighbours_of(c, dealt_place(c->by, slot));
+    gate_map(c->door->gate, c->table, &map);
+    op->slot = slot;
+    op->one_in = (n.end - n.first) * (uint32_t)MAX(map.with_places, 1);
 }
 
 enum phase { TRY, LOOK, ADD, DONE };
@@ -98,7 +122,7 @@ void resp_dealt_add(struct resp_conn *c, const struct command *command, const st
     struct command_op op = resp_conn_op(c, &a->body, &error);
     a->by = c->by;
     a->at = dealt_next(c, argv[1]);
-    op.slot = a->at.slot;
+    dealt_aim(c, a->at.slot, &op);
     enum status st = command->build(argv, argc, &op);
     ASSERT(st == ST_OK);
     buf_deinit(&error);

@@ -61,7 +61,10 @@ struct resp_door *resp_door_new(const struct resp_door_config *config)
     d->env = env_loop_env(d->loop);
     d->next_client_id = config->client_id_first;
     d->started_ns = env_now_ns(d->env);
-    for (size_t i = 0; i < ARRAY_COUNT(d->dealt); i++) d->dealt[i] = (uint32_t)env_random_u64(d->env);
+    for (size_t i = 0; i < ARRAY_COUNT(d->dealt); i++) {
+        uint64_t random = env_random_u64(d->env);
+        d->dealt[i] = (struct dealt_turn){(uint32_t)random, (uint32_t)(random >> 33)};
+    }
     d->multi = multi_new(config->gate);
     if (config->client_id_first == 1) { /* the node's first door */
         d->compare = multi_compare_new(config->gate, d->multi, config->compare_ns);

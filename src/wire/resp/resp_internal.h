@@ -77,8 +77,10 @@ struct resp_door {
     struct slot_table *slot_tables; /* free, all zero */
     struct buf spares[SPARES_MAX];  /* empty output buffers */
     size_t spare_count;
-    struct buf scratch;            /* a result, while it is translated */
-    uint32_t dealt[256];           /* round-robin tables: by a hash of the key, how many entries were dealt */
+    struct buf scratch; /* a result, while it is translated */
+    struct dealt_turn {
+        uint32_t next, round;      /* a place of the partition whose turn it is; how often all have had theirs */
+    } dealt[256];                  /* round-robin and salted tables: by a hash of the key */
     struct multi *multi;           /* requests to multi tables */
     struct multi_compare *compare; /* NULL: another door of the node does it */
     struct multi_forget *forget;   /* … that, too */
