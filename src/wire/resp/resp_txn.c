@@ -33,7 +33,7 @@ struct resp_txn {
     /* FLUSHALL, FLUSHDB: before the data commands, or behind them. */
     bool flushed, ops_before_flush, ops_after_flush;
     struct buf bytes;
-    struct point at; /* of the data commands so far */
+    struct buf key;  /* of the last data command; not its point, for the table may be repartitioned before the next */
     bool cross_slot; /* they lie in several places */
     bool spoiled;
     uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
@@ -54,6 +54,7 @@ void resp_txn_drop(struct resp_conn *c)
     if (c->txn == NULL) return;
     mem_free(c->txn->queue);
     buf_deinit(&c->txn->bytes);
+    buf_deinit(&c->txn->key);
     mem_free(c->txn);
     c->txn = NULL;
 }
@@ -97,16 +98,23 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     struct resp_txn *t = c->txn;
     size_t first, last, step;
     if (!resp_command_keys(command, argv, argc, &first, &last, &step)) return true;
-    struct point at;
-    place_of(c->by, argv[first], &at);
     for (size_t i = first + step; i <= last; i += step) {
         if (place_together(c->by, argv[first], argv[i])) continue;
         refuse(c, command_cross_slot(c->by));
         return false;
     }
-    if (t->ops != 0 && !point_equal(&at, &t->at)) t->cross_slot = true;
-    t->at = at;
+    if (t->ops != 0 && !place_together(c->by, argv[first], buf_view(&t->key))) t->cross_slot = true;
+    buf_clear(&t->key);
+    buf_put_bytes(&t->key, argv[first]);
     return true;
+}
+
+/* Where the transaction is executed. */
+static struct point point_of_txn(const struct resp_conn *c)
+{
+    struct point at = c->watch_at;
+    if (c->txn->ops != 0) place_of(c->by, buf_view(&c->txn->key), &at);
+    return at;
 }
 
 static struct bytes id_of(const struct resp_txn *t) { return bytes_of(t->bytes.p + t->queue[0].at, t->queue[0].n); }
@@ -317,6 +325,7 @@ static void txn_deinit(struct resp_txn *t)
 {
     mem_free(t->queue);
     buf_deinit(&t->bytes);
+    buf_deinit(&t->key);
 }
 
 static void exec_free(struct resp_job *j)
@@ -351,7 +360,7 @@ static struct exec *exec_new(struct resp_conn *c)
     struct resp_txn *t = c->txn;
     struct exec *e = mem_zalloc(sizeof *e);
     e->txn = *t;
-    e->at = t->ops != 0 ? t->at : c->watch_at;
+    e->at = point_of_txn(c);
     e->job.table = t->ops != 0 ? c->table : c->watch_table;
     exec_build(c, e);
     if (t->ops != 0) resp_conn_wrote(c, &e->at);
@@ -493,6 +502,12 @@ static uint32_t rows_of(const struct resp_conn *c, uint32_t table)
     return t != NULL ? t->rows : table;
 }
 
+/* Was the table repartitioned since the first WATCH began? Then its point and the versions seen mean nothing. */
+static bool watch_is_void(const struct resp_conn *c)
+{
+    return c->watch_count != 0 && c->watch_rows != rows_of(c, c->watch_table);
+}
+
 void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct resp_txn *t = c->txn;
@@ -502,15 +517,14 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return;
     }
     bool watched = c->watch_count != 0;
+    struct point at = point_of_txn(c);
     if (t->spoiled || c->watch_failed) {
         resp_put_errorf(out, "EXECABORT Transaction discarded because of previous errors.");
-    } else if (watched &&
-               c->watch_rows !=
-                   rows_of(c, c->watch_table)) { /* repartitioned meanwhile: versions seen before mean nothing */
+    } else if (watch_is_void(c)) {
         resp_put_nil_array(out, c->proto);
     } else if (watched && t->ops != 0 && c->watch_table != c->table) {
         resp_put_errorf(out, "ERR not executed: what is watched is in another table");
-    } else if (t->cross_slot || (watched && t->ops != 0 && !point_equal(&c->watch_at, &t->at))) {
+    } else if (t->cross_slot || (watched && !point_equal(&c->watch_at, &at))) {
         resp_put_errorf(out, "%s", command_cross_slot(c->by));
     } else if (t->once_ms != 0 && (t->ops == 0 || t->flushed)) {
         resp_put_errorf(out, "ERR not executed: a transaction with an id needs a command on keys, and can't flush");
@@ -519,7 +533,7 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
             out, "ERR not executed: in a transaction FLUSHALL and FLUSHDB go before its commands on keys or behind "
                  "them, and only behind them after WATCH");
     } else if (t->apart) {
-        if (t->ops != 0 && resp_conn_moved(c, &t->at, false, out)) {
+        if (t->ops != 0 && resp_conn_moved(c, &at, false, out)) {
             resp_txn_drop(c);
             resp_watch_drop(c);
         } else {
@@ -530,14 +544,14 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         struct resp_txn alone = *t;
         struct buf replies = {0};
         c->txn->queue = NULL;
-        c->txn->bytes = (struct buf){0};
+        c->txn->bytes = c->txn->key = (struct buf){0};
         resp_txn_drop(c);
         exec_replies(c, &alone, bytes_of(NULL, 0), &replies);
         buf_put_bytes(resp_conn_out(c), buf_view(&replies));
         buf_deinit(&replies);
         txn_deinit(&alone);
         return;
-    } else if (!resp_conn_moved(c, t->ops != 0 ? &t->at : &c->watch_at, false, out)) {
+    } else if (!resp_conn_moved(c, &at, false, out)) {
         struct resp_cmd *cmd = resp_conn_barrier(c, command_find(BYTES_LIT("exec")), true);
         if (cmd != NULL) {
             struct exec *e = exec_new(c);
@@ -591,9 +605,6 @@ static void watch_reply(struct resp_job *j, struct buf *out, int proto)
 {
     struct watch *w = (struct watch *)j;
     struct resp_conn *c = j->cmd->conn;
-    c->watch_at = w->at;
-    c->watch_table = c->table;
-    c->watch_rows = rows_of(c, c->table);
     c->watch_failed = w->failed_before;
     for (size_t i = 0; i < w->count; i++) {
         struct bytes key = watch_key(w, i);
@@ -630,7 +641,8 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
     struct point at;
     place_of(c->by, argv[1], &at);
-    bool cross = c->watch_count != 0 && (!point_equal(&at, &c->watch_at) || c->watch_table != c->table);
+    bool cross = c->watch_count != 0 &&
+                 (c->watch_table != c->table || (!watch_is_void(c) && !point_equal(&at, &c->watch_at)));
     for (size_t i = 2; i < argc; i++) cross = cross || !place_together(c->by, argv[1], argv[i]);
     if (cross) {
         c->watch_failed = true; /* an EXEC that relies on it must not run */
@@ -645,6 +657,11 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (resp_conn_moved(c, &at, true, resp_conn_out(c))) return;
     struct resp_cmd *cmd = resp_conn_barrier(c, command_find(BYTES_LIT("watch")), false);
     if (cmd == NULL) return;
+    if (c->watch_count == 0) { /* now, not with the reply: the table may be repartitioned while versions are read */
+        c->watch_at = at;
+        c->watch_table = c->table;
+        c->watch_rows = rows_of(c, c->table);
+    }
     struct watch *w = mem_zalloc(sizeof *w);
     w->count = argc - 1;
     w->at = at;
