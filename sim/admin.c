@@ -241,6 +241,36 @@ bool admin_repartition(struct sim_cluster *c)
     return once(c, "POST", body, "/api/repartition");
 }
 
+/* Each keeps the keys of an object together: they begin with "{o7}" (client.c). */
+static const char *const strategies[] = {
+    "\"partitioning\": \"hash\", \"partitions\": 3",
+    "\"hash-of\": \"until:}\", \"partitions\": 2",
+    "\"partitioning\": \"range\", \"together\": \"until:}\"",
+    "\"partitioning\": \"range\", \"together\": \"until:}\", \"split-at\": [\"{o13\", \"{o3\"]",
+    "\"partitioning\": \"directory\", \"tenant\": \"until:}\", \"together\": \"tenant\"",
+    "\"partitioning\": \"directory\", \"tenant\": \"until:}\", \"together\": \"tenant\", \"split-at\": [\"{o2\"]",
+    "\"partitioning\": \"single\"",
+};
+
+/* The next repartition begins as soon as the last has ended; some are given up. */
+static void reshape(void *ctx)
+{
+    struct sim_cluster *c = ctx;
+    struct rng *rng = world_rng(c->world);
+    const struct catalog *x = cluster_catalog(c);
+    const struct catalog_table *t = x != NULL ? catalog_table_named(x, BYTES_LIT(SIM_RESHAPED)) : NULL;
+    char body[sizeof c->admin.body];
+    world_at(c->world, world_now_ns(c->world) + rng_between(rng, 10 * NS_PER_MS, AGAIN_NS), reshape, c);
+    if (t == NULL || !c->disturbing) return;
+    if (catalog_successor(x, t) == NULL) {
+        snprintf(body, sizeof body, "{\"name\": \"" SIM_RESHAPED "\", %s}",
+                 strategies[rng_below(rng, ARRAY_COUNT(strategies))]);
+        once(c, "POST", body, "/api/repartition");
+    } else if (rng_chance(rng, 40)) {
+        once(c, "DELETE", "", "/api/repartition?name=" SIM_RESHAPED);
+    }
+}
+
 /* The default table's writes are answered once other disks have them. */
 bool admin_replication(struct sim_cluster *c, const char *mode)
 {
@@ -295,4 +325,5 @@ void admin_start(struct sim_cluster *c)
 {
     c->admin.machine = world_node_new(c->world, "admin");
     world_start(c->admin.machine, 1, admin_main, &c->admin);
+    if (c->options.profile == PROFILE_REPARTITIONS) reshape(c);
 }

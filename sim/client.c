@@ -60,7 +60,7 @@ struct sim_clients {
     unsigned base, ops_in_set;
     int64_t value;
     bool finishing, own_weights;
-    bool made;                                    /* the table of options.conflicts */
+    bool made;                                    /* the table of options.conflicts or options.reshaped */
     unsigned next_final, final_count, final_left; /* objects from 0 on */
     bool *final_done;
     char finding[256];
@@ -541,15 +541,16 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
     }
     const char *conflicts = c->all->options.conflicts, *quorums = c->all->options.quorums;
     struct buf b = {0};
-    if (conflicts == NULL) {
+    if (conflicts == NULL && !c->all->options.reshaped) {
         connected(c);
         return;
     }
     c->greetings = c->all->made ? 1 : 2;
-    if (!c->all->made)
+    if (!c->all->made && conflicts == NULL) buf_printf(&b, "TABLE CREATE " SIM_RESHAPED "\r\n");
+    else if (!c->all->made)
         buf_printf(&b, "TABLE CREATE agreed replication multi conflicts %s %s\r\n", conflicts,
                    quorums != NULL ? quorums : "replicas 3");
-    buf_printf(&b, "TABLE USE agreed\r\n");
+    buf_printf(&b, "TABLE USE %s\r\n", conflicts != NULL ? "agreed" : SIM_RESHAPED);
     env_stream_write(c->stream, buf_view(&b));
     buf_deinit(&b);
 }

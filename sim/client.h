@@ -14,6 +14,8 @@
 
 struct sim_clients;
 
+#define SIM_RESHAPED "reshaped" /* the table whose strategy of partitioning the operator changes (admin.c) */
+
 struct sim_clients_options {
     unsigned count;
     const char (*addresses)[32]; /* of the nodes; may grow */
@@ -32,6 +34,7 @@ struct sim_clients_options {
     int reads_at;     /* sim_level_name: every other GET is at that level; 0: strong, as all are */
     unsigned owners;  /* of tables (tables.h), beside these clients */
     bool weak_writes; /* some SETs are AT weak */
+    bool reshaped;    /* all works in the table SIM_RESHAPED, which they make */
     unsigned mode;    /* enum sim_mode (levels.h), if there are such clients beside these */
     const char
         *conflicts;      /* not NULL: all works in a table that they make, with replication multi and these conflicts */

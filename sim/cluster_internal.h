@@ -44,7 +44,7 @@ struct sim_admin {
     unsigned follows;
     bool asking;
     const char *method; /* of what is asked for once: a split, a drain … */
-    char path[80], body[80];
+    char path[80], body[160];
     bool busy;
     unsigned hops;
 };
@@ -71,6 +71,8 @@ struct sim_cluster {
     char finding[400];
     bool said;
     uint64_t checked_epoch; /* of the last catalog that server_check_catalog looked at */
+    uint32_t reshaped_rows; /* of the table SIM_RESHAPED, in the newest catalog seen; 0: there is none yet */
+    struct partitioner reshaped_by;
     uint64_t copies_compared;
     struct sim_cluster_counters counters;
     struct past *past; /* NULL: no history is kept */

@@ -606,8 +606,10 @@ static void print_totals(const struct totals *t)
     printf("partitions: replicas split %" PRIu64 ", merged %" PRIu64 ", requests handed over %" PRIu64
            ", takeovers %" PRIu64 "\n",
            t->cluster.splits, t->cluster.merges, t->cluster.handed_over, t->cluster.takeovers);
-    printf("repartitioned %" PRIu64 ", closed in vain %" PRIu64 ", closed for at most %" PRIu64 " ms\n",
-           t->cluster.repartitioned, t->cluster.reopened, (uint64_t)(t->cluster.closed_ns_max / NS_PER_MS));
+    printf("repartitioned %" PRIu64 ", to another strategy under the checked clients %" PRIu64
+           ", closed in vain %" PRIu64 ", closed for at most %" PRIu64 " ms\n",
+           t->cluster.repartitioned, t->cluster.strategies_changed, t->cluster.reopened,
+           (uint64_t)(t->cluster.closed_ns_max / NS_PER_MS));
     if (t->cluster.beyond_damage != 0)
         printf("beyond the budget: sectors damaged %" PRIu64 ", clusters that served all the same %" PRIu64
                ", that stopped and said so %" PRIu64 "; of these served again after a recovery %" PRIu64 "\n",
@@ -670,6 +672,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"multi table that got leaders, or had some", t->multis.altered, 1000, ALL_FAULTS},
         {"range read in parts", t->tables.range_parts, 300, ALL_FAULTS},
         {"tenant that was assigned", t->tables.assigned, 300, ALL_FAULTS},
+        {"change of strategy under the checked clients", c->strategies_changed, 1000, ALL_FAULTS},
         {"replica that was split", c->splits, 100, 1u << FAULT_SPLIT},
         {"request handed over after a split", c->handed_over, 100, 1u << FAULT_SPLIT},
         {"replica that was merged", c->merges, 100, 1u << FAULT_MERGE},
@@ -681,6 +684,11 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
                : c->beyond_served == 0 ? "served"
                                        : "was recovered",
                seeds);
+        missing++;
+    }
+    if (o->profile_given && o->profile == PROFILE_REPARTITIONS && !o->beyond && t->runs >= 10 &&
+        c->strategies_changed < t->runs) {
+        printf("VIOLATION: fewer changes of strategy than runs in %" PRIu64 " seeds\n", seeds);
         missing++;
     }
     if (t->runs < 100 || o->profile_given) return missing;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 
+#include "sim/client.h"
 #include "sim/cluster_internal.h"
 
 static bool shares_a_node(const struct catalog_partition *p)
@@ -32,6 +33,22 @@ static const char *what_is_wrong(const struct catalog *x)
     return whole && point_equal(&last, &ends) ? NULL : "a key has no partition, or two";
 }
 
+/* hash, range, directory or single. */
+static unsigned strategy_of(struct partitioner by)
+{
+    return is_directory(by) ? DIRECTORY_UNTIL : place_ordered(by) ? ORDERED : by.kind == SINGLE ? SINGLE : HASH_TAG;
+}
+
+/* A table's rows get a higher number with each repartition. */
+static void count_strategies(struct sim_cluster *c, const struct catalog *x)
+{
+    const struct catalog_table *t = catalog_table_named(x, BYTES_LIT(SIM_RESHAPED));
+    if (t == NULL || t->rows <= c->reshaped_rows) return;
+    c->counters.strategies_changed += strategy_of(t->is.by) != strategy_of(c->reshaped_by);
+    c->reshaped_rows = t->rows;
+    c->reshaped_by = t->is.by;
+}
+
 void server_check_catalog(void *server, const struct catalog *x)
 {
     const struct sim_server *s = server;
@@ -39,6 +56,7 @@ void server_check_catalog(void *server, const struct catalog *x)
     /* Without faults all nodes come by an epoch in the same way, and there may be hundreds of them: one look is enough. */
     if (c->finding[0] != 0 || (c->options.faults == 0 && x->epoch <= c->checked_epoch)) return;
     c->checked_epoch = x->epoch;
+    count_strategies(c, x);
     const char *wrong = what_is_wrong(x);
     if (wrong != NULL)
         snprintf(c->finding, sizeof c->finding, "by the catalog of %s at epoch %" PRIu64 " %s", s->host, x->epoch,

@@ -292,8 +292,12 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->partitions = 1 + (unsigned)rng_below(rng, 2);
         c->faults = only(c->faults, F(SPLIT) | F(KILL) | F(POWER) | F(POWER_ALL) | F(ISOLATE) | F(CUT_BOTH) | F(PAUSE) |
                                         F(DISK_SLOW) | F(RESET) | F(ADD_NODE) | F(FRAME_DROP) | F(FRAME_DELAY));
-        if (p == PROFILE_REPARTITIONS) c->faults |= F(REPARTITION);
         c->fault_every_ns = 300 * NS_PER_MS;
+        if (p != PROFILE_REPARTITIONS) break;
+        k->reshaped = true;
+        c->faults |= F(REPARTITION);
+        c->fault_every_ns = rng_between(rng, 500 * NS_PER_MS,
+                                        3 * NS_PER_S); /* a cutover needs all partitions at once */
         break;
     case PROFILE_MERGES:                      /* one needs a second or so in which all are there */
         if (rng_chance(rng, 2)) c->nodes = 3; /* copies stand side by side from the beginning */

@@ -33,7 +33,7 @@ enum sim_profile {
     PROFILE_FIGURE8,      /* leaders cut off after partial replication, again and again: figure 8 of the Raft paper */
     PROFILE_CATALOGS,     /* members change while a node can't write what it hears of that, and is killed */
     PROFILE_SNAPSHOTS,    /* who was away gets a snapshot and is killed */
-    PROFILE_REPARTITIONS, /* likewise, and the default table is partitioned anew all the time */
+    PROFILE_REPARTITIONS, /* the clients' table changes between hash, range, directory and single all the time */
     PROFILE_SPLITS,       /* partitions are split all the time, while nodes end, come back, join and are cut off */
     PROFILE_STREAMS,      /* producers, readers and a group of consumers beside the other clients (streams.h) */
     PROFILE_TABLES,       /* tables made, altered and dropped all the time, under the same names */

@@ -24,6 +24,7 @@ void node_options_default(struct node_options *o)
                                .replace_after_ns = 600 * NS_PER_S,
                                .move_spread_ns = 24 * NS_PER_S,
                                .repartition_pause_ns = 100 * NS_PER_MS,
+                               .repartition_linger_ns = 60 * NS_PER_S,
                                .merge_after_ns = 600 * NS_PER_S,
                                .compare_ns = 10 * NS_PER_S,
                                .clients_max = 10000,
@@ -206,7 +207,7 @@ void node_make_control(struct node *n, struct catalog *first)
                                       .clock_off = clock_judged,
                                       .propose = propose,
                                       .ctx = n};
-    n->repartitioner = repartition_new(n->shards[0].gate);
+    n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);
     n->control = control_new(&options, first);
     if (first->epoch == 0) return;
     publish(n, first);

@@ -30,13 +30,14 @@ struct node_options {
     uint64_t split_load;   /* one that is asked for more is, in reads a second; 0: none is for that */
     uint64_t
         merge_after_ns; /* neighbours that together had less than half of both for so long are merged; 0: by hand only */
-    struct catalog_site site;      /* told to the catalog at each start */
-    uint64_t repartition_pause_ns; /* the longest that the cutover of a repartition may make clients wait */
-    uint64_t move_spread_ns;       /* cluster/throttle.h */
-    uint64_t replace_after_ns;     /* copies on a node that is silent for so long are made elsewhere; 0: never */
-    uint64_t compare_ns;           /* between two comparisons of replicas of multi tables */
-    bool redirects;                /* MOVED on all Redis connections */
-    size_t clients_max;            /* of the whole node */
+    struct catalog_site site;       /* told to the catalog at each start */
+    uint64_t repartition_pause_ns;  /* the longest that the cutover of a repartition may make clients wait */
+    uint64_t repartition_linger_ns; /* how long its former partitions are kept; only the simulator changes it */
+    uint64_t move_spread_ns;        /* cluster/throttle.h */
+    uint64_t replace_after_ns;      /* copies on a node that is silent for so long are made elsewhere; 0: never */
+    uint64_t compare_ns;            /* between two comparisons of replicas of multi tables */
+    bool redirects;                 /* MOVED on all Redis connections */
+    size_t clients_max;             /* of the whole node */
     size_t value_bytes_max;
     uint64_t request_timeout_ns;
     uint64_t accept_loss; /* host_options.accept_loss */

@@ -36,11 +36,10 @@
 #include "model/result.h"
 #include "table/replica_sets.h"
 
-#define GIVE_BYTES    (64u << 10)     /* of records in one answer, about */
-#define LITTLE        64              /* records of a pass: the rest is given while clients wait */
-#define COPYING_MAX   2               /* givers at work at a time, beside clients */
-#define GIVING_MAX    64              /* … while clients wait */
-#define AFTER_NS      (60 * NS_PER_S) /* requests that may still be on their way to the givers have ended */
+#define GIVE_BYTES    (64u << 10) /* of records in one answer, about */
+#define LITTLE        64          /* records of a pass: the rest is given while clients wait */
+#define COPYING_MAX   2           /* givers at work at a time, beside clients */
+#define GIVING_MAX    64          /* … while clients wait */
 #define RETRY_NS      (100 * NS_PER_MS)
 #define REOPENED_NS   (500 * NS_PER_MS)
 #define LULL_NS       (50 * NS_PER_MS)
@@ -126,7 +125,7 @@ struct repartitioner {
     struct env *env;
     struct env_timer timer;
     struct list jobs;
-    uint64_t term, runs, pause_max_ns;
+    uint64_t term, runs, pause_max_ns, linger_ns;
     struct repartition_stats stats;
 };
 
@@ -716,7 +715,7 @@ static bool advance(struct table_keys *k)
     enum step next = conclude(k);
     if (next == STEP_CLOSE) begin_cutover(k);
     enter(k, next);
-    if (next == STEP_AFTER) wait(k, AFTER_NS);
+    if (next == STEP_AFTER) wait(k, k->driver->linger_ns);
     return next != STEP_AFTER;
 }
 
@@ -848,10 +847,11 @@ void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_
         if (c->tables[i].successor_of != 0 && job_of(d, c->tables[i].id) == NULL) begin(d, c, &c->tables[i]);
 }
 
-struct repartitioner *repartition_new(struct gate *g)
+struct repartitioner *repartition_new(struct gate *g, uint64_t linger_ns)
 {
     struct repartitioner *d = mem_zalloc(sizeof *d);
     d->gate = g;
+    d->linger_ns = linger_ns;
     d->env = env_loop_env(gate_loop(g));
     list_init(&d->jobs);
     env_timer_init(gate_loop(g), &d->timer, on_timer);

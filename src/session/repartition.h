@@ -16,7 +16,8 @@
 
 struct repartitioner;
 
-struct repartitioner *repartition_new(struct gate *g);
+/* linger_ns: how long the former partitions are kept, for requests that are still on their way to them. */
+struct repartitioner *repartition_new(struct gate *g, uint64_t linger_ns);
 /* The catalog as it is now, and the term in which meta leads here; 0: it does not. Call it whenever one of them changes, and now and
  * then. */
 void repartition_drive(struct repartitioner *d, const struct catalog *c, uint64_t term, uint64_t pause_max_ns);
