@@ -128,6 +128,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
                        struct sim_clients_options *k)
 {
     struct rng *rng = world_rng(w);
+    uint32_t allowed = c->faults;
     if (p == PROFILE_NONE) return;
     c->profile = p;
     /* The moves are what disturbs; ordinary faults come now and then. */
@@ -295,7 +296,8 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->fault_every_ns = 300 * NS_PER_MS;
         if (p != PROFILE_REPARTITIONS) break;
         k->reshaped = true;
-        c->faults |= F(REPARTITION);
+        c->faults |= F(REPARTITION) |
+                     only(allowed, F(MERGE) | F(FRAME_REPEAT) | F(CUT_ONE_WAY) | F(DISK_STALL) | F(CLOCK_JUMP));
         c->fault_every_ns = rng_between(rng, 500 * NS_PER_MS,
                                         3 * NS_PER_S); /* a cutover needs all partitions at once */
         break;
