@@ -124,6 +124,8 @@ static void count_lowest(struct take *t)
         uint32_t place = t->list.items[i].id.seq & KV_PLACE_MASK;
         if (place < t->by.argument) t->ready += t->has[place]++ == 0;
     }
+    /* Nobody. The read makes the consumer all the same, so one place gets it. */
+    if (t->ready == 0 && !t->unordered) t->ready = t->has[0] = 1;
 }
 
 /* All of a phase have answered: on to the next one. */

@@ -314,6 +314,8 @@ static void test_one_part_is_the_stream(void **state)
             ask_all(&b, s, "xlen s\r\nxgroup create s g 0\r\n", ":2\r\n+OK\r\n");
             assert_int_equal(ids_of(&b, s, "xreadgroup group g a streams s >\r\n").n, 2);
             ask_all(&b, s, "xgroup createconsumer s g a\r\nxgroup createconsumer s g b\r\n", ":0\r\n:1\r\n");
+            assert_int_equal(ids_of(&b, s, "xreadgroup group g c streams s 0\r\n").n, 0);
+            ask_all(&b, s, "xgroup createconsumer s g c\r\n", ":0\r\n");
             ask_all(&b, s, "del s\r\n", ":1\r\n");
         }
         bed_close(&b);
