@@ -203,6 +203,11 @@ static bool is_hidden(const struct crdt_walk *w, const struct crdt_entry *e)
     return (e->kind == CRDT_VALUE || e->kind == CRDT_FIELD) && !is_newest(w, e);
 }
 
+static bool is_loser(const struct crdt_walk *w, const struct crdt_entry *e, enum crdt_losers which)
+{
+    return (which == CRDT_LOSERS_ALL || (which == CRDT_LOSERS_BUT_VALUES && e->kind != CRDT_VALUE)) && is_hidden(w, e);
+}
+
 bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out)
 {
     while (walk_next(w, out))
@@ -210,10 +215,10 @@ bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out)
     return false;
 }
 
-bool crdt_next_loser(struct crdt_walk *w, bool hidden, struct crdt_entry *out)
+bool crdt_next_loser(struct crdt_walk *w, enum crdt_losers which, struct crdt_entry *out)
 {
     while (walk_next(w, out)) {
-        if (hidden && is_hidden(w, out)) return true;
+        if (is_loser(w, out, which)) return true;
         if (out->kind != CRDT_LOST) continue;
         *out = crdt_lost(out);
         return true;
@@ -226,7 +231,7 @@ bool crdt_has_losers(struct bytes in)
     struct crdt_walk walk;
     struct crdt_entry e;
     crdt_walk_init(&walk, in);
-    return crdt_next_loser(&walk, true, &e);
+    return crdt_next_loser(&walk, CRDT_LOSERS_ALL, &e);
 }
 
 /* ---- merging and writing ---- */
@@ -406,10 +411,10 @@ static int64_t merge_changes(struct making *m, struct bytes in)
             found = at + 1;
             differ += change->removes ? 1 : -1;
         }
-        bool hidden = is_hidden(&walk, &e);
-        if (hidden && m->w->drops_hidden) continue;
+        if (is_loser(&walk, &e, m->w->drops)) continue;
         if (supersedes(m->w, change, &e)) {
-            if (hidden && m->w->shown == NULL && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
+            bool unseen = m->w->shown != NULL ? e.kind != change->kind : is_hidden(&walk, &e);
+            if (unseen && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
         } else if (e.kind == CRDT_LOST) {
             keep_lost(m, &e);
         } else {

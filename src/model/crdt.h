@@ -63,6 +63,13 @@ int crdt_dot_compare(const struct crdt_dot *a, const struct crdt_dot *b); /* by 
 /* Both, as one. */
 enum status crdt_merge(struct bytes a, struct bytes b, struct buf *out, struct error *err);
 
+/* Which hidden entries have lost. Hidden are those behind a newer entry of their name, or of another kind. */
+enum crdt_losers {
+    CRDT_LOSERS_NONE,
+    CRDT_LOSERS_ALL,
+    CRDT_LOSERS_BUT_VALUES, /* values are siblings: they wait to be resolved */
+};
+
 /* What a write changes. It supersedes what it replaces: a value all entries, a member, field or flag those of its kind and name, a count
  * the actor's own. */
 struct crdt_change {
@@ -72,12 +79,13 @@ struct crdt_change {
 };
 struct crdt_write {
     struct crdt_dot dot; /* above all that the value has seen of its actor (crdt_now) */
-    const struct crdt
-        *shown; /* NULL: it replaces what is there; else only what this has seen: its writer was shown all that */
+    /* NULL: it replaces what is there. Else only what this has seen; of that its writer was shown the entries of the change's kind, and
+     * the others are recorded. */
+    const struct crdt *shown;
     const struct crdt_change
         *changes; /* one; or several members, or several fields: of two with the same name the latter counts */
     size_t count;
-    bool drops_hidden; /* it also removes what readers are not shown, without recording it */
+    enum crdt_losers drops; /* it also removes these, without recording them */
 };
 bool crdt_write_valid(const struct crdt_write *w);
 /* out_differ: changes that made a difference: something is there that was not, or the other way round. The time that it takes grows with
@@ -99,8 +107,8 @@ bool crdt_has(struct bytes in, uint8_t kind, struct bytes name);
 unsigned crdt_count(struct bytes in, uint8_t kind); /* entries of that kind */
 /* Were several values written at once, or things of several kinds? Then there is more than readers are shown. */
 bool crdt_conflicts(struct bytes in);
-/* Goes through the entries that readers are shown; or through the losers: first those that are hidden behind a newer entry and will be
- * recorded when they are replaced (if `hidden`), then the conflict record, as crdt_lost gives it. */
+/* Goes through the entries that readers are shown; or through the losers: first the hidden ones, which will be
+ * recorded when they are replaced, then the conflict record, as crdt_lost gives it. */
 struct crdt_walk {
     struct crdt value;
     struct crdt_entry next; /* of kind 0 at the end */
@@ -108,7 +116,7 @@ struct crdt_walk {
 };
 void crdt_walk_init(struct crdt_walk *w, struct bytes in);
 bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out);
-bool crdt_next_loser(struct crdt_walk *w, bool hidden, struct crdt_entry *out);
+bool crdt_next_loser(struct crdt_walk *w, enum crdt_losers which, struct crdt_entry *out);
 bool crdt_has_losers(struct bytes in); /* hidden or recorded */
 hlc_t crdt_latest(struct bytes in);    /* of the newest write that was seen; 0: none */
 /* It has nothing but what it has seen. Quick, however much there is. False also for what is no value. */

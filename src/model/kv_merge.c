@@ -76,8 +76,8 @@ static bool take_write(struct kv_run *run, struct writing *w)
     }
     if (w->is.count != 0 && !crdt_write_valid(&(struct crdt_write){.changes = changes, .count = w->is.count}))
         return false;
-    return reader_done(r) && w->is.how <= KV_MERGE_REGISTER && w->is.reply <= KV_REPLY_EXISTED && is_crdt(w->known) &&
-           is_crdt(w->is.context);
+    return reader_done(r) && w->is.how <= KV_MERGE_LOSERS_BUT_VALUES && w->is.reply <= KV_REPLY_EXISTED &&
+           is_crdt(w->known) && is_crdt(w->is.context);
 }
 
 /* Why the write can't be made, as far as this replica knows the key; NULL: it can. */
@@ -136,7 +136,9 @@ static bool make_write(struct kv_run *run, struct writing *w)
         result_int(w->reply, w->is.count != 0 && write_claim(run, &w->own, w->is.changes, &w->value));
         return true;
     }
-    struct crdt_write write = {.changes = w->is.changes, w->is.count, .drops_hidden = w->is.how == KV_MERGE_LOSERS};
+    struct crdt_write write = {.changes = w->is.changes, w->is.count};
+    if (w->is.how == KV_MERGE_LOSERS) write.drops = CRDT_LOSERS_ALL;
+    if (w->is.how == KV_MERGE_LOSERS_BUT_VALUES) write.drops = CRDT_LOSERS_BUT_VALUES;
     if (w->is.how == KV_MERGE_KNOWING && crdt_read(w->is.context, &shown)) write.shown = &shown;
     const char *refusal = refusal_of(w);
     if (refusal != NULL || write_value(run, &w->own, &write, &w->value, &differ, &err) != ST_OK) {

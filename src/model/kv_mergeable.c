@@ -66,7 +66,8 @@ static enum status check_key(struct bytes key, struct error *err)
 static void follow_policy(struct kv_merge_write *w, enum table_conflicts conflicts)
 {
     const struct crdt_change *change = &w->changes[0];
-    if (change->kind == CRDT_LOST && conflicts != CONFLICTS_SIBLINGS) w->how = KV_MERGE_LOSERS;
+    if (change->kind == CRDT_LOST)
+        w->how = conflicts == CONFLICTS_SIBLINGS ? KV_MERGE_LOSERS_BUT_VALUES : KV_MERGE_LOSERS;
     if (change->kind != CRDT_VALUE) return;
     if (conflicts == CONFLICTS_SIBLINGS) w->how = KV_MERGE_ALONE;
     if (conflicts == CONFLICTS_MERGE && !change->removes) w->how = KV_MERGE_REGISTER;

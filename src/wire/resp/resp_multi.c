@@ -3,6 +3,7 @@
 #include "wire/resp/resp_multi.h"
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/catalog.h"
 #include "model/kv_mergeable.h"
 #include "model/result.h"
@@ -61,10 +62,11 @@ static void show_siblings(const struct asked *a, struct bytes value, struct buf 
     buf_deinit(&context);
 }
 
-/* Siblings have not lost: they wait to be resolved. */
+/* Whatever is hidden is either a sibling, which SIBLINGS shows, or a loser. */
 static bool next_loser(const struct asked *a, struct crdt_walk *walk, struct crdt_entry *out)
 {
-    return crdt_next_loser(walk, a->conflicts != CONFLICTS_SIBLINGS, out);
+    if (a->conflicts != CONFLICTS_SIBLINGS) return crdt_next_loser(walk, CRDT_LOSERS_ALL, out);
+    return crdt_next_loser(walk, MUTATION("hidden_field_unlisted") ? CRDT_LOSERS_NONE : CRDT_LOSERS_BUT_VALUES, out);
 }
 
 /* Of each that lost: when it was written (ms since 1970), its value, its field or member, and its type. */

@@ -304,10 +304,23 @@ static void test_paxos_quorums(void **state)
     end(&b, s);
 }
 
+/* RESOLVE with the context that SIBLINGS gives now. */
+static void resolve(struct bed *b, struct fake_stream *s, const char *value)
+{
+    char line[300];
+    say(s, "siblings k\r\n");
+    settle_all(b);
+    fake_settle(&b->env);
+    buf_put_u8(&s->sent, 0);
+    char *context = strstr(strchr((char *)s->sent.p, '$'), "\r\n") + 2; /* *3, $length, context, … */
+    snprintf(line, sizeof line, "resolve k %.*s %s\r\n", (int)strcspn(context, "\r"), context, value);
+    buf_clear(&s->sent);
+    ask_all(b, s, line, "+OK\r\n");
+}
+
 static void test_policies(void **state)
 {
     struct bed b;
-    char line[300];
     struct fake_stream *s = begin(&b);
     ask_all(
         &b, s, "table alter m conflicts paxos\r\n",
@@ -316,16 +329,39 @@ static void test_policies(void **state)
     write_two(&b, s);
     ask_all(&b, s, "get k\r\n", "-CONFLICT 2 values were written at once: SIBLINGS shows them\r\n");
     ask_all(&b, s, "set k c\r\ndel k\r\n", "-" KV_MERGE_CONFLICT "\r\n-" KV_MERGE_CONFLICT "\r\n");
-    say(s, "siblings k\r\n");
-    settle_all(&b);
-    fake_settle(&b.env);
-    buf_put_u8(&s->sent, 0);
-    char *context = strstr(strchr((char *)s->sent.p, '$'), "\r\n") + 2; /* *3, $length, context, … */
-    snprintf(line, sizeof line, "resolve k %.*s both\r\nget k\r\n", (int)strcspn(context, "\r"), context);
-    buf_clear(&s->sent);
-    ask_all(&b, s, line, "+OK\r\n$4\r\nboth\r\n");
-    ask_all(&b, s, "conflicts k\r\n", "*0\r\n");
+    ask_all(&b, s, "conflicts k\r\nconflicts k clear\r\n", "*0\r\n+OK\r\n"); /* siblings have not lost */
+    assert_answer(&b, s, "get k\r\n", "-CONFLICT 2 values", "\r\n");
+    resolve(&b, s, "both");
+    ask_all(&b, s, "get k\r\nconflicts k\r\n", "$4\r\nboth\r\n*0\r\n");
     ask_all(&b, s, "resolve k what both\r\n", "-ERR that is no context: SIBLINGS answers it before the values\r\n");
+    end(&b, s);
+}
+
+/* Only strings are siblings. A hidden field has lost, under any policy. */
+static void test_fields_under_siblings(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "table alter m conflicts siblings\r\nconsistency all\r\n", "+OK\r\n+OK\r\n");
+    write_apart(&b, s, "at one hset k f a\r\n", "at one hset k f b\r\n");
+    assert_said(s, ":1\r\n:1\r\n");
+    assert_answer(&b, s, "hget k f\r\nconflicts k\r\n",
+                  "$1\r\nb\r\n*1\r\n*4\r\n:", "$1\r\na\r\n$1\r\nf\r\n$4\r\nhash\r\n");
+    ask_all(&b, s, "conflicts k clear\r\nconflicts k\r\nhget k f\r\n", "+OK\r\n*0\r\n$1\r\nb\r\n");
+    ask_all(&b, s, "scan 0 type conflict\r\n", "*2\r\n$1\r\n0\r\n*0\r\n");
+    end(&b, s);
+}
+
+/* SIBLINGS does not show a counter, so RESOLVE must not discard it. */
+static void test_resolve_records_other_types(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "table alter m conflicts siblings\r\nconsistency all\r\n", "+OK\r\n+OK\r\n");
+    write_apart(&b, s, "at one incrby k 42\r\n", "at one set k v\r\n");
+    assert_said(s, ":42\r\n+OK\r\n");
+    resolve(&b, s, "w");
+    assert_answer(&b, s, "conflicts k\r\n", "*1\r\n*4\r\n", "42\r\n$0\r\n\r\n$7\r\ncounter\r\n");
     end(&b, s);
 }
 
@@ -493,6 +529,8 @@ int main(void)
                                        cmocka_unit_test(test_layouts_refused),
                                        cmocka_unit_test(test_once_keeps_its_time),
                                        cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_fields_under_siblings),
+                                       cmocka_unit_test(test_resolve_records_other_types),
                                        cmocka_unit_test(test_policy_needs_multi),
                                        cmocka_unit_test(test_leaving_is_confirmed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
