@@ -63,7 +63,7 @@ static void read_merged(struct shard *s, struct http_exchange *x, const struct c
                         struct level asked)
 {
     struct multi *m = resp_door_multi(s->resp);
-    struct quorum quorum = level_quorum(&asked);
+    struct quorum quorum = level_needs(&asked, false, false);
     struct error err = {0};
     enum status st = key.n != 0 ? multi_check(m, t->id, key, &quorum, &err)
                                 : error_set(&err, ST_INVALID, "the empty key of a multi table is reserved");

@@ -3,6 +3,7 @@
  *
  * A flight is a request and what follows from it. It ends with its last request to a replica; its caller has been answered before, or is then.
  *   a read:  GET at all places (at one after another if one is enough), then MERGE where something was missing
+ *   a read that settles: GATHERING ──enough have answered, but no majority has the whole──► SPREADING: MERGE at the others
  *   a write: GATHERING: GET at all places ──enough have answered──► MAKING: MERGE_WRITE at one of them, or at the next if that refuses
  *            ──made──► SPREADING: MERGE at all others. Who asks for one replica alone begins with MAKING. */
 #include "session/multi.h"
@@ -39,7 +40,7 @@ enum flight_step { GATHERING, MAKING, SPREADING };
 
 struct flight {
     struct multi *m;
-    uint8_t kind, step; /* step: of a write */
+    uint8_t kind, step; /* step: of a write, or a read that settles */
     bool answered, refused;
     bool handed_over; /* the set has the key no more */
     struct multi_set set;
@@ -55,6 +56,7 @@ struct flight {
     uint64_t fence[QUORUM_MEMBERS_MAX]; /* known before the value was read */
     uint64_t had[QUORUM_MEMBERS_MAX];   /* hashes of what places answered */
     uint64_t hint, hint_number;
+    uint64_t began_ns;
     /* A write: */
     struct buf write, result;
     bool majority;            /* is needed besides the quorum */
@@ -62,7 +64,7 @@ struct flight {
     unsigned home;            /* where it was made */
     uint32_t late, rereading; /* places to which the value was too old; those it is being read again for */
     unsigned rereads;
-    hlc_t written_ts;
+    hlc_t after, written_ts;
     multi_done done;
     void *ctx;
 };
@@ -133,6 +135,7 @@ static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes 
     p->place = place;
     p->round = f->rereads;
     *r = multi_set_request(&f->set, place, opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE, opcode, on_done);
+    if (opcode == KV_MERGE_WRITE) r->consistency.after = f->after;
     buf_put_bytes(&r->body, body);
     f->running++;
     f->m->running++;
@@ -158,10 +161,25 @@ static void merge_at_all(struct flight *f, uint32_t places)
     }
 }
 
+static bool is_majority(const struct flight *f, uint32_t places)
+{
+    return quorum_met(&(struct quorum){QUORUM_MAJORITY, 0}, &f->members, f->here, places);
+}
+
 static bool is_enough(const struct flight *f, uint32_t places)
 {
-    return quorum_met(&f->quorum, &f->members, f->here, places) &&
-           (!f->majority || quorum_met(&(struct quorum){QUORUM_MAJORITY, 0}, &f->members, f->here, places));
+    return quorum_met(&f->quorum, &f->members, f->here, places) && (!f->majority || is_majority(f, places));
+}
+
+/* The places that are known to have the whole value. */
+static uint32_t holders(const struct flight *f)
+{
+    if (f->step == SPREADING) return f->has;
+    uint32_t places = 0;
+    uint64_t whole = hash64(buf_view(&f->value), 0);
+    for (unsigned i = 0; i < f->members.count; i++)
+        if (f->had[i] == whole) places |= 1u << i;
+    return places & f->has;
 }
 
 /* The places that may make the write. An actor's name ends with the slot of its replica (model/kv_tree.c). */
@@ -205,21 +223,40 @@ static void answer(struct flight *f, enum status st, const char *text, bool refu
     f->answered = true;
     f->refused = refused;
     if (f->done == NULL) return;
+    bool complete = f->kind == READS && f->quorum.kind == QUORUM_COMPLETE;
     const struct multi_answer a = {.status = st,
                                    .text = text,
                                    .refused = refused,
                                    .value = buf_view(&f->value),
                                    .copies = (unsigned)__builtin_popcount(f->has),
                                    .ts = crdt_latest(buf_view(&f->value)),
+                                   .settled = is_majority(f, holders(f)),
+                                   .complete_ns = complete ? f->began_ns : 0,
                                    .result = buf_view(&f->result),
                                    .written_ts = f->written_ts};
     f->done(f->ctx, &a);
 }
 
+/* A read has heard enough replicas, and its value is final. It is answered when a majority has that. */
+static void settle(struct flight *f)
+{
+    uint32_t have = holders(f);
+    if (is_majority(f, have) || MUTATION("read_not_settled")) answer(f, ST_OK, "", false);
+    if (f->answered || f->step == SPREADING || f->m->stopped) return;
+    f->step = SPREADING;
+    f->handed_over = false;
+    f->has = have;
+    f->m->stats.repairs++;
+    merge_at_all(f, all_of(f) & ~have);
+}
+
 static void count_place(struct flight *f, unsigned place)
 {
+    bool settles = f->kind == READS && quorum_settles(&f->quorum);
     f->has |= 1u << place;
-    if (f->kind != RECONCILES && is_enough(f, f->has)) answer(f, ST_OK, "", false);
+    if (f->kind == RECONCILES || f->answered) return;
+    if (settles && (f->step == SPREADING || is_enough(f, f->has))) settle(f);
+    else if (is_enough(f, f->has)) answer(f, ST_OK, "", false);
 }
 
 static void start_due(struct multi *m);
@@ -230,7 +267,7 @@ static void end(struct flight *f)
     struct multi *m = f->m;
     bool all = f->has == f->asked, hinted = f->kind == HINTED, sent = f->kind == WRITES && f->step != GATHERING;
     unsigned has = (unsigned)__builtin_popcount(f->has), told = (unsigned)__builtin_popcount(f->told | f->has);
-    char text[120];
+    char text[200];
     if (f->kind == RECONCILES && all && !m->stopped) answer(f, ST_OK, "", false);
     if (f->handed_over && m->stopped) answer(f, ST_UNAVAILABLE, "the node is stopping", false);
     if (f->handed_over)
@@ -242,7 +279,9 @@ static void end(struct flight *f)
         answer(f, ST_OUTCOME_UNKNOWN, text, false);
     }
     if (sent || is_enough(f, f->told)) answer(f, ST_UNAVAILABLE, "no replica that answered could make it", false);
-    snprintf(text, sizeof text, "%u of %u replicas answered, fewer than were asked for", told, f->members.count);
+    if (f->step == SPREADING)
+        answer(f, ST_UNAVAILABLE, "what was read could not be stored on a majority of the replicas", false);
+    snprintf(text, sizeof text, "%u of %u replicas answered, %s", told, f->members.count, quorum_shortfall(&f->quorum));
     answer(f, ST_UNAVAILABLE, text, false);
     if (sent && !all && !f->refused && !MUTATION("hint_dropped")) note_hint(m, f->set.table, buf_view(&f->key));
     if (all && hinted) hints_done(&m->hints, f->hint, f->hint_number);
@@ -345,22 +384,32 @@ static void reread(struct flight *f)
     ask(f, f->home, KV_GET, buf_view(&f->key));
 }
 
-static void on_merged(struct flight *f, unsigned place, const struct request *r)
+/* A fence has refused what a read sent: the read begins anew. False: it has, too often. */
+static bool read_again(struct flight *f)
+{
+    if (f->rereads == REREADS_MAX) return false;
+    f->rereads++;
+    f->late = f->has = 0;
+    gather(f);
+    return true;
+}
+
+static void on_merged(struct flight *f, unsigned place, unsigned round, const struct request *r)
 {
     struct reader result = reader_of(r->result);
-    struct result v;
-    if (multi_set_handed_over(r)) { /* the value came from a replica of this set: all new ones have it */
-        count_place(f, place);
-        return;
-    }
-    if (r->status != ST_OK || !result_next(&result, &v) || v.tag != 'i') return;
+    struct result v = {0};
+    /* If the set was handed over: the value came from one of its replicas, so all new ones have it. */
+    if (!multi_set_handed_over(r) && (r->status != ST_OK || !result_next(&result, &v) || v.tag != 'i')) return;
+    if (v.number < 0) fence_learn(f, place, (uint64_t)-v.number);
+    if (f->kind != WRITES && round != f->rereads) return; /* it is about another value */
     if (v.number >= 0) {
         count_place(f, place);
         return;
     }
-    fence_learn(f, place, (uint64_t)-v.number);
     f->late |= 1u << place;
-    if (f->kind == WRITES && !f->m->stopped) reread(f);
+    if (f->m->stopped) return;
+    if (f->kind == WRITES) reread(f);
+    else if (f->step == SPREADING && !f->answered) (void)read_again(f); /* without waiting for a silent replica */
 }
 
 /* The value of a write, once more: nothing of the older one is sent to whom this goes. */
@@ -400,6 +449,7 @@ static void on_value(struct flight *f, unsigned place, unsigned round, const str
         else if (round == f->rereads && f->step == SPREADING && f->rereading != 0) on_reread(f, place, r);
         return;
     }
+    if (round != f->rereads || f->step == SPREADING) return;
     bool ok = r->status == ST_OK && take_value(f, place, r->result);
     if (ok) count_place(f, place);
     if (f->answered || (ok && !is_one(&f->quorum))) return;
@@ -413,12 +463,7 @@ static void on_value(struct flight *f, unsigned place, unsigned round, const str
 /* The answers are here: who lacks something gets the whole. */
 static void repair(struct flight *f)
 {
-    if (f->late != 0 && f->rereads < REREADS_MAX) { /* a fence refused the repair */
-        f->rereads++;
-        f->late = f->has = 0;
-        gather(f);
-        return;
-    }
+    if ((f->late != 0 && read_again(f)) || f->step == SPREADING) return;
     uint64_t whole = hash64(buf_view(&f->value), 0);
     for (unsigned i = 0; i < f->members.count; i++) {
         if (!(f->has >> i & 1) || f->had[i] == whole) continue;
@@ -441,7 +486,7 @@ static void on_done(struct request *r)
         r->status = r->opcode == KV_MERGE_WRITE ? ST_OUTCOME_UNKNOWN : ST_UNAVAILABLE;
     if (r->opcode == KV_MERGE_WRITE) on_written(f, p->place, r);
     else if (r->opcode == KV_GET) on_value(f, p->place, p->round, r);
-    else on_merged(f, p->place, r);
+    else on_merged(f, p->place, p->round, r);
     buf_deinit(&r->body);
     mem_free(p);
     if (f->running == 0 && !f->m->stopped) follow_handover(f);
@@ -505,7 +550,7 @@ static struct flight *flight_new(struct multi *m, uint8_t kind, uint32_t table, 
                                  const struct quorum *q, multi_done done, void *ctx)
 {
     struct flight *f = mem_zalloc(sizeof *f);
-    *f = (struct flight){.m = m, .kind = kind, .quorum = *q, .done = done, .ctx = ctx};
+    *f = (struct flight){.m = m, .kind = kind, .quorum = *q, .began_ns = env_now_ns(m->env), .done = done, .ctx = ctx};
     buf_put_bytes(&f->key, key);
     aim(f, table_of(m, table));
     return f;
@@ -528,26 +573,27 @@ void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct 
     start(flight_new(m, READS, table, key, q, done, ctx));
 }
 
-static void start_write(struct flight *f, const struct kv_merge_write *w)
+static void start_write(struct flight *f, const struct kv_merge_write *w, hlc_t after)
 {
+    f->after = after;
     kv_build_merge_changes(&f->write, w);
     f->m->stats.writes++;
     start(f);
 }
 
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
-                 const struct quorum *q, multi_done done, void *ctx)
+                 const struct quorum *q, hlc_t after, multi_done done, void *ctx)
 {
-    start_write(flight_new(m, WRITES, table, key, q, done, ctx), w);
+    start_write(flight_new(m, WRITES, table, key, q, done, ctx), w, after);
 }
 
 void multi_write_at(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
-                    const struct quorum *q, uint64_t actor, multi_done done, void *ctx)
+                    const struct quorum *q, hlc_t after, uint64_t actor, multi_done done, void *ctx)
 {
     struct flight *f = flight_new(m, WRITES, table, key, q, done, ctx);
     f->majority = true;
     f->actor = actor;
-    start_write(f, w);
+    start_write(f, w, after);
 }
 
 void multi_reconcile(struct multi *m, const struct multi_set *set, uint32_t replicas, struct bytes key, multi_done done,
@@ -635,7 +681,7 @@ struct receipt multi_receipt(const struct multi *m, const struct level *asked, c
                             .copies = (uint8_t)a->copies,
                             .node_id = gate_self(m->gate),
                             .ts = a->ts,
-                            .stale_ns = UINT64_MAX};
+                            .stale_ns = a->complete_ns != 0 ? env_now_ns(m->env) - a->complete_ns : UINT64_MAX};
 }
 
 size_t multi_busy(const struct multi *m) { return m->running; }

@@ -4,6 +4,8 @@
  * Purpose:   a write begins with what as many replicas have as were asked for, so it replaces what was acknowledged so before. It is made by
  *            one replica, the nearest that answers, and its whole value sent to the others; the caller is answered as soon as as many
  *            have it. A read merges what as many have (docs/decisions/0042-multi-tables.md). Who asks for one alone is spared the reading.
+ * Settling:  a read whose quorum settles (table/quorum.h) is answered only when a majority has the merged value, so that no later
+ *            read of a majority finds less.
  * Repair:    whoever lacks something when a read is over is sent the whole. A key that a replica did not acknowledge is noted
  *            (multi_hints.h) and read again until all have it. Hints are gone with the node; therefore replicas are compared, too:
  *            multi_compare.h.
@@ -26,11 +28,13 @@ struct multi;
 
 struct multi_answer {
     enum status status;
-    const char *text;   /* of the status, or the error that the replica's op answered */
-    bool refused;       /* … it was that: nothing was done */
-    struct bytes value; /* the key's (crdt.h), as merged so far; borrowed */
-    unsigned copies;    /* replicas that have it, or were asked */
-    hlc_t ts;           /* of the newest write that is in it */
+    const char *text;     /* of the status, or the error that the replica's op answered */
+    bool refused;         /* … it was that: nothing was done */
+    struct bytes value;   /* the key's (crdt.h), as merged so far; borrowed */
+    unsigned copies;      /* replicas that have it, or were asked */
+    hlc_t ts;             /* of the newest write that is in it */
+    bool settled;         /* a majority has the value */
+    uint64_t complete_ns; /* it has every write that was acknowledged before this env_now_ns; 0: that is not known */
     /* A write, where it was made: */
     struct bytes result; /* model/result.h; borrowed */
     hlc_t written_ts;
@@ -42,16 +46,17 @@ void multi_stop(struct multi *m);         /* no more repairs are begun */
 void multi_free(struct multi *m);         /* once multi_busy is 0; NULL is fine */
 size_t multi_busy(const struct multi *m); /* requests with the gate */
 
-/* ST_INVALID: the table has not so many replicas; ST_UNAVAILABLE: this node does not know the table's partitions yet, or stops. */
+/* ST_INVALID: the table has not so many replicas; ST_UNAVAILABLE: this node does not know the table's partitions yet, or stops,
+ * or as quorum_check. */
 enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, struct error *err);
 
-/* What is given is copied. */
+/* What is given is copied. A write is stamped above `after`. */
 void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct quorum *q, multi_done done, void *ctx);
 void multi_write(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
-                 const struct quorum *q, multi_done done, void *ctx);
+                 const struct quorum *q, hlc_t after, multi_done done, void *ctx);
 /* As multi_write, to a majority as well as to `q`, and made only where the replica with this actor's name is; 0: anywhere. */
 void multi_write_at(struct multi *m, uint32_t table, struct bytes key, const struct kv_merge_write *w,
-                    const struct quorum *q, uint64_t actor, multi_done done, void *ctx);
+                    const struct quorum *q, hlc_t after, uint64_t actor, multi_done done, void *ctx);
 
 struct receipt multi_receipt(const struct multi *m, const struct level *asked,
                              const struct multi_answer *a); /* of ST_OK */

@@ -26,6 +26,7 @@ struct attempt {
     uint32_t table;
     const struct kv_mergeable *op;
     struct quorum quorum;
+    hlc_t after;
     uint64_t number;
     unsigned claims;
     bool claimed;              /* its claim was seen */
@@ -55,7 +56,10 @@ static void finish(struct attempt *a, const struct multi_answer *answer)
 /* With a->result, and the receipt of `got`. */
 static void succeed(struct attempt *a, const struct multi_answer *got)
 {
-    finish(a, &(struct multi_answer){.text = "", .copies = got->copies, .ts = got->ts, .result = buf_view(&a->result)});
+    finish(
+        a,
+        &(struct multi_answer){
+            .text = "", .copies = got->copies, .ts = got->ts, .settled = got->settled, .result = buf_view(&a->result)});
 }
 
 static void on_given_up(void *ctx, const struct multi_answer *unused)
@@ -81,7 +85,7 @@ static void write_claim(struct attempt *a, struct kv_claim claim, uint64_t holde
     claim.ttl_ms = MAX(claim.ttl_ms, a->op->ttl_ms);
     const struct crdt_change change = kv_claim_change(&claim, &room);
     const struct kv_merge_write w = {.how = KV_MERGE_CLAIM, .changes = &change, .count = 1};
-    multi_write_at(a->multi, a->table, a->op->id, &w, &majority, holder, done, a);
+    multi_write_at(a->multi, a->table, a->op->id, &w, &majority, 0, holder, done, a);
     buf_deinit(&room);
 }
 
@@ -143,7 +147,7 @@ static void execute(struct attempt *a, const struct kv_claim *claim)
     w.id = a->op->id;
     w.attempt = a->executing = claim->attempt;
     a->executing_ttl_ms = claim->ttl_ms;
-    multi_write_at(a->multi, a->table, held ? a->op->key : claim->key, &w, held ? &a->quorum : &majority,
+    multi_write_at(a->multi, a->table, held ? a->op->key : claim->key, &w, held ? &a->quorum : &majority, a->after,
                    claim->dot.actor, on_executed, a);
 }
 
@@ -161,7 +165,7 @@ static void tell(struct attempt *a, const struct kv_claim *claim, const struct m
     else kv_outcome_tell(&o, &a->result);
     if (!has_write(a) || o.is != OUTCOME_EXECUTED) succeed(a, got);
     else if (may_go_on(a))
-        multi_write_at(a->multi, a->table, a->op->key, &(struct kv_merge_write){0}, &a->quorum, 0, on_spread, a);
+        multi_write_at(a->multi, a->table, a->op->key, &(struct kv_merge_write){0}, &a->quorum, 0, 0, on_spread, a);
 }
 
 /* ---- the id ---- */
@@ -241,11 +245,11 @@ static void on_asked(void *ctx, const struct multi_answer *got)
 }
 
 void multi_once(struct gate *g, struct multi *m, uint32_t table, const struct kv_mergeable *op, const struct quorum *q,
-                multi_done done, void *ctx)
+                hlc_t after, multi_done done, void *ctx)
 {
     struct attempt *a = mem_alloc(sizeof *a);
     ASSERT(op->id.n != 0);
-    *a = (struct attempt){.multi = m, .table = table, .op = op, .quorum = *q, .done = done, .ctx = ctx};
+    *a = (struct attempt){.multi = m, .table = table, .op = op, .quorum = *q, .after = after, .done = done, .ctx = ctx};
     a->number = env_random_u64(env_loop_env(gate_loop(g))) | 1;
     if (op->ttl_ms == 0) multi_read(m, table, op->id, q, on_asked, a);
     else claim_at(a, 0);

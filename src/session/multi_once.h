@@ -13,8 +13,9 @@
 #include "model/kv_mergeable.h"
 #include "session/multi.h"
 
-/* `op` has an id, and is borrowed until done. The write reaches `q` and a majority. multi_check must have passed. */
+/* `op` has an id, and is borrowed until done. The write reaches `q` and a majority, and is stamped above `after`.
+ * multi_check must have passed. */
 void multi_once(struct gate *g, struct multi *m, uint32_t table, const struct kv_mergeable *op, const struct quorum *q,
-                multi_done done, void *ctx);
+                hlc_t after, multi_done done, void *ctx);
 
 #endif

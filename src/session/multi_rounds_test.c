@@ -137,7 +137,7 @@ static void write_two(struct bed *b, bool deletes, uint16_t lost)
     struct multi *m = multi_new(&b->gate);
     for (const char *key = "ab"; *key != 0; key++)
         multi_write(m, b->table, bytes_of(key, 1), &(struct kv_merge_write){.changes = &change, .count = 1},
-                    &(struct quorum){QUORUM_MAJORITY, 0}, NULL, NULL);
+                    &(struct quorum){QUORUM_MAJORITY, 0}, 0, NULL, NULL);
     answer_but(b, lost);
     multi_free(m);
 }

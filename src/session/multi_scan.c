@@ -136,8 +136,8 @@ static bool take_page(struct scanning *s, struct source *from)
     if (page_open(&from->page, buf_view(&from->result))) s->told |= 1u << replica;
     if (quorum_met(&s->asked.quorum, &s->members, gate_region(s->gate, 0), s->told)) merge_pages(s);
     else if (s->listing == 0)
-        error_set(&s->found.err, ST_UNAVAILABLE, "%d of %u replicas answered, fewer than were asked for",
-                  __builtin_popcount(s->told), s->set.replicas);
+        error_set(&s->found.err, ST_UNAVAILABLE, "%d of %u replicas answered, %s", __builtin_popcount(s->told),
+                  s->set.replicas, quorum_shortfall(&s->asked.quorum));
     else return false;
     return true;
 }

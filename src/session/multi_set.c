@@ -53,7 +53,7 @@ bool multi_set_is_here(struct gate *g, const struct multi_set *s, unsigned repli
 void multi_set_members(struct gate *g, const struct multi_set *s, struct quorum_members *out)
 {
     unsigned joining = 0;
-    *out = (struct quorum_members){.count = s->replicas};
+    *out = (struct quorum_members){.count = s->replicas, .stranded = multi_set_has_stranded(g, s)};
     for (unsigned i = 0; i < out->count; i++) {
         const struct gate_partition *p = multi_set_partition(g, s, i);
         out->member[i].region = p != NULL && p->replica_count != 0 ? gate_region(g, p->replica_nodes[0]) : 0;

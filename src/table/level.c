@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/mutation.h"
 #include "base/units.h"
 
 #define QUORUMS "one, two, quorum, local-quorum, each-quorum, all, any:N"
@@ -79,6 +80,18 @@ struct quorum level_quorum(const struct level *l)
     return (struct quorum){(uint8_t)(l->entries >> 8), (uint8_t)l->entries};
 }
 
+struct quorum level_needs(const struct level *l, bool write, bool unsettled)
+{
+    bool complete;
+    switch (l->kind) {
+    case LEVEL_BOUNDED: complete = !write; break; /* any client may have written at level one */
+    case LEVEL_SESSION: complete = unsettled; break;
+    case LEVEL_MONOTONIC: complete = unsettled && !write; break;
+    default: return level_quorum(l);
+    }
+    return (struct quorum){complete && !MUTATION("majority_meets_all_writes") ? QUORUM_COMPLETE : QUORUM_SETTLED, 0};
+}
+
 bool level_valid(const struct level *l)
 {
     const struct quorum q = level_quorum(l);
@@ -119,7 +132,8 @@ static const struct {
     [REPLICATION_RAFT] = {GIVES_ORDERED, "its writes have a leader that orders them"},
     [REPLICATION_PRIMARY] = {GIVES_ORDERED, "its writes have a leader that orders them"},
     [REPLICATION_PAXOS] = {GIVES_ORDERED, "a majority of its copies agrees on each write"},
-    [REPLICATION_MULTI] = {GIVES(EVENTUAL) | GIVES(WEAK) | GIVES(QUORUM),
+    [REPLICATION_MULTI] = {GIVES(BOUNDED) | GIVES(SESSION) | GIVES(MONOTONIC) | GIVES(EVENTUAL) | GIVES(WEAK) |
+                               GIVES(QUORUM),
                            "its copies take writes apart from each other"},
 };
 

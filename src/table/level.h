@@ -40,7 +40,10 @@ enum status level_parse(struct bytes text, struct level *out, struct error *err)
 void level_show(const struct level *l, char out[LEVEL_TEXT_MAX]);
 struct level level_of_quorum(struct quorum q);
 struct quorum level_quorum(const struct level *l); /* of another level: one */
-bool level_valid(const struct level *l);           /* of bytes that came from elsewhere */
+/* The replicas of a merging table that a read or write at this level needs (docs/decisions/0056-session-levels-on-multi.md).
+ * unsettled: what the level has to find may be on fewer than a majority. */
+struct quorum level_needs(const struct level *l, bool write, bool unsettled);
+bool level_valid(const struct level *l); /* of bytes that came from elsewhere */
 
 /* How a table's copies are kept, and so what it can promise: the one place that says it. */
 enum replication {

@@ -78,14 +78,16 @@ static void test_what_replication_gives(void **state)
                        quorum = level_of_quorum((struct quorum){QUORUM_MAJORITY, 0});
     for (unsigned by = 0; by < REPLICATION_COUNT; by++) {
         assert_int_equal(level_given((enum replication)by, &strong, &err) == ST_OK, by != REPLICATION_MULTI);
-        assert_int_equal(level_given((enum replication)by, &session, &err) == ST_OK, by != REPLICATION_MULTI);
+        assert_int_equal(level_given((enum replication)by, &session, &err), ST_OK);
+        assert_int_equal(level_given((enum replication)by, &bounded, &err), ST_OK);
         assert_int_equal(level_given((enum replication)by, &eventual, &err), ST_OK);
         assert_int_equal(level_given((enum replication)by, &quorum, &err) == ST_OK, by == REPLICATION_MULTI);
     }
-    assert_int_equal(level_given(REPLICATION_MULTI, &bounded, &err), ST_UNSUPPORTED);
-    assert_string_equal(err.text,
-                        "this table can't promise bounded:1s, for its copies take writes apart from each "
-                        "other: it gives eventual, weak, one, two, quorum, local-quorum, each-quorum, all, any:N");
+    assert_int_equal(level_given(REPLICATION_MULTI, &strong, &err), ST_UNSUPPORTED);
+    assert_string_equal(
+        err.text,
+        "this table can't promise strong, for its copies take writes apart from each "
+        "other: it gives bounded, session, monotonic, eventual, weak, one, two, quorum, local-quorum, each-quorum, all, any:N");
 }
 
 static void test_receipt(void **state)

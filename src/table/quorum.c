@@ -70,10 +70,12 @@ static bool set_met(const struct quorum *q, struct set s, uint32_t here, uint32_
     }
     switch ((enum quorum_kind)q->kind) {
     case QUORUM_COUNT: return there >= q->count;
+    case QUORUM_SETTLED:
     case QUORUM_MAJORITY: return has_majority(s, who, 0, false);
     case QUORUM_LOCAL: return has_majority(s, who, here, true);
     case QUORUM_EACH: return all != 0;
     case QUORUM_ALL: return there == all && all != 0;
+    case QUORUM_COMPLETE: return there == all && all != 0 && !s.m->stranded;
     }
     return false;
 }
@@ -87,8 +89,19 @@ enum status quorum_check(const struct quorum *q, const struct quorum_members *m,
 {
     ASSERT(m->count <= QUORUM_MEMBERS_MAX);
     if (quorum_met(q, m, here, (1u << m->count) - 1)) return ST_OK;
+    if (q->kind == QUORUM_COMPLETE)
+        return error_set(
+            err, ST_UNAVAILABLE,
+            "a stranded replica may have writes that this level has to find: ask for quorum, or wait for its node");
     if (q->kind == QUORUM_COUNT)
         return error_set(err, ST_INVALID, "%u replicas were asked for; there are not so many", q->count);
     return error_set(err, ST_INVALID,
                      "a local quorum was asked for in a region that has no replica: ask for another one");
+}
+
+const char *quorum_shortfall(const struct quorum *q)
+{
+    if (q->kind == QUORUM_SETTLED) return "and this level needs a majority";
+    if (q->kind == QUORUM_COMPLETE) return "and this level needs all: what it has to find may be on one alone";
+    return "fewer than were asked for";
 }

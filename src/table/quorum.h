@@ -22,6 +22,10 @@ enum quorum_kind {
     QUORUM_LOCAL,    /* "local-quorum": a majority of those in the region of who was asked */
     QUORUM_EACH,     /* "each-quorum": a majority in each region */
     QUORUM_ALL,      /* "all" */
+    /* These have no names: levels that promise something need them (level_needs). A read *settles* what it has found: it is answered
+     * only once a majority has that. */
+    QUORUM_SETTLED,  /* a majority */
+    QUORUM_COMPLETE, /* every replica that may have acknowledged a write: all, and none is stranded */
 };
 struct quorum {
     uint8_t kind;
@@ -35,14 +39,18 @@ struct quorum_member {
 struct quorum_members {
     unsigned count;
     struct quorum_member member[QUORUM_MEMBERS_MAX];
+    bool stranded; /* a former member may have writes that these lack */
 };
 
 enum status quorum_parse(struct bytes text, struct quorum *out, struct error *err);
 #define QUORUM_TEXT_MAX 16u
 void quorum_show(const struct quorum *q, char out[QUORUM_TEXT_MAX]);
+static inline bool quorum_settles(const struct quorum *q) { return q->kind >= QUORUM_SETTLED; }
 /* Whether these (a bit each) are enough for somebody in region `here`. */
 bool quorum_met(const struct quorum *q, const struct quorum_members *m, uint32_t here, uint32_t who);
-/* ST_INVALID if not even all of them are enough. */
+/* ST_INVALID if not even all of them are enough; ST_UNAVAILABLE if that is because of a stranded one. */
 enum status quorum_check(const struct quorum *q, const struct quorum_members *m, uint32_t here, struct error *err);
+/* Why those who have answered are not enough: the end of a sentence that counts them. */
+const char *quorum_shortfall(const struct quorum *q);
 
 #endif

@@ -22,6 +22,17 @@ static const struct quorum_members five = {5, {{1}, {1}, {1}, {2}, {2}}};
 /* Member 2 replaces one that was lost. */
 static const struct quorum_members changing = {3, {{1}, {1}, {1, .joins = true}}};
 
+static void test_stranded(void **state)
+{
+    const struct quorum complete = {QUORUM_COMPLETE, 0}, settled = {QUORUM_SETTLED, 0};
+    struct quorum_members m = five;
+    assert_true(quorum_met(&complete, &m, 1, 31));
+    assert_false(quorum_met(&complete, &m, 1, 30));
+    m.stranded = true;
+    assert_int_equal(quorum_check(&complete, &m, 1, NULL), ST_UNAVAILABLE);
+    assert_int_equal(quorum_check(&settled, &m, 1, NULL), ST_OK);
+}
+
 static void test_levels(void **state)
 {
     static const struct {
@@ -71,7 +82,7 @@ static void test_impossible(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_two_replaced),
-                                       cmocka_unit_test(test_impossible)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_stranded),
+                                       cmocka_unit_test(test_two_replaced), cmocka_unit_test(test_impossible)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,6 +43,21 @@ void resp_level_got(struct resp_conn *c, const struct request *r)
     *to = MAX(*to, r->consistency.got.ts);
 }
 
+struct quorum resp_level_needs(const struct resp_conn *c, const struct level *l, bool write)
+{
+    const struct resp_session *s = &c->session;
+    return level_needs(l, write, s->read_unsettled || (s->wrote_unsettled && l->kind == LEVEL_SESSION));
+}
+
+void resp_level_merged(struct resp_conn *c, bool write, hlc_t ts, bool settled)
+{
+    struct resp_session *s = &c->session;
+    hlc_t *to = write ? &s->wrote_to : &s->read_to;
+    if (!settled) *(write ? &s->wrote_unsettled : &s->read_unsettled) = true;
+    /* A replica goes on stamping when its clock is wrong. The session must not carry that time to others. */
+    if (!gate_clock(c->door->gate)->fenced && hlc_ms(ts) <= env_wall_ms(c->door->env) + AHEAD_MS) *to = MAX(*to, ts);
+}
+
 bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t)
 {
     struct resp_session *s = &c->session;
@@ -53,6 +68,7 @@ bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t)
     bool given_up = was != 0 && was != tag;
     if (!s->used || (!given_up && !gate_saw_lost(c->door->gate, c->table, MAX(s->read_to, s->wrote_to)))) return true;
     s->read_to = s->wrote_to = 0;
+    s->read_unsettled = s->wrote_unsettled = false;
     s->last = resp_receipt_begin(c);
     resp_put_errorf(resp_conn_out(c),
                     "SESSION_LOST not executed: %s, and what this session has seen may be lost. It begins anew",
@@ -225,10 +241,13 @@ void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)
 
 /* ---- tokens ---- */
 
+#define TOKEN_UNSETTLED (UINT64_C(1) << 63)
+
 static void put_token(const struct resp_conn *c, struct buf *out)
 {
     char text[SESSION_TEXT + 1];
     hlc_t seen = MAX(c->session.read_to, c->session.wrote_to);
+    if (c->session.read_unsettled || c->session.wrote_unsettled) seen |= TOKEN_UNSETTLED;
     snprintf(text, sizeof text, "%016llx%08x", (unsigned long long)seen, gate_session_tag(c->door->gate));
     resp_put_bulk_str(out, text);
 }
@@ -247,12 +266,14 @@ static bool parse_hex(struct bytes text, uint64_t *out)
 
 void cmd_session(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    uint64_t seen = 0, tag = 0, known = gate_session_tag(c->door->gate);
+    uint64_t first = 0, tag = 0, known = gate_session_tag(c->door->gate);
     struct buf *out = resp_conn_out(c);
+    bool token = argc == 2 && argv[1].n == SESSION_TEXT && parse_hex(bytes_of(argv[1].p, 16), &first) &&
+                 parse_hex(bytes_of(argv[1].p + 16, 8), &tag);
+    hlc_t seen = first & ~TOKEN_UNSETTLED;
     if (argc > 2) {
         resp_put_errorf(out, "ERR wrong number of arguments for 'session' command");
-    } else if (argc == 2 && (argv[1].n != SESSION_TEXT || !parse_hex(bytes_of(argv[1].p, 16), &seen) ||
-                             !parse_hex(bytes_of(argv[1].p + 16, 8), &tag))) {
+    } else if (argc == 2 && !token) {
         resp_put_errorf(out, "ERR this is no token of a session: it has %u hexadecimal digits, as SESSION gives it",
                         SESSION_TEXT);
     } else if (known == 0) {
@@ -275,6 +296,7 @@ void cmd_session(struct resp_conn *c, const struct bytes *argv, size_t argc)
     } else {
         c->session.used = true;
         c->session.read_to = MAX(c->session.read_to, seen);
+        if (first & TOKEN_UNSETTLED) c->session.read_unsettled = true;
         resp_put_ok(out);
     }
 }

@@ -13,7 +13,8 @@
 
 struct resp_conn;
 
-#define SESSION_TEXT 24u /* a token's 12 bytes in hexadecimal: timestamp u64, cluster u16, incarnation u16 */
+#define SESSION_TEXT \
+    24u /* a token's 12 bytes in hexadecimal: unsettled (1 bit), timestamp (63), cluster u16, incarnation u16 */
 
 /* What a command asked for, and got; of several requests, what holds for all of them. */
 struct resp_receipt {
@@ -43,10 +44,11 @@ struct resp_session {
     bool own;                 /* the level is the connection's */
     bool used;                /* it asked for less than strong, or took or gave a token: what it has seen counts */
     hlc_t read_to, wrote_to;  /* all that it has read, or written, is stamped at most so */
-    bool receipts;            /* RECEIPT ON */
-    uint32_t commands;        /* begun since then */
-    struct resp_receipt last; /* of the newest command that has ended */
-    uint32_t tag;             /* of the cluster and its incarnation that these are of; 0: not looked at yet */
+    bool read_unsettled, wrote_unsettled; /* … and some of it, in a merging table, may be on fewer than a majority */
+    bool receipts;                        /* RECEIPT ON */
+    uint32_t commands;                    /* begun since then */
+    struct resp_receipt last;             /* of the newest command that has ended */
+    uint32_t tag; /* of the cluster and its incarnation that these are of; 0: not looked at yet */
 };
 
 struct level resp_level(const struct resp_conn *c); /* of the command that is being executed */
@@ -55,6 +57,9 @@ bool resp_level_refused(const struct resp_conn *c, const struct level *l, struct
 /* Before a request is sent, and when it has been answered with ST_OK. */
 void resp_level_ask(const struct resp_conn *c, const struct level *l, struct request *r);
 void resp_level_got(struct resp_conn *c, const struct request *r);
+/* Likewise in a merging table: the replicas that are needed, and what was answered. ts: of the newest write that was found. */
+struct quorum resp_level_needs(const struct resp_conn *c, const struct level *l, bool write);
+void resp_level_merged(struct resp_conn *c, bool write, hlc_t ts, bool settled);
 /* A command begins: its receipt, if any is wanted. With each of its requests that has ended well it learns more. When its reply is
  * written it is kept for RECEIPT, and goes before the reply in RESP3. */
 struct resp_receipt resp_receipt_begin(struct resp_conn *c);

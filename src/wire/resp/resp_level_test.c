@@ -170,7 +170,7 @@ static void test_tokens_that_are_refused(void **state)
          "-SESSION_LOST since this token was given a majority of copies was given up, and what its session has seen may "
          "be lost: begin a new one\r\n"},
         {"SESSION ffffffffffffffff12340001\r\n",
-         "-ERR this token is from the future: it is 68668744177540 ms ahead of this node's clock\r\n"},
+         "-ERR this token is from the future: it is 33484372088708 ms ahead of this node's clock\r\n"},
     };
     struct bed b;
     open_bed(&b);

@@ -15,6 +15,7 @@ struct asked {
     struct resp_cmd *cmd;
     struct level level;
     struct quorum quorum;
+    hlc_t after; /* what the session has seen */
     uint32_t table;
     uint8_t conflicts; /* enum table_conflicts */
     uint16_t opcode;
@@ -97,7 +98,10 @@ static void put_answer(const struct asked *a, const struct multi_answer *got)
     struct buf shown = {0};
     cmd->receipt.write = writes(a);
     cmd->receipt.asked = a->level;
-    if (got->status == ST_OK) cmd->receipt.got = multi_receipt(cmd->door->multi, &a->level, got);
+    if (got->status == ST_OK) {
+        cmd->receipt.got = multi_receipt(cmd->door->multi, &a->level, got);
+        resp_level_merged(cmd->conn, writes(a), got->ts, got->settled);
+    }
     resp_receipt_end(cmd->conn, &cmd->receipt, cmd->proto, &cmd->reply);
     if (got->status == ST_OK && a->show != NULL) a->show(a, got->value, &shown);
     if (got->refused) resp_put_error(&cmd->reply, bytes_str(got->text));
@@ -152,8 +156,9 @@ static void submit(struct asked *a)
     enum status st = multi_check(d->multi, a->table, f->id.n != 0 ? f->id : f->key, &a->quorum, &err);
     if (writes(a) && gate_clock(d->gate)->fenced) st = error_set(&err, ST_UNAVAILABLE, CLOCK_FENCED_TEXT);
     if (st != ST_OK) on_answer(a, &(struct multi_answer){.status = st, .text = err.text});
-    else if (f->id.n != 0) multi_once(d->gate, d->multi, a->table, f, &a->quorum, on_answer, a);
-    else if (f->write.count != 0) multi_write(d->multi, a->table, f->key, &f->write, &a->quorum, on_answer, a);
+    else if (f->id.n != 0) multi_once(d->gate, d->multi, a->table, f, &a->quorum, a->after, on_answer, a);
+    else if (f->write.count != 0)
+        multi_write(d->multi, a->table, f->key, &f->write, &a->quorum, a->after, on_answer, a);
     else multi_read(d->multi, a->table, f->key, &a->quorum, a->replay != 0 ? on_losers : on_answer, a);
 }
 
@@ -224,7 +229,6 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     c->session.last = resp_receipt_begin(c); /* if it is refused, RECEIPT must not tell of the command before */
     struct asked *a = mem_alloc(sizeof *a);
     *a = (struct asked){.level = resp_level(c), .table = c->table, .conflicts = t != NULL ? t->is.conflicts : 0};
-    a->quorum = level_quorum(&a->level);
     enum status st = command->scope == SCOPE_DOOR ? parse_own(a, argv, argc, &err)
                                                   : parse_op(a, c, command, argv, argc, &err);
     if (st == ST_OK) a->cmd = resp_conn_barrier(c, command, writes(a));
@@ -234,6 +238,8 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
         return;
     }
     a->cmd->receipt = resp_receipt_begin(c);
+    a->quorum = resp_level_needs(c, &a->level, writes(a));
+    a->after = MAX(c->session.read_to, c->session.wrote_to);
     submit(a);
 }
 

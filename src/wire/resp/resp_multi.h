@@ -9,7 +9,7 @@
 
 #include "wire/resp/resp_internal.h"
 
-/* Nothing is pending on the connection, and its level is one of quorums. */
+/* Nothing is pending on the connection, and its level is one that the table gives. */
 void resp_multi(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 /* Its part for SCAN, KEYS and DBSIZE. False: it is another command. */
 bool resp_multi_scan(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);

@@ -107,8 +107,11 @@ bool resp_multi_scan(struct resp_conn *c, const struct command *command, const s
     if (strcmp(name, "scan") != 0 && strcmp(name, "keys") != 0 && strcmp(name, "dbsize") != 0) return false;
     const struct level level = resp_level(c);
     struct listing *l = mem_zalloc(sizeof *l);
+    /* A page does not tell of deleted keys, so a listing can't settle a deletion: to promise anything it asks every replica. */
+    const struct quorum quorum = level_needs(&level, false, true);
+    if (c->session.replication == REPLICATION_MULTI) resp_level_merged(c, false, 0, quorum_settles(&quorum));
     l->scan = (struct multi_scan){
-        .table = c->table, .quorum = level_quorum(&level), .count = MULTI_SCAN_KEYS, .done = on_page, .ctx = l};
+        .table = c->table, .quorum = quorum, .count = MULTI_SCAN_KEYS, .done = on_page, .ctx = l};
     if (parse(l, c, command, argv, argc)) l->cmd = resp_conn_barrier(c, command, false);
     if (l->cmd != NULL) next_page(l);
     else end(l);

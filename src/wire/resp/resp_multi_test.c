@@ -463,10 +463,102 @@ static void test_too_few(void **state)
     assert_said(s, "-UNAVAILABLE not executed: 0 of 3 replicas answered, fewer than were asked for\r\n");
     ask_all(&b, s, "at any:4 get k\r\n", "-ERR not executed: 4 replicas were asked for; there are not so many\r\n");
     ask_all(
-        &b, s, "at session get k\r\n",
-        "-ERR this table can't promise session, for its copies take writes apart from each other: it gives eventual, weak, "
+        &b, s, "at strong get k\r\n",
+        "-ERR this table can't promise strong, for its copies take writes apart from each other: it gives bounded, session, monotonic, eventual, weak, "
         "one, two, quorum, local-quorum, each-quorum, all, any:N\r\n");
     end(&b, s);
+}
+
+/* Says it while one replica is down. */
+static void say_without(struct bed *b, struct fake_stream *s, unsigned replica, const char *line)
+{
+    say(s, line);
+    for (fake_settle(&b->env); b->gate.waiting_count != 0; fake_settle(&b->env)) {
+        const struct request *r = CONTAINER_OF(list_first(&b->gate.waiting), struct request, link);
+        bool up = r->at.slot != replica * SLOTS / REPLICAS;
+        fake_gate_answer(&b->gate, 0, up ? ST_OK : ST_UNAVAILABLE, up);
+    }
+}
+
+/* Replica 0 alone gets it. */
+static void write_alone(struct bed *b, struct fake_stream *s, const char *line)
+{
+    say(s, line);
+    fake_settle(&b->env);
+    fake_gate_answer(&b->gate, 0, ST_OK, true);
+    lose(b, 1);
+    lose(b, 2);
+    assert_said(s, "+OK\r\n");
+}
+
+/* The command that takes the session along. */
+static void take_token(struct bed *b, struct fake_stream *s, char line[40])
+{
+    say(s, "session\r\n");
+    settle_all(b);
+    snprintf(line, 40, "session %.*s\r\n", SESSION_TEXT, (const char *)s->sent.p + 5);
+    buf_clear(&s->sent);
+}
+
+#define NEEDS_ALL \
+    "-UNAVAILABLE not executed: 2 of 3 replicas answered, and this level needs all: what it has to find may be on one alone\r\n"
+
+/* What a monotonic read shows is on a majority before it is answered. */
+static void test_monotonic_settles(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b), *reader = client_new(&b);
+    write_alone(&b, s, "at one set k a\r\n");
+    ask_all(&b, reader, "table use m\r\nconsistency monotonic\r\n", "+OK\r\n+OK\r\n");
+    say(reader, "get k\r\n");
+    fake_settle(&b.env);
+    for (int i = 0; i < 2; i++) fake_gate_answer(&b.gate, 0, ST_OK, true);
+    while (b.gate.waiting_count != 0) fake_gate_answer(&b.gate, 0, ST_UNAVAILABLE, false);
+    assert_said(reader,
+                "-UNAVAILABLE not executed: what was read could not be stored on a majority of the replicas\r\n");
+    say_without(&b, reader, 2, "get k\r\n");
+    say_without(&b, reader, 0, "get k\r\n");
+    assert_said(reader, "$1\r\na\r\n$1\r\na\r\n");
+    end(&b, s);
+    fake_stream_free(reader);
+}
+
+/* A majority serves a session until that has written to fewer; its token says so. */
+static void test_session(void **state)
+{
+    struct bed b;
+    char fresh[40], token[40];
+    struct fake_stream *s = begin(&b), *other = client_new(&b);
+    b.gate.ts = hlc_from_ms(env_wall_ms(b.door->env));
+    take_token(&b, s, fresh);
+    say_without(&b, s, 2, "consistency session\r\nset k a\r\n");
+    say_without(&b, s, 1, "get k\r\n");
+    assert_said(s, "+OK\r\n+OK\r\n$1\r\na\r\n");
+    take_token(&b, s, token);
+    assert_true(strcmp(token, fresh) > 0);
+    write_alone(&b, s, "at one set k b\r\n");
+    say_without(&b, s, 0, "get k\r\ndel k\r\nat monotonic get k\r\n");
+    assert_said(s, NEEDS_ALL NEEDS_ALL "$1\r\na\r\n");
+    take_token(&b, s, token);
+    ask_all(&b, other, token, "+OK\r\n");
+    ask_all(&b, other, "table use m\r\nat session get k\r\n", "+OK\r\n$1\r\nb\r\n");
+    end(&b, s);
+    fake_stream_free(other);
+}
+
+/* Anybody may have written to one replica alone. */
+static void test_bounded(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b), *reader = client_new(&b);
+    write_alone(&b, s, "at one set k a\r\n");
+    ask_all(&b, reader, "table use m\r\nconsistency bounded:1s\r\nreceipt on\r\n", "+OK\r\n+OK\r\n+OK\r\n");
+    say_without(&b, reader, 0, "get k\r\ndbsize\r\nset other 1\r\n");
+    assert_said(reader, NEEDS_ALL NEEDS_ALL "+OK\r\n");
+    assert_answer(&b, reader, "get k\r\nreceipt\r\n",
+                  "$1\r\na\r\n*12\r\n+asked\r\n+bounded:1s\r\n+got\r\n+bounded:1s\r\n", "+stale-ms\r\n:0\r\n");
+    end(&b, s);
+    fake_stream_free(reader);
 }
 
 /* A replica that has missed a deletion does not bring the key back into a listing. */
@@ -529,6 +621,9 @@ int main(void)
                                        cmocka_unit_test(test_layouts_refused),
                                        cmocka_unit_test(test_once_keeps_its_time),
                                        cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_monotonic_settles),
+                                       cmocka_unit_test(test_session),
+                                       cmocka_unit_test(test_bounded),
                                        cmocka_unit_test(test_fields_under_siblings),
                                        cmocka_unit_test(test_resolve_records_other_types),
                                        cmocka_unit_test(test_policy_needs_multi),
