@@ -34,9 +34,11 @@ struct gate {
     bool read_now; /* reads may be served at once */
     bool leads;    /* false: every partition is led by node 2 */
     bool no_map;
-    bool joins;          /* replicas of multi tables began anew */
-    bool one_replica;    /* of each partition, on node 1; else on nodes 1 and 2 */
-    int64_t wait_answer; /* of REQUEST_WAIT */
+    bool joins;           /* replicas of multi tables began anew */
+    bool apart;           /* the three replicas of multi tables are on nodes 2 to 4; else on this one */
+    uint64_t distance[5]; /* by node */
+    bool one_replica;     /* of each partition, on node 1; else on nodes 1 and 2 */
+    int64_t wait_answer;  /* of REQUEST_WAIT */
     struct buf result;
     struct gate_node nodes[2];
     struct gate_partition map[FAKE_PARTITIONS_MAX];
@@ -201,7 +203,7 @@ static inline void fake_fill_map(struct gate *g)
                                             .replica_nodes = {1, 2}};
 }
 
-static inline const struct gate_partition *fake_table_partition(struct gate *g, uint32_t table)
+static inline struct gate_partition *fake_table_partition(struct gate *g, uint32_t table)
 {
     static struct gate_partition p;
     p = (struct gate_partition){.partition_id = 1000 + table,
@@ -237,7 +239,11 @@ void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
 
 const struct gate_partition *gate_partition_of(struct gate *g, uint32_t table, const struct point *at)
 {
-    if (table != TABLE_DEFAULT) return fake_table_partition(g, table);
+    if (table != TABLE_DEFAULT) {
+        struct gate_partition *p = fake_table_partition(g, table);
+        if (p != NULL && g->apart) p->replica_nodes[0] = 2 + at->slot / (SLOTS / 3);
+        return p;
+    }
     fake_fill_map(g);
     return g->no_map ? NULL : &g->map[fake_partition(g, at)];
 }
@@ -248,6 +254,7 @@ struct env_loop *gate_loop(struct gate *g) { return g->loop; }
 
 uint32_t gate_session_tag(const struct gate *g) { return 0x12340001; }
 bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen) { return seen != 0 && seen == g->lost_ts; }
+uint64_t gate_distance(const struct gate *g, uint64_t node_id) { return g->distance[node_id]; }
 uint32_t gate_region(const struct gate *g, uint64_t node_id) { return 0; }
 bool gate_answer_counts(struct gate *g, const struct request *r) { return true; }
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }

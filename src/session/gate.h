@@ -124,6 +124,9 @@ bool gate_leads(struct gate *g, uint32_t table, const struct point *at); /* does
  * replaced, nor if it knows of a later replacement of any (docs/decisions/0052-replacing-replicas.md). */
 bool gate_answer_counts(struct gate *g, const struct request *r);
 
+/* How far another node is: by its zone and region, then by what messages to it take. Those that take about the same are equal.
+ * UINT64_MAX: it can't be reached. */
+uint64_t gate_distance(const struct gate *g, uint64_t node_id);
 /* A number for the region that a node stands in (0: this one); equal for those of the same region. */
 uint32_t gate_region(const struct gate *g, uint64_t node_id);
 

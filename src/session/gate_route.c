@@ -38,8 +38,7 @@ store_addr_t gate_choose(struct gate *g, struct place *p, const struct request *
     return known && c.count != 0 ? c.replicas[p->rotate++ % c.count].store : 0;
 }
 
-/* How far a node is: by its zone and region, then by what messages to it take. Those that take about the same are equal. */
-static uint64_t distance(const struct gate *g, uint64_t node_id)
+uint64_t gate_distance(const struct gate *g, uint64_t node_id)
 {
     const struct catalog_node *self = catalog_node(g->catalog, g->node_id), *n = catalog_node(g->catalog, node_id);
     uint64_t rtt_ns;
@@ -62,7 +61,7 @@ store_addr_t gate_choose_near(struct gate *g, struct place *place)
         if (p.replicas[i].roles == 0) continue;
         uint64_t node = store_addr_node(p.replicas[i].store);
         if (node == g->node_id) return p.replicas[i].store;
-        uint64_t far = distance(g, node);
+        uint64_t far = gate_distance(g, node);
         if (far < least) n = 0;
         least = MIN(least, far);
         if (far == least && far != UINT64_MAX) nearest[n++] = p.replicas[i].store;

@@ -28,6 +28,7 @@ struct multi {
     /* place_id → … as a pointer; none: 0 */
     struct map fences; /* the fence last heard of */
     struct map silent; /* ms until which it is asked last */
+    uint64_t turn;     /* of reads, among replicas that are equally near */
     struct multi_hints hints;
     unsigned looking; /* hints being looked after */
     struct env_timer retry;
@@ -104,23 +105,27 @@ static void silent(struct flight *f, unsigned place)
     map_set(&f->m->silent, place_id(f, place), (void *)(uintptr_t)until_ms);
 }
 
-/* The nearest of these places: on this node, else in its region, else any; last those that did not answer, or are being filled. -1: none. */
+/* The nearest of these places; last those that did not answer, or are being filled. -1: none.
+ * Among equals reads take turns. Writes go by their key: two in a row at different replicas might conflict with each other. */
 static int nearest(const struct flight *f, uint32_t places)
 {
-    int best = -1;
-    unsigned best_rank = 0;
-    uint64_t self = gate_self(f->m->gate), now_ms = env_now_ns(f->m->env) / NS_PER_MS;
+    struct multi *m = f->m;
+    unsigned equals[QUORUM_MEMBERS_MAX], count = 0;
+    uint64_t least = UINT64_MAX, now_ms = env_now_ns(m->env) / NS_PER_MS;
     for (unsigned i = 0; i < f->members.count; i++) {
-        const struct gate_partition *p = multi_set_partition(f->m->gate, &f->set, i);
-        unsigned rank = 1;
         if (!(places >> i & 1)) continue;
-        if (p != NULL && p->replica_count != 0 && !p->joins && known_of(&f->m->silent, f, i) <= now_ms)
-            rank = p->replica_nodes[0] == self ? 4 : f->members.member[i].region == f->here ? 3 : 2;
-        if (rank <= best_rank) continue;
-        best = (int)i;
-        best_rank = rank;
+        const struct gate_partition *p = multi_set_partition(m->gate, &f->set, i);
+        uint64_t far = UINT64_MAX;
+        if (p != NULL && p->replica_count != 0 && !p->joins && known_of(&m->silent, f, i) <= now_ms) {
+            if (p->replica_nodes[0] == gate_self(m->gate)) return (int)i;
+            far = gate_distance(m->gate, p->replica_nodes[0]);
+        }
+        if (far < least) count = 0;
+        least = MIN(least, far);
+        if (far == least) equals[count++] = i;
     }
-    return best;
+    if (count == 0) return -1;
+    return (int)equals[(f->kind == WRITES ? hash64(buf_view(&f->key), 0) : m->turn++) % count];
 }
 
 /* ---- asking ---- */

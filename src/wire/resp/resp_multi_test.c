@@ -469,6 +469,36 @@ static void test_too_few(void **state)
     end(&b, s);
 }
 
+/* A bit for the replica that is asked first. */
+static unsigned first_asked(struct bed *b, struct fake_stream *s, const char *line)
+{
+    say(s, line);
+    fake_settle(&b->env);
+    unsigned slot = CONTAINER_OF(list_first(&b->gate.waiting), struct request, link)->at.slot;
+    settle_all(b);
+    buf_clear(&s->sent);
+    return 1u << slot / (SLOTS / REPLICAS);
+}
+
+static void test_nearest(void **state)
+{
+    struct bed b;
+    unsigned read = 0, written = 0;
+    struct fake_stream *s = begin(&b);
+    b.gate.apart = true;
+    b.gate.distance[2] = 1;
+    for (int i = 0; i < 2; i++) {
+        read |= first_asked(&b, s, "at one get k\r\n");
+        written |= first_asked(&b, s, "at one set k v\r\n");
+    }
+    assert_int_equal(read, 6);
+    assert_true(written == 2 || written == 4);
+    b.gate.distance[3] = UINT64_MAX;
+    b.gate.distance[4] = 2;
+    assert_int_equal(first_asked(&b, s, "at one get k\r\n"), 1);
+    end(&b, s);
+}
+
 /* Says it while one replica is down. */
 static void say_without(struct bed *b, struct fake_stream *s, unsigned replica, const char *line)
 {
@@ -621,6 +651,7 @@ int main(void)
                                        cmocka_unit_test(test_layouts_refused),
                                        cmocka_unit_test(test_once_keeps_its_time),
                                        cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_nearest),
                                        cmocka_unit_test(test_monotonic_settles),
                                        cmocka_unit_test(test_session),
                                        cmocka_unit_test(test_bounded),
