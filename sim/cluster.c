@@ -173,6 +173,8 @@ static void node_main(void *ctx, struct env *env, struct env_loop **loops, unsig
     o.ctx = s;
     o.stores = s->cluster->options.shards;
     if (s->cluster->zones != 0) snprintf(o.site.zone, sizeof o.site.zone, "z%u", s->index % s->cluster->zones);
+    if (s->cluster->zones != 0 && s->cluster->options.regions)
+        snprintf(o.site.region, sizeof o.site.region, "r%d", s->index % s->cluster->zones != 0);
     enum status st = node_start(env, loops, (uint16_t)loop_count, &o, &s->node, &err);
     if (st != ST_OK) {
         s->node = NULL;

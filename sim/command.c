@@ -436,11 +436,14 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                                                                    .history = history});
     struct sim_tables *tables = client_options.owners != 0 ? sim_tables_new(w, cluster, client_options.owners, history)
                                                            : NULL;
+    bool clocks_right = !(cluster_options.faults & (1u << FAULT_CLOCK_JUMP | 1u << FAULT_CLOCK_DRIFT)) &&
+                        profile != PROFILE_CLOCKS;
     struct sim_levels *levels = NULL;
     if (profile == PROFILE_LEVELS)
         levels = sim_levels_new(w, &(struct sim_levels_options){.addresses = client_options.addresses,
                                                                 .address_count = client_options.address_count,
                                                                 .mode = (enum sim_mode)client_options.mode,
+                                                                .clocks_right = clocks_right,
                                                                 .history = history});
     struct sim_followers *followers = NULL;
     if (profile == PROFILE_CHANGES)
@@ -462,8 +465,6 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                                                                 .history = history,
                                                                 .alters = alters});
     struct others others = {streams, tables, levels, followers, locks, multis};
-    bool clocks_right = !(cluster_options.faults & (1u << FAULT_CLOCK_JUMP | 1u << FAULT_CLOCK_DRIFT)) &&
-                        profile != PROFILE_CLOCKS;
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
                                                                    &t->histories);
     if (violation != NULL && sim_cluster_finding(cluster) != NULL)

@@ -41,6 +41,7 @@ static const struct {
     uint32_t promises; /* bits of sim_check */
     uint64_t within_ns;
     uint64_t missing; /* places */
+    unsigned copies;  /* of three replicas so many have a write, at least */
 } levels[SIM_LEVELS_ALL] = {
     {"strong", STRONG, 0, 0},
     {"strong:near", STRONG, 0, 0},
@@ -52,11 +53,21 @@ static const struct {
     {"eventual", ALL, BOUND_NS, 0},
     {"weak", ORDERED, BOUND_NS, 0},
     /* A write that has not reached all is seen by some reads, and not by others that come after them. */
-    {"one", ANY, 0, 0},
-    {"quorum", QUORUM, 0, 0},
-    {"all", QUORUM | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL, 0, 0},
+    {"one", ANY, .copies = 1},
+    {"local-quorum", ANY, .copies = 1},
+    {"two", QUORUM, .copies = 2},
+    {"quorum", QUORUM, .copies = 2},
+    {"each-quorum", QUORUM, .copies = 2},
+    {"any:3", QUORUM | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL, .copies = 3},
+    {"all", QUORUM | 1 << CHECK_MONOTONIC | 1 << CHECK_CAUSAL, .copies = 3},
 };
 #define WEAK (SIM_LEVELS - 1)
+#define ONE  SIM_LEVELS
+
+/* The levels that one run of a multi table uses. */
+static const struct group {
+    unsigned first, count;
+} groups[] = {{3, 4} /* bounded to monotonic */, {ONE, 2}, {ONE + 2, 3}, {ONE + 5, 2}};
 
 static const char *const modes[SIM_MODES] = {
     "raft", "primary:sync", "primary:semi-sync:1", "primary:async", "primary:async, lost", "multi", "multi, paxos"};
@@ -68,7 +79,8 @@ struct seen {
 };
 
 struct row {
-    uint32_t number;                   /* part of its keys' names */
+    uint32_t number; /* part of its keys' names */
+    bool loose;      /* some of it was written at level one, among higher ones: one key says nothing of the other */
     uint32_t asked, acknowledged;      /* places */
     uint32_t shown[SIM_LEVELS_ALL][2]; /* 1 + what the first read of a, of b gave since the last write; 0: none yet */
     struct {
@@ -101,7 +113,9 @@ struct process {
     struct env_stream *stream;
     struct env_timer think, timeout;
     struct buf in;
-    unsigned number, level;
+    unsigned number, level;   /* level: of the request … */
+    unsigned session_level;   /* … which is this, or ONE */
+    bool hasty, read_loosely; /* the session makes requests at ONE now and then; it has read so */
     uint8_t task;
     bool connected, greets; /* greets: the first answers are to what a new connection begins with */
     unsigned prepares;      /* … of these to what makes and chooses the table */
@@ -119,14 +133,15 @@ struct process {
     uint64_t seen_ts; /* the highest timestamp that its receipts have named */
     /* What its session must see from now on, of each row. */
     struct seen written, read[PROCESSES], followed[PROCESSES];
+    struct seen read_key[PROCESSES][2]; /* … by key, for loose rows */
     struct row own;
 };
 
 struct sim_levels {
     struct world *world;
     struct sim_levels_options options;
-    bool replicated; /* the table is as the mode says */
-    unsigned level;  /* of multi tables: everybody's */
+    bool replicated;           /* the table is as the mode says */
+    const struct group *group; /* of a multi table */
     struct process processes[PROCESSES];
     struct rng rng;
     bool finishing;
@@ -151,12 +166,22 @@ const char *sim_mode_name(enum sim_mode mode) { return modes[mode]; }
 static uint32_t promises_of(enum sim_mode mode, unsigned level)
 {
     if (mode == MODE_ASYNC_LOST) return 1 << CHECK_CONVERGED;
+    if (mode == MODE_MULTI && level < SIM_LEVELS) { /* no log orders writes; only a session orders its own */
+        uint32_t kept = levels[level].promises & ~(1u << CHECK_PREFIX | 1u << CHECK_AGREEMENT);
+        return kept & 1u << CHECK_OWN_WRITES ? kept : kept & ~(1u << CHECK_WRITE_ORDER);
+    }
     return mode == MODE_PAXOS ? STRONG : levels[level].promises;
 }
 
 bool sim_level_promises(enum sim_mode mode, unsigned level, enum sim_check c)
 {
     return promises_of(mode, level) >> c & 1;
+}
+
+bool sim_level_given(enum sim_mode mode, unsigned level)
+{
+    if (level >= SIM_LEVELS) return mode == MODE_MULTI;
+    return mode != MODE_MULTI || (level >= groups[0].first && level < groups[0].first + groups[0].count);
 }
 
 bool sim_level_linearizable(enum sim_mode mode, unsigned level) { return promises_of(mode, level) == STRONG; }
@@ -234,7 +259,7 @@ static void judge_write(struct process *p, const struct receipt_seen *r)
         return;
     }
     if (p->all->options.mode >= MODE_MULTI) { /* each node has its own clock */
-        check(p, CHECK_RECEIPT, (uint64_t)r->copies, is_multi(p->all) ? p->level - SIM_LEVELS + 1 : 2);
+        check(p, CHECK_RECEIPT, (uint64_t)r->copies, p->level >= SIM_LEVELS ? levels[p->level].copies : 2);
         return;
     }
     check(p, CHECK_RECEIPT, r->copies > 0 ? r->ts : 0, p->seen_ts + 1);
@@ -253,13 +278,14 @@ static void judge(struct process *p, uint32_t lowest, uint32_t highest, const st
                  row->asked);
     if (lowest > row->asked) return;
     if (t == p->number && p->written.row == p->row) check(p, CHECK_OWN_WRITES, highest, p->written.place);
-    if (p->read[t].row == p->row) check(p, CHECK_MONOTONIC, highest, p->read[t].place);
-    if (p->followed[t].row == p->row) check(p, CHECK_CAUSAL, highest, p->followed[t].place);
+    struct seen *read = row->loose ? &p->read_key[t][p->task - TASK_READ_A] : &p->read[t];
+    if (read->row == p->row) check(p, CHECK_MONOTONIC, highest, read->place);
+    if (p->followed[t].row == p->row && !row->loose) check(p, CHECK_CAUSAL, highest, p->followed[t].place);
     uint64_t within = levels[p->level].within_ns, missing = levels[p->level].missing;
     uint32_t due = p->since_ns > within ? acknowledged_at(row, p->since_ns - within) : 0;
     check(p, CHECK_BOUND, highest + missing, due);
-    if (!is_multi(all)) check(p, CHECK_RECEIPT, highest, due_by_receipt(p, row, r));
-    raise_seen(&p->read[t], (struct seen){p->row, lowest});
+    check(p, CHECK_RECEIPT, highest, due_by_receipt(p, row, r));
+    raise_seen(read, (struct seen){p->row, lowest});
     /* What the writer had seen before is to be seen from now on. */
     for (unsigned i = 0; i < PROCESSES && lowest != 0; i++) raise_seen(&p->followed[i], row->places[lowest].before[i]);
 }
@@ -319,19 +345,6 @@ static void hang_up(struct process *p)
     buf_clear(&p->in);
 }
 
-static void begin_session(struct process *p)
-{
-    hang_up(p);
-    p->level = is_multi(p->all) ? p->all->level : (unsigned)rng_below(&p->all->rng, SIM_LEVELS);
-    p->token[0] = 0;
-    p->session_ops = 0;
-    p->seen_ts = 0;
-    p->written = (struct seen){0};
-    memset(p->read, 0, sizeof p->read);
-    memset(p->followed, 0, sizeof p->followed);
-    p->session = ++p->all->counters.sessions;
-}
-
 static void begin_row(struct process *p)
 {
     uint32_t number = p->own.number + 1;
@@ -339,6 +352,24 @@ static void begin_row(struct process *p)
     p->own.number = number;
     p->weakly = false;
     p->all->counters.rows++;
+}
+
+static void begin_session(struct process *p)
+{
+    hang_up(p);
+    const struct group *g = is_multi(p->all) ? p->all->group : &(struct group){0, SIM_LEVELS};
+    p->level = p->session_level = g->first + (unsigned)rng_below(&p->all->rng, g->count);
+    p->hasty = g == &groups[0] && p->all->options.clocks_right && rng_chance(&p->all->rng, 2);
+    p->read_loosely = false;
+    memset(p->read_key, 0, sizeof p->read_key);
+    if (p->own.loose && !p->all->quiet) begin_row(p); /* the new session need not find those writes */
+    p->token[0] = 0;
+    p->session_ops = 0;
+    p->seen_ts = 0;
+    p->written = (struct seen){0};
+    memset(p->read, 0, sizeof p->read);
+    memset(p->followed, 0, sizeof p->followed);
+    p->session = ++p->all->counters.sessions;
 }
 
 static void think(struct process *p)
@@ -374,14 +405,16 @@ static void send_task(struct process *p)
     p->got = 0;
     if (p->greets) {
         p->prepares = prepare_table(p->all, &b);
-        buf_printf(&b, "CONSISTENCY %s\r\nRECEIPT ON\r\n", levels[p->level].name);
+        buf_printf(&b, "CONSISTENCY %s\r\nRECEIPT ON\r\n", levels[p->session_level].name);
         p->expected += p->prepares + 2;
-        if (p->token[0] != 0 && !is_multi(p->all)) {
+        if (p->token[0] != 0) {
             buf_printf(&b, "SESSION %s\r\n", p->token);
             p->expected++;
         }
     }
     const char *names = "ab";
+    /* After the quiet time a quorum would hide a difference. */
+    if (p->level != p->session_level || (p->all->quiet && is_multi(p->all))) buf_printf(&b, "AT one ");
     if (p->task == TASK_WRITE) {
         uint32_t place = p->own.acknowledged + 1;
         buf_printf(&b, "%sSET {r%u.%u}%c %u%s\r\n", p->weakly ? "AT strong " : "", p->number, p->row,
@@ -393,7 +426,6 @@ static void send_task(struct process *p)
     } else if (p->task == TASK_READ_TWO) {
         buf_printf(&b, "MGET {r%u.%u}a {r%u.%u}a\r\n", p->target, p->row, p->second, p->second_row);
     } else {
-        if (p->all->quiet && is_multi(p->all)) buf_printf(&b, "AT one "); /* a quorum would hide a difference */
         buf_printf(&b, "GET {r%u.%u}%c\r\n", p->target, p->row, names[p->task - TASK_READ_A]);
     }
     buf_put_bytes(&b, BYTES_LIT("RECEIPT\r\nSESSION\r\n"));
@@ -414,6 +446,8 @@ static void choose(struct process *p)
         p->task = TASK_SWAP;
         p->swap = ++all->swaps;
     }
+    p->level = p->hasty && !all->quiet && rng_chance(&all->rng, 4) ? ONE : p->session_level;
+    p->read_loosely = p->read_loosely || (p->level != p->session_level && p->task != TASK_WRITE);
     p->target = p->task == TASK_WRITE || rng_chance(&all->rng, 3) ? p->number
                                                                   : (unsigned)rng_below(&all->rng, PROCESSES);
     if (p->task == TASK_WRITE) {
@@ -421,8 +455,10 @@ static void choose(struct process *p)
         if (own->acknowledged == PLACES_MAX) begin_row(p);
         own->asked = own->acknowledged + 1;
         memset(own->shown, 0, sizeof own->shown);
-        if (!p->weakly) memcpy(own->places[own->asked].before, p->read, sizeof p->read);
-        for (unsigned i = 0; i < PROCESSES && !p->weakly; i++)
+        own->loose = own->loose || p->level != p->session_level;
+        bool follows = !p->weakly && !p->read_loosely;
+        if (follows) memcpy(own->places[own->asked].before, p->read, sizeof p->read);
+        for (unsigned i = 0; i < PROCESSES && follows; i++)
             raise_seen(&own->places[own->asked].before[i], p->followed[i]);
     }
     p->row = all->processes[p->target].own.number;
@@ -471,6 +507,7 @@ static void on_answers(struct process *p)
     const struct answer *a = &p->answers[p->expected - 3], *said = a + 1, *session = a + 2;
     bool lost = is_lost(p, a), refused = lost || starts(a->text, "UNAVAILABLE") || starts(a->text, "OVERLOADED");
     bool ended = false;
+    refused = refused || strstr(a->text, "region that has no replica") != NULL;
     struct receipt_seen receipt = {0};
     bool has_receipt = said->type == '*' && parse_receipt(said, &receipt);
     write_history(p, a, said);
@@ -651,7 +688,8 @@ struct sim_levels *sim_levels_new(struct world *w, const struct sim_levels_optio
     all->options = *options;
     all->replicated = options->mode == MODE_RAFT;
     rng_init(&all->rng, rng_next(world_rng(w)));
-    all->level = SIM_LEVELS + (unsigned)rng_below(&all->rng, SIM_LEVELS_ALL - SIM_LEVELS);
+    size_t group = rng_below(&all->rng, 2 * ARRAY_COUNT(groups) - 2); /* the first one in half of the runs */
+    all->group = &groups[group < ARRAY_COUNT(groups) ? group : 0];
     for (unsigned i = 0; i < PROCESSES; i++) {
         char host[16];
         struct process *p = &all->processes[i];

@@ -11,8 +11,9 @@
  *            first one must not come after that.
  * Unknown:   after a write whose outcome is unknown the writer begins a new row, under other names.
  * Modes:     the default table may be replicated in any way that orders writes. All keep the same, with one exception: an asynchronous one that
- *            has lost writes with a leader keeps only convergence, and is counted apart. Multi tables have levels of their own, which all of a
- *            run share: what a reader gets depends on how many replicas the writer has asked, too.
+ *            has lost writes with a leader keeps only convergence, and is counted apart. In a multi table what a reader gets depends on
+ *            how many replicas the writer has asked, too, so a run keeps to one group of levels whose promises hold among each other.
+ *            Sessions at session, monotonic and bounded also make requests at level one, which those have to cope with.
  *            Where replicas agree on each write first (conflicts paxos) all levels give the same: the strongest.
  * Ownership: as client.h. */
 #ifndef CAIRN_SIM_LEVELS_H
@@ -39,7 +40,7 @@ enum sim_check {
     CHECK_AT_ONCE,     /* … and those of one level do as soon as its last write is acknowledged */
     SIM_CHECKS
 };
-enum { SIM_LEVELS = 9, SIM_QUORUMS = 3 /* the levels of multi tables */, SIM_LEVELS_ALL = SIM_LEVELS + SIM_QUORUMS };
+enum { SIM_LEVELS = 9, SIM_QUORUMS = 7 /* the levels of multi tables */, SIM_LEVELS_ALL = SIM_LEVELS + SIM_QUORUMS };
 /* The ordinary clients read at a level, too, which their seed chose: so their history (history.h) is linearizable, or need not be. */
 struct sim_levels_runs {
     uint64_t judged, not_linearizable;
@@ -68,13 +69,15 @@ enum sim_mode {
 
 const char *sim_mode_name(enum sim_mode mode);
 bool sim_level_promises(enum sim_mode mode, unsigned level, enum sim_check c);
+bool sim_level_given(enum sim_mode mode, unsigned level); /* do such tables have it? */
 bool sim_level_linearizable(enum sim_mode mode, unsigned level);
 
 struct sim_levels_options {
     const char (*addresses)[32];
     const unsigned *address_count;
     enum sim_mode mode;
-    FILE *history; /* a JSON object a line for each operation; NULL: none */
+    bool clocks_right; /* else a write at level one may lose to its writer's previous one, and sessions make none */
+    FILE *history;     /* a JSON object a line for each operation; NULL: none */
 };
 
 struct sim_levels;

@@ -31,7 +31,8 @@ static void print_mode(enum sim_mode mode, const struct sim_levels_counters *c, 
     for (unsigned k = 0; k < SIM_CHECKS; k++) columns[1 + k] = sim_check_name((enum sim_check)k);
     put_head(out, sim_mode_name(mode), columns, ARRAY_COUNT(columns));
     bool multi = mode == MODE_MULTI;
-    for (unsigned l = multi ? SIM_LEVELS : 0; l < (multi ? SIM_LEVELS_ALL : SIM_LEVELS); l++) {
+    for (unsigned l = 0; l < SIM_LEVELS_ALL; l++) {
+        if (!sim_level_given(mode, l)) continue;
         struct sim_levels_runs runs = multi ? (struct sim_levels_runs){0} : c->runs[l];
         put_name(out, sim_level_name(l));
         put_cell(out, sim_level_linearizable(mode, l), runs.not_linearizable, runs.judged);

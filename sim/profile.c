@@ -114,7 +114,11 @@ static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, s
     else if (mode == MODE_ASYNC) c->faults = only(c->faults, ASYNC_FAULTS);
     else if (mode == MODE_PAXOS) c->faults = only(c->faults, PAXOS_FAULTS);
     else if (mode != MODE_RAFT) c->faults = only(c->faults, PRIMARY_FAULTS);
-    if (mode == MODE_MULTI) c->compare_ns = 2 * NS_PER_S; /* several times within the quiet time of levels.c */
+    if (mode == MODE_MULTI) {
+        c->compare_ns = 2 * NS_PER_S; /* several times within the quiet time of levels.c */
+        c->regions = true;
+        if (!rng_chance(rng, 3)) c->faults &= ~(F(CLOCK_JUMP) | F(CLOCK_DRIFT)); /* sim_levels_options.clocks_right */
+    }
     if (mode == MODE_ASYNC) c->moves = MOVE_ASYNC;
     if (mode == MODE_PAXOS) {
         k->conflicts = draw_paxos(rng);
@@ -380,6 +384,7 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         c->fault_every_ns = rng_between(rng, 200 * NS_PER_MS, 1500 * NS_PER_MS);
         c->compare_ns = rng_between(rng, 500 * NS_PER_MS, 3 * NS_PER_S);
         c->faults = only(c->faults, MULTI_FAULTS) | only(c->faults, LAYOUT_FAULTS);
+        c->regions = rng_chance(rng, 2);
         draw_impatience(rng, c);
         if (!rng_chance(rng, 3)) break;
         /* No node ends, and replicas are not compared: hints alone bring them together. */
