@@ -189,6 +189,34 @@ static void test_replaced(void **state)
     }
 }
 
+/* The stranded replica leads itself. A gate beside it that has lost track of the leader must still find the new one. */
+static void test_stranded_is_no_leader(void **state)
+{
+    struct rig g;
+    rig_init(&g, 1, "lww", (struct sim_cluster_options){0});
+    expect(&g, g.b, "AT all SET k 1", "OK");
+    lose_first(&g);
+    gate_leader(g.c->servers[g.a].node->shards->gate, first_set(&g).replicas[0].id, 0, UINT64_MAX, false);
+    set_links(&g, g.a, net_heal_both);
+    run(&g, 20);
+    assert_int_equal(first_set(&g).replicas[0].stranded.replica_id, 0);
+    rig_deinit(&g);
+}
+
+/* All current replicas answer, but the stranded one has acknowledged a write. */
+static void test_bounded_waits_for_stranded(void **state)
+{
+    struct rig g;
+    rig_init(&g, 1, "lww", (struct sim_cluster_options){0});
+    lose_first(&g);
+    expect(&g, g.a, "AT one SET k 1", "OK");
+    expect(&g, g.b, "AT bounded:1s GET k", "UNAVAILABLE not executed: a stranded replica");
+    set_links(&g, g.a, net_heal_both);
+    run(&g, 20);
+    expect(&g, g.b, "AT bounded:1s GET k", "1");
+    rig_deinit(&g);
+}
+
 static void test_release_missed(void **state)
 {
     unsigned missed = 0;
@@ -289,9 +317,15 @@ static void test_planted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replaced),       cmocka_unit_test(test_release_missed),
-                                       cmocka_unit_test(test_majority_waits), cmocka_unit_test(test_decommissioned),
-                                       cmocka_unit_test(test_ids_expire),     cmocka_unit_test(test_grows_by_size),
-                                       cmocka_unit_test(test_grows_by_load),  cmocka_unit_test(test_planted)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replaced),
+                                       cmocka_unit_test(test_release_missed),
+                                       cmocka_unit_test(test_stranded_is_no_leader),
+                                       cmocka_unit_test(test_bounded_waits_for_stranded),
+                                       cmocka_unit_test(test_majority_waits),
+                                       cmocka_unit_test(test_decommissioned),
+                                       cmocka_unit_test(test_ids_expire),
+                                       cmocka_unit_test(test_grows_by_size),
+                                       cmocka_unit_test(test_grows_by_load),
+                                       cmocka_unit_test(test_planted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

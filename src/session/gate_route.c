@@ -26,10 +26,17 @@ void gate_learn_leader(struct gate *g, struct place *p, store_addr_t leader)
     g->map_version++;
 }
 
+/* A stranded replica leads itself, but no longer its partition. */
+static bool is_stranded_here(const struct gate *g, uint64_t partition_id)
+{
+    struct catalog_partition c;
+    return catalog_partition(g->catalog, partition_id, &c) && store_addr_node(c.stranded.store) == g->node_id;
+}
+
 store_addr_t gate_choose(struct gate *g, struct place *p, const struct request *r)
 {
     struct replica *here = p->leader == 0 ? g->options.local(g->options.ctx, p->partition_id) : NULL;
-    if (here != NULL) gate_learn_leader(g, p, replica_leader_store(here));
+    if (here != NULL && !is_stranded_here(g, p->partition_id)) gate_learn_leader(g, p, replica_leader_store(here));
     if (p->leader != 0 && !p->doubted) return p->leader;
     struct catalog_partition c;
     /* Not in the catalog yet: a split has just made it, where the partition is that had the point. */
