@@ -600,6 +600,10 @@ static void print_totals(const struct totals *t)
                ", asked again after that %" PRIu64 "\n",
                t->multis.written, t->multis.open, t->multis.read, t->multis.missed, t->multis.deleted,
                t->multis.conflicts, t->multis.audits, t->multis.altered, t->multis.turned_away);
+    if (t->multis.typed != 0)
+        printf("its siblings resolved %" PRIu64 "; fields, members and flags written %" PRIu64
+               ", values of fields that lost %" PRIu64 "\n",
+               t->multis.resolved, t->multis.typed, t->multis.fields_lost);
     if (t->multis.ids_settled != 0)
         printf("its writes with ids: settled %" PRIu64 ", answered again %" PRIu64 ", in doubt at the end %" PRIu64
                "\n",
@@ -670,6 +674,8 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"read of one replica that missed a write", t->multis.missed, 300, ALL_FAULTS},
         {"repeated id in a multi table", t->multis.ids_repeated, 300, ALL_FAULTS},
         {"conflict that was recorded", t->multis.conflicts, 300, ALL_FAULTS},
+        {"resolution of siblings", t->multis.resolved, 2000, ALL_FAULTS},
+        {"value of a field that lost", t->multis.fields_lost, 1000, ALL_FAULTS},
         {"multi table that got leaders, or had some", t->multis.altered, 1000, ALL_FAULTS},
         {"range read in parts", t->tables.range_parts, 300, ALL_FAULTS},
         {"tenant that was assigned", t->tables.assigned, 300, ALL_FAULTS},

@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "env/env.h"
+#include "table/quorum.h"
 
 #define PROCESSES     6
 #define PLACES_MAX    4096u /* of a row; then a new one is begun */
@@ -133,6 +134,7 @@ struct process {
     uint64_t seen_ts; /* the highest timestamp that its receipts have named */
     /* What its session must see from now on, of each row. */
     struct seen written, read[PROCESSES], followed[PROCESSES];
+    unsigned probe; /* the task that reads the key of the last request again, at another node; 0: none */
     struct seen read_key[PROCESSES][2]; /* … by key, for loose rows */
     struct row own;
 };
@@ -182,6 +184,13 @@ bool sim_level_given(enum sim_mode mode, unsigned level)
 {
     if (level >= SIM_LEVELS) return mode == MODE_MULTI;
     return mode != MODE_MULTI || (level >= groups[0].first && level < groups[0].first + groups[0].count);
+}
+
+bool sim_quorum_is_majority(unsigned level)
+{
+    struct quorum q = {0};
+    (void)quorum_parse(bytes_str(levels[level].name), &q, NULL);
+    return q.kind != QUORUM_COUNT && q.kind != QUORUM_LOCAL;
 }
 
 bool sim_level_linearizable(enum sim_mode mode, unsigned level) { return promises_of(mode, level) == STRONG; }
@@ -361,6 +370,7 @@ static void begin_session(struct process *p)
     p->level = p->session_level = g->first + (unsigned)rng_below(&p->all->rng, g->count);
     p->hasty = g == &groups[0] && p->all->options.clocks_right && rng_chance(&p->all->rng, 2);
     p->read_loosely = false;
+    p->probe = TASK_NONE;
     memset(p->read_key, 0, sizeof p->read_key);
     if (p->own.loose && !p->all->quiet) begin_row(p); /* the new session need not find those writes */
     p->token[0] = 0;
@@ -436,6 +446,14 @@ static void send_task(struct process *p)
 static void choose(struct process *p)
 {
     struct sim_levels *all = p->all;
+    if (p->probe != TASK_NONE && !all->quiet) {
+        hang_up(p);
+        p->task = (uint8_t)p->probe;
+        p->probe = TASK_NONE;
+        p->level = p->session_level;
+        p->row = all->processes[p->target].own.number;
+        return;
+    }
     /* Multi tables take one key a command, and by Paxos those that lie together. */
     unsigned tasks = is_multi(all) ? 2 : all->options.mode == MODE_PAXOS ? 3 : 4;
     p->task = rng_chance(&all->rng, 3) ? TASK_WRITE : (uint8_t)(TASK_READ_A + rng_below(&all->rng, tasks));
@@ -446,7 +464,7 @@ static void choose(struct process *p)
         p->task = TASK_SWAP;
         p->swap = ++all->swaps;
     }
-    p->level = p->hasty && !all->quiet && rng_chance(&all->rng, 4) ? ONE : p->session_level;
+    p->level = p->hasty && !all->quiet && rng_chance(&all->rng, 2) ? ONE : p->session_level;
     p->read_loosely = p->read_loosely || (p->level != p->session_level && p->task != TASK_WRITE);
     p->target = p->task == TASK_WRITE || rng_chance(&all->rng, 3) ? p->number
                                                                   : (unsigned)rng_below(&all->rng, PROCESSES);
@@ -564,6 +582,10 @@ static void on_answers(struct process *p)
             judge(p, first + second, first + second, &receipt);
         }
     }
+    bool probes = p->level != p->session_level ||
+                  (p->all->group == groups && is_multi(all) && rng_chance(&all->rng, 2));
+    if (probes && a->type != '-' && p->task != TASK_SWAP)
+        p->probe = p->task == TASK_WRITE ? TASK_READ_A + (p->own.asked + 1) % 2 : p->task;
     if (has_receipt && !ended) p->seen_ts = MAX(p->seen_ts, receipt.ts);
     if (session->type == '$') snprintf(p->token, sizeof p->token, "%s", session->text);
     if (ended || lost || session->type != '$' || (++p->session_ops > 20 && rng_chance(&all->rng, 20))) begin_session(p);

@@ -41,6 +41,7 @@ enum sim_check {
     SIM_CHECKS
 };
 enum { SIM_LEVELS = 9, SIM_QUORUMS = 7 /* the levels of multi tables */, SIM_LEVELS_ALL = SIM_LEVELS + SIM_QUORUMS };
+enum { SIM_MAJORITY = SIM_LEVELS + 3 }; /* the level `quorum` */
 /* The ordinary clients read at a level, too, which their seed chose: so their history (history.h) is linearizable, or need not be. */
 struct sim_levels_runs {
     uint64_t judged, not_linearizable;
@@ -70,6 +71,7 @@ enum sim_mode {
 const char *sim_mode_name(enum sim_mode mode);
 bool sim_level_promises(enum sim_mode mode, unsigned level, enum sim_check c);
 bool sim_level_given(enum sim_mode mode, unsigned level); /* do such tables have it? */
+bool sim_quorum_is_majority(unsigned level);              /* of any number of replicas */
 bool sim_level_linearizable(enum sim_mode mode, unsigned level);
 
 struct sim_levels_options {

@@ -15,6 +15,7 @@
 #include "sim/caller.h"
 #include "sim/heap.h"
 #include "sim/multi_ids.h"
+#include "sim/multi_types.h"
 
 #define WORKERS     6
 #define SET_SIZE    150u /* members of a set; then comes the next one */
@@ -25,7 +26,7 @@
 /* Before the first: till then a node may ask another replica than its own, as that did not answer; and all of them the same one. */
 #define QUIET_NS    (6 * NS_PER_S)
 
-enum step { NOTHING, CREATE, ADD, READ_SET, COUNT, SET, MAKE, DELETE, LOOK, LIST, ALTER, AUDIT };
+enum step { NOTHING, CREATE, ADD, READ_SET, COUNT, SET, SIBLINGS, RESOLVE, MAKE, DELETE, LOOK, LIST, ALTER, AUDIT };
 
 enum where { SHOWN = 1, RECORDED = 2 /* in the conflict record */ };
 
@@ -34,6 +35,7 @@ struct written {
     uint64_t acked_ns; /* 0: it was not answered */
     bool failed;       /* it was answered that it was not executed */
     uint64_t replaced; /* a value: the one that was shown before, and 1 */
+    uint64_t resolved; /* … those that SIBLINGS showed, a bit for each value of its key */
     uint8_t found;     /* in the audit: bits of enum where */
 };
 struct writes {
@@ -46,7 +48,9 @@ struct worker {
     unsigned number;
     enum step step;
     struct caller caller;
-    bool sent; /* the step's command */
+    enum step next;     /* that has to follow; NOTHING: any */
+    char context[2000]; /* from SIBLINGS */
+    bool sent;          /* the step's command */
     uint64_t invoke_ns;
     size_t writing;       /* in all->members or all->values */
     unsigned key, amount; /* of a set or counter that is read or added to */
@@ -67,7 +71,7 @@ struct sim_multis {
     } deleted[DELETED_MAX + WORKERS];
     unsigned deleted_n;
     bool made, finishing, finished, differs;
-    bool registers;            /* the policy is merge, not lww */
+    const char *policy;
     bool leads_first, altered; /* with `alters`: it begins with leaders; it has been altered, or will be */
     uint64_t quiet_ns;         /* the audit begins then */
     size_t alters_at;          /* … once so many members were written */
@@ -77,6 +81,7 @@ struct sim_multis {
     int64_t totals[COUNTERS];  /* … of the counters … */
     char back[64];             /* … and a deleted key that it has; "": none */
     struct sim_multi_ids *ids;
+    struct sim_multi_types *types;
     char finding[300];
     struct sim_multis_counters counters;
 };
@@ -144,7 +149,8 @@ static bool is_of(const char *command, const char *begin, unsigned *out_key)
 static void take_item(struct sim_multis *all, const char *command, const struct token *t, size_t n)
 {
     unsigned key;
-    if (t[0].type == '-') { /* such tables have no siblings */
+    if (t[0].type == '-' && reply_begins(t[0].text, "CONFLICT ")) return; /* SIBLINGS shows them */
+    if (t[0].type == '-') {                                               /* such tables have no siblings */
         all->led = true;
     } else if (is_of(command, "GET v", &key)) {
         if (!bytes_equal(t[0].text, BYTES_LIT("-1"))) mark(all, &all->values, t[0].text, SHOWN);
@@ -184,10 +190,10 @@ static void judge_members(struct sim_multis *all)
     }
 }
 
-/* Keys with plain values take turns: one, quorum, all. A table that is altered gets its default, a quorum. */
+/* Keys with plain values take turns at the levels of quorums. A table that is altered gets its default, a quorum. */
 static unsigned quorum_of(const struct sim_multis *all, size_t value)
 {
-    return all->options.alters ? 1 : (unsigned)(value / VALUES % SIM_QUORUMS);
+    return all->options.alters ? SIM_MAJORITY - SIM_LEVELS : (unsigned)(value / VALUES % SIM_QUORUMS);
 }
 
 /* Who replaced a value has told which, if he was answered. */
@@ -196,6 +202,8 @@ static void judge_values(struct sim_multis *all)
     for (size_t i = 0; i < all->values.n; i++) {
         uint64_t replaced = all->values.at[i].replaced;
         if (replaced != 0 && replaced <= all->values.n) all->values.at[replaced - 1].found |= SHOWN;
+        for (size_t k = 0; k < VALUES && !all->values.at[i].failed; k++)
+            if (all->values.at[i].resolved >> k & 1) all->values.at[i - i % VALUES + k].found |= SHOWN;
     }
     for (size_t first = 0; first < all->values.n && (!all->led || all->leads_first); first += VALUES) {
         struct sim_accounting *sum = &all->counters.values[quorum_of(all, first)];
@@ -232,9 +240,9 @@ static void think(struct worker *w)
 static void end_open(struct worker *w, bool executed)
 {
     struct sim_multis *all = w->all;
-    struct written *one = w->step == ADD   ? &all->members.at[w->writing]
-                          : w->step == SET ? &all->values.at[w->writing]
-                                           : NULL;
+    struct written *one = w->step == ADD                         ? &all->members.at[w->writing]
+                          : w->step == SET || w->step == RESOLVE ? &all->values.at[w->writing]
+                                                                 : NULL;
     if (one != NULL) one->failed = !executed;
     if (w->step == COUNT && executed) all->open[w->key] += w->amount;
     if ((w->step == MAKE || w->step == DELETE) && executed) { /* who knows whether it is there? */
@@ -254,6 +262,7 @@ static enum step next_step(struct worker *w)
     struct sim_multis *all = w->all;
     if (is_auditor(w)) return all->finishing && !all->finished && now(w) >= all->quiet_ns ? AUDIT : NOTHING;
     if (all->finishing) return NOTHING;
+    if (w->next != NOTHING) return w->next;
     if (!all->made) return w->number == 0 ? CREATE : NOTHING;
     if (w->number == 0 && all->options.alters && !all->altered && all->members.n >= all->alters_at) return ALTER;
     enum step step = steps[rng_below(&all->rng, ARRAY_COUNT(steps))];
@@ -267,6 +276,7 @@ static void choose(struct worker *w)
 {
     struct sim_multis *all = w->all;
     w->alone = false;
+    w->next = NOTHING;
     if (w->step == ADD) w->writing = begin_write(&all->members);
     if (w->step == SET) w->writing = begin_write(&all->values);
     if (w->step == READ_SET) {
@@ -285,10 +295,16 @@ static void send_step(struct worker *w)
     struct sim_multis *all = w->all;
     struct buf b = {0};
     char item[64];
+    bool of_value = w->step == SET || w->step == SIBLINGS || w->step == RESOLVE;
+    if (of_value && !all->options.alters)
+        buf_printf(&b, "AT %s ", sim_level_name(SIM_LEVELS + quorum_of(all, w->writing)));
+    /* It is a majority, too, and so promises the same. */
+    if ((w->step == ADD || (w->step == READ_SET && !w->alone)) && !all->options.alters && rng_chance(&all->rng, 4))
+        buf_printf(&b, "AT each-quorum ");
     switch (w->step) {
     case CREATE:
         buf_printf(&b, "TABLE CREATE multis replication %s replicas 3", all->leads_first ? "raft" : "multi");
-        if (all->registers) buf_printf(&b, " conflicts merge");
+        if (!all->options.alters) buf_printf(&b, " conflicts %s", all->policy);
         break;
     case ALTER:
         buf_printf(&b, "TABLE ALTER multis replication %s", all->leads_first ? "multi" : "raft conflicts none");
@@ -296,10 +312,9 @@ static void send_step(struct worker *w)
     case ADD: buf_printf(&b, "SADD s%zu %zu", w->writing / SET_SIZE, w->writing); break;
     case READ_SET: buf_printf(&b, "%sSMEMBERS s%u", w->alone ? "AT one " : "", w->key); break;
     case COUNT: buf_printf(&b, "INCRBY c%u %u", w->key, w->amount); break;
-    case SET:
-        if (!all->options.alters) buf_printf(&b, "AT %s ", sim_level_name(SIM_LEVELS + quorum_of(all, w->writing)));
-        buf_printf(&b, "SET v%zu %zu GET", w->writing / VALUES, w->writing);
-        break;
+    case SET: buf_printf(&b, "SET v%zu %zu GET", w->writing / VALUES, w->writing); break;
+    case SIBLINGS: buf_printf(&b, "SIBLINGS v%zu", w->writing / VALUES); break;
+    case RESOLVE: buf_printf(&b, "RESOLVE v%zu %s %zu", w->writing / VALUES, w->context, w->writing); break;
     case MAKE: buf_printf(&b, "SET d%u.%u here", w->number, w->own); break;
     case DELETE: buf_printf(&b, "DEL d%u.%u", w->number, w->own); break;
     case LOOK: buf_printf(&b, "EXISTS d%u.%u", all->deleted[w->key].worker, all->deleted[w->key].own); break;
@@ -339,6 +354,17 @@ static void on_members(struct worker *w, const struct token *t, size_t n)
         found(all, "a quorum was asked for set s%u, and does not have member %zu, which a quorum had acknowledged",
               w->key, i);
     }
+}
+
+/* The value that was refused is to take the place of these. */
+static void on_siblings(struct worker *w, const struct token *t, size_t n)
+{
+    uint64_t number;
+    for (size_t i = 2; i < n; i++)
+        if (bytes_to_u64(t[i].text, &number)) w->all->values.at[w->writing].resolved |= UINT64_C(1) << number % VALUES;
+    ASSERT(t[1].text.n < sizeof w->context);
+    snprintf(w->context, sizeof w->context, "%.*s", (int)t[1].text.n, (const char *)t[1].text.p);
+    if (n > 2) w->next = RESOLVE;
 }
 
 static unsigned times_listed(const struct worker *w, unsigned own, const struct token *t, size_t n)
@@ -418,6 +444,12 @@ static void on_result(struct worker *w, const struct token *t, size_t n)
         if (t[0].type == '$' && bytes_to_u64(t[0].text, &number)) all->values.at[w->writing].replaced = number + 1;
         all->counters.written++;
         break;
+    case SIBLINGS: on_siblings(w, t, n); break;
+    case RESOLVE:
+        all->values.at[w->writing].acked_ns = now(w);
+        all->values.at[w->writing].failed = false;
+        all->counters.resolved++;
+        break;
     case MAKE: w->has_own = true; break;
     case DELETE:
         if (!bytes_equal(t[0].text, BYTES_LIT("1"))) found(all, "DEL d%u.%u found nothing", w->number, w->own);
@@ -446,11 +478,27 @@ static void on_result(struct worker *w, const struct token *t, size_t n)
 /* An answer that was lost said that it is under way. */
 static bool is_altered(struct bytes text) { return memmem(text.p, text.n, "repartitioned", 13) != NULL; }
 
+bool sim_multis_refused(struct bytes error)
+{
+    static const char *const begins[] = {"UNAVAILABLE",
+                                         "OVERLOADED",
+                                         "SESSION_LOST",
+                                         "ERR not executed: 2 replicas were asked for",
+                                         "ERR not executed: 3 replicas were asked for",
+                                         "ERR not executed: a local quorum was asked for"};
+    for (size_t i = 0; i < ARRAY_COUNT(begins); i++)
+        if (reply_begins(error, begins[i])) return true;
+    return false;
+}
+
 static void on_error(struct worker *w, struct bytes text)
 {
     bool unknown = reply_begins(text, "UNKNOWN") || reply_begins(text, "EXECUTED");
-    bool refused = reply_begins(text, "UNAVAILABLE") || reply_begins(text, "OVERLOADED") ||
-                   reply_begins(text, "SESSION_LOST");
+    bool refused = sim_multis_refused(text);
+    if (w->step == SET && reply_begins(text, "CONFLICT ") && strcmp(w->all->policy, "siblings") == 0) {
+        refused = true;
+        w->next = SIBLINGS;
+    }
     if (w->all->options.alters && reply_begins(text, "TRYAGAIN")) {
         refused = true;
         w->all->counters.turned_away++;
@@ -486,13 +534,14 @@ static void on_reply(void *ctx, const struct caller_reply *reply)
     struct worker *w = ctx;
     const struct token *t = reply->tokens;
     bool no_siblings = w->step == AUDIT && w->all->options.alters && reply_begins(t->text, "ERR not executed: '");
+    bool siblings = w->step == AUDIT && reply_begins(t->text, "CONFLICT ");
     if (!w->sent && t->type == '-') { /* this node does not know the table yet, or can't say */
         caller_hang_up(&w->caller);
         end_open(w, false);
     } else if (!w->sent) {
         w->caller.table_chosen = true;
         send_step(w);
-    } else if (t->type == '-' && !no_siblings) {
+    } else if (t->type == '-' && !no_siblings && !siblings) {
         on_error(w, t->text);
     } else {
         on_result(w, t, reply->count);
@@ -526,7 +575,7 @@ struct sim_multis *sim_multis_new(struct world *w, const struct sim_multis_optio
     all->options = *options;
     uint64_t seed = rng_next(world_rng(w));
     rng_init(&all->rng, seed);
-    all->registers = !options->alters && seed % 2 == 0;
+    all->policy = (const char *[]){"lww", "merge", "siblings"}[options->alters ? 0 : seed % 3];
     all->leads_first = options->alters && rng_chance(&all->rng, 2);
     all->alters_at = options->alters ? rng_below(&all->rng, 400) : 0;
     for (unsigned i = 0; i <= WORKERS; i++) {
@@ -538,6 +587,7 @@ struct sim_multis *sim_multis_new(struct world *w, const struct sim_multis_optio
         caller_start(&one->caller, w, host, &events, one);
     }
     all->ids = sim_multi_ids_new(w, &all->options, &all->counters);
+    all->types = sim_multi_types_new(w, &all->options, &all->counters);
     return all;
 }
 
@@ -548,6 +598,7 @@ void sim_multis_free(struct sim_multis *all)
     mem_free(all->values.at);
     mem_free(all->first);
     sim_multi_ids_free(all->ids);
+    sim_multi_types_free(all->types);
     mem_free(all);
 }
 
@@ -556,11 +607,17 @@ void sim_multis_finish(struct sim_multis *all)
     all->finishing = true;
     all->quiet_ns = world_now_ns(all->world) + QUIET_NS;
     sim_multi_ids_finish(all->ids, all->quiet_ns);
+    sim_multi_types_finish(all->types, all->quiet_ns);
     if (!all->made) found(all, "the multi table could not be made");
 }
-bool sim_multis_finished(const struct sim_multis *all) { return all->finished && sim_multi_ids_finished(all->ids); }
+bool sim_multis_finished(const struct sim_multis *all)
+{
+    return all->finished && sim_multi_ids_finished(all->ids) && sim_multi_types_finished(all->types);
+}
 const char *sim_multis_finding(const struct sim_multis *all)
 {
-    return all->finding[0] != 0 ? all->finding : sim_multi_ids_finding(all->ids);
+    if (all->finding[0] != 0) return all->finding;
+    const char *of_ids = sim_multi_ids_finding(all->ids);
+    return of_ids != NULL ? of_ids : sim_multi_types_finding(all->types);
 }
 const struct sim_multis_counters *sim_multis_counters(const struct sim_multis *all) { return &all->counters; }

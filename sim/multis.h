@@ -7,6 +7,7 @@
  *            stays deleted, also for KEYS. In the end each replica, read alone, has the same; all members are there; counters have what was
  *            acknowledged, and at most what was asked for. And each plain value that was written is there, or in the conflict
  *            record, or was answered to whoever replaced it; but for as many as there were writes without an answer.
+ *            Under the policy siblings a writer that is told of a conflict resolves it. Fields, removals and flags: multi_types.h.
  *            The table may become one with leaders meanwhile, or be one at first: nothing of that is lost either. (But conflicts end there,
  *            so plain values are not judged then.)
  *            Reads of one replica alone, which promise none of that, are counted when they miss something.
@@ -18,6 +19,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "sim/levels.h"
 #include "sim/world.h"
 
@@ -37,11 +39,15 @@ void sim_multis_free(struct sim_multis *all); /* NULL is fine */
 void sim_multis_finish(struct sim_multis *all);
 bool sim_multis_finished(const struct sim_multis *all);
 const char *sim_multis_finding(const struct sim_multis *all); /* what does not fit; NULL: nothing */
+/* Does this error say that nothing was done, for a reason that faults or the table's layout explain? */
+bool sim_multis_refused(struct bytes error);
 
 struct sim_multis_counters {
     uint64_t written, open, read, missed /* by reads of one replica */, deleted, conflicts, audits, altered,
         turned_away /* as it had just been */;
     uint64_t ids_settled, ids_repeated, ids_in_doubt; /* multi_ids.h; in doubt: not even CLOSE settled it in the end */
+    uint64_t resolved;
+    uint64_t typed, fields_lost; /* multi_types.h: acknowledged writes; values of fields that CONFLICTS listed */
     /* Acknowledged plain values, by the level of their writes. */
     struct sim_accounting {
         uint64_t checked, lost;

@@ -117,7 +117,12 @@ static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, s
     if (mode == MODE_MULTI) {
         c->compare_ns = 2 * NS_PER_S; /* several times within the quiet time of levels.c */
         c->regions = true;
-        if (!rng_chance(rng, 3)) c->faults &= ~(F(CLOCK_JUMP) | F(CLOCK_DRIFT)); /* sim_levels_options.clocks_right */
+        if (rng_chance(rng, 2)) { /* writes reach some replicas and not others */
+            c->faults = only(c->faults, F(CUT_BOTH) | F(CUT_ONE_WAY) | F(CUT_BRIDGE) | F(ISOLATE) | F(RESET) |
+                                            F(FRAME_DROP) | F(FRAME_DELAY));
+            c->fault_every_ns = 200 * NS_PER_MS;
+        }
+        if (rng_chance(rng, 2)) c->faults &= ~(F(CLOCK_JUMP) | F(CLOCK_DRIFT)); /* sim_levels_options.clocks_right */
     }
     if (mode == MODE_ASYNC) c->moves = MOVE_ASYNC;
     if (mode == MODE_PAXOS) {

@@ -82,11 +82,11 @@ promised_before_sync        async
 loss_of_another_time        async
 weak_for_all                levels
 weak_called_strong          levels
-read_not_settled            levels
 majority_meets_all_writes   levels
 hint_dropped                multi
 sibling_lost                multi
 conflict_not_recorded       multi
+hidden_field_unlisted       multi
 tombstone_purged_early      multi
 claim_not_confirmed         multi
 claim_not_marked            multi

@@ -246,7 +246,7 @@ static void answer(struct flight *f, enum status st, const char *text, bool refu
 static void settle(struct flight *f)
 {
     uint32_t have = holders(f);
-    if (is_majority(f, have) || MUTATION("read_not_settled")) answer(f, ST_OK, "", false);
+    if (is_majority(f, have)) answer(f, ST_OK, "", false);
     if (f->answered || f->step == SPREADING || f->m->stopped) return;
     f->step = SPREADING;
     f->handed_over = false;
