@@ -601,7 +601,7 @@ static void print_totals(const struct totals *t)
                t->multis.written, t->multis.open, t->multis.read, t->multis.missed, t->multis.deleted,
                t->multis.conflicts, t->multis.audits, t->multis.altered, t->multis.turned_away);
     if (t->multis.typed != 0)
-        printf("its siblings resolved %" PRIu64 "; fields, members and flags written %" PRIu64
+        printf("its siblings resolved %" PRIu64 "; fields, members, flags and counters written %" PRIu64
                ", values of fields that lost %" PRIu64 "\n",
                t->multis.resolved, t->multis.typed, t->multis.fields_lost);
     if (t->multis.ids_settled != 0)

@@ -1,7 +1,8 @@
 /* multi_types.c - see multi_types.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Key n is "t<n>", and its type follows from n. Fields and members are named 0 and 1; a field's value is the number of its write. */
+ * Key n is "t<n>", and its type follows from n. Fields and members are named 0 and 1; a field's value is the number of its write.
+ * Write i of a counter is of 8^i: the first one a SET, the others INCRBY. */
 #include "sim/multi_types.h"
 
 #include "base/mem.h"
@@ -13,7 +14,7 @@
 #define KEYS_MAX   400u
 #define BEAT_NS    (200 * NS_PER_MS) /* clients wake together, so that their writes are concurrent */
 
-enum type { HASH, SET, FLAG };
+enum type { HASH, SET, FLAG, COUNTER };
 enum step { WRITE, READ, LIST, REPLAY, READ_REPLAYED }; /* all but the first are the audit of a key */
 enum outcome { REFUSED, OPEN, ACKNOWLEDGED };
 
@@ -50,14 +51,15 @@ struct sim_multi_types {
     unsigned audited;  /* so many keys are judged … */
     enum step step;    /* … and this is next */
     unsigned loser;    /* the write that is replayed */
+    uint64_t total;    /* of the counter that is audited */
     char finding[200];
 };
 
-static enum type type_of(unsigned key) { return key % 2 == 0 ? HASH : key % 4 == 1 ? SET : FLAG; }
+static enum type type_of(unsigned key) { return key % 2 == 0 ? HASH : SET + key / 2 % 3; }
 
 static void check(struct sim_multi_types *all, bool holds, const char *otherwise)
 {
-    static const char *const types[] = {"hash", "set", "flag"};
+    static const char *const types[] = {"hash", "set", "flag", "counter"};
     if (holds || all->finding[0] != 0) return;
     snprintf(all->finding, sizeof all->finding, "%s t%u %s", types[type_of(all->audited)], all->audited, otherwise);
 }
@@ -132,11 +134,28 @@ static void judge_fields(struct sim_multi_types *all)
     }
 }
 
+static void judge_counter(struct sim_multi_types *all, const struct token *losers, size_t n)
+{
+    const struct key *k = &all->keys[all->audited];
+    const struct write *set = k->writes;
+    uint64_t sum = all->total, lost;
+    for (size_t i = 3; i < n; i += 5)
+        if (bytes_to_u64(losers[i].text, &lost)) sum += lost;
+    for (const struct write *w = k->writes; w < k->writes + k->count; w++, sum /= 8) {
+        bool replaced = w == set || set->outcome == OPEN ||
+                        (set->outcome == ACKNOWLEDGED && set->return_ns >= w->invoke_ns);
+        check(all, sum % 8 <= (w->outcome != REFUSED), "counts a write twice, or one that was refused");
+        check(all, sum % 8 != 0 || w->outcome != ACKNOWLEDGED || replaced, "has lost an increment");
+    }
+}
+
 /* ---- the audit ---- */
 
 static void on_read(struct sim_multi_types *all, const struct token *t, size_t n)
 {
     enum type type = type_of(all->audited);
+    all->total = 0;
+    if (type == COUNTER) (void)bytes_to_u64(t->text, &all->total); /* or nil */
     if (type == FLAG) judge_member(all, 0, bytes_equal(t->text, BYTES_LIT("1")));
     for (unsigned name = 0; name < NAMES && type == SET; name++) {
         bool there = false;
@@ -166,7 +185,10 @@ static void on_audited(struct sim_multi_types *all, const struct token *t, size_
     bool more = true;
     if (all->step == READ) {
         on_read(all, t, n);
-        more = type_of(all->audited) == HASH;
+        more = type_of(all->audited) == HASH || type_of(all->audited) == COUNTER;
+    } else if (type_of(all->audited) == COUNTER) {
+        judge_counter(all, t, n);
+        more = false;
     } else if (all->step == LIST) {
         more = on_listed(all, t, n);
     } else if (all->step == READ_REPLAYED) {
@@ -201,17 +223,19 @@ static void put_write(const struct client *c, struct buf *b)
 {
     const struct write *w = c->write;
     enum type type = type_of(c->key);
+    unsigned number = (unsigned)(w - c->all->keys[c->key].writes);
     buf_printf(b, "AT %s ", sim_level_name(w->level));
     if (w->replays) buf_printf(b, "CONFLICTS t%u REPLAY 1", c->key);
+    else if (type == COUNTER) buf_printf(b, "%s t%u %u", number == 0 ? "SET" : "INCRBY", c->key, 1u << 3 * number);
     else if (type == FLAG) buf_printf(b, "SETBIT t%u 0 %d", c->key, !w->removes);
     else if (type == SET) buf_printf(b, "%s t%u %u", w->removes ? "SREM" : "SADD", c->key, w->name);
     else if (w->removes) buf_printf(b, "HDEL t%u %u", c->key, w->name);
-    else buf_printf(b, "HSET t%u %u %td", c->key, w->name, w - c->all->keys[c->key].writes);
+    else buf_printf(b, "HSET t%u %u %u", c->key, w->name, number);
 }
 
 static void put_audit(const struct sim_multi_types *all, struct buf *b)
 {
-    static const char *const reads[] = {"HGETALL", "SMEMBERS", "GETBIT"};
+    static const char *const reads[] = {"HGETALL", "SMEMBERS", "GETBIT", "GET"};
     unsigned key = all->audited;
     buf_printf(b, "AT all ");
     if (all->step == READ) buf_printf(b, "%s t%u%s", reads[type_of(key)], key, type_of(key) == FLAG ? " 0" : "");
@@ -240,12 +264,14 @@ static void on_written(struct client *c, const struct token *t)
 {
     struct write *w = c->write;
     bool tells_existed = w->removes || type_of(c->key) == FLAG; /* else it counts what is new */
+    bool by_policy = type_of(c->key) == COUNTER &&
+                     (reply_begins(t->text, "WRONGTYPE") || reply_begins(t->text, "CONFLICT"));
     if (t->type != '-') {
         w->outcome = ACKNOWLEDGED;
         w->return_ns = world_now_ns(c->all->world);
         w->replaced = w->replays || bytes_equal(t->text, BYTES_LIT("1")) == tells_existed;
         c->all->counters->typed++;
-    } else if (sim_multis_refused(t->text) || reply_begins(t->text, "ERR there is no conflict")) {
+    } else if (by_policy || sim_multis_refused(t->text) || reply_begins(t->text, "ERR there is no conflict")) {
         w->outcome = REFUSED;
     } else if (!reply_begins(t->text, "UNKNOWN") && c->all->finding[0] == 0) {
         snprintf(c->all->finding, sizeof c->all->finding, "a write of t%u was answered -%.*s", c->key,

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 
-enum { FORMAT = 2, LOST_KIND_AT = 16, LOST_NAME = 17 };
+enum { FORMAT = 2, LOST_KIND_AT = 16, LOST_NAME = 17, BASE_AMOUNT_AT = 16, BASE_NAME = 24 };
 
 int crdt_dot_compare(const struct crdt_dot *a, const struct crdt_dot *b)
 {
@@ -68,7 +68,7 @@ static bool fits(uint8_t kind, struct bytes name, struct bytes value)
 {
     switch (kind) {
     case CRDT_VALUE: return name.n == 0;
-    case CRDT_COUNT: return name.n == 0 && value.n == 8;
+    case CRDT_COUNT: return (name.n == 0 || name.n == BASE_NAME) && value.n == 8;
     case CRDT_MEMBER: return value.n == 0;
     case CRDT_FIELD: return true;
     case CRDT_FLAG: return name.n == 0 && value.n == 0;
@@ -179,9 +179,22 @@ static void put_entry(const struct crdt *c, const struct crdt_entry *e, struct b
 
 /* ---- walking ---- */
 
+/* The newest entry of a kind; of 0: of any but the lost ones. Zeroed if there is none. */
+static struct crdt_entry newest_of(struct bytes in, uint8_t kind)
+{
+    struct crdt c;
+    struct crdt_entry newest = {0};
+    open_value(in, &c);
+    for (struct crdt_entry e; crdt_next(&c, &e);)
+        if ((kind != 0 ? e.kind == kind : e.kind != CRDT_LOST) && crdt_dot_compare(&e.dot, &newest.dot) > 0) newest = e;
+    return newest;
+}
+
 void crdt_walk_init(struct crdt_walk *w, struct bytes in)
 {
-    w->shown = crdt_kind(in);
+    const struct crdt_entry newest = newest_of(in, 0);
+    w->shown = newest.kind;
+    w->base = newest.name;
     open_value(in, &w->value);
     if (!crdt_next(&w->value, &w->next)) w->next.kind = 0;
 }
@@ -200,6 +213,7 @@ static bool is_newest(const struct crdt_walk *w, const struct crdt_entry *e) { r
 static bool is_hidden(const struct crdt_walk *w, const struct crdt_entry *e)
 {
     if (e->kind != w->shown) return e->kind != CRDT_LOST;
+    if (e->kind == CRDT_COUNT) return !bytes_equal(e->name, w->base);
     return (e->kind == CRDT_VALUE || e->kind == CRDT_FIELD) && !is_newest(w, e);
 }
 
@@ -287,13 +301,14 @@ static bool supersedes(const struct crdt_write *w, const struct crdt_change *cha
 static int64_t clamp(__int128 n) { return (int64_t)(n > INT64_MAX ? INT64_MAX : n < INT64_MIN ? INT64_MIN : n); }
 
 /* The actor's own total so far, and what is added. */
-static int64_t add_count(struct bytes in, const struct crdt_dot *dot, struct bytes more)
+static int64_t add_count(struct bytes in, const struct crdt_dot *dot, const struct crdt_change *more)
 {
     struct crdt c;
-    __int128 sum = (int64_t)get_u64(more.p);
+    __int128 sum = (int64_t)get_u64(more->value.p);
     open_value(in, &c);
     for (struct crdt_entry e; crdt_next(&c, &e);)
-        if (e.kind == CRDT_COUNT && e.dot.actor == dot->actor) sum += (int64_t)get_u64(e.value.p);
+        if (e.kind == CRDT_COUNT && e.dot.actor == dot->actor && bytes_equal(e.name, more->name))
+            sum += (int64_t)get_u64(e.value.p);
     return clamp(sum);
 }
 
@@ -303,6 +318,7 @@ struct making {
     const struct crdt_change **changes; /* by name, each name once */
     size_t count, put;                  /* put: so many are in it */
     struct bytes total;                 /* a count's new one */
+    bool takes_base;                    /* the count supersedes the values */
     struct crdt seen;
     struct buf *out;
     struct crdt_entry *lost; /* the conflict record; it lies behind all others */
@@ -412,7 +428,7 @@ static int64_t merge_changes(struct making *m, struct bytes in)
             differ += change->removes ? 1 : -1;
         }
         if (is_loser(&walk, &e, m->w->drops)) continue;
-        if (supersedes(m->w, change, &e)) {
+        if (supersedes(m->w, change, &e) || (m->takes_base && e.kind == CRDT_VALUE)) {
             bool unseen = m->w->shown != NULL ? e.kind != change->kind : is_hidden(&walk, &e);
             if (unseen && !MUTATION("conflict_not_recorded")) lose(m, &e, in.n);
         } else if (e.kind == CRDT_LOST) {
@@ -427,18 +443,36 @@ static int64_t merge_changes(struct making *m, struct bytes in)
     return differ;
 }
 
+/* The base of the counter that an increment goes to. Replicas that begin a counter from the same value name it alike. */
+static struct bytes base_of(struct making *m, struct bytes in, uint8_t room[BASE_NAME])
+{
+    int64_t amount;
+    m->takes_base = crdt_integer(in, &amount);
+    if (!m->takes_base) return newest_of(in, CRDT_COUNT).name;
+    const struct crdt_dot dot = newest_of(in, CRDT_VALUE).dot;
+    put_u64(room, dot.ts);
+    put_u64(room + 8, dot.actor);
+    put_u64(room + BASE_AMOUNT_AT, (uint64_t)amount);
+    return bytes_of(room, BASE_NAME);
+}
+
 enum status crdt_write(struct bytes in, const struct crdt_write *w, struct buf *out, int64_t *out_differ,
                        struct error *err)
 {
     struct making m = {.w = w, .out = out};
-    uint8_t total[8];
+    struct crdt_write counting = *w;
+    struct crdt_change count;
+    uint8_t total[8], base[BASE_NAME];
     ASSERT(crdt_write_valid(w));
     open_value(in, &m.seen);
     ASSERT(w->dot.ts > seen_of(&m.seen, w->dot.actor));
     enum status st = see(&m.seen, &w->dot, err);
     if (st != ST_OK) return st;
     if (w->changes[0].kind == CRDT_COUNT && !w->changes[0].removes) {
-        put_u64(total, (uint64_t)add_count(in, &w->dot, w->changes[0].value));
+        count = (struct crdt_change){.kind = CRDT_COUNT, .name = base_of(&m, in, base), .value = w->changes[0].value};
+        counting.changes = &count;
+        m.w = &counting;
+        put_u64(total, (uint64_t)add_count(in, &w->dot, &count));
         m.total = bytes_of(total, sizeof total);
     }
     sort_changes(&m);
@@ -467,14 +501,12 @@ void crdt_make(const struct crdt_dot *dot, struct crdt_entry *entries, size_t n,
 
 /* ---- reading ---- */
 
-uint8_t crdt_kind(struct bytes in)
+uint8_t crdt_kind(struct bytes in) { return newest_of(in, 0).kind; }
+
+bool crdt_integer(struct bytes in, int64_t *out)
 {
-    struct crdt c;
-    struct crdt_entry newest = {0};
-    open_value(in, &c);
-    for (struct crdt_entry e; crdt_next(&c, &e);)
-        if (e.kind != CRDT_LOST && (newest.kind == 0 || crdt_dot_compare(&e.dot, &newest.dot) > 0)) newest = e;
-    return newest.kind;
+    const struct crdt_entry newest = newest_of(in, 0);
+    return newest.kind == CRDT_VALUE && bytes_to_i64(newest.value, out);
 }
 
 bool crdt_newest(struct bytes in, uint8_t kind, struct bytes name, struct crdt_entry *out)
@@ -507,12 +539,11 @@ unsigned crdt_count(struct bytes in, uint8_t kind)
 
 bool crdt_conflicts(struct bytes in)
 {
-    struct crdt c;
-    const uint8_t shown = crdt_kind(in);
-    open_value(in, &c);
-    for (struct crdt_entry e; crdt_next(&c, &e);)
-        if (e.kind != shown && e.kind != CRDT_LOST) return true;
-    return crdt_count(in, CRDT_VALUE) > 1;
+    struct crdt_walk walk;
+    crdt_walk_init(&walk, in);
+    for (struct crdt_entry e; walk_next(&walk, &e);)
+        if (is_hidden(&walk, &e) && (e.kind != CRDT_FIELD || walk.shown != CRDT_FIELD)) return true;
+    return false;
 }
 
 hlc_t crdt_latest(struct bytes in)
@@ -537,12 +568,27 @@ void crdt_context(struct bytes in, struct buf *out)
     if (c.actors != 0) put_seen(&c, out);
 }
 
-int64_t crdt_total(struct bytes in)
+__int128 crdt_total(struct bytes in)
 {
     struct crdt c;
-    __int128 sum = 0;
+    const struct bytes base = newest_of(in, CRDT_COUNT).name;
+    __int128 sum = base.n != 0 ? (int64_t)get_u64(base.p + BASE_AMOUNT_AT) : 0;
     open_value(in, &c);
     for (struct crdt_entry e; crdt_next(&c, &e);)
-        if (e.kind == CRDT_COUNT) sum += (int64_t)get_u64(e.value.p);
-    return clamp(sum);
+        if (e.kind == CRDT_COUNT && bytes_equal(e.name, base)) sum += (int64_t)get_u64(e.value.p);
+    return sum;
+}
+
+struct bytes crdt_total_text(struct bytes in, char room[CRDT_TOTAL_TEXT])
+{
+    const __int128 total = crdt_total(in);
+    __int128 left = total < 0 ? -total : total;
+    size_t at = CRDT_TOTAL_TEXT;
+    do {
+        ASSERT(at > 1);
+        room[--at] = (char)('0' + left % 10);
+        left /= 10;
+    } while (left != 0);
+    if (total < 0) room[--at] = '-';
+    return bytes_of(room + at, CRDT_TOTAL_TEXT - at);
 }

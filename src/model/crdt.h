@@ -6,7 +6,9 @@
  *             it has not seen stays. That one rule (Almeida et al., "Delta State Replicated Data Types", causal CRDTs) serves all types:
  *               value    a write supersedes all it has seen. Several entries are siblings: written without knowing of one another
  *               count    each actor has a total of its own; the sum counts. What is added while elsewhere the key is deleted brings
- *                        back what that actor had added before
+ *                        back what that actor had added before. An increment of a value that is an integer supersedes it, and
+ *                        carries it as its *base*, which counts once. Counts with different bases are different counters: the
+ *                        newest is shown, the others are hidden
  *               member   of a set; added and removed at once: it is there
  *               field    of a map, with a value that is as above
  *               flag     as a member without a name: set and cleared at once, it is set
@@ -43,7 +45,8 @@ struct crdt_dot {
 struct crdt_entry {
     uint8_t kind; /* enum crdt_kind */
     struct crdt_dot dot;
-    struct bytes name;  /* of a member or field; CRDT_LOST: BE: its ts u64, its actor u64, its kind u8, its name */
+    struct bytes
+        name; /* of a member or field; of a count: none, or its base: ts u64, actor u64, i64; CRDT_LOST: BE: its ts u64, its actor u64, its kind u8, its name */
     struct bytes value; /* of a value or field; a count: i64, 8 bytes */
 };
 
@@ -113,6 +116,7 @@ struct crdt_walk {
     struct crdt value;
     struct crdt_entry next; /* of kind 0 at the end */
     uint8_t shown;
+    struct bytes base; /* of the counter that is shown */
 };
 void crdt_walk_init(struct crdt_walk *w, struct bytes in);
 bool crdt_next_shown(struct crdt_walk *w, struct crdt_entry *out);
@@ -123,7 +127,11 @@ hlc_t crdt_latest(struct bytes in);    /* of the newest write that was seen; 0: 
 bool crdt_is_deleted(struct bytes in);
 /* That alone: what a writer gives back to say what it was shown. */
 void crdt_context(struct bytes in, struct buf *out);
-/* The sum of the counts, or the nearest that an i64 holds. */
-int64_t crdt_total(struct bytes in);
+/* The newest counter's base and counts. Concurrent increments may take that beyond an i64. */
+__int128 crdt_total(struct bytes in);
+#define CRDT_TOTAL_TEXT 41u
+struct bytes crdt_total_text(struct bytes in, char room[CRDT_TOTAL_TEXT]);
+/* Is a value shown, and is it an integer? */
+bool crdt_integer(struct bytes in, int64_t *out);
 
 #endif

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hlc_t now = crdt_now(&c, 1);
     if (crdt_merge(a, b, &ab, NULL) == ST_OK && crdt_merge(b, a, &ba, NULL) == ST_OK) {
         ASSERT(crdt_read(buf_view(&ab), &c) && bytes_equal(buf_view(&ab), buf_view(&ba)));
-        (void)crdt_total(buf_view(&ab));
+        (void)crdt_total_text(buf_view(&ab), (char[CRDT_TOTAL_TEXT]){0});
     }
     const struct crdt_change change = {.kind = CRDT_VALUE, .value = BYTES_LIT("v")};
     const struct crdt_write w = {.dot = {now, 1}, .changes = &change, .count = 1};

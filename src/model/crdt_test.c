@@ -196,11 +196,11 @@ static void test_counts(void **state)
     add(1, 100);
     meet(0, 1);
     meet(0, 1);
-    assert_int_equal(crdt_total(buf_view(&w.at[1])), 111);
+    assert_true(crdt_total(buf_view(&w.at[1])) == 111);
     add(0, INT64_MAX);
     add(1, INT64_MAX);
     meet(0, 1);
-    assert_true(crdt_total(buf_view(&w.at[1])) == INT64_MAX);
+    assert_true(crdt_total(buf_view(&w.at[1])) == 2 * (__int128)INT64_MAX); /* shares saturate, their sum does not */
 }
 
 static void test_maps(void **state)

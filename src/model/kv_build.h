@@ -419,7 +419,7 @@ enum kv_merge_how {
     KV_MERGE_KNOWING,           /* what `context` has seen: a crdt.h value, of which the entries don't count */
     KV_MERGE_LOSERS,            /* as KV_MERGE_ALL, and what is hidden from readers goes without being recorded */
     KV_MERGE_CLAIM,             /* the key is an id, and the change a claim: what kv_claim_admit says */
-    KV_MERGE_REGISTER,          /* as KV_MERGE_ALL, but a value is refused if the key has another type */
+    KV_MERGE_REGISTER,          /* as KV_MERGE_ALL, but it is refused if the key has another type */
     KV_MERGE_LOSERS_BUT_VALUES, /* as KV_MERGE_LOSERS, but siblings stay */
 };
 enum kv_merge_reply {

@@ -130,12 +130,12 @@ static void elements_from(struct kv_run *run, struct kv_key *k, struct bytes val
 
 void kv_from_merged(struct kv_run *run, struct kv_key *k, struct bytes value)
 {
-    char text[24];
+    char text[CRDT_TOTAL_TEXT];
     struct crdt_entry e;
     uint8_t kind = crdt_kind(value);
     if (kind == CRDT_FIELD && id_from(run, k, value)) return;
     switch (kind) {
-    case CRDT_COUNT: kv_set_string(run, k, bytes_of(text, i64_to_text(crdt_total(value), text)), NULL); break;
+    case CRDT_COUNT: kv_set_string(run, k, crdt_total_text(value, text), NULL); break;
     case CRDT_MEMBER:
     case CRDT_FIELD: elements_from(run, k, value, kind); break;
     case CRDT_VALUE:

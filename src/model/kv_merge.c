@@ -12,7 +12,9 @@
 #include "model/kv_claim.h"
 #include "model/kv_mergeable.h"
 
-#define NO_CRDT     "ERR this key holds no value that can be merged"
+#define NO_CRDT "ERR this key holds no value that can be merged"
+#define NO_COUNTER \
+    "WRONGTYPE with conflicts merge a key keeps its type, and SET made this one a register: DEL it, and begin the counter with INCRBY"
 #define CHANGES_MAX 65536u
 #define VALUE_MAX   (64u << 20) /* as written; merged with others it may be larger */
 
@@ -84,17 +86,22 @@ static bool take_write(struct kv_run *run, struct writing *w)
 static const char *refusal_of(const struct writing *w)
 {
     const uint8_t is = crdt_kind(w->value), kind = w->is.changes[0].kind;
-    bool fits = is == 0 || kind == is || (kind == CRDT_VALUE && w->is.how != KV_MERGE_REGISTER) || kind == CRDT_LOST;
-    if (w->is.how == KV_MERGE_ALONE && crdt_conflicts(w->value)) return KV_MERGE_CONFLICT;
+    bool counts_value = kind == CRDT_COUNT && is == CRDT_VALUE, replaces = kind == CRDT_VALUE || counts_value;
+    bool fits = is == 0 || kind == is || (replaces && w->is.how != KV_MERGE_REGISTER) || kind == CRDT_LOST;
+    if (replaces && w->is.how == KV_MERGE_ALONE && crdt_conflicts(w->value)) return KV_MERGE_CONFLICT;
+    if (counts_value && !fits) return NO_COUNTER;
+    if (counts_value && !crdt_integer(w->value, &(int64_t){0})) return "ERR value is not an integer or out of range";
     if (!fits || (w->is.reply == KV_REPLY_BEFORE && (is == CRDT_MEMBER || is == CRDT_FIELD))) return KV_MERGE_WRONGTYPE;
     return w->value.n > VALUE_MAX ? "ERR the key's value has more than 64 MiB: use more keys" : NULL;
 }
 
-/* Counts saturate when they are merged. An increment that would not count in full is refused instead. */
+/* An increment is refused if its replica's share would saturate, or its answer be no i64. */
 static bool overflows(const struct crdt_change *c, struct bytes was, struct bytes is)
 {
-    return c->kind == CRDT_COUNT && !c->removes &&
-           (__int128)crdt_total(was) + (int64_t)get_u64(c->value.p) != crdt_total(is);
+    int64_t base;
+    if (c->kind != CRDT_COUNT || c->removes) return false;
+    __int128 total = (crdt_integer(was, &base) ? base : crdt_total(was)) + (int64_t)get_u64(c->value.p);
+    return total != crdt_total(is) || total < INT64_MIN || total > INT64_MAX;
 }
 
 /* *value becomes what the write makes of it, under the replica's next dot. */
@@ -105,6 +112,9 @@ static enum status write_value(struct kv_run *run, const struct kv_own *own, str
     struct buf *next = kv_temp(run);
     (void)crdt_read(*value, &now);
     write->dot = (struct crdt_dot){MAX(run->view->ts, crdt_now(&now, own->actor)), own->actor};
+    /* It takes the place of a value, and has to hide what that hid. */
+    if (write->changes->kind == CRDT_COUNT && crdt_kind(*value) == CRDT_VALUE)
+        write->dot.ts = MAX(write->dot.ts, crdt_latest(*value) + 1);
     enum status st = crdt_write(*value, write, next, out_differ, err);
     if (st == ST_OK && overflows(write->changes, *value, buf_view(next)))
         st = error_set(err, ST_INVALID, "increment or decrement would overflow");
@@ -150,7 +160,7 @@ static bool make_write(struct kv_run *run, struct writing *w)
     switch (w->is.reply) {
     case KV_REPLY_CHANGED: result_int(w->reply, differ); break;
     case KV_REPLY_OK: result_ok(w->reply); break;
-    case KV_REPLY_TOTAL: result_int(w->reply, crdt_total(w->value)); break;
+    case KV_REPLY_TOTAL: result_int(w->reply, (int64_t)crdt_total(w->value)); break;
     case KV_REPLY_BEFORE: kv_mergeable_get(was, CONFLICTS_LWW, w->reply); break;
     case KV_REPLY_EXISTED: result_int(w->reply, crdt_kind(was) != 0); break;
     }

@@ -62,13 +62,13 @@ static enum status check_key(struct bytes key, struct error *err)
     return error_set(err, ST_INVALID, "ERR not executed: the empty key of a multi table is its own: take another one");
 }
 
-/* A whole value or a deletion replaces what its writer may not have seen: the policy says whether it may. */
+/* A whole value, a deletion or an increment of a value replaces what its writer may not have seen: the policy says whether it may. */
 static void follow_policy(struct kv_merge_write *w, enum table_conflicts conflicts)
 {
     const struct crdt_change *change = &w->changes[0];
     if (change->kind == CRDT_LOST)
         w->how = conflicts == CONFLICTS_SIBLINGS ? KV_MERGE_LOSERS_BUT_VALUES : KV_MERGE_LOSERS;
-    if (change->kind != CRDT_VALUE) return;
+    if (change->kind != CRDT_VALUE && change->kind != CRDT_COUNT) return;
     if (conflicts == CONFLICTS_SIBLINGS) w->how = KV_MERGE_ALONE;
     if (conflicts == CONFLICTS_MERGE && !change->removes) w->how = KV_MERGE_REGISTER;
 }
@@ -159,11 +159,11 @@ void kv_mergeable_deinit(struct kv_mergeable *m) { mem_free(m->owned); }
 void kv_mergeable_get(struct bytes value, enum table_conflicts conflicts, struct buf *out)
 {
     struct crdt_entry e;
-    char text[24];
+    char text[CRDT_TOTAL_TEXT];
     uint8_t kind = crdt_kind(value);
     unsigned siblings = crdt_count(value, CRDT_VALUE);
     if (kind == 0) result_nil(out);
-    else if (kind == CRDT_COUNT) result_bulk(out, bytes_of(text, i64_to_text(crdt_total(value), text)));
+    else if (kind == CRDT_COUNT) result_bulk(out, crdt_total_text(value, text));
     else if (kind == CRDT_FLAG) result_bulk(out, CRDT_FLAG_STRING);
     else if (kind == CRDT_VALUE && siblings > 1 && conflicts == CONFLICTS_SIBLINGS)
         result_error(out, "CONFLICT %u values were written at once: SIBLINGS shows them", siblings);

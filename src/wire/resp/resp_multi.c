@@ -87,7 +87,7 @@ static void show_conflicts(const struct asked *a, struct bytes value, struct buf
         result_array(out, 4);
         result_int(out, (int64_t)hlc_ms(e.dot.ts));
         result_bulk(out, e.value);
-        result_bulk(out, e.name);
+        result_bulk(out, e.kind != CRDT_COUNT ? e.name : (struct bytes){0});
         result_bulk(out, bytes_str(types[e.kind]));
     }
 }

@@ -173,6 +173,50 @@ static void test_hidden_counter(void **state)
     end(&b, s);
 }
 
+/* The value that counters begin with counts once, however many replicas begin. */
+static void test_counter_from_value(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "consistency all\r\nset k 5\r\n", "+OK\r\n+OK\r\n");
+    write_apart(&b, s, "at one incr k\r\n", "at one incrby k 10\r\n");
+    assert_said(s, ":6\r\n:15\r\n");
+    ask_all(&b, s, "get k\r\nincr k\r\nconflicts k\r\n", "$2\r\n16\r\n:17\r\n*0\r\n");
+    ask_all(&b, s, "set k -1\r\ndecr k\r\nget k\r\n", "+OK\r\n:-2\r\n$2\r\n-2\r\n");
+    ask_all(&b, s, "set k x\r\nincr k\r\n", "+OK\r\n-ERR value is not an integer or out of range\r\n");
+    ask_all(&b, s, "set k 9223372036854775807\r\nincr k\r\n", "+OK\r\n-ERR increment or decrement would overflow\r\n");
+    assert_answer(&b, s, "table alter m conflicts merge\r\nincr k\r\n", "+OK\r\n-WRONGTYPE with conflicts merge",
+                  "INCRBY\r\n");
+    end(&b, s);
+}
+
+/* Increments that a SET did not know of are no part of the counter that begins with it. */
+static void test_counters_conflict(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    ask_all(&b, s, "consistency all\r\nset k 5\r\n", "+OK\r\n+OK\r\n");
+    write_apart(&b, s, "at one incrby k 42\r\n", "at one set k 100\r\n");
+    assert_said(s, ":47\r\n+OK\r\n");
+    assert_answer(&b, s, "table alter m conflicts siblings\r\nincr k\r\n", "+OK\r\n-CONFLICT", "\r\n");
+    assert_answer(&b, s, "table alter m conflicts lww\r\nincr k\r\nconflicts k\r\n", "+OK\r\n:101\r\n*1\r\n*4\r\n",
+                  "42\r\n$0\r\n\r\n$7\r\ncounter\r\n");
+    ask_all(&b, s, "conflicts k replay 1\r\nconflicts k clear\r\nget k\r\n", "+OK\r\n+OK\r\n$3\r\n143\r\n");
+    end(&b, s);
+}
+
+static void test_counter_beyond_64_bits(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    write_apart(&b, s, "at one incrby k 9223372036854775807\r\n", "at one incrby k 3\r\n");
+    assert_said(s, ":9223372036854775807\r\n:3\r\n");
+    ask_all(
+        &b, s, "consistency all\r\nget k\r\ndecr k\r\ndecrby k 4\r\n",
+        "+OK\r\n$19\r\n9223372036854775810\r\n-ERR increment or decrement would overflow\r\n:9223372036854775806\r\n");
+    end(&b, s);
+}
+
 /* Set on one replica while another clears it later, unaware of that: it is set. */
 static void test_flags(void **state)
 {
@@ -651,6 +695,9 @@ int main(void)
                                        cmocka_unit_test(test_layouts_refused),
                                        cmocka_unit_test(test_once_keeps_its_time),
                                        cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_counter_from_value),
+                                       cmocka_unit_test(test_counters_conflict),
+                                       cmocka_unit_test(test_counter_beyond_64_bits),
                                        cmocka_unit_test(test_nearest),
                                        cmocka_unit_test(test_monotonic_settles),
                                        cmocka_unit_test(test_session),
