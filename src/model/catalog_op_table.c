@@ -240,6 +240,7 @@ static bool refuse_options(struct change *c, const struct catalog_table *t, cons
     definition_alter(&next, to, given);
     if (multi && given & fixed)
         result_error(c->out, "DENIED table '%s' is a multi table: it has no keys-max and no bytes-max", t->is.name);
+    else if (multi && next.retention_ms != 0) result_error(c->out, "DENIED " TABLE_MULTI_NO_RETENTION);
     else if (given & 1u << TABLE_OPTION_QUORUMS && !paxos)
         result_error(c->out, "DENIED quorums is for multi tables with conflicts paxos, and '%s' is none", t->is.name);
     else if (definition_conflicts_fit(&next, given, &err) != ST_OK || definition_limits_fit(&next, &err) != ST_OK)

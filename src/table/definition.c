@@ -473,6 +473,7 @@ enum status definition_check(struct table_definition *d, struct error *err)
         if (d->keys_max != 0 || d->bytes_max != 0 || d->replicas == TABLE_ON_ALL_NODES || d->colocated[0] != 0)
             return error_set(err, ST_INVALID,
                              "a multi table can't have keys-max, bytes-max, colocate-with or replicas all");
+        if (d->retention_ms != 0) return error_set(err, ST_INVALID, TABLE_MULTI_NO_RETENTION);
         if (d->partitions > SETS_MAX)
             return error_set(err, ST_INVALID, "a multi table has at most %u partitions", SETS_MAX);
     } else if (d->conflicts != 0) {

@@ -24,6 +24,8 @@
 #define TABLE_VALUE_MAX        (512ull << 20)
 #define TABLE_BYTES_MAX_MIN    (1ull << 20) /* less is not measured: rows are on disk after a while */
 #define TABLE_RETENTION_MAX_MS (400ull * 24 * 3600 * 1000)
+#define TABLE_MULTI_NO_RETENTION \
+    "a multi table keeps no history, for no log orders its writes: its retention has to be 0s"
 
 /* What a multi table does with values that were written without knowing of one another. */
 enum table_conflicts {

@@ -440,6 +440,29 @@ static void test_policy_needs_multi(void **state)
     end(&b, s);
 }
 
+static void test_no_transactions(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    assert_answer(&b, s, "watch k\r\n", "-ERR not executed: a multi table that merges", "conflicts paxos has them\r\n");
+    assert_answer(&b, s, "multi\r\nset k 1\r\ndiscard\r\n", "+OK\r\n-ERR not executed: a multi table that merges",
+                  "+OK\r\n");
+    end(&b, s);
+}
+
+static void test_no_retention(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b);
+    const char *refused = "-ERR " TABLE_MULTI_NO_RETENTION "\r\n";
+    ask_all(&b, s, "table create n replication multi retention 1h\r\n", refused);
+    ask_all(&b, s, "table alter m retention 1h\r\n", refused);
+    ask_all(&b, s, "table create r retention 1h\r\n", "+OK\r\n");
+    ask_all(&b, s, "table alter r replication multi\r\n", refused);
+    ask_all(&b, s, "table alter r replication multi retention 0s\r\n", "+OK\r\n");
+    end(&b, s);
+}
+
 static void test_leaving_is_confirmed(void **state)
 {
     struct bed b;
@@ -695,6 +718,8 @@ int main(void)
                                        cmocka_unit_test(test_layouts_refused),
                                        cmocka_unit_test(test_once_keeps_its_time),
                                        cmocka_unit_test(test_registers),
+                                       cmocka_unit_test(test_no_transactions),
+                                       cmocka_unit_test(test_no_retention),
                                        cmocka_unit_test(test_counter_from_value),
                                        cmocka_unit_test(test_counters_conflict),
                                        cmocka_unit_test(test_counter_beyond_64_bits),

@@ -146,6 +146,15 @@ static bool take_id(struct resp_conn *c, const struct bytes *argv, size_t argc)
     return true;
 }
 
+/* Of a table whose keys are dealt. */
+static const char *no_transactions(const struct resp_conn *c)
+{
+    if (c->by.kind != EVERYWHERE)
+        return "ERR not executed: this table has no transactions, for each of its keys lies in all partitions";
+    return "ERR not executed: a multi table that merges has no transactions, for its replicas take writes "
+           "independently. A table with conflicts paxos has them";
+}
+
 void resp_txn_queue(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct resp_txn *t = c->txn;
@@ -157,7 +166,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         return;
     }
     if (q.op && is_dealt(c->by)) {
-        refuse(c, "ERR not executed: this table has no transactions, for each of its keys lies in all partitions");
+        refuse(c, no_transactions(c));
         return;
     }
     if (q.op) t->args += argc - 1;
@@ -634,9 +643,7 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return;
     }
     if (is_dealt(c->by)) {
-        resp_put_errorf(
-            resp_conn_out(c),
-            "ERR not executed: this table has no transactions, for each of its keys lies in all partitions");
+        resp_put_errorf(resp_conn_out(c), "%s", no_transactions(c));
         return;
     }
     struct point at;
