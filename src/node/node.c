@@ -28,6 +28,7 @@ void node_options_default(struct node_options *o)
                                .merge_after_ns = 600 * NS_PER_S,
                                .compare_ns = 10 * NS_PER_S,
                                .clients_max = 10000,
+                               .client_bytes_max = 512 << 20,
                                .value_bytes_max = 16 << 20,
                                .request_timeout_ns = 5 * NS_PER_S,
                                .log_level = DIAG_INFO};
@@ -88,6 +89,23 @@ void node_fence(struct node *n, const char *text)
     struct error err = {0};
     error_set(&err, ST_DENIED, "%s", text);
     node_on_shard(n, 0, fence_here, mem_copy(&err, sizeof err));
+}
+
+/* ---- the memory of clients ---- */
+
+/* A value of the largest size must pass. A connection has it up to three times at once: in its input, in the op that is prepared while
+ * that arrives, and in a MULTI queue. */
+size_t node_client_bytes(const struct node_options *o) { return MAX(o->client_bytes_max, 4 * o->value_bytes_max); }
+
+static void shed_here(struct shard *s, void *unused)
+{
+    budget_shed(budget_share(s->node->budget, s->index));
+    node_leave(s->node);
+}
+
+static void ask_to_shed(void *ctx, uint16_t shard)
+{
+    if (node_enter(ctx)) node_on_shard(ctx, shard, shed_here, NULL);
 }
 
 /* ---- control's callbacks: shard 0 ---- */
@@ -308,6 +326,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
     if (options->join != NULL) snprintf(n->join, sizeof n->join, "%s", options->join);
     n->shards = mem_zalloc(loop_count * sizeof *n->shards);
     n->shard_count = loop_count;
+    n->budget = budget_new(node_client_bytes(options), loop_count, ask_to_shed, n);
     enum status st = open_directory(n, err);
     struct mesh **all = mem_zalloc(loop_count * sizeof *all);
     uint16_t made = 0;
@@ -464,6 +483,7 @@ void node_free(struct node *n)
     repartition_free(n->repartitioner);
     catalog_unref(n->ask_catalog);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_free(&n->shards[i]);
+    budget_free(n->budget);
     env_file_close(n->lock);
     mem_free(n->shards);
     mem_free(n);

@@ -38,6 +38,7 @@ struct node_options {
     uint64_t compare_ns;            /* between two comparisons of replicas of multi tables */
     bool redirects;                 /* MOVED on all Redis connections */
     size_t clients_max;             /* of the whole node */
+    size_t client_bytes_max; /* that all their connections hold; at least four times value_bytes_max is allowed */
     size_t value_bytes_max;
     uint64_t request_timeout_ns;
     uint64_t accept_loss; /* host_options.accept_loss */

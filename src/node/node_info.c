@@ -67,6 +67,7 @@ static void info_memory(struct shard *s, struct buf *out)
     line(out, "total_system_memory", p.machine_bytes);
     line(out, "rows_memory", SUM(s, hosts.rows.bytes));
     line(out, "engine_memory", SUM(s, hosts.engine.memory_bytes));
+    line(out, "mem_clients_normal", SUM(s, budget.bytes));
     line(out, "maxmemory", 0);
     buf_printf(out, "maxmemory_policy:noeviction\r\n");
 }
@@ -93,6 +94,7 @@ static void info_stats(struct shard *s, struct buf *out)
     line(out, "total_net_input_bytes", SUM(s, resp.bytes_in));
     line(out, "total_net_output_bytes", SUM(s, resp.bytes_out));
     line(out, "client_output_buffer_limit_disconnections", SUM(s, resp.slow_closed));
+    line(out, "evicted_clients", SUM(s, budget.evicted));
     line(out, "requests_under_way", SUM(s, gate.under_way));
     line(out, "total_reads", SUM(s, gate.reads) + SUM(s, gate.reads_here));
     line(out, "total_writes", SUM(s, gate.writes));
@@ -246,6 +248,7 @@ static void take_over(struct shard *s, const struct change *c)
     size_t share = s->options.clients_max / s->node->shard_count + 1;
     if (s->resp != NULL) resp_door_configure(s->resp, share, s->options.value_bytes_max, s->options.redirects);
     if (s->port != NULL) port_set_clients_max(s->port, share);
+    budget_set_limit(s->node->budget, node_client_bytes(&s->options));
     if (s->gate != NULL) gate_set_timeout(s->gate, s->options.request_timeout_ns);
     if (s->index == 0) diag_set_lowest(s->options.log_level);
 }
@@ -253,6 +256,7 @@ static void take_over(struct shard *s, const struct change *c)
 static void hear_change(struct shard *s, void *arg)
 {
     take_over(s, arg);
+    budget_shed(budget_share(s->node->budget, s->index));
     mem_free(arg);
 }
 

@@ -18,6 +18,7 @@ struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
     struct port_stats port;
+    struct budget_stats budget;
     struct host_stats hosts;         /* added up over the shard's stores */
     uint64_t clients, keys, expires; /* keys of partitions led here */
     struct {
@@ -77,6 +78,7 @@ struct node {
     struct identity identity; /* written by shard 0 before the stores are opened, read by all after */
     struct shard *shards;
     uint16_t shard_count;
+    struct budget *budget;               /* of the memory that clients hold, on all shards */
     struct control *control;             /* shard 0's */
     struct repartitioner *repartitioner; /* likewise */
     uint16_t port;
@@ -155,6 +157,7 @@ void node_on_who(struct shard *s, const struct mesh_frame *f); /* shard 0 */
 void node_founded(struct node *n);                             /* all stores are open */
 void node_stop_joining(struct node *n);
 /* node.c */
+size_t node_client_bytes(const struct node_options *o); /* the limit of the budget */
 void node_make_control(struct node *n, struct catalog *first);
 /* Shard 0: tells the catalog, unless it knows. */
 void node_tell_lost(struct node *n, const struct catalog_loss *l);

@@ -514,6 +514,7 @@ void shard_open_doors(struct shard *s)
     struct resp_door_config resp;
     resp_door_config_init(&resp);
     resp.gate = s->gate;
+    resp.budget = budget_share(n->budget, s->index);
     resp.table = TABLE_DEFAULT;
     resp.clients_max = n->options.clients_max / n->shard_count + 1;
     resp.redirects = n->options.redirects;
@@ -529,6 +530,7 @@ void shard_open_doors(struct shard *s)
     resp_door_config_value_max(&resp, n->options.value_bytes_max);
     s->resp = resp_door_new(&resp);
     struct http_door_options http = {.loop = s->loop,
+                                     .budget = resp.budget,
                                      .body_max = 1 << 20,
                                      .connections_max = 256,
                                      .idle_ns = 60 * NS_PER_S,

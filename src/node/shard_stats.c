@@ -79,6 +79,7 @@ void shard_tell_stats(struct shard *s)
     gate_stats(s->gate, &news.stats.gate);
     resp_door_stats(s->resp, &news.stats.resp);
     port_stats(s->port, &news.stats.port);
+    budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);
     news.stats.clients = resp_door_clients(s->resp);
     for (size_t k = 0; k < s->host_count; k++) {
         add_host_stats(&news.stats, s->hosts[k]);

@@ -147,7 +147,7 @@ static void check_rows(int open)
 
 #define BIG_BYTES (1u << 20)
 
-/* Half a command may stay for as long as it likes, and be ended; so may a connection that says nothing at all. */
+/* Half a command may stay for a while, and be ended; a connection that says nothing at all, for as long as it likes. */
 static void check_half_a_command(int open)
 {
     static char answer[ANSWER_MAX];
@@ -204,16 +204,46 @@ static void check_slow_reader(int open)
     close(fd);
 }
 
-/* One reply of 100 MiB for a client that takes nothing of it: it is cut off after a minute. What had been sent before still comes. */
-static void check_dead_reader(int open)
+/* Many clients send most of a large value and no more: together they get client-memory, whichever shards they are on. */
+static void check_hoarders(int open)
+{
+    enum { HOARDERS = 40, ANNOUNCED = 16000000, SENT = 15000000 };
+    static char answer[ANSWER_MAX];
+    struct buf b = {0};
+    struct pollfd fds[HOARDERS];
+    bool closed;
+    checked++;
+    buf_printf(&b, "*3\r\n$3\r\nSET\r\n$5\r\nhoard\r\n$%d\r\n", ANNOUNCED);
+    memset(buf_extend(&b, SENT), 'x', SENT);
+    for (int i = 0; i < HOARDERS; i++) {
+        fds[i] = (struct pollfd){.fd = dial(&node), .events = POLLIN};
+        send(fds[i].fd, b.p, b.n, MSG_NOSIGNAL);
+    }
+    if (!pings(open)) complain("many unfinished values", "another client's connection does not work", "");
+    poll(fds, HOARDERS, PATIENCE_MS);
+    bool told = false;
+    for (int i = 0; i < HOARDERS; i++) {
+        if (fds[i].revents != 0) talk(fds[i].fd, (struct bytes){0}, NULL, answer, &closed);
+        told = told || strstr(answer, "-OOM not executed, and the connection is closed") != NULL;
+        close(fds[i].fd);
+    }
+    if (!told) complain("many unfinished values", "none was closed for its memory", answer);
+    buf_deinit(&b);
+}
+
+/* One reply of 100 MiB for a client that takes nothing of it: it is cut off after a minute. What had been sent before still comes.
+ * Meanwhile another client is, that stops in the middle of a command. */
+static void check_dead_clients(int open)
 {
     enum { KEYS = 100, SILENT_S = 90 };
     static char answer[ANSWER_MAX];
     struct buf b = {0};
-    int fd = dial(&node);
+    int fd = dial(&node), sender = dial(&node);
     size_t n = 0;
     ssize_t r = 1;
-    checked++;
+    bool closed;
+    checked += 2;
+    send(sender, "*2\r\n$3\r\nGET\r\n", 13, MSG_NOSIGNAL);
     buf_printf(&b, "MGET");
     for (int i = 0; i < KEYS; i++) buf_printf(&b, " big");
     buf_printf(&b, "\r\n");
@@ -226,7 +256,11 @@ static void check_dead_reader(int open)
     if (r > 0 || n >= (size_t)KEYS * BIG_BYTES)
         complain("a reader that takes nothing", "the connection is still open", "");
     if (!pings(open)) complain("a reader that takes nothing", "another client's connection does not work after it", "");
+    talk(sender, (struct bytes){0}, NULL, answer, &closed);
+    if (!closed || strstr(answer, "no more of an unfinished command came") == NULL)
+        complain("a command that stays unfinished", "the connection was not closed for it", answer);
     buf_deinit(&b);
+    close(sender);
     close(fd);
 }
 
@@ -341,7 +375,8 @@ int main(int argc, char **argv)
     check_half_a_command(open);
     if (!store_big()) complain("a value of 1 MiB", "it can't be stored", "");
     check_slow_reader(open);
-    check_dead_reader(open);
+    check_dead_clients(open);
+    check_hoarders(open);
     check_peers(open);
     check_crowd(open);
     printf("bad input: %u kinds, %u not answered as they should be\n", checked, bad);

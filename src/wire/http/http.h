@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "env/env.h"
+#include "wire/budget.h"
 
 struct http_door;
 struct http_exchange; /* one request and its answer */
@@ -35,6 +36,7 @@ struct http_request {
 
 struct http_door_options {
     struct env_loop *loop;
+    struct budget_share *budget; /* of the memory that bodies and unsent answers take; NULL: no bound but their own */
     size_t body_max, connections_max;
     uint64_t idle_ns;
     /* Answers with http_answer, now or later (the exchange stays valid until then; the request only during the call).

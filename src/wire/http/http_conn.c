@@ -15,6 +15,7 @@
 #include <llhttp.h>
 #include <stdio.h>
 
+#include "base/diag.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "wire/http/http.h"
@@ -58,6 +59,9 @@ struct http_conn {
     uint64_t quiet_since_ns;
     size_t queued_seen;
     size_t drained;
+    struct budget_holder holder;
+    struct env_timer evict_timer; /* ends it, outside of whatever call it was evicted in */
+    char *evicted_why;            /* NULL: it was not evicted */
     /* the request */
     llhttp_t parser;
     size_t head_bytes;
@@ -103,6 +107,8 @@ static void conn_end(struct http_conn *c)
     struct http_exchange *x = c->exchange;
     ASSERT(!c->pumping);
     env_timer_stop(&c->timer);
+    env_timer_stop(&c->evict_timer);
+    budget_hold(d->o.budget, &c->holder, 0);
     env_stream_close(c->stream);
     if (c->state == STREAMING) {
         ASSERT(x != NULL);
@@ -117,6 +123,7 @@ static void conn_end(struct http_conn *c)
     buf_deinit(&c->path);
     buf_deinit(&c->body);
     for (size_t i = 0; i < FIELD_COUNT; i++) buf_deinit(&c->fields[i].value);
+    mem_free(c->evicted_why);
     mem_free(c);
     d->stats.connections--;
     if (d->o.left != NULL) d->o.left(d->o.ctx);
@@ -142,6 +149,12 @@ static void release(struct buf *b)
     buf_clear(b);
 }
 
+/* After the body or the output has grown, or was given back. */
+static void count_memory(struct http_conn *c)
+{
+    if (c->evicted_why == NULL) budget_hold(c->door->o.budget, &c->holder, c->body.n + env_stream_queued(c->stream));
+}
+
 /* ---- answers ---- */
 
 static void write_answer(struct http_conn *c, int status, const char *type, struct bytes headers, struct bytes body,
@@ -159,6 +172,7 @@ static void write_answer(struct http_conn *c, int status, const char *type, stru
     if (!bodyless && !head_only) buf_put_bytes(&b, body);
     env_stream_write(c->stream, buf_view(&b));
     buf_deinit(&b);
+    count_memory(c);
 }
 
 /* The door's own answer to what it can't hand on. Nothing of the connection is understood any more. */
@@ -171,6 +185,21 @@ static void answer_error(struct http_conn *c, int status, const char *text)
     write_answer(c, status, "text/plain; charset=utf-8", (struct bytes){0}, bytes_of(body, (size_t)n), false, false);
     c->state = DRAINING;
     buf_deinit(&c->in);
+}
+
+static void on_evict(struct budget_holder *h, const char *why)
+{
+    struct http_conn *c = CONTAINER_OF(h, struct http_conn, holder);
+    diag(DIAG_WARN, "http.evicted peer=%s why=\"%s\"", env_stream_peer(c->stream), why);
+    c->evicted_why = mem_strdup(why);
+    env_timer_start(&c->evict_timer, 0);
+}
+
+static void on_evict_timer(struct env_timer *timer)
+{
+    struct http_conn *c = CONTAINER_OF(timer, struct http_conn, evict_timer);
+    if (c->state == READING && env_stream_queued(c->stream) == 0) answer_error(c, 503, c->evicted_why);
+    conn_end(c);
 }
 
 /* ---- the parser's callbacks ---- */
@@ -262,6 +291,7 @@ static int on_body(llhttp_t *p, const char *at, size_t n)
     struct http_conn *c = conn_of(p);
     if (n > c->door->o.body_max - c->body.n) return stop(c, 413, "the body is larger than is allowed here");
     buf_put(&c->body, at, n);
+    count_memory(c);
     if (c->body.n - c->body_step >= BODY_STEP) { /* slow, but it comes */
         c->body_step = c->body.n;
         env_timer_start(&c->timer, c->door->o.idle_ns);
@@ -302,6 +332,7 @@ static void next_request(struct http_conn *c)
     buf_clear(&c->target);
     buf_clear(&c->path);
     release(&c->body);
+    count_memory(c);
     c->quiet_since_ns = now_ns(c);
     c->queued_seen = env_stream_queued(c->stream);
     env_timer_start(&c->timer, c->door->o.idle_ns);
@@ -439,6 +470,7 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 static void on_drained(struct env_stream *s, void *ctx)
 {
     struct http_conn *c = ctx;
+    count_memory(c);
     if (c->state == STREAMING) {
         env_timer_stop(&c->timer);
         c->exchange->events->room(c->exchange->ctx);
@@ -520,6 +552,8 @@ void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes fi
     c->door = d;
     c->stream = s;
     env_timer_init(d->o.loop, &c->timer, on_timer);
+    env_timer_init(d->o.loop, &c->evict_timer, on_evict_timer);
+    c->holder.evict = on_evict;
     env_stream_set_events(s, &conn_events, c);
     list_push_back(&d->conns, &c->link);
     if (d->stats.connections++ >= d->o.connections_max) {
@@ -585,6 +619,7 @@ size_t http_stream_put(struct http_exchange *x, struct bytes data)
     ASSERT(c->state == STREAMING);
     bool queued = env_stream_queued(c->stream) != 0;
     env_stream_write(c->stream, data);
+    count_memory(c);
     size_t n = env_stream_queued(c->stream);
     if (n == 0 || queued) return n;
     c->quiet_since_ns = now_ns(c);

@@ -20,6 +20,7 @@ struct bench {
     struct env_loop *loop;
     struct env_listener *listener;
     struct http_door *door;
+    struct budget *budget;
     struct http_exchange *held[100];
     size_t held_count, left;
     bool hold, fields;
@@ -86,7 +87,9 @@ static struct bench *bench_new(void)
     struct bench *b = mem_zalloc(sizeof *b);
     b->f = fake_env_new();
     b->loop = fake_loop_new(b->f);
+    b->budget = budget_new(SIZE_MAX, 1, NULL, NULL);
     struct http_door_options o = {.loop = b->loop,
+                                  .budget = budget_share(b->budget, 0),
                                   .body_max = BODY_MAX,
                                   .connections_max = CONNECTIONS_MAX,
                                   .idle_ns = IDLE_NS,
@@ -101,6 +104,7 @@ static struct bench *bench_new(void)
 static void bench_free(struct bench *b)
 {
     http_door_free(b->door);
+    budget_free(b->budget);
     fake_env_free(b->f);
     buf_deinit(&b->seen);
     mem_free(b);
@@ -561,6 +565,40 @@ static void test_slow_readers(void **state)
     bench_free(b);
 }
 
+/* Bodies and unread answers count against the node's budget: the connection that holds the most is closed. */
+static void test_budget(void **state)
+{
+    struct bench *b = bench_new();
+    struct fake_client reader, senders[2];
+    struct buf text = {0};
+    budget_set_limit(b->budget, 5 * BUDGET_STEP);
+    b->f->window_bytes = 10000;
+    b->answer_bytes = 4 * BUDGET_STEP + 20000;
+    open_with(b, &reader, (struct bytes){0});
+    ((struct fake_stream *)reader.s)->stalled = true;
+    env_stream_write(reader.s, BYTES_LIT("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
+    fake_advance(b->f, 1);
+    assert_int_equal(b->left, 0);
+    buf_printf(&text, "POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%0*d", BODY_MAX, BODY_MAX - 1, 0);
+    for (size_t i = 0; i < ARRAY_COUNT(senders); i++) {
+        open_with(b, &senders[i], buf_view(&text));
+        fake_advance(b->f, 1);
+        assert_int_equal(b->left, i + 1);
+    }
+    assert_non_null(strstr(text_of(&senders[0].got), "HTTP/1.1 503"));
+    assert_non_null(strstr(text_of(&senders[0].got), "clients hold more than client-memory (160KiB)"));
+    env_stream_write(senders[1].s, BYTES_LIT("0"));
+    fake_run(b->f);
+    assert_non_null(strstr(text_of(&senders[1].got), "HTTP/1.1 200"));
+    struct budget_stats held;
+    budget_stats(budget_share(b->budget, 0), &held);
+    assert_int_equal(held.bytes, 0);
+    buf_deinit(&text);
+    fake_client_free(&reader);
+    for (size_t i = 0; i < ARRAY_COUNT(senders); i++) fake_client_free(&senders[i]);
+    bench_free(b);
+}
+
 static void test_a_large_last_answer_comes_whole(void **state)
 {
     for (int half = 0; half < 2; half++) { /* also if the client has shut down its half */
@@ -912,6 +950,7 @@ int main(void)
         cmocka_unit_test(test_slow_ones_are_let_go),
         cmocka_unit_test(test_a_large_body_may_take_its_time),
         cmocka_unit_test(test_slow_readers),
+        cmocka_unit_test(test_budget),
         cmocka_unit_test(test_a_large_last_answer_comes_whole),
         cmocka_unit_test(test_streams),
         cmocka_unit_test(test_connections_beyond_the_limit),

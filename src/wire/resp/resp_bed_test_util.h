@@ -65,6 +65,15 @@ static inline void ask(struct fake_stream *s, const char *text, const char *expe
     assert_said(s, expected);
 }
 
+static inline void fake_advance_seconds(struct bed *b, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++) {
+        b->env.now_ns += NS_PER_S;
+        resp_door_tick(b->door);
+        fake_settle(&b->env);
+    }
+}
+
 static inline void settle_all(struct bed *b)
 {
     for (fake_settle(&b->env); b->gate.waiting_count != 0; fake_settle(&b->env))

@@ -19,6 +19,7 @@
 #include "wire/resp/resp_dealt.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
+#include "wire/resp/resp_memory.h"
 #include "wire/resp/resp_multi.h"
 #include "wire/resp/resp_txn.h"
 
@@ -465,7 +466,7 @@ struct resp_cmd *resp_conn_barrier(struct resp_conn *c, const struct command *co
         return cmd;
     }
     c->barrier = true;
-    pending_push(c, cmd, sizeof *cmd);
+    pending_push(c, cmd, sizeof *cmd + resp_memory_of_command(c));
     return cmd;
 }
 
@@ -489,6 +490,7 @@ void resp_cmd_done(struct resp_cmd *cmd)
     }
     ASSERT(c->barrier && c->pending_count == 1);
     c->barrier = false;
+    c->barrier_bytes = 0;
     advance(c);
     resp_conn_wake(c);
 }
@@ -1000,6 +1002,7 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 
 void resp_conn_wake(struct resp_conn *c)
 {
+    resp_memory_count(c);
     if (c->turn_queued) return;
     c->turn_queued = true;
     env_defer(c->door->loop, &c->turn);
@@ -1082,13 +1085,14 @@ static void conn_turn(struct env_task *task)
     }
     run_buffered(c);
     advance(c); /* there may be room now for what was to be read again */
-    flush(c);
+    if (!c->evicted) flush(c);
     bool finished = c->hang_up || (c->eof && (c->starved || c->in.n == c->in_at));
     if (c->kill || (finished && c->pending_count == 0 && unsent(c) == 0)) {
         resp_conn_close(c);
         return;
     }
     note_late(c);
+    resp_memory_count(c);
     update_reading(c);
     if (c->stuffed && c->in.n != c->in_at && unsent(c) < c->door->config.output_pause) resp_conn_wake(c);
 }
@@ -1112,6 +1116,7 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
 void resp_conn_close(struct resp_conn *c)
 {
     struct resp_door *d = c->door;
+    resp_memory_close(c);
     for (struct link *k; (k = list_first(&c->pending)) != NULL;) {
         struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
         link_remove(k);

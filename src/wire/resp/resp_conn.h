@@ -7,7 +7,7 @@
  *             3. a barrier (commands over several slots, EXEC, WATCH, WAIT, HELLO …) waits until nothing is pending,
  * and nothing is executed before it has ended. So a connection reads its own writes, and its effects happen in its
  * order wherever that can be seen. Bounds:     pending_max, pending_bytes_max, output_pause: beyond, no more is read;
- * output_max: closed. Threading:  the door's shard. */
+ * the node's budget: resp_memory.h. Threading:  the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_CONN_H
 #define CAIRN_WIRE_RESP_RESP_CONN_H
 

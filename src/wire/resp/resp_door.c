@@ -10,6 +10,7 @@
 #include "session/multi_renew.h"
 #include "table/place.h"
 #include "wire/resp/resp_internal.h"
+#include "wire/resp/resp_memory.h"
 
 void resp_door_config_init(struct resp_door_config *c)
 {
@@ -24,6 +25,7 @@ void resp_door_config_init(struct resp_door_config *c)
         .output_max = 64u << 20,
         .reply_max = KV_ANSWER_MAX,
         .reader_ns = 60 * NS_PER_S,
+        .sender_ns = 60 * NS_PER_S,
         .keys_reply_max = 16u << 20,
         .data_args_max = 65536,
         .txn_commands_max = 16384,
@@ -60,7 +62,7 @@ struct resp_door *resp_door_new(const struct resp_door_config *config)
     d->loop = gate_loop(config->gate);
     d->env = env_loop_env(d->loop);
     d->next_client_id = config->client_id_first;
-    d->started_ns = env_now_ns(d->env);
+    d->started_ns = d->swept_ns = env_now_ns(d->env);
     for (size_t i = 0; i < ARRAY_COUNT(d->dealt); i++) {
         uint64_t random = env_random_u64(d->env);
         d->dealt[i] = (struct dealt_turn){(uint32_t)random, (uint32_t)(random >> 33)};
@@ -119,6 +121,7 @@ void resp_door_tick(struct resp_door *d)
         next = list_next(&d->late, k);
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
+    resp_memory_tick(d);
 }
 
 void resp_door_free(struct resp_door *d)

@@ -9,6 +9,7 @@
 #define CAIRN_WIRE_RESP_RESP_DOOR_H
 
 #include "session/gate.h"
+#include "wire/budget.h"
 #include "wire/resp/resp_parse.h"
 
 struct resp_conn;
@@ -23,16 +24,18 @@ struct resp_round {
 
 struct resp_door_config {
     struct gate *gate;
-    uint32_t table;            /* what database 0 is */
-    struct resp_limits limits; /* of the parser */
-    size_t clients_max;        /* connections of this door */
-    size_t commands_max;       /* commands under way, all connections */
-    size_t pending_max;        /* commands under way, one connection: no more are read from it beyond */
-    size_t pending_bytes_max;  /* bytes of those commands and their waiting replies */
-    size_t output_pause;       /* unsent bytes beyond which no more commands are read */
+    struct budget_share *budget; /* of the memory that connections hold; NULL: no bound but their own */
+    uint32_t table;              /* what database 0 is */
+    struct resp_limits limits;   /* of the parser */
+    size_t clients_max;          /* connections of this door */
+    size_t commands_max;         /* commands under way, all connections */
+    size_t pending_max;          /* commands under way, one connection: no more are read from it beyond */
+    size_t pending_bytes_max;    /* bytes of those commands and their waiting replies */
+    size_t output_pause;         /* unsent bytes beyond which no more commands are read */
     size_t output_max;     /* bytes of replies kept behind others: a read beyond is done again when its turn has come */
     size_t reply_max;      /* bytes put together from several partitions or slots: beyond, the answer is an error */
     uint64_t reader_ns;    /* a client that takes nothing for so long, while much waits for it, is cut off */
+    uint64_t sender_ns;    /* … as is one that sends nothing for so long in the middle of a command */
     size_t keys_reply_max; /* bytes of a KEYS reply */
     /* Arguments of a command on keys, and of all that a transaction has: each may be a row, and they are applied together, so that
      * every copy's store is held up by them. */
@@ -62,7 +65,7 @@ void resp_door_config_value_max(struct resp_door_config *c, size_t value_max);
 struct map;
 
 struct resp_door_stats {
-    uint64_t connections, rejected, commands, errors, bytes_in, bytes_out, slow_closed, killed;
+    uint64_t connections, rejected, commands, errors, bytes_in, bytes_out, slow_closed, stalled_closed, killed;
     uint64_t blocked; /* clients that wait, now */
 };
 
@@ -74,7 +77,7 @@ void resp_door_free(struct resp_door *d);
 void resp_door_stop(struct resp_door *d);
 /* Closes every connection, at once; their requests stay with the gate. */
 void resp_door_close_all(struct resp_door *d);
-/* To be called about ten times a second: looks after clients that are slow to read. */
+/* To be called about ten times a second: looks after clients that are slow to read or to send. */
 void resp_door_tick(struct resp_door *d);
 /* Changes what may be changed while it runs. Connections that are open, and values that are stored, stay. */
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects);

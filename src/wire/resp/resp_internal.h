@@ -89,6 +89,7 @@ struct resp_door {
     struct resp_receipt_text receipt_texts[RECEIPT_WHO_WAYS * RECEIPT_TIME_WAYS];
     struct resp_door_stats stats;
     uint64_t started_ns;
+    uint64_t swept_ns; /* when it last looked for commands that stay unfinished */
     bool stopping;
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
@@ -143,6 +144,7 @@ struct resp_conn {
     struct env_task turn;
     struct list pending;
     size_t pending_count, pending_bytes;
+    size_t barrier_bytes;     /* of the results that the barrier under way has gathered */
     struct slot_table *slots; /* NULL while nothing is pending */
     const struct command *last_command;
     struct resp_block *block;        /* NULL: it is not blocked */
@@ -156,6 +158,12 @@ struct resp_conn {
     struct point watch_at;
     uint32_t watch_table, watch_rows; /* rows: catalog_table.rows of it */
     bool watch_failed;                /* a WATCH could not read its versions: EXEC must not run */
+
+    struct budget_holder holder; /* these five: resp_memory.c */
+    bool evicted;                /* by the budget: no more output is sent */
+    bool replies_lost;           /* … and something was unanswered then */
+    char *evicted_why;           /* NULL: it was not, or can't be told, being in the middle of a reply */
+    unsigned silent_sweeps;      /* in a row, before which nothing came of its unfinished command */
 
     struct resp_session session;
 
@@ -177,7 +185,7 @@ void resp_cmd_done(struct resp_cmd *cmd);
 struct buf *resp_cmd_out(struct resp_cmd *cmd);
 /* Looks whether the client still takes what waits for it. */
 void resp_conn_late(struct resp_conn *c);
-/* Runs the connection at the end of the loop's turn. */
+/* Runs the connection at the end of the loop's turn. Counts its memory now (resp_memory_count). */
 void resp_conn_wake(struct resp_conn *c);
 /* true: execution may begin. false: it must wait until nothing is pending; the command comes again. */
 bool resp_conn_quiet(const struct resp_conn *c);

@@ -10,6 +10,7 @@
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/resp_dealt.h"
+#include "wire/resp/resp_memory.h"
 
 #define FLUSH_ROWS 4096u /* rows one FLUSH op deletes */
 
@@ -65,6 +66,11 @@ static void part_executed(struct resp_job *j, size_t number, struct bytes encode
 {
     struct reader r = reader_of(encoded);
     struct result head;
+    if (!resp_memory_gather(j->cmd, encoded.n)) { /* a job is taken to keep all results, until it ends or waits */
+        if (j->error.n == 0) buf_printf(&j->error, "ERR the connection is closed");
+        j->stop = true;
+        return;
+    }
     if (!result_next(&r, &head))
         head = (struct result){.tag = 'e', .bytes = BYTES_LIT("ERR internal error: malformed result")};
     if (head.tag != 'e' || j->takes_errors) {
@@ -140,6 +146,7 @@ void resp_job_resume(struct resp_job *j, bool over)
     ASSERT(j->waiting && j->running == 0);
     j->waiting = false;
     j->at_once = 0;
+    if (j->cmd->conn != NULL) j->cmd->conn->barrier_bytes = 0;
     j->no_more = over;
     job_pump(j);
 }

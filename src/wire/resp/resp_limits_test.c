@@ -65,15 +65,6 @@ static void test_pending_bytes_bound(void **state)
     fake_stream_free(s);
 }
 
-static void fake_advance_seconds(struct bed *b, unsigned seconds)
-{
-    for (unsigned i = 0; i < seconds; i++) {
-        b->env.now_ns += NS_PER_S;
-        resp_door_tick(b->door);
-        fake_settle(&b->env);
-    }
-}
-
 /* A reader that does not read: nothing more is executed for it, and after a while it is cut off. */
 static void test_slow_reader(void **state)
 {

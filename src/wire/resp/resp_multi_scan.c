@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "session/multi_scan.h"
+#include "wire/resp/resp_memory.h"
 #include "wire/resp/resp_multi.h"
 
 struct listing {
@@ -63,7 +64,7 @@ static void on_page(void *ctx, const struct multi_listing *page)
         if (l->opcode != KV_DBSIZE) resp_put_bulk(&l->keys, key);
     }
     l->scan.cursor = page->cursor;
-    if (l->cmd->conn == NULL) {
+    if (!resp_memory_gather(l->cmd, l->opcode != KV_DBSIZE ? page->keys.n : 0)) {
         /* nobody is left to tell */
     } else if (page->err.status != ST_OK) {
         resp_put_status(out, false, page->err.status, page->err.text);

@@ -67,6 +67,12 @@ void resp_watch_drop(struct resp_conn *c)
 }
 
 size_t resp_txn_count(const struct resp_conn *c) { return c->txn->count; }
+
+size_t resp_txn_bytes(const struct resp_conn *c)
+{
+    return c->txn != NULL ? c->txn->bytes.cap + c->txn->cap * sizeof *c->txn->queue : 0;
+}
+
 bool resp_txn_writes(const struct resp_conn *c) { return c->txn->writes; }
 void resp_txn_spoil(struct resp_conn *c) { c->txn->spoiled = true; }
 

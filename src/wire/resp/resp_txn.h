@@ -23,7 +23,8 @@ void resp_txn_spoil(struct resp_conn *c); /* a command was wrong: EXEC will be r
 void resp_txn_drop(struct resp_conn *c);
 void resp_watch_drop(struct resp_conn *c);
 size_t resp_txn_count(const struct resp_conn *c);
-bool resp_txn_writes(const struct resp_conn *c); /* a command that writes is queued */
+size_t resp_txn_bytes(const struct resp_conn *c); /* that its queue takes; 0: no MULTI */
+bool resp_txn_writes(const struct resp_conn *c);  /* a command that writes is queued */
 
 /* An EXEC in steps: one of them begins, has ended (reply is borrowed), or the connection is gone. */
 void resp_steps_begin(struct steps *s, struct resp_cmd *step);
