@@ -174,14 +174,21 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
-struct env_thread *env_real_thread_new(const char *name, void (*fn)(void *arg), void *arg)
+struct env_thread *real_thread_try(const char *name, void (*fn)(void *arg), void *arg)
 {
     struct env_thread *t = mem_zalloc(sizeof *t);
     strncpy(t->name, name, sizeof t->name - 1);
     t->fn = fn;
     t->arg = arg;
-    int rc = pthread_create(&t->id, NULL, thread_main, t);
-    ASSERT(rc == 0); /* as with memory: a process that gets no threads at start can't go on */
+    if (pthread_create(&t->id, NULL, thread_main, t) == 0) return t;
+    mem_free(t);
+    return NULL;
+}
+
+struct env_thread *env_real_thread_new(const char *name, void (*fn)(void *arg), void *arg)
+{
+    struct env_thread *t = real_thread_try(name, fn, arg);
+    ASSERT(t != NULL); /* as with memory: a process that gets no threads at start can't go on */
     return t;
 }
 

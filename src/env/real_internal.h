@@ -113,6 +113,8 @@ enum status real_status_of(int errnum); /* of the network */
 
 /* The calling thread wants the processor for little at a time and soon after it wakes, not after whoever has it. */
 void real_thread_prompt(void);
+/* As env_real_thread_new; NULL: the system gives no more threads. */
+struct env_thread *real_thread_try(const char *name, void (*fn)(void *arg), void *arg);
 
 /* real_loop.c */
 void real_defer(struct env_loop *loop, struct env_task *task);

@@ -421,6 +421,41 @@ static void test_workers_run_jobs(void **state)
     }
 }
 
+static void count_name(void *ctx, const char *name) { *(unsigned *)ctx += name[0] != '.'; }
+
+static unsigned threads_now(struct env *env)
+{
+    unsigned count = 0;
+    assert_int_equal(env_dir_list(env, "/proc/self/task", count_name, &count, NULL), ST_OK);
+    return count;
+}
+
+/* Each job that would have to wait gets a thread, up to the limit; a worker without jobs has none. */
+static void test_threads_start_on_demand(void **state)
+{
+    enum { THREADS = 4 };
+    struct work work = {.w = world_new()};
+    struct test_job jobs[JOBS];
+    sem_init(&work.started, 0, 0);
+    sem_init(&work.go_on, 0, 0);
+    jobs_init(jobs, &work);
+    unsigned before = threads_now(work.w.env); /* one that an earlier test has joined may still be listed */
+    struct env_worker *w = env_worker_new(work.w.env, "test", THREADS);
+    for (unsigned i = 0; i < JOBS; i++) {
+        assert_true(threads_now(work.w.env) <= before + MIN(i, THREADS));
+        jobs[i].waits = i < THREADS;
+        env_worker_submit(w, work.w.loop, &jobs[i].job);
+        if (jobs[i].waits) sem_wait(&work.started);
+    }
+    for (unsigned i = 0; i < THREADS; i++) sem_post(&work.go_on);
+    env_real_loop_run(work.w.loop);
+    env_worker_free(w);
+    env_worker_free(env_worker_new(work.w.env, "unused", THREADS));
+    sem_destroy(&work.started);
+    sem_destroy(&work.go_on);
+    world_free(&work.w);
+}
+
 static void let_go(void *arg) { sem_post(&((struct work *)arg)->go_on); }
 
 /* The first job is running while the worker is freed; how many of the others still run is the threads' affair, but all
@@ -527,6 +562,7 @@ int main(void)
         cmocka_unit_test(test_timers_stop_and_restart_inside_fire),
         cmocka_unit_test(test_timers_may_be_freed_inside_fire),
         cmocka_unit_test(test_workers_run_jobs),
+        cmocka_unit_test(test_threads_start_on_demand),
         cmocka_unit_test(test_worker_free_gives_jobs_back),
         cmocka_unit_test(test_signal_reaches_the_loop),
         cmocka_unit_test(test_diag_lines),

@@ -1,5 +1,7 @@
 /* real_worker.c - threads that run jobs which may block.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A thread is started when a job finds none free, and stays: most workers of most stores never have anything to do. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -9,8 +11,11 @@ struct real_worker {
     struct env_worker base;
     pthread_mutex_t mutex;
     pthread_cond_t more;
-    struct list queue; /* under mutex, as the next two */
-    unsigned idle;     /* threads that wait */
+    char name[16];
+    unsigned threads_max;
+    _Atomic size_t jobs; /* queued or running */
+    struct list queue;   /* under mutex, as all below */
+    unsigned idle;       /* threads that wait */
     bool ending;
     unsigned n_threads;
     struct env_thread *threads[];
@@ -32,6 +37,7 @@ static void worker_main(void *arg)
             pthread_mutex_unlock(&w->mutex);
             struct env_job *job = CONTAINER_OF(k, struct env_job, link);
             job->run(job);
+            w->jobs--; /* before its done runs, which may submit the next one */
             env_post(job->loop, &job->task);
             pthread_mutex_lock(&w->mutex);
         } else if (w->ending) {
@@ -53,13 +59,18 @@ struct env_worker *real_worker_new(struct env *env, const char *name, unsigned t
     pthread_mutex_init(&w->mutex, NULL);
     pthread_cond_init(&w->more, NULL);
     list_init(&w->queue);
-    w->n_threads = threads;
-    for (unsigned i = 0; i < threads; i++) {
-        char full[32];
-        snprintf(full, sizeof full, threads > 1 ? "%s-%u" : "%s", name, i);
-        w->threads[i] = env_real_thread_new(full, worker_main, w);
-    }
+    snprintf(w->name, sizeof w->name, "%s", name);
+    w->threads_max = threads;
     return &w->base;
+}
+
+static void add_thread(struct real_worker *w)
+{
+    char name[32];
+    snprintf(name, sizeof name, w->threads_max > 1 ? "%s-%u" : "%s", w->name, w->n_threads);
+    struct env_thread *t = real_thread_try(name, worker_main, w);
+    if (t != NULL) w->threads[w->n_threads++] = t;
+    ASSERT(w->n_threads > 0); /* as with memory; but where there is one, the job waits for that */
 }
 
 void real_worker_submit(struct env_worker *worker, struct env_loop *loop, struct env_job *job)
@@ -70,6 +81,7 @@ void real_worker_submit(struct env_worker *worker, struct env_loop *loop, struct
     pthread_mutex_lock(&w->mutex);
     ASSERT(!w->ending);
     list_push_back(&w->queue, &job->link);
+    if (++w->jobs > w->n_threads && w->n_threads < w->threads_max) add_thread(w);
     bool wake = w->idle > 0;
     pthread_mutex_unlock(&w->mutex);
     if (wake) pthread_cond_signal(&w->more);
