@@ -33,9 +33,10 @@ enum {
     READ_TIER_PERSISTED = 2,
     LOG_LEVEL_WARN = 2,
     BACKGROUND_JOBS_MAX = 2, /* one flush, one compaction */
-    L0_FILES_COMPACT = 12,   /* runs of rows that a read may have to look into … */
-    L0_FILES_SLOWDOWN = 24,  /* … before writes are refused at times … */
-    L0_FILES_STOP = 36,      /* … and always */
+    OPENING_THREADS_MAX = 16,
+    L0_FILES_COMPACT = 12,  /* runs of rows that a read may have to look into … */
+    L0_FILES_SLOWDOWN = 24, /* … before writes are refused at times … */
+    L0_FILES_STOP = 36,     /* … and always */
     FILE_BYTES = 64 << 20,
     SYNC_BYTES = 512 << 10,
     BLOCK_BYTES = 4096,
@@ -146,7 +147,8 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_enable_write_thread_adaptive_yield(p, 0);
     rocksdb_options_set_write_buffer_size(p, o->write_buffer_bytes);
     rocksdb_options_set_max_write_buffer_number(p, 3);
-    rocksdb_options_set_memtable_prefix_bloom_size_ratio(p, 0.02);
+    /* 8 bits for a row of 100 bytes. The filter is resident even while the memtable is empty. */
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(p, 0.01);
     rocksdb_options_set_level0_file_num_compaction_trigger(p, L0_FILES_COMPACT);
     rocksdb_options_set_level0_slowdown_writes_trigger(p, L0_FILES_SLOWDOWN);
     rocksdb_options_set_level0_stop_writes_trigger(p, L0_FILES_STOP);
@@ -188,12 +190,14 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
 struct stale {
     struct env *env;
     const char *dir;
+    int files; /* all that are there */
 };
 
 static void remove_stale(void *ctx, const char *name)
 {
     struct stale *s = ctx;
     char path[4096];
+    s->files++;
     if (!starts(name, INGEST_PREFIX)) return;
     snprintf(path, sizeof path, "%s/%s", s->dir, name);
     struct error err = {0};
@@ -694,7 +698,7 @@ static rocksdb_readoptions_t *read_options(int tier)
 enum status rocks_open(struct env *env, const char *dir, const struct engine_options *options, struct engine **out,
                        struct error *err)
 {
-    struct stale stale = {env, dir};
+    struct stale stale = {env, dir, 0};
     enum status st = env_dir_list(env, dir, remove_stale, &stale, err);
     if (st != ST_OK) return st;
     struct rocks *e = mem_zalloc(sizeof *e);
@@ -714,6 +718,8 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     st = make_options(options, &e->options, err);
     if (st == ST_OK) {
         char *text = NULL;
+        /* RocksDB starts them all, however few files there are. */
+        rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
         e->db = rocksdb_open(e->options, dir, &text);
         st = take_error(text, ST_IO, "opening the engine", err);
     }
