@@ -20,8 +20,11 @@
 #include "env/real.h"
 #include "node/settings.h"
 
-#define STOP_NS  (20 * NS_PER_S)   /* an orderly stop takes no longer */
-#define TWICE_NS (500 * NS_PER_MS) /* one wish may come twice: from a terminal and a script, from timeout(1) */
+#define STOP_NS            (20 * NS_PER_S)   /* an orderly stop takes no longer */
+#define TWICE_NS           (500 * NS_PER_MS) /* one wish may come twice: from a terminal and a script, from timeout(1) */
+/* One for each partition of a new default table. More would begin empty, and each costs memory, flushes at start, and heartbeats with
+ * the stores of other nodes. */
+#define STORES_DEFAULT_MAX 16
 
 struct serve {
     struct settings settings;
@@ -201,7 +204,7 @@ int serve_main(int argc, char **argv)
         return EXIT_USAGE;
     }
     if (s.settings.shards == 0) s.settings.shards = (uint16_t)MIN(cli_cores(), 256u);
-    if (s.settings.node.stores == 0) s.settings.node.stores = s.settings.shards;
+    if (s.settings.node.stores == 0) s.settings.node.stores = MIN(s.settings.shards, STORES_DEFAULT_MAX);
     env_real_diag_stderr(s.settings.node.log_level);
     raise_files(&s.settings);
     uint16_t count = s.settings.shards;
