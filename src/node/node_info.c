@@ -21,7 +21,7 @@ static uint64_t sum_of(const struct shard *s, size_t offset)
 {
     uint64_t total = 0, v;
     for (uint16_t i = 0; i < s->node->shard_count; i++) {
-        memcpy(&v, (const char *)&s->stats[i] + offset, sizeof v);
+        memcpy(&v, (const char *)&s->stats->shards[i] + offset, sizeof v);
         total += v;
     }
     return total;

@@ -13,7 +13,7 @@
 #include "wire/port.h"
 #include "wire/resp/resp_door.h"
 
-/* What a shard tells the others of itself, once a second: for INFO, status and metrics of the whole node. */
+/* What a shard tells shard 0 of itself, once a second: for INFO, status and metrics of the whole node. */
 struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
@@ -27,6 +27,12 @@ struct shard_stats {
     uint64_t lost;                /* copies whose log is damaged and whose partition has no leader */
     char lost_text[400];          /* the first of them */
     bool disk_stalls;             /* of one of its stores */
+};
+
+/* Those of all shards, as shard 0 passes them on: immutable, and shared by counted references. */
+struct node_stats {
+    _Atomic unsigned refs;
+    struct shard_stats shards[];
 };
 
 struct shard {
@@ -52,9 +58,9 @@ struct shard {
     struct clock_guard clock;
     struct env_timer tick;
     uint64_t stats_ns;
-    uint64_t ask_ns;           /* when leaders that the gate has forgotten may be asked for again */
-    struct shard_stats *stats; /* of all shards, as last heard */
-    uint64_t strangers_epoch;  /* of the catalog by which they were dropped last; UINT64_MAX: there are none */
+    uint64_t ask_ns;          /* when leaders that the gate has forgotten may be asked for again */
+    struct node_stats *stats; /* as last heard */
+    uint64_t strangers_epoch; /* of the catalog by which they were dropped last; UINT64_MAX: there are none */
     uint64_t
         looked_epoch; /* of the saved catalog by which replicas were opened and dropped last; 0: all are looked at */
     uint64_t gone_dropped;    /* copies of so many partitions that are no more are not here either (catalog_gone) */
@@ -79,6 +85,8 @@ struct node {
     struct shard *shards;
     uint16_t shard_count;
     struct budget *budget;               /* of the memory that clients hold, on all shards */
+    struct shard_stats *heard;           /* shard 0's: the latest of each shard */
+    unsigned heard_count;                /* … reports since they were last passed on */
     struct control *control;             /* shard 0's */
     struct repartitioner *repartitioner; /* likewise */
     uint16_t port;
@@ -146,6 +154,8 @@ void shard_want_acks(const struct catalog_table *t, struct raft_config *out);
 
 /* shard_stats.c */
 void shard_tell_stats(struct shard *s);
+void shard_stats_init(struct shard *s); /* shard 0 first */
+void shard_stats_deinit(struct shard *s);
 
 /* join.c */
 void node_found_or_join(struct node *n);

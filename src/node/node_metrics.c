@@ -121,7 +121,7 @@ static void put_sums(struct shard *s, struct buf *out)
     for (size_t i = 0; i < ARRAY_COUNT(sums); i++) {
         uint64_t total = 0, v;
         for (uint16_t k = 0; k < s->node->shard_count; k++) {
-            memcpy(&v, (const char *)&s->stats[k] + sums[i].offset, sizeof v);
+            memcpy(&v, (const char *)&s->stats->shards[k] + sums[i].offset, sizeof v);
             total += v;
         }
         head(out, sums[i].name, sums[i].kind == COUNTER ? "counter" : "gauge", sums[i].help);

@@ -178,7 +178,7 @@ static void fill_health(struct shard *s, char *out, size_t max)
     else if (n->opened != n->shard_count) snprintf(out, max, "the node is opening its stores");
     else count_leaderless(s, out, max);
     for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->stopping; i++)
-        if (s->stats[i].lost != 0) snprintf(out, max, "%s", s->stats[i].lost_text);
+        if (s->stats->shards[i].lost != 0) snprintf(out, max, "%s", s->stats->shards[i].lost_text);
     if (out[0] == 0 && !n->ready_told) snprintf(out, max, "the node leads partitions but waits for its leases");
 }
 

@@ -424,7 +424,7 @@ static void put_shards(struct json *j, struct shard *s)
 {
     json_begin_array(j, "shards");
     for (uint16_t i = 0; i < s->node->shard_count; i++) {
-        const struct shard_stats *x = &s->stats[i];
+        const struct shard_stats *x = &s->stats->shards[i];
         json_begin_object(j, NULL);
         json_put_u64(j, "shard", i);
         json_put_u64(j, "clients", x->clients);

@@ -544,7 +544,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
 {
     *s = (struct shard){.node = n, .index = index, .loop = loop, .options = n->options};
     copy_identity(s);
-    s->stats = mem_zalloc(n->shard_count * sizeof *s->stats);
+    shard_stats_init(s);
     list_init(&s->censuses);
     clock_guard_init(&s->clock, n->env, n->options.limits.clock_probation_ns);
     struct mesh_options mesh = {.loop = loop,
@@ -629,5 +629,5 @@ void shard_free(struct shard *s)
     id_queue_deinit(&s->transfer);
     map_deinit(&s->again);
     mem_free(s->hosts);
-    mem_free(s->stats);
+    shard_stats_deinit(s);
 }

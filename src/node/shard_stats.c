@@ -1,5 +1,8 @@
 /* shard_stats.c - the counters that each shard tells the others.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * They go by way of shard 0, which passes on one shared copy of all: messages and memory grow with the number of shards, not with its
+ * square. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -45,15 +48,56 @@ static void add_lost(struct shard_stats *t, const struct replica_info *info)
                           : "it waits for the other copies");
 }
 
+static struct node_stats *copy_heard(const struct node *n, unsigned refs)
+{
+    struct node_stats *all = mem_alloc(sizeof *all + n->shard_count * sizeof *n->heard);
+    all->refs = refs;
+    memcpy(all->shards, n->heard, n->shard_count * sizeof *n->heard);
+    return all;
+}
+
+/* Takes a reference over, and gives up the one before. */
+static void set_stats(struct shard *s, void *all)
+{
+    if (s->stats != NULL && --s->stats->refs == 0) mem_free(s->stats);
+    s->stats = all;
+}
+
+void shard_stats_init(struct shard *s)
+{
+    struct node *n = s->node;
+    if (s->index == 0) {
+        n->heard = mem_zalloc(n->shard_count * sizeof *n->heard);
+        s->stats = copy_heard(n, 1);
+    } else {
+        s->stats = n->shards[0].stats;
+        s->stats->refs++;
+    }
+}
+
+void shard_stats_deinit(struct shard *s)
+{
+    set_stats(s, NULL);
+    if (s->index == 0) mem_free(s->node->heard);
+}
+
+/* Shard 0. All are passed on with each shard_count-th report, whoever has sent these: a shard that is stuck holds up no other's. */
 static void hear_stats(struct shard *s, void *arg)
 {
+    struct node *n = s->node;
     struct stats_news *news = arg;
-    s->stats[news->from] = news->stats;
+    n->heard[news->from] = news->stats;
     mem_free(news);
-    if (s->index != 0 || s->node->control == NULL) return;
+    if (++n->heard_count == n->shard_count) {
+        struct node_stats *all = copy_heard(n, n->shard_count);
+        n->heard_count = 0;
+        for (uint16_t i = 1; i < n->shard_count; i++) node_on_shard(n, i, set_stats, all);
+        set_stats(s, all);
+    }
+    if (n->control == NULL) return;
     bool stalls = false;
-    for (uint16_t i = 0; i < s->node->shard_count; i++) stalls = stalls || s->stats[i].disk_stalls;
-    control_disk_stalls(s->node->control, stalls);
+    for (uint16_t i = 0; i < n->shard_count; i++) stalls = stalls || n->heard[i].disk_stalls;
+    control_disk_stalls(n->control, stalls);
 }
 
 static void count_databases(struct shard *s, struct shard_stats *t)
@@ -96,7 +140,6 @@ void shard_tell_stats(struct shard *s)
     count_databases(s, &news.stats);
     news.stats.keys = news.stats.hosts.keys;
     news.stats.expires = news.stats.hosts.expires;
-    for (uint16_t i = 0; i < s->node->shard_count; i++)
-        if (i == s->index) hear_stats(s, mem_copy(&news, sizeof news));
-        else node_on_shard(s->node, i, hear_stats, mem_copy(&news, sizeof news));
+    if (s->index == 0) hear_stats(s, mem_copy(&news, sizeof news));
+    else node_on_shard(s->node, 0, hear_stats, mem_copy(&news, sizeof news));
 }
