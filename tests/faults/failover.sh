@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # failover.sh - how long writes are held up when the node that leads most partitions is killed: each of 16 writers, spread
 # over all nodes, has a key and tries the next node when its own is gone. A gap is the longest time in which one of
-# them got no write through. Measured, not promised: only a bound of 15 s is checked, for a machine may be busy.
+# them got no write through. The median is reported against its target of 1 s; only a bound of 15 s is checked, for a
+# machine may be busy.
 # SPDX-License-Identifier: Apache-2.0
 source "$(dirname "$0")/lib.sh"
 begin failover
@@ -30,4 +31,6 @@ for ((k = 1; k <= kills; k++)); do
 done
 load_end
 mapfile -t sorted < <(printf '%s\n' "${ones[@]}" | sort -n)
-pass "$kills kills of the main leader: gap of the worst of 16 writers: median ${sorted[$((kills / 2))]} ms, worst ${sorted[$((kills - 1))]} ms (in quiet times $steady_one ms): $load_figures"
+median=${sorted[$((kills / 2))]} verdict=met
+((median < 1000)) || verdict=MISSED
+pass "$kills kills of the main leader: gap of the worst of 16 writers: median $median ms (target: under 1000 ms, $verdict), worst ${sorted[$((kills - 1))]} ms (in quiet times $steady_one ms): $load_figures"
