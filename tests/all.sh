@@ -9,16 +9,17 @@ cd "$(dirname "$0")/.."
 jobs=$(nproc)
 logs=build/test-logs
 mkdir -p $logs
-results=$logs/results # of each step: passed, failed, name
+results=$logs/results # of each step: passed, failed, skipped, name
 : >$results
 
-# Adds up what the log of a ctest run says; a step without that is one test.
+# Adds up what the log of a ctest run says; a step without that is one test. What it left out has a line "SKIP …".
 count() { # STEP CODE
-    local bad total
+    local bad total skipped
+    skipped=$(grep -ac '^SKIP ' "$logs/$1.log")
     if read -r bad total < <(sed -nE 's/^[0-9]+% tests passed, ([0-9]+) tests? failed out of ([0-9]+)$/\1 \2/p' "$logs/$1.log") && [[ -n ${total:-} ]]; then
-        echo $((total - bad)) $((bad == 0 && $2 != 0 ? 1 : bad)) "$1"
+        echo $((total - bad)) $((bad == 0 && $2 != 0 ? 1 : bad)) "$skipped" "$1"
     else
-        echo $(($2 == 0)) $(($2 != 0)) "$1"
+        echo $(($2 == 0)) $(($2 != 0)) "$skipped" "$1"
     fi >>$results
 }
 
@@ -133,7 +134,9 @@ step build-release build release cairn faults_load faults_powercut faults_badinp
     trap - EXIT
 }
 
-read -r passed failed < <(awk '{ passed += $1; failed += $2 } END { print passed + 0, failed + 0 }' $results)
-((failed)) && printf '\nfailed: %s\n' "$(awk '$2 { print $3 }' $results | paste -sd' ')"
-printf '%d passed, %d failed\n' "$passed" "$failed"
+read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' $results)
+((failed)) && printf '\nfailed: %s\n' "$(awk '$2 { print $4 }' $results | paste -sd' ')"
+summary="$passed passed, $failed failed"
+((skipped)) && summary+=", $skipped skipped"
+echo "$summary"
 exit $((failed != 0))

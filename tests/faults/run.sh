@@ -12,13 +12,24 @@ names=("$@")
 passed=0 failed=0 skipped=0
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
+
+# One that needs root gets it through sudo, if that asks for no password now; else it skips itself.
+scenario() { # NAME
+    local as_root=() variable
+    if ((EUID != 0)) && grep -q '^need_root ' "$1.sh" && sudo -n true 2>/dev/null; then
+        as_root=(sudo -n env)
+        for variable in CI BUILD TMPDIR "${!FAULTS_@}"; do [[ -v $variable ]] && as_root+=("$variable=${!variable}"); done
+    fi
+    "${as_root[@]}" bash "$1.sh"
+}
+
 for name in "${names[@]}"; do
     if [[ ! -f $name.sh || $name == run || $name == lib ]]; then
         echo "run.sh: no scenario '$name'; there are: ${all[*]}" >&2
         exit 2
     fi
     SECONDS=0
-    bash "$name.sh" >"$out" 2>&1
+    scenario "$name" >"$out" 2>&1
     code=$?
     result=$(sed -nE 's/^RESULT (pass|skip|fail) //p' "$out" | tail -1)
     case $code in
@@ -29,6 +40,7 @@ for name in "${names[@]}"; do
     printf '%-7s %-10s %3d s  %s\n' "$word" "$name" "$SECONDS" "${result:-ended with $code}"
     if ((code != 0 && code != 77)); then grep -v '^RESULT' "$out"; else grep '^    ' "$out"; fi
 done
-((skipped)) && echo "$skipped skipped"
-echo "$passed passed, $failed failed"
+summary="$passed passed, $failed failed"
+((skipped)) && summary+=", $skipped skipped"
+echo "$summary"
 exit $((failed != 0))
