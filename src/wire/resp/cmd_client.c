@@ -334,11 +334,17 @@ void cmd_client_on_off(struct resp_conn *c, const struct bytes *argv, size_t arg
     else resp_put_errorf(resp_conn_out(c), SYNTAX);
 }
 
-/* Of Valkey 8: unknown capabilities are ignored. "redirect": this client follows MOVED. */
+/* Of Valkey 8: unknown capabilities are ignored. "redirect": this client follows MOVED, which is sent for database 0 only. */
 void cmd_client_capa(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    for (size_t i = 2; i < argc; i++)
-        if (bytes_equal_nocase(argv[i], "redirect")) c->capa_redirect = true;
+    for (size_t i = 2; i < argc; i++) {
+        if (!bytes_equal_nocase(argv[i], "redirect")) continue;
+        if (c->table != c->door->config.table) {
+            resp_put_errorf(resp_conn_out(c), "ERR redirects are for database 0 only: SELECT 0 first");
+            return;
+        }
+        c->capa_redirect = true;
+    }
     resp_put_ok(resp_conn_out(c));
 }
 

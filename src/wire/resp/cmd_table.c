@@ -142,7 +142,7 @@ void cmd_select(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(out, "ERR value is not an integer or out of range");
     } else if (db < INT32_MIN || db > INT32_MAX) {
         resp_put_errorf(out, "ERR value is out of range, value must between -2147483648 and 2147483647");
-    } else if (db != 0 && c->door->config.redirects) {
+    } else if (db != 0 && (c->door->config.redirects || c->capa_redirect)) {
         resp_put_errorf(out, "ERR SELECT is not allowed in cluster mode");
     } else if (db < 0 || db >= (int64_t)TABLE_DATABASES) {
         resp_put_errorf(out, "ERR DB index is out of range");

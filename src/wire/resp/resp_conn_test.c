@@ -322,7 +322,10 @@ static void test_moved(void **state)
     b.gate.leads = false;
     struct fake_stream *s = client_new(&b);
     ask_all(&b, s, "set a 1\r\n", "+OK\r\n"); /* forwarded by the gate */
-    ask(s, "client capa redirect\r\n", "+OK\r\n");
+    resp_conn_use(conn_of(s), &(struct catalog_table){.id = TABLE_DEFAULT + 1, .is.database = 1});
+    ask(s, "client capa redirect\r\n", "-ERR redirects are for database 0 only: SELECT 0 first\r\n");
+    ask(s, "select 0\r\nclient capa redirect\r\n", "+OK\r\n+OK\r\n");
+    ask(s, "select 1\r\nselect 0\r\n", "-ERR SELECT is not allowed in cluster mode\r\n+OK\r\n");
     ask(s, "set a 1\r\n", "-MOVED 15495 10.0.0.2:7002\r\n");
     ask(s, "get a\r\n", "-MOVED 15495 10.0.0.2:7002\r\n");
     ask(s, "watch a\r\n", "-MOVED 15495 10.0.0.2:7002\r\n");
