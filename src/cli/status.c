@@ -45,6 +45,8 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
     if (--a->cluster->missing == 0) env_real_loop_stop(a->cluster->loop);
 }
 
+static bool is_removed(const json_t *node) { return strcmp(text(node, "state"), "removed") == 0; }
+
 void ask_all(struct cluster *c, const char *path)
 {
     json_t *nodes = json_object_get(c->seen, "nodes"), *n;
@@ -56,7 +58,7 @@ void ask_all(struct cluster *c, const char *path)
     {
         struct asked *a = &c->nodes[c->count++];
         *a = (struct asked){.cluster = c, .id = num(n, "id")};
-        if (strcmp(text(n, "state"), "removed") == 0) continue;
+        if (is_removed(n)) continue;
         if (a->id == num(c->seen, "node") && strcmp(path, STATUS_PATH) == 0) {
             a->status = json_incref(c->seen);
             continue;
@@ -402,6 +404,21 @@ static size_t print_health(const struct cluster *c, uint64_t node_id, size_t n)
     return n;
 }
 
+/* Until its partitions have left it behind, a removed node counts toward their majorities. */
+static size_t print_removed(const struct cluster *c, size_t n)
+{
+    json_t *node;
+    size_t i;
+    json_array_foreach(json_object_get(c->seen, "nodes"), i, node)
+    {
+        if (!is_removed(node) || num(node, "copies") == 0) continue;
+        n = problem(n);
+        printf("node %" PRIu64 " is removed, but still a member of %" PRIu64 " partitions\n", num(node, "id"),
+               num(node, "copies"));
+    }
+    return n;
+}
+
 static size_t print_table_problems(const struct cluster *c, size_t n)
 {
     json_t *t;
@@ -444,7 +461,7 @@ static size_t print_losses(const struct cluster *c, size_t n)
 static size_t print_problems(const struct cluster *c)
 {
     json_t *p, *partitions = json_object_get(c->seen, "partitions"), *o;
-    size_t i, k, n = print_losses(c, print_table_problems(c, 0));
+    size_t i, k, n = print_removed(c, print_losses(c, print_table_problems(c, 0)));
     for (i = 0; i < c->count; i++) {
         const struct asked *a = &c->nodes[i];
         const json_t *health = json_object_get(a->status, "health");
@@ -515,6 +532,19 @@ static size_t print_problems(const struct cluster *c)
     return and_more(n, few, "partitions have too few copies");
 }
 
+void print_status(const struct cluster *c)
+{
+    json_t *node;
+    size_t i, members = 0;
+    json_array_foreach(json_object_get(c->seen, "nodes"), i, node) members += !is_removed(node);
+    printf("Cluster %.8s: %zu nodes, %zu partitions\n\n", text(c->seen, "cluster"), members,
+           json_array_size(json_object_get(c->seen, "partitions")));
+    print_nodes(c);
+    print_tables(c);
+    print_partitions(c);
+    if (print_problems(c) == 0) printf("\nHealthy.\n");
+}
+
 int status_main(int argc, char **argv)
 {
     struct cluster c = {0};
@@ -532,12 +562,7 @@ int status_main(int argc, char **argv)
     int code = load_cluster(options.address, &c);
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
-    printf("Cluster %.8s: %zu nodes, %zu partitions\n\n", text(c.seen, "cluster"),
-           json_array_size(json_object_get(c.seen, "nodes")), json_array_size(json_object_get(c.seen, "partitions")));
-    print_nodes(&c);
-    print_tables(&c);
-    print_partitions(&c);
-    if (print_problems(&c) == 0) printf("\nHealthy.\n");
+    print_status(&c);
     free_cluster(&c);
     return EXIT_OK;
 }
