@@ -52,6 +52,7 @@ static void end_page(struct listing *l)
     }
     mem_free(keys);
     buf_clear(&l->parts);
+    resp_job_keeps(&l->job, l->keys.n);
     l->part_count = l->next = 0;
     l->from = l->end;
     l->end = HASH_END;

@@ -477,25 +477,28 @@ static void test_scan(void **state)
     fake_stream_free(s);
 }
 
-/* DBSIZE goes through the keys page by page, so the limit of a KEYS reply is not one of it. */
+/* DBSIZE goes through the keys page by page, so the limit of a KEYS reply is not one of it, nor is the budget of clients. */
 static void test_dbsize_in_pages(void **state)
 {
     char line[100];
     struct bed b;
     bed_init(&b, 1);
     b.config.keys_reply_max = 1000;
+    struct budget *budget = budget_new(8 * BUDGET_STEP, 1, NULL, NULL);
+    b.config.budget = budget_share(budget, 0);
     bed_open(&b);
     struct fake_stream *s = client_new(&b);
     say(s, "table create c partitioning salted-counters:2\r\ntable use c\r\n");
-    for (unsigned k = 0; k < 5000; k++) {
+    for (unsigned k = 0; k < 15000; k++) {
         snprintf(line, sizeof line, "incr counter-%u\r\nincr counter-%u\r\n", k, k);
         say(s, line);
         settle_all(&b);
     }
     buf_clear(&s->sent);
-    ask_all(&b, s, "dbsize\r\n", ":5000\r\n");
+    ask_all(&b, s, "dbsize\r\n", ":15000\r\n");
     ask_all(&b, s, "keys *\r\n", "-ERR the reply of KEYS would be larger than 1000 bytes; use SCAN\r\n");
     bed_close(&b);
+    budget_free(budget);
     fake_stream_free(s);
 }
 

@@ -62,11 +62,19 @@ void resp_job_fail(struct resp_job *j, enum status st, const char *text)
     j->stop = true;
 }
 
+void resp_job_keeps(struct resp_job *j, size_t bytes)
+{
+    size_t freed = j->kept - MIN(bytes, j->kept);
+    j->kept -= freed;
+    if (j->cmd->conn != NULL) j->cmd->conn->barrier_bytes -= freed;
+}
+
 static void part_executed(struct resp_job *j, size_t number, struct bytes encoded)
 {
     struct reader r = reader_of(encoded);
     struct result head;
-    if (!resp_memory_gather(j->cmd, encoded.n)) { /* a job is taken to keep all results, until it ends or waits */
+    j->kept += encoded.n;
+    if (!resp_memory_gather(j->cmd, encoded.n)) {
         if (j->error.n == 0) buf_printf(&j->error, "ERR the connection is closed");
         j->stop = true;
         return;
@@ -146,7 +154,7 @@ void resp_job_resume(struct resp_job *j, bool over)
     ASSERT(j->waiting && j->running == 0);
     j->waiting = false;
     j->at_once = 0;
-    if (j->cmd->conn != NULL) j->cmd->conn->barrier_bytes = 0;
+    resp_job_keeps(j, 0);
     j->no_more = over;
     job_pump(j);
 }

@@ -20,6 +20,7 @@ struct resp_job {
     size_t running;     /* parts with the gate */
     size_t width;       /* how many may be */
     size_t at_once;     /* reads answered without the gate, since it began or was resumed */
+    size_t kept;        /* bytes of results that count as its client's memory: all, unless resp_job_keeps says less */
     bool no_more, stop, pumping;
     bool waiting;                      /* nothing is under way, but it goes on: resp_job_resume */
     bool takes_errors;                 /* error results are given as others are; else the first one is the reply */
@@ -46,6 +47,8 @@ void resp_job_start(struct resp_job *j, struct resp_cmd *cmd, size_t width);
 
 /* A job that waits goes on. over: it begins no more parts. */
 void resp_job_resume(struct resp_job *j, bool over);
+/* Of the results so far it has only so many bytes left. A job that is resumed is taken to have none. */
+void resp_job_keeps(struct resp_job *j, size_t bytes);
 /* As if a part had failed. */
 void resp_job_fail(struct resp_job *j, enum status st, const char *text);
 
