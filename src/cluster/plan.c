@@ -95,7 +95,7 @@ const struct catalog_table *plan_base(const struct catalog *c, uint32_t rows)
     return t != NULL ? catalog_base(c, t) : NULL;
 }
 
-static unsigned up_nodes(const struct catalog *c)
+unsigned plan_up_nodes(const struct catalog *c)
 {
     unsigned n = 0;
     for (size_t i = 0; i < c->node_count; i++) n += c->nodes[i].state == NODE_UP;
@@ -112,7 +112,7 @@ static unsigned replicas_with(const struct catalog *c, const struct catalog_part
 
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p)
 {
-    return replicas_with(c, p, up_nodes(c));
+    return replicas_with(c, p, plan_up_nodes(c));
 }
 
 static bool has_node(const struct catalog_partition *q, uint64_t node_id)
@@ -835,7 +835,7 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
 size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t max)
 {
     const struct catalog *c = in->catalog;
-    struct planning p = {.in = in, .up_nodes = up_nodes(c), .held = moves_held(c)};
+    struct planning p = {.in = in, .up_nodes = plan_up_nodes(c), .held = moves_held(c)};
     struct catalog_partition q, base;
     struct plan_report report;
     unsigned wanted = 0;
@@ -904,74 +904,4 @@ bool plan_all_there(const struct plan_input *in, const struct catalog_partition 
         if (n == NULL || n->state == NODE_REMOVED || in->health(in->ctx, n->id) != PLAN_ALIVE) return false;
     }
     return true;
-}
-
-enum plan_split plan_split_state(const struct plan_input *in, const struct catalog_partition *p)
-{
-    struct plan_report report;
-    const struct plan_report *r = leads_get(in->reports, p->id, &report);
-    if (p->split.at.slot == 0 || r == NULL || r->hi.slot == 0) return SPLIT_UNDER_WAY;
-    if (point_compare(&r->hi, &p->split.at) <= 0) return SPLIT_HAPPENED;
-    if (p->split.withdrawn) return r->plan_epoch >= p->split.epoch ? SPLIT_NEVER : SPLIT_UNDER_WAY;
-    return plan_settled(p, r) || plan_all_there(in, p) ? SPLIT_UNDER_WAY : SPLIT_HOPELESS;
-}
-
-#define SPLITS_AT_ONCE 4
-#define PARTITIONS_A_NODE \
-    4096 /* none is split by itself beyond so many for each node: a bound that is too low must not fill the catalog */
-
-static bool inside(const struct catalog_partition *p, const struct point *at)
-{
-    return point_compare(at, &p->lo) > 0 && point_compare(at, &p->hi) < 0;
-}
-
-/* Where its keys are halved; of a hashed table its slots are. In slot 0: not known, or there is no such place. */
-static struct point middle_of(const struct catalog_partition *p, const struct plan_report *r)
-{
-    if (p->lo.slot >= SLOT_ORDERED) return r->middle;
-    return point_of_slot(p->hi.slot - p->lo.slot < 2 ? 0 : p->lo.slot + (p->hi.slot - p->lo.slot) / 2u);
-}
-
-/* False: the partition is well as it is, or no split helps. */
-static bool should_split(const struct catalog_partition *p, const struct plan_report *r, const struct plan_bounds *b,
-                         struct plan_step *out)
-{
-    double by_keys = b->keys != 0 ? (double)r->keys / (double)b->keys : 0;
-    double by_load = b->load != 0 && inside(p, &r->cut) ? (double)r->load / (double)b->load : 0;
-    struct point middle = middle_of(p, r);
-    *out = (struct plan_step){p->id, p->epoch, r->cut, by_load};
-    if (by_keys > 1 && by_load <= 1 && inside(p, &middle)) {
-        out->at = middle;
-        out->excess = by_keys;
-    }
-    return out->excess > 1;
-}
-
-size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max)
-{
-    const struct catalog *c = in->catalog;
-    size_t n = 0, room = c->map.split < SPLITS_AT_ONCE ? SPLITS_AT_ONCE - c->map.split : 0;
-    struct catalog_partition p;
-    struct plan_report report;
-    uint32_t table = UINT32_MAX;
-    size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
-    size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
-    max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
-    bool may = false;
-    for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
-        if (p.table != table) may = catalog_may_split(c, catalog_table_of_rows(c, p.table));
-        table = p.table;
-        if (!may) continue;
-        const struct plan_report *r = leads_get(in->reports, p.id, &report);
-        struct plan_step step;
-        if (p.id == PARTITION_META || p.split.at.slot != 0 || p.merge.with != 0 || !plan_settled(&p, r)) continue;
-        if (!catalog_all_stay(&p)) continue; /* the catalog would refuse it, each time anew */
-        /* The report of a moment before the last split counts what has gone since. */
-        if (!point_equal(&r->hi, &p.hi) || !should_split(&p, r, bounds, &step)) continue;
-        if (n == max && out[n - 1].excess >= step.excess) continue;
-        size_t rank = n < max ? n++ : n - 1;
-        for (; rank > 0 && out[rank - 1].excess < step.excess; rank--) out[rank] = out[rank - 1];
-        out[rank] = step;
-    }
-    return n;
 }

@@ -119,6 +119,7 @@ bool plan_settled(const struct catalog_partition *q, const struct plan_report *r
 bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q);
 bool plan_all_there(const struct plan_input *in,
                     const struct catalog_partition *q); /* the nodes of all its copies are alive */
+unsigned plan_up_nodes(const struct catalog *c); /* neither drained nor removed */
 /* How many replicas the partition should have, given the nodes there are. */
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p);
 /* The table whose partitions' places this one's share; NULL: they have places of their own. */
