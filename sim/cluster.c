@@ -323,6 +323,7 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     c->base.split_keys = c->base.split_load = c->base.merge_after_ns = 0;
     if ((options->faults >> FAULT_SPLIT & 1) && rng_chance(world_rng(w), 4))
         c->base.split_keys = 4 + rng_below(world_rng(w), 20);
+    c->base.limits.split_bytes = c->base.split_keys % 2 * c->base.split_keys * 1024; /* in half of those runs */
     if ((options->faults >> FAULT_SPLIT & 1) && rng_chance(world_rng(w), 8))
         c->base.split_load = 30 + rng_below(world_rng(w), 300);
     if ((options->faults >> FAULT_MERGE & 1) && rng_chance(world_rng(w), 2))
@@ -349,6 +350,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->replace_after_ns != 0) c->base.replace_after_ns = options->replace_after_ns;
     if (options->split_keys != 0) c->base.split_keys = options->split_keys;
     if (options->split_load != 0) c->base.split_load = options->split_load;
+    if (options->split_bytes != 0) c->base.limits.split_bytes = options->split_bytes;
+    if (options->merge_after_ns != 0) c->base.merge_after_ns = options->merge_after_ns;
     sim_draw_frame_faults(c);
     for (unsigned i = 0; i < options->nodes; i++) cluster_add(c, NULL);
     admin_start(c);

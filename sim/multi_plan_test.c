@@ -266,11 +266,11 @@ static void test_ids_expire(void **state)
     rig_deinit(&g);
 }
 
-static void test_grows_by_size(void **state)
+static void grows_by_size(struct sim_cluster_options options)
 {
     struct rig g;
     char command[40];
-    rig_init(&g, 1, "lww", (struct sim_cluster_options){.split_keys = 70});
+    rig_init(&g, 1, "lww", options);
     for (unsigned i = 0; i < 200; i++) {
         snprintf(command, sizeof command, "SET k%u v", i);
         expect(&g, i % NODES, command, "OK");
@@ -279,6 +279,12 @@ static void test_grows_by_size(void **state)
     assert_int_equal(sets_count(first_set(&g).table->is.by), 4);
     expect(&g, 0, "DBSIZE", "200");
     rig_deinit(&g);
+}
+
+static void test_grows_by_size(void **state)
+{
+    grows_by_size((struct sim_cluster_options){.split_keys = 70});
+    grows_by_size((struct sim_cluster_options){.split_bytes = 30000});
 }
 
 /* One hot key doubles a table of one partition, and no larger one. */

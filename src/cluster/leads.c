@@ -102,6 +102,7 @@ static void put_more(const struct plan_report *r, struct buf *out)
     buf_put_u64(out, r->load);
     point_put(&r->cut, out);
     point_put(&r->middle, out);
+    point_put(&r->half, out);
     buf_put_u64(out, r->bytes);
     buf_put_u64(out, r->busy);
     buf_put_varint(out, r->promised);
@@ -121,6 +122,7 @@ static bool get_more(struct bytes in, struct plan_report *out)
     out->load = reader_u64(&r);
     out->cut = point_get(&r);
     out->middle = point_get(&r);
+    out->half = point_get(&r);
     out->bytes = reader_u64(&r);
     out->busy = reader_u64(&r);
     out->promised = reader_varint(&r);

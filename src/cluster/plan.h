@@ -25,6 +25,7 @@ struct plan_report {
     uint64_t load;       /* lately, in reads a second (replica/load.h) */
     struct point cut;    /* that halves the load; in slot 0: none does, or it is not known */
     struct point middle; /* that halves the keys of an ordered table; likewise */
+    struct point half;   /* that halves the bytes of a partition above the bound (replica_half); likewise */
     bool copies;         /* it sends rows to a member */
     uint64_t bytes;      /* about what a copy takes on disk */
     uint64_t promised;   /* of an asynchronous table: up to which entry clients were answered, some moments ago */
@@ -102,7 +103,7 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
  * bound first. Few at a time are split at once; a partition is not split while its members change, nor where that does not help,
  * and there is a bound on how many there are. */
 struct plan_bounds {
-    uint64_t keys, load; /* of a partition; 0: no bound */
+    uint64_t keys, load, bytes; /* of a partition; 0: no bound */
 };
 struct plan_step {
     uint64_t partition_id, epoch;
@@ -119,7 +120,7 @@ bool plan_settled(const struct catalog_partition *q, const struct plan_report *r
 bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q);
 bool plan_all_there(const struct plan_input *in,
                     const struct catalog_partition *q); /* the nodes of all its copies are alive */
-unsigned plan_up_nodes(const struct catalog *c); /* neither drained nor removed */
+unsigned plan_up_nodes(const struct catalog *c);        /* neither drained nor removed */
 /* How many replicas the partition should have, given the nodes there are. */
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p);
 /* The table whose partitions' places this one's share; NULL: they have places of their own. */

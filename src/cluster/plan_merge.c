@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/plan_merge.h"
 
+#include "base/mutation.h"
 #include "cluster/leads.h"
 #include "cluster/move.h"
 
@@ -106,9 +107,12 @@ static bool is_quiet(const struct catalog_partition *p, const struct plan_report
            r->leader != 0 && point_equal(&r->hi, &p->hi);
 }
 
+static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
+
 static bool is_small(const struct plan_report *a, const struct plan_report *b, const struct plan_bounds *split)
 {
-    return 2 * (a->keys + b->keys) < split->keys && (split->load == 0 || 2 * (a->load + b->load) < split->load);
+    return below_half(a->keys + b->keys, split->keys) && below_half(a->load + b->load, split->load) &&
+           (below_half(a->bytes + b->bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
 }
 
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
@@ -116,7 +120,7 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
     const struct catalog *c = in->catalog;
     struct catalog_partition p, next;
     size_t n = 0;
-    if (c->map.merged >= 2 * MERGES_AT_ONCE || split->keys == 0 || moves_held(c)) return 0;
+    if (c->map.merged >= 2 * MERGES_AT_ONCE || (split->keys == 0 && split->bytes == 0) || moves_held(c)) return 0;
     for (size_t t = 0; t < c->table_count; t++) {
         const struct catalog_table *table = &c->tables[t];
         size_t count = catalog_count_of(c, table->rows);

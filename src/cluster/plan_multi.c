@@ -99,7 +99,8 @@ static bool has_outgrown(const struct plan_input *in, const struct plan_bounds *
     for (struct catalog_at at = {0}; catalog_each_of(in->catalog, t->rows, &at, &q);) {
         if (!is_sound(in, &q) || q.held || q.stranded.replica_id != 0) return false;
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
-        above += (bounds->keys != 0 && r->keys > bounds->keys) || (by_load && r->load > bounds->load);
+        above += (bounds->keys != 0 && r->keys > bounds->keys) || (bounds->bytes != 0 && r->bytes > bounds->bytes) ||
+                 (by_load && r->load > bounds->load);
     }
     return 2 * above > sets_places(t->is.by);
 }

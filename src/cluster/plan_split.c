@@ -28,19 +28,20 @@ static struct point middle_of(const struct catalog_partition *p, const struct pl
     return point_of_slot(p->hi.slot - p->lo.slot < 2 ? 0 : p->lo.slot + (p->hi.slot - p->lo.slot) / 2u);
 }
 
-/* False: the partition is well as it is, or no split helps. */
+/* False: the partition is well as it is, or no split helps. Of several reasons the most urgent one says where. */
 static bool should_split(const struct catalog_partition *p, const struct plan_report *r, const struct plan_bounds *b,
                          struct plan_step *out)
 {
-    double by_keys = b->keys != 0 ? (double)r->keys / (double)b->keys : 0;
-    double by_load = b->load != 0 && inside(p, &r->cut) ? (double)r->load / (double)b->load : 0;
-    struct point middle = middle_of(p, r);
-    *out = (struct plan_step){p->id, p->epoch, r->cut, by_load};
-    if (by_keys > 1 && by_load <= 1 && inside(p, &middle)) {
-        out->at = middle;
-        out->excess = by_keys;
+    const struct {
+        uint64_t has, bound;
+        struct point at;
+    } reasons[] = {{r->load, b->load, r->cut}, {r->bytes, b->bytes, r->half}, {r->keys, b->keys, middle_of(p, r)}};
+    for (size_t i = 0; i < ARRAY_COUNT(reasons); i++) {
+        if (reasons[i].bound == 0 || reasons[i].has <= reasons[i].bound || !inside(p, &reasons[i].at)) continue;
+        *out = (struct plan_step){p->id, p->epoch, reasons[i].at, (double)reasons[i].has / (double)reasons[i].bound};
+        return true;
     }
-    return out->excess > 1;
+    return false;
 }
 
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max)

@@ -207,24 +207,25 @@ void node_tell_lost(struct node *n, const struct catalog_loss *l)
 
 void node_make_control(struct node *n, struct catalog *first)
 {
-    struct control_options options = {.loop = n->shards[0].loop,
-                                      .mesh = n->shards[0].mesh,
-                                      .dir = n->dir,
-                                      .node_id = n->identity.node_id,
-                                      .boot = lineage_now(&n->identity.lineage).boot,
-                                      .report_ns = 200 * NS_PER_MS,
-                                      .split = {n->options.split_keys, n->options.split_load},
-                                      .replace_after_ns = n->options.replace_after_ns,
-                                      .move_spread_ns = n->options.move_spread_ns,
-                                      .merge_after_ns = n->options.merge_after_ns,
-                                      .meta = meta_replica,
-                                      .publish = publish,
-                                      .saved = saved,
-                                      .leader = leader_heard,
-                                      .copying = copying_heard,
-                                      .clock_off = clock_judged,
-                                      .propose = propose,
-                                      .ctx = n};
+    struct control_options options = {
+        .loop = n->shards[0].loop,
+        .mesh = n->shards[0].mesh,
+        .dir = n->dir,
+        .node_id = n->identity.node_id,
+        .boot = lineage_now(&n->identity.lineage).boot,
+        .report_ns = 200 * NS_PER_MS,
+        .split = {n->options.split_keys, n->options.split_load, n->options.limits.split_bytes},
+        .replace_after_ns = n->options.replace_after_ns,
+        .move_spread_ns = n->options.move_spread_ns,
+        .merge_after_ns = n->options.merge_after_ns,
+        .meta = meta_replica,
+        .publish = publish,
+        .saved = saved,
+        .leader = leader_heard,
+        .copying = copying_heard,
+        .clock_off = clock_judged,
+        .propose = propose,
+        .ctx = n};
     n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);
     n->control = control_new(&options, first);
     if (first->epoch == 0) return;

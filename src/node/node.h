@@ -29,7 +29,7 @@ struct node_options {
     uint64_t split_keys;   /* a partition with more keys is split; 0: none is for that */
     uint64_t split_load;   /* one that is asked for more is, in reads a second; 0: none is for that */
     uint64_t
-        merge_after_ns; /* neighbours that together had less than half of both for so long are merged; 0: by hand only */
+        merge_after_ns; /* neighbours that together had less than half of each bound for so long are merged; 0: by hand only */
     struct catalog_site site;       /* told to the catalog at each start */
     uint64_t repartition_pause_ns;  /* the longest that the cutover of a repartition may make clients wait */
     uint64_t repartition_linger_ns; /* how long its former partitions are kept; only the simulator changes it */

@@ -179,6 +179,7 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         news.report.load = load_total(&load.rates);
         if (load.cut.kind == LOAD_CUT_AT) news.report.cut = load.cut.at;
         news.report.middle = replica_middle(r, n->options.split_keys);
+        news.report.half = replica_half(r);
     }
     /* A change of members counts once it is committed and applied. */
     news.settled = news.led && info->raft.config_committed;

@@ -66,6 +66,7 @@ void host_limits_default(struct host_limits *l)
         .snapshots_max = 8,
         .flush_bytes = 48 << 20,
         .flush_ns = 60 * NS_PER_S,
+        .split_bytes = 1 << 30,
         .keep_entries_bytes = 64 << 20,
         .lease_ns = 600 * NS_PER_MS,
         .drift_ns = 20 * NS_PER_MS,

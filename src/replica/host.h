@@ -49,6 +49,7 @@ struct host_limits {
     uint32_t snapshot_chunk_bytes, snapshot_window, snapshots_max;
     uint64_t flush_bytes;        /* unflushed rows: start a flush */
     uint64_t flush_ns;           /* … or after this long */
+    uint64_t split_bytes;        /* a leader of more looks for where they are halved; 0: none does */
     uint64_t keep_entries_bytes; /* of log kept for slow followers beyond what is flushed */
     uint64_t lease_ns, drift_ns, beat_ns;
     uint64_t clock_probation_ns;  /* of a step of the wall clock: longer than the failure detector takes */

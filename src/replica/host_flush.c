@@ -154,9 +154,17 @@ static bool has_news(const struct replica *r)
     return r->durable_applied < r->applied || view.first_index <= r->applied;
 }
 
+/* What was deleted counts until the engine has compacted it, which may be long after the last write. So a partition whose size
+ * could prevent a merge is measured with every flush. */
+static bool is_large(const struct replica *r)
+{
+    uint64_t bound = r->host->limits.split_bytes;
+    return bound != 0 && r->bytes >= bound / 4;
+}
+
 void host_note_unflushed(struct replica *r)
 {
-    if (r->unflushed || !has_news(r)) return;
+    if (r->unflushed || !(has_news(r) || is_large(r))) return;
     r->unflushed = true;
     id_queue_push(&r->host->unflushed, r->partition_id);
 }

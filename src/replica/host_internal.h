@@ -98,8 +98,29 @@ struct replica_stop {
 /* Where an ordered partition was halved when it had so many keys. */
 struct middle {
     struct point at; /* in slot 0: it can't be */
-    uint64_t keys;
+    uint64_t keys;   /* 0: it was not looked for */
 };
+
+/* The search for where its bytes are halved (half.c), and what it found. */
+struct half {
+    struct env_job job;
+    struct replica *replica;
+    bool searching; /* all below is the worker's meanwhile */
+    struct engine *engine;
+    uint32_t table;
+    struct partitioner by;
+    struct point lo, hi;
+    uint64_t for_bytes; /* replica.bytes when the search began */
+    uint64_t total;     /* between lo and hi */
+    struct point at;    /* the best cut so far, … */
+    uint64_t smaller;   /* … and the bytes of its smaller part */
+};
+
+struct cuts {
+    struct middle middle;
+    struct half half;
+};
+struct cuts *replica_cuts(struct replica *r); /* made when first asked for */
 
 /* A point as it is kept where there may be many: one that is only a slot takes no more than this. All zero: in slot 0. */
 struct kept_point {
@@ -256,7 +277,7 @@ struct replica {
     uint64_t ready_epoch, ready_ns; /* the left one's leader said that he is, for this plan, then */
     uint64_t closed_said_ns;        /* each copy: when it last told him */
     struct sweep_places *sweep_at;  /* where it goes on; NULL: from the beginning */
-    struct middle *middle;          /* of an ordered table: replica_middle; NULL: not known */
+    struct cuts *cuts;              /* where it could be split; NULL: it never was large enough */
     uint64_t wanted_retention_ms;   /* as the catalog says */
     uint64_t history_none_applied;  /* applied at the beginning of a round that saw no history rows */
 

@@ -236,7 +236,7 @@ void replica_free(struct replica *r)
     keep_point(&r->first_hi, &(struct point){0});
     keep_point(&r->mark, &(struct point){0});
     mem_free(r->sweep_at);
-    mem_free(r->middle);
+    mem_free(r->cuts);
     replica_forget_read(r);
     mem_free(r->stop);
     mem_free(r->damage_text);

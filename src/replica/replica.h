@@ -178,6 +178,9 @@ void replica_load(const struct replica *r, struct replica_load *out);
 /* Of an ordered table with more than keys_max keys: where they are halved, as far as it is known; a worker looks for it. In slot 0:
  * not known, or there is no such place. */
 struct point replica_middle(struct replica *r, uint64_t keys_max);
+/* Likewise of a partition with more than host_limits.split_bytes: where its bytes are halved. There is no such place unless both
+ * parts get a quarter of that bound: so a large key is split from its neighbours once, and not again for each small one. */
+struct point replica_half(struct replica *r);
 /* A client wants its partition, here or elsewhere: its election goes before those of idle partitions. */
 void replica_asked(struct replica *r, uint64_t now_ns);
 uint64_t replica_partition(const struct replica *r);

@@ -183,6 +183,12 @@ bool replica_sweeps(const struct replica *r)
 
 /* ---- where an ordered partition is halved ---- */
 
+struct cuts *replica_cuts(struct replica *r)
+{
+    if (r->cuts == NULL) r->cuts = mem_zalloc(sizeof *r->cuts);
+    return r->cuts;
+}
+
 struct finding {
     struct replica_request request;
     struct replica *replica;
@@ -200,9 +206,8 @@ static void middle_found(struct replica_request *q, enum status st, bool maybe, 
     r->jobs--;
     r->finding_middle = false;
     if (st == ST_OK && result_next(&in, &found) && (found.tag == 'b' || found.tag == 'n')) {
-        if (r->middle == NULL) r->middle = mem_alloc(sizeof *r->middle);
-        *r->middle = (struct middle){.at = found.tag == 'b' ? kv_found_point(&found) : (struct point){0},
-                                     .keys = f->keys};
+        r->cuts->middle = (struct middle){.at = found.tag == 'b' ? kv_found_point(&found) : (struct point){0},
+                                          .keys = f->keys};
         r->host->options.changed(r->host->options.ctx, r);
     }
     buf_deinit(&f->op);
@@ -213,8 +218,8 @@ struct point replica_middle(struct replica *r, uint64_t keys_max)
 {
     uint64_t keys = (uint64_t)MAX(r->counters.keys, 0);
     if (!place_ordered(r->by) || keys_max == 0 || keys <= keys_max) return (struct point){0};
-    const struct middle *m = r->middle;
-    bool old = m == NULL || keys > m->keys + m->keys / 4 || keys < m->keys / 4 * 3 ||
+    const struct middle *m = &replica_cuts(r)->middle;
+    bool old = keys > m->keys + m->keys / 4 || keys < m->keys / 4 * 3 ||
                (m->at.slot != 0 && !point_in(&m->at, &r->lo, &r->hi));
     if (old && !r->finding_middle) {
         struct finding *f = mem_zalloc(sizeof *f);
