@@ -51,7 +51,7 @@ struct control {
     bool use_changed;                    /* … sizes or load have, which is less urgent */
     uint64_t planning_term, planning_ns; /* when the plan began that the planner is at; term 0: none */
     uint64_t planned_ns;                 /* not before then, but for new tables */
-    size_t lost_seen;                    /* how many nodes were lost when that was looked at last */
+    size_t nodes_seen[PLAN_LOST + 1];    /* how many had each health when that was looked at last */
     struct {
         struct plan_pair is;
         uint64_t since_ns;
@@ -73,6 +73,7 @@ struct control {
     bool saving, save_again, stopped; /* saving: or resting after it */
     uint64_t saved_epoch;
     struct buf message;
+    uint64_t slow_until_ns[CATALOG_NODES_MAX + 1]; /* by node: how long plans take it for slow */
 };
 
 /* control.c */
@@ -87,8 +88,9 @@ void control_forget_reports(struct control *c); /* of partitions and replicas th
 
 /* control_plan.c */
 bool control_may_plan(const struct control *c);
-void control_make_plans(struct control *c); /* now, unless one is being made */
-void control_plan_tick(struct control *c);  /* makes those that are due */
+void control_make_plans(struct control *c);                             /* now, unless one is being made */
+void control_plan_tick(struct control *c);                              /* makes those that are due */
+void control_note_slow(struct control *c, uint64_t node_id, bool slow); /* as the detector says from now on */
 void control_forget_merges(struct control *c);
 
 #endif

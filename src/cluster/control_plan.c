@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "cluster/control_internal.h"
 #include "cluster/plan_full.h"
 #include "cluster/plan_multi.h"
@@ -13,6 +14,7 @@
 #define PLAN_STEPS_MAX 64
 #define PLAN_REST      4 /* times what planning took: it looks at all partitions, and others want the CPU */
 #define USE_REST_NS    (300 * NS_PER_US) /* per partition, if only sizes and load changed: about 1 % of a core */
+#define SLOW_HOLD_NS   (10 * NS_PER_S)   /* a node that was slow counts as slow for so much longer */
 #define MERGE_LATE_NS  (5 * NS_PER_S)    /* one that has not happened by then won't: somebody waits for its keys */
 
 /* A new leader first listens: what it has not heard of yet is not dead. */
@@ -21,14 +23,24 @@ bool control_may_plan(const struct control *c)
     return c->led_term != 0 && env_now_ns(c->env) - c->led_since_ns > 2 * c->options.report_ns;
 }
 
+/* A disk that stalls every few seconds is up in between. */
+void control_note_slow(struct control *c, uint64_t node_id, bool slow)
+{
+    if (node_id > CATALOG_NODES_MAX) return;
+    uint64_t *until = &c->slow_until_ns[node_id];
+    *until = slow ? UINT64_MAX : MIN(*until, env_now_ns(c->env) + SLOW_HOLD_NS);
+}
+
 static enum plan_health health(void *ctx, uint64_t node_id)
 {
     struct control *c = ctx;
     struct swim_health h;
     uint64_t lost = c->options.replace_after_ns;
-    if (node_id == c->options.node_id) return PLAN_ALIVE;
+    bool slow = node_id <= CATALOG_NODES_MAX && env_now_ns(c->env) < c->slow_until_ns[node_id];
+    enum plan_health answering = slow && !MUTATION("slow_ignored") ? PLAN_SLOW : PLAN_ALIVE;
+    if (node_id == c->options.node_id) return answering;
     if (!control_health(c, node_id, &h)) return PLAN_SILENT;
-    if (h.state <= SWIM_SLOW) return PLAN_ALIVE;
+    if (h.state <= SWIM_SLOW) return answering;
     bool long_down = lost != 0 && h.state == SWIM_DOWN && env_now_ns(c->env) - h.since_ns >= lost;
     return long_down ? PLAN_LOST : PLAN_SILENT;
 }
@@ -39,13 +51,13 @@ struct plan_input control_planning(struct control *c)
         .catalog = c->catalog, .reports = &c->reports, .health = health, .ctx = c, .freed = &c->freed_heard};
 }
 
-/* Nothing happens when a node has been down for too long. */
-static void look_for_lost(struct control *c)
+/* No event tells that a node has been down for too long, or well again for long enough. */
+static void look_at_nodes(struct control *c)
 {
-    size_t lost = 0;
-    for (size_t i = 0; i < c->catalog->node_count; i++) lost += health(c, c->catalog->nodes[i].id) == PLAN_LOST;
-    c->plan_wanted = c->plan_wanted || lost != c->lost_seen;
-    c->lost_seen = lost;
+    size_t now[PLAN_LOST + 1] = {0};
+    for (size_t i = 0; i < c->catalog->node_count; i++) now[health(c, c->catalog->nodes[i].id)]++;
+    c->plan_wanted = c->plan_wanted || memcmp(now, c->nodes_seen, sizeof now) != 0;
+    memcpy(c->nodes_seen, now, sizeof now);
 }
 
 /* ---- splits ---- */
@@ -253,7 +265,7 @@ void control_make_plans(struct control *c)
 void control_plan_tick(struct control *c)
 {
     /* Plans follow from the catalog, from what leaders said, and from how the nodes do. */
-    if (c->led_term != 0) look_for_lost(c);
+    if (c->led_term != 0) look_at_nodes(c);
     c->use_changed |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
     c->plan_wanted |= c->use_changed && env_now_ns(c->env) >= c->planned_ns + catalog_count(c->catalog) * USE_REST_NS;
     if (c->plan_wanted && control_may_plan(c) && env_now_ns(c->env) >= c->planned_ns) control_make_plans(c);

@@ -9,8 +9,9 @@
 #include "cluster/use.h"
 #include "table/replica_sets.h"
 
-#define TARGETS_MAX 20  /* nodes looked at for each copy */
-#define LEADER_GAIN 0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
+#define TARGETS_MAX      20  /* nodes looked at for each copy */
+#define LEADER_GAIN      0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
+#define SLOW_LEADER_COST 1e9 /* beyond any gain: a slow node leads only where somebody must, and nobody else can */
 
 /* A copy that would be better elsewhere. */
 struct even_move {
@@ -155,7 +156,7 @@ struct step {
 static bool is_freed(const struct plan_input *in, const struct catalog_replica *m)
 {
     return in->freed == NULL || MUTATION("copy_forgotten_before_freed") || map_get(in->freed, m->replica_id) != NULL ||
-           in->health(in->ctx, node_of(m)) != PLAN_ALIVE;
+           !plan_answers(in->health(in->ctx, node_of(m)));
 }
 
 /* What is no member any more is freed by its node first. */
@@ -253,7 +254,7 @@ static bool can_wait(const struct planning *p, const struct catalog_replica *m)
 {
     if (m == NULL || p->in->throttle == NULL) return false;
     const struct use_node *n = holder_of(p, m);
-    return n != NULL ? n->health == PLAN_ALIVE : p->in->reaches(p->in->ctx, node_of(m));
+    return n != NULL ? plan_answers(n->health) : p->in->reaches(p->in->ctx, node_of(m));
 }
 
 /* Will a node be able to have a copy of the partition soon: when one that is leaving it has gone, or when the node is heard again? */
@@ -291,19 +292,19 @@ static unsigned voters_in_zone(const struct planning *p, const struct catalog_pa
     return voters;
 }
 
-/* A learner takes the place of a voter that has gone: one on a live node, in the zone with the fewest voters. */
+/* A learner takes the place of a voter that has gone: one on a live node, in the zone with the fewest voters; there, one that is not slow. */
 static bool promote_learner(struct step *s)
 {
     struct catalog_partition *q = &s->to;
     struct catalog_replica *best = NULL;
-    unsigned fewest = UINT32_MAX;
+    unsigned least = UINT32_MAX;
     if (next_role(q) != RAFT_VOTER) return false;
     for (size_t i = 0; i < q->count; i++) {
         const struct use_node *n = holder_of(s->p, &q->replicas[i]);
         if (q->replicas[i].roles != RAFT_LEARNER || n == NULL || !use_may_get(n)) continue;
-        unsigned voters = voters_in_zone(s->p, q, n->zone);
-        if (voters >= fewest) continue;
-        fewest = voters;
+        unsigned cost = 2 * voters_in_zone(s->p, q, n->zone) + use_is_slow(n);
+        if (cost >= least) continue;
+        least = cost;
         best = &q->replicas[i];
     }
     if (best == NULL) return false;
@@ -454,14 +455,14 @@ static bool add_replica(struct step *s)
 }
 
 /* What speaks against keeping a copy, the gravest first: its node can't be reached, it leaves, the copy should be elsewhere, it stands
- * in a crowd; its node has much. */
+ * in a crowd; its node is slow, or has much. */
 static double burden(const struct step *s, const struct catalog_replica *m)
 {
     const struct catalog_partition *q = &s->to;
     const struct use_node *n = holder_of(s->p, m);
     if (n == NULL) return 1e12;
-    return (n->health != PLAN_ALIVE ? 1e9 : 0) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) +
-           1e4 * use_crowd(&s->p->use, q, m, n->zone) + MIN(use_price(n, s->w, true), 9e3);
+    return (plan_answers(n->health) ? 0 : 1e9) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) +
+           1e4 * use_crowd(&s->p->use, q, m, n->zone) + (use_is_slow(n) ? 5e3 : 0) + MIN(use_price(n, s->w, true), 4e3);
 }
 
 /* Of a table that is no longer on all nodes. They go at once, as no majority depends on them. */
@@ -523,6 +524,7 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
         struct use_node *n = holder_of(p, m);
         if (m->roles != RAFT_VOTER || n == NULL || n == out->from || !use_may_get(n)) continue;
         double worth = must ? -use_led(&p->use, n, w) : use_lead_gain(&p->use, out->from, n, w);
+        if (use_is_slow(n)) worth -= SLOW_LEADER_COST;
         if (worth <= best) continue;
         best = worth;
         out->to = n;
@@ -618,7 +620,7 @@ static bool go_home(struct step *s)
 /* ---- use ---- */
 
 /* The least used node that is no target yet, of a zone or (zone_count) of all. It may be silent just now: then what would go there
- * waits, and does not go elsewhere instead. */
+ * waits, and does not go elsewhere instead. A slow one may stay so for ever: the others are evened out without it. */
 static void add_target(struct planning *p, uint32_t zone, double (*use)(const struct use_node *n))
 {
     struct use_node *best = NULL;
@@ -626,7 +628,8 @@ static void add_target(struct planning *p, uint32_t zone, double (*use)(const st
         struct use_node *n = &p->use.nodes[i];
         bool known = false;
         for (size_t k = 0; k < p->target_count; k++) known = known || p->targets[k] == n;
-        if (known || !n->stays || n->health == PLAN_LOST || (zone != p->use.zone_count && n->zone != zone)) continue;
+        if (known || !n->stays || n->health == PLAN_LOST || use_is_slow(n)) continue;
+        if (zone != p->use.zone_count && n->zone != zone) continue;
         if (best == NULL || use(n) < use(best)) best = n;
     }
     if (best != NULL && p->target_count < TARGETS_MAX) p->targets[p->target_count++] = best;
@@ -901,7 +904,7 @@ bool plan_all_there(const struct plan_input *in, const struct catalog_partition 
 {
     for (size_t i = 0; i < q->count; i++) {
         const struct catalog_node *n = catalog_node(in->catalog, node_of(&q->replicas[i]));
-        if (n == NULL || n->state == NODE_REMOVED || in->health(in->ctx, n->id) != PLAN_ALIVE) return false;
+        if (n == NULL || n->state == NODE_REMOVED || !plan_answers(in->health(in->ctx, n->id))) return false;
     }
     return true;
 }

@@ -38,9 +38,11 @@ struct plan_report {
 
 enum plan_health {
     PLAN_ALIVE,
+    PLAN_SLOW,   /* it serves, and loses nothing; it gets only what no other node can take */
     PLAN_SILENT, /* it has not been heard of lately: it gets nothing new, and loses nothing */
     PLAN_LOST,   /* … for so long that its copies are made elsewhere */
 };
+static inline bool plan_answers(enum plan_health h) { return h <= PLAN_SLOW; }
 
 struct leads;
 struct plan_input {

@@ -22,7 +22,7 @@ static enum status check_copies(const struct leaving *l, const struct catalog_pa
         if (q->replicas[k].roles != RAFT_VOTER) continue;
         voters++;
         left_alive += node_of(&q->replicas[k]) != l->node->id &&
-                      l->in->health(l->in->ctx, node_of(&q->replicas[k])) == PLAN_ALIVE;
+                      plan_answers(l->in->health(l->in->ctx, node_of(&q->replicas[k])));
     }
     if (!here) return ST_OK;
     if (voters == 1)
@@ -116,7 +116,8 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
                 (unsigned long long)q.id);
     }
     /* What is on a node that is lost is missing already; what leaves a drained one has a place. */
-    if (force || l.node->state != NODE_UP || in->health(in->ctx, node_id) != PLAN_ALIVE || MUTATION("last_zone_leaves"))
+    if (force || l.node->state != NODE_UP || !plan_answers(in->health(in->ctx, node_id)) ||
+        MUTATION("last_zone_leaves"))
         return ST_OK;
     for (size_t i = 0; i < c->table_count; i++)
         if (c->tables[i].successor_of == 0 && check_table(&l, &c->tables[i], &now, &then, err) != ST_OK)

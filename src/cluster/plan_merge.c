@@ -107,6 +107,14 @@ static bool is_quiet(const struct catalog_partition *p, const struct plan_report
            r->leader != 0 && point_equal(&r->hi, &p->hi);
 }
 
+/* The right one's copies would come there, and its clients would wait for that node's disk. */
+static bool on_slow_node(const struct plan_input *in, const struct catalog_partition *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (in->health(in->ctx, store_addr_node(p->replicas[i].store)) == PLAN_SLOW) return true;
+    return false;
+}
+
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
 
 static bool is_small(const struct plan_report *a, const struct plan_report *b, const struct plan_bounds *split)
@@ -135,7 +143,7 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
             const struct plan_report *a = leads_get(in->reports, p.id, &reports[0]),
                                      *b = leads_get(in->reports, next.id, &reports[1]);
             if (next.by_hand || !is_quiet(&p, a) || !is_quiet(&next, b) || !is_small(a, b, split) ||
-                catalog_tenant_border(c, table, &next.lo)) {
+                on_slow_node(in, &p) || catalog_tenant_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;
             }

@@ -20,13 +20,15 @@ struct test {
     struct map map;
     struct leads heard;
     struct plan_input in;
-    uint64_t dead;                                   /* a node */
+    uint64_t dead, slow;                             /* nodes */
     struct catalog_partition partitions[PARTITIONS]; /* the catalog gets them with the next plan */
 };
 
 static enum plan_health health(void *ctx, uint64_t node_id)
 {
-    return node_id != ((const struct test *)ctx)->dead ? PLAN_ALIVE : PLAN_SILENT;
+    const struct test *t = ctx;
+    if (node_id == t->slow) return PLAN_SLOW;
+    return node_id != t->dead ? PLAN_ALIVE : PLAN_SILENT;
 }
 
 /* The group has the members that the catalog wants. */
@@ -104,6 +106,9 @@ static void test_who(void **state)
     assert_int_equal(merges(t, &split, pairs, 8), 3); /* three are left then, as the table was made */
     assert_true(pairs[0].left_id == 2 && pairs[0].right_id == 3 && pairs[0].epoch == 3);
     assert_true(pairs[2].left_id == 6 && pairs[2].right_id == 7);
+    t->slow = 2;
+    assert_int_equal(merges(t, &split, pairs, 8), 0);
+    t->slow = 0;
     t->catalog->tables[0].is.partitions = 5;
     assert_int_equal(merges(t, &split, pairs, 8), 1);
     t->catalog->tables[0].is.partitions = 6;

@@ -21,7 +21,7 @@ struct bed {
     struct catalog_partition partitions[PARTITIONS]; /* the catalog gets them with the next plan */
     struct map reports;
     struct leads heard;
-    uint64_t dead;                          /* node */
+    uint64_t dead, slow;                    /* nodes */
     uint64_t replica;                       /* the last one made */
     struct plan_change planned[PARTITIONS]; /* owns the last plan */
     size_t planned_count;
@@ -29,7 +29,8 @@ struct bed {
 
 static enum plan_health health(void *ctx, uint64_t node_id)
 {
-    return node_id != ((struct bed *)ctx)->dead ? PLAN_ALIVE : PLAN_SILENT;
+    const struct bed *b = ctx;
+    return node_id == b->dead ? PLAN_SILENT : node_id == b->slow ? PLAN_SLOW : PLAN_ALIVE;
 }
 
 static void bed_init(struct bed *b, unsigned nodes, uint8_t replicas)
@@ -177,6 +178,57 @@ static void expect_members(const struct bed *b, unsigned voters, unsigned learne
         assert_int_equal(n[0], voters);
         assert_int_equal(n[1], learners);
     }
+}
+
+struct holding {
+    unsigned copies, leaders;
+};
+
+static struct holding held_by(const struct bed *b, uint64_t node)
+{
+    struct holding h = {0};
+    for (const struct catalog_partition *p = b->partitions; p < b->partitions + PARTITIONS; p++)
+        for (const struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++) {
+            h.copies += store_addr_node(m->store) == node;
+            h.leaders += store_addr_node(m->store) == node && plan_leads(p, m);
+        }
+    return h;
+}
+
+static void test_slow_node_gets_nothing_that_others_can_take(void **state)
+{
+    struct bed b;
+    struct plan_change next[PARTITIONS];
+    bed_init(&b, 6, 3);
+    b.slow = 1;
+    b.catalog->node_count = 4;
+    settle(&b);
+    b.catalog->node_count = 6; /* the others are evened out without it */
+    settle(&b);
+    assert_true(held_by(&b, 5).copies >= 3 && held_by(&b, 6).copies >= 3);
+    b.catalog->nodes[1].state = NODE_REMOVED;
+    settle(&b);
+    expect_members(&b, 3, 0);
+    assert_int_equal(held_by(&b, 1).copies, 0);
+    b.slow = 0;
+    settle(&b);
+    assert_true(held_by(&b, 1).copies >= 3 && held_by(&b, 1).leaders != 0);
+    for (b.slow = 1; b.slow <= 6; b.slow++) assert_int_equal(plan(&b, next), 0); /* none loses anything */
+    bed_deinit(&b);
+}
+
+static void test_slow_node_is_better_than_none(void **state)
+{
+    struct bed b;
+    bed_init(&b, 3, 3);
+    b.slow = 1;
+    settle(&b);
+    expect_members(&b, 3, 0);
+    assert_int_equal(held_by(&b, 1).leaders, 0);
+    b.catalog->nodes[1].state = b.catalog->nodes[2].state = NODE_DRAINING;
+    settle(&b);
+    assert_int_equal(held_by(&b, 1).leaders, PARTITIONS);
+    bed_deinit(&b);
 }
 
 /* A copy on each node, new ones included; those beyond the most voters only follow, until one of these has gone. */
@@ -628,6 +680,8 @@ int main(void)
         cmocka_unit_test(test_leader_of_meta),
         cmocka_unit_test(test_multi_parts),
         cmocka_unit_test(test_multi_spreads),
+        cmocka_unit_test(test_slow_node_gets_nothing_that_others_can_take),
+        cmocka_unit_test(test_slow_node_is_better_than_none),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_colocated_loses_the_target_of_a_move),
         cmocka_unit_test(test_colocated_replaces_a_lost_learner),

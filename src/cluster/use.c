@@ -76,7 +76,7 @@ bool use_is_led(const struct plan_input *in, const struct plan_report *r)
     if (r == NULL || r->leader == 0) return false;
     /* Nobody watches a node that was removed, but it leads until it has given its copies away. */
     const struct catalog_node *n = catalog_node(in->catalog, store_addr_node(r->leader));
-    return n != NULL && (n->state == NODE_REMOVED || in->health(in->ctx, n->id) == PLAN_ALIVE);
+    return n != NULL && (n->state == NODE_REMOVED || plan_answers(in->health(in->ctx, n->id)));
 }
 
 static bool counts(const struct use_node *n) { return n != NULL && n->stays && n->health != PLAN_LOST; }
@@ -97,14 +97,14 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         if (n == NULL || !n->stays) led_away = led_away || m->replica_id == q->preferred;
         if (n == NULL) continue;
         use_add(n, w, 1);
-        alive = alive && n->health == PLAN_ALIVE;
+        alive = alive && plan_answers(n->health);
         chosen = chosen || plan_leads(q, m);
         others = others || (m->roles == RAFT_VOTER && is != NULL && use_may_get(n));
         /* Leaders of what follows go where those of their base go: counted, they would push these on. So would
          * the replicas of a multi table, which lead only themselves. */
         if (!follows && !multi && plan_leads(q, m)) use_lead(u, n, w, 1);
         /* What nobody leads gets no copy, and must not hold back what others need. */
-        if (!led || (is != NULL && is->roles == m->roles) || n->health != PLAN_ALIVE) continue;
+        if (!led || (is != NULL && is->roles == m->roles) || !plan_answers(n->health)) continue;
         gets = true;
         n->arriving++;
         n->arriving_size += w.size;
@@ -291,16 +291,16 @@ struct use_node *use_best(const struct use *u, const struct catalog_partition *q
                           struct use_weight w)
 {
     struct use_node *best = NULL;
-    unsigned best_crowd = 0;
+    unsigned best_rank = 0;
     double best_price = 0;
     for (size_t i = 0; i < u->count; i++) {
         struct use_node *n = &u->nodes[i];
         if (!use_may_get(n) || n->barred || has_node(q, n->id) || use_is_taken(u, n->id)) continue;
-        unsigned crowd = use_crowd(u, q, but, n->zone);
+        unsigned rank = 2 * use_crowd(u, q, but, n->zone) + use_is_slow(n);
         double its_price = use_price(n, w, false);
-        if (best != NULL && (crowd > best_crowd || (crowd == best_crowd && its_price >= best_price))) continue;
+        if (best != NULL && (rank > best_rank || (rank == best_rank && its_price >= best_price))) continue;
         best = n;
-        best_crowd = crowd;
+        best_rank = rank;
         best_price = its_price;
     }
     return best;

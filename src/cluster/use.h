@@ -88,7 +88,8 @@ static inline void use_take(struct use *u, uint64_t node_id)
 {
     if (!use_is_taken(u, node_id) && u->taken_count < 2 * TABLE_REPLICAS_MAX) u->taken[u->taken_count++] = node_id;
 }
-static inline bool use_may_get(const struct use_node *n) { return n->stays && n->health == PLAN_ALIVE; }
+static inline bool use_may_get(const struct use_node *n) { return n->stays && plan_answers(n->health); }
+static inline bool use_is_slow(const struct use_node *n) { return n->health == PLAN_SLOW; }
 
 /* Of the partition with all that goes where it goes; r may be NULL. */
 struct use_weight use_weight(const struct use *u, uint64_t partition_id, const struct plan_report *r);
@@ -108,7 +109,7 @@ void use_expect(struct use *u, const struct catalog_partition *q, const struct c
                 int sign);
 /* By how much a copy raises the sum of squares of all uses, there or to come there. */
 double use_price(const struct use_node *n, struct use_weight w, bool there);
-/* The least crowded, then the cheapest node that may get a copy of the partition and has none; `but` goes. NULL: none. */
+/* The least crowded, then not slow, then the cheapest node that may get a copy of the partition and has none; `but` goes. NULL: none. */
 struct use_node *use_best(const struct use *u, const struct catalog_partition *q, const struct catalog_replica *but,
                           struct use_weight w);
 
