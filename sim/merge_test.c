@@ -1,6 +1,7 @@
 /* merge_test.c - two partitions are merged while nodes lose power, at each step of it and before what has happened is durable.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sim/rig_test_util.h"
+#include "cluster/leads.h"
+#include "sim/console_test_util.h"
 
 enum { LEFT = 2, RIGHT = 3 };
 
@@ -184,9 +185,41 @@ static void test_planted_bugs(void **state)
     }
 }
 
+/* On its way beside the left one's a copy may move between two stores of a node. The old one campaigns until it is dropped; if that
+ * took back what the new one reported as leader, nothing would be planned for an idle partition ever again. */
+static bool leader_stays_known(uint64_t seed)
+{
+    struct desk d;
+    struct plan_report report;
+    struct replica_info info;
+    desk_init(&d, seed, 2);
+    desk_run(&d, 10);
+    unsigned node = leader_of(&d.g, RIGHT);
+    struct sim_server *s = &d.g.c->servers[node];
+    replica_info(host_replica(host_of(&d.g, node), RIGHT), &info);
+    world_enter(s->machine);
+    control_led(s->node->control, store_addr(s->node_id, 1), false,
+                &(struct plan_report){.partition_id = RIGHT, .term = info.raft.term});
+    world_leave(d.g.w);
+    desk_run(&d, 2);
+    struct plan_input in = control_planning(d.g.c->servers[leader_of(&d.g, PARTITION_META)].node->control);
+    bool good = leads_get(in.reports, RIGHT, &report) != NULL && report.leader == info.store;
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_two_copies_on_one_node(void **state)
+{
+    assert_true(leader_stays_known(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("any_store_retracts_a_lead", leader_stays_known, 1));
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_power_lost_at_each_step),
-                                       cmocka_unit_test(test_planted_bugs)};
+                                       cmocka_unit_test(test_planted_bugs),
+                                       cmocka_unit_test(test_two_copies_on_one_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,8 +67,8 @@ void control_row(struct control *c, struct bytes row, struct bytes value);
 bool control_knows_all(const struct control *c);
 /* Partition 1 changed its role or applied something. */
 void control_meta_changed(struct control *c);
-/* News of a partition led by this node, or no longer (led == false); from any shard by way of shard 0. */
-void control_led(struct control *c, bool led, const struct plan_report *news);
+/* News of a partition that the replica on this store leads, or no longer (led == false); from any shard by way of shard 0. */
+void control_led(struct control *c, store_addr_t store, bool led, const struct plan_report *news);
 /* Nothing is left here of a replica that the catalog says has left its group: meta's leader is told until the catalog says so. */
 void control_freed(struct control *c, uint64_t partition_id, uint64_t replica_id);
 /* Somebody here has forgotten who leads: meta's leader is asked for all that it knows. */

@@ -13,6 +13,7 @@
  * out by the messages that detectors exchange (watch.h), and asks by reporting how far it is. */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "cluster/control_internal.h"
 
 #define FREED_MAX 256 /* told at a time */
@@ -92,8 +93,13 @@ static struct peer *peer_of(struct control *c, uint64_t node_id)
     return p;
 }
 
-void control_led(struct control *c, bool led, const struct plan_report *news)
+void control_led(struct control *c, store_addr_t store, bool led, const struct plan_report *news)
 {
+    /* While a replica moves between two stores of this node there are two, and the one that does not lead can't speak for the other. */
+    struct plan_report before;
+    const struct plan_report *known = leads_get(&c->led, news->partition_id, &before);
+    bool other_leads = known != NULL && known->leader != 0 && known->leader != store;
+    if (other_leads && (!led || news->term < known->term) && !MUTATION("any_store_retracts_a_lead")) return;
     if (led ? leads_put(&c->led, news) : leads_lost(&c->led, news->partition_id)) control_hurry(c);
 }
 

@@ -141,6 +141,7 @@ void node_judge(struct node *n, struct incarnation known)
 
 /* Who leads a partition, and with which members if it is a replica of this node: goes to the gates and to control. */
 struct led_news {
+    store_addr_t store; /* of the replica that tells */
     bool led;
     bool settled; /* its members are not being changed: else what was said of it before stands */
     struct plan_report report;
@@ -152,14 +153,15 @@ static void hear_led(struct shard *s, void *arg)
     const struct plan_report *r = &news->report;
     gate_leader(s->gate, r->partition_id, r->leader, r->term, true);
     if (s->index == 0 && s->node->control != NULL && (news->settled || !news->led))
-        control_led(s->node->control, news->led, r);
+        control_led(s->node->control, news->store, news->led, r);
     mem_free(news);
 }
 
 static void tell_led(struct shard *s, struct replica *r, const struct replica_info *info)
 {
     struct node *n = s->node;
-    struct led_news news = {.led = info->raft.role == RAFT_LEADER,
+    struct led_news news = {.store = info->store,
+                            .led = info->raft.role == RAFT_LEADER,
                             .report = {.partition_id = info->partition_id,
                                        .term = info->raft.term,
                                        .leader = replica_leader_store(r),

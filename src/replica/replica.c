@@ -472,6 +472,7 @@ bool replica_peer_progress(const struct replica *r, uint64_t replica_id, struct 
 void replica_info(const struct replica *r, struct replica_info *out)
 {
     *out = (struct replica_info){.partition_id = r->partition_id,
+                                 .store = r->host->self,
                                  .replica_id = r->replica_id,
                                  .table = r->table,
                                  .lo = r->lo,

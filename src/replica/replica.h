@@ -141,6 +141,7 @@ enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, u
 
 struct replica_info {
     uint64_t partition_id, replica_id;
+    store_addr_t store;
     uint32_t table;
     struct point lo, hi;
     struct raft_view raft;
