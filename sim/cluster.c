@@ -534,13 +534,14 @@ static bool partition_whole(struct sim_cluster *c, const struct catalog *catalog
     return true;
 }
 
-/* A table that is colocated with another has its copies where that has the same slots. */
+/* A table that is colocated with another has the same borders, and its copies where that has the same slots. */
 static bool colocated(const struct catalog *c, const struct catalog_partition *p, char *why, size_t size)
 {
     const struct catalog_table *t = catalog_table_of_rows(c, p->table), *base = t != NULL ? catalog_base(c, t) : NULL;
     if (base == NULL) return true;
     struct catalog_partition b = {0};
-    catalog_partition_of(c, base->rows, &p->lo, &b);
+    if (!catalog_twin(c, base, p, &b))
+        return missing(why, size, "partition %" PRIu64 " has not the borders of partition %" PRIu64, p->id, b.id);
     for (size_t i = 0, k; i < p->count; i++) {
         for (k = 0; k < b.count; k++)
             if (store_addr_node(b.replicas[k].store) == store_addr_node(p->replicas[i].store)) break;

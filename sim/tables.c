@@ -252,8 +252,8 @@ static void send_command(struct owner *o)
         return;
     }
     if (!t->finishing && rng_chance(&t->rng, 40)) {
-        static const char *const changes[] = {"RETENTION 3s", "RETENTION 0s", "REPLICAS 3",
-                                              "REPLICAS all", "KEYS-MAX 3",   "KEYS-MAX none"};
+        static const char *const changes[] = {"RETENTION 3s", "RETENTION 0s",  "REPLICAS 3",        "REPLICAS all",
+                                              "KEYS-MAX 3",   "KEYS-MAX none", "COLOCATE-WITH none"};
         const char *change = changes[rng_below(&t->rng, ARRAY_COUNT(changes))];
         o->command = COMMAND_ALTER;
         o->limited = o->limited || strcmp(change, "KEYS-MAX 3") == 0;
@@ -368,8 +368,7 @@ static void on_range(struct owner *o, const struct answer *a)
 static void on_table_answer(struct owner *o, const struct answer *a)
 {
     bool missing = a->type == '-' && strstr(a->text, "there is no table") != NULL;
-    bool later = a->type == '-' && strstr(a->text, "try again in a moment") != NULL; /* its base is being split */
-    later = later || (a->type == '-' && strstr(a->text, "being repartitioned") != NULL);
+    bool later = a->type == '-' && strstr(a->text, "being repartitioned") != NULL;
     later = later || (a->type == '*' && (uint64_t)a->id < o->id); /* a node that is cut off shows what it knew */
     if (later || (a->type == '-' && (starts(a->text, "UN") || starts(a->text, "OVER")))) return; /* again */
     if (o->state == OWNER_MAKE) {

@@ -185,19 +185,13 @@ static bool one_key(const struct view *v, const struct busy *part)
     return false;
 }
 
-/* What the partition's table has against a split, `cut`: which would help; NULL: nothing. */
-static const char *why_whole(const struct cluster *c, const struct busy *part, bool cut)
+/* What the partition's table has against a split; NULL: nothing. */
+static const char *why_whole(const struct cluster *c, const struct busy *part)
 {
-    const json_t *tables = json_object_get(c->seen, "tables"), *t = find(tables, "id", num(part->told, "table")), *o;
-    size_t i;
-    if (t == NULL) return NULL; /* meta */
-    if (strcmp(text(t, "partitioning"), "single") == 0)
-        return "Its table has all keys in one partition, so no split helps: put keys that need not be changed together "
-               "into a table that is partitioned by hash.";
-    bool colocated = strcmp(text(t, "colocate-with"), "none") != 0;
-    json_array_foreach(tables, i, o) colocated = colocated || strcmp(text(o, "colocate-with"), text(t, "name")) == 0;
-    return colocated && cut ? "It can't be split, as its table shares its places with another one (colocate-with)."
-                            : NULL;
+    const json_t *t = table_of(c, part->told);
+    if (t == NULL || strcmp(text(t, "partitioning"), "single") != 0) return NULL;
+    return "Its table has all keys in one partition, so no split helps: put keys that need not be changed together "
+           "into a table that is partitioned by hash.";
 }
 
 /* The command that splits there. The node writes a key in double quotes, with \xNN for what is no printable ASCII. */
@@ -259,7 +253,7 @@ static void advise_partition(struct view *v, const struct cluster *c, const stru
     buf_printf(&advice, "Partition %" PRIu64 " takes %" PRIu64 " %% of the load, on node %" PRIu64 ". ", id,
                permille(part->load, v->load) / 10, part->node);
     bool at = strcmp(kind, "at") == 0;
-    const char *whole = why_whole(c, part, at);
+    const char *whole = why_whole(c, part);
     if (whole != NULL) {
         buf_printf(&advice, "%s", whole);
     } else if (at) {

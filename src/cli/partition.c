@@ -47,7 +47,9 @@ static int change(const char *what, const char *id, const char *key)
                ": cairn status shows it\n",
                partition, slot);
     else if (status == 200 && with != 0 && strcmp(what, "merge") == 0)
-        printf("partition %s takes over partition %" JSON_INTEGER_FORMAT ": cairn status shows it\n", id, with);
+        printf("partition %" JSON_INTEGER_FORMAT " takes over partition %" JSON_INTEGER_FORMAT
+               ": cairn status shows it\n",
+               partition, with);
     else if (status == 200 && with != 0)
         printf(
             "partition %s stays as it is, unless it has taken over the one behind it already: cairn status shows it\n",

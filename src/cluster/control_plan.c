@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control_internal.h"
+#include "cluster/plan_colocate.h"
 #include "cluster/plan_full.h"
 #include "cluster/plan_multi.h"
 #include "cluster/planner.h"
@@ -16,6 +17,7 @@
 #define USE_REST_NS    (300 * NS_PER_US) /* per partition, if only sizes and load changed: about 1 % of a core */
 #define SLOW_HOLD_NS   (10 * NS_PER_S)   /* a node that was slow counts as slow for so much longer */
 #define MERGE_LATE_NS  (5 * NS_PER_S)    /* one that has not happened by then won't: somebody waits for its keys */
+#define MERGE_REST_NS  (10 * NS_PER_S)   /* after one was withdrawn: colocated tables try again no sooner */
 
 /* A new leader first listens: what it has not heard of yet is not dead. */
 bool control_may_plan(const struct control *c)
@@ -86,6 +88,7 @@ static size_t begin_splits(struct control *c)
     struct plan_step steps[PLAN_SPLITS_MAX];
     struct plan_input in = control_planning(c);
     size_t n = plan_tenants(&in, steps, ARRAY_COUNT(steps));
+    n += plan_colocated_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);
     for (size_t i = 0; i < n; i++) {
         buf_clear(&c->message);
@@ -140,6 +143,7 @@ static size_t step_merges(struct control *c)
         if (next.step != 0) {
             if (next.step == MERGE_WITHDRAW) {
                 forget_pair(c, p.id);
+                c->follow_merges_ns = env_now_ns(c->env) + MERGE_REST_NS;
                 diag(DIAG_WARN, "merge.given_up partition=%llu with=%llu", (unsigned long long)p.id,
                      (unsigned long long)p.merge.with);
             }
@@ -151,6 +155,17 @@ static size_t step_merges(struct control *c)
         c->options.propose(c->options.ctx, CATALOG_PARTITION, buf_view(&c->message));
     }
     if (n == 0) control_forget_merges(c);
+    return n;
+}
+
+/* Colocated tables follow their base's merges. Returns how many pairs are due, also while they wait. */
+static size_t follow_merges(struct control *c)
+{
+    struct plan_pair pairs[PAIRS_MAX];
+    struct plan_input in = control_planning(c);
+    size_t n = plan_colocated_merges(&in, pairs, ARRAY_COUNT(pairs));
+    for (size_t i = 0; i < n && env_now_ns(c->env) >= c->follow_merges_ns; i++)
+        propose_merge(c, pairs[i].epoch, pairs[i].left_id, MERGE_WANT);
     return n;
 }
 
@@ -239,6 +254,7 @@ static void on_planned(void *ctx, const struct catalog *on, const struct plan_ch
     }
     if (spread) c->spread_ns = now + SPREAD_NS;
     n += begin_splits(c);
+    n += follow_merges(c);
     const struct plan_input in = control_planning(c);
     n += plan_multi(&in, &c->options.split, propose_multi, c);
     /* What is proposed may be lost, and there may be more. */

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "cluster/leads.h"
 #include "cluster/move.h"
+#include "cluster/plan_colocate.h"
 #include "cluster/use.h"
 #include "table/replica_sets.h"
 
@@ -34,6 +35,7 @@ struct planning {
     double least_size, least_busy;
     struct even_move *moves; /* the best of each node of use.nodes */
     unsigned up_nodes;
+    bool followed;  /* other tables are colocated with the one whose partitions are looked at */
     bool held;      /* all moves rest */
     bool multi;     /* the table whose partitions are looked at is a multi table */
     bool set_moves; /* … and another replica of the same set is moving, missing or out of reach */
@@ -417,6 +419,7 @@ static bool follow(struct step *s, const struct catalog_partition *base)
         if (m->roles == 0) continue;
         if (m->replica_id == places.preferred) leads = mine;
         if (mine == NULL && n != NULL && q->count < RAFT_MEMBERS_MAX) {
+            if (has_node(q, n->id)) return false; /* a copy that has left is still being freed there */
             if (leaves != NULL) take_replica(s, leaves);
             put_replica(s, n);
             return true;
@@ -857,6 +860,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             table = q.table;
             t = catalog_table_of_rows(c, q.table);
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
+            p.followed = catalog_colocated(c, t, NULL) != NULL;
         }
         keep_home(&p, t, &q, wanted);
         stay_apart(&p, t, &q, out, n);
@@ -882,6 +886,8 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
                 continue;
             }
         }
+        /* Until colocated tables have its borders, they could not go along. */
+        held = held || (p.followed && !plan_in_step(c, t, &q));
         if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
             wanted <= TABLE_REPLICAS_MAX && p.use.moving < PLAN_MOVES_MAX)
             consider(&p, &q, w);

@@ -103,7 +103,7 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
 
 /* Partitions that have grown too large, or are asked for too much: where they should be split; those that are the most above the
  * bound first. Few at a time are split at once; a partition is not split while its members change, nor where that does not help,
- * and there is a bound on how many there are. */
+ * and there is a bound on how many there are. For a colocated table its base's partition is named. */
 struct plan_bounds {
     uint64_t keys, load, bytes; /* of a partition; 0: no bound */
 };
@@ -118,6 +118,9 @@ size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t m
 
 /* Does the group have exactly the members that the catalog wants? r may be NULL. */
 bool plan_settled(const struct catalog_partition *q, const struct plan_report *r);
+/* May a split or a merge of it begin? None is under way, its members stay, and the report is of its present interval: one of a moment
+ * before the last split counts what has gone since. r may be NULL. */
+bool plan_at_rest(const struct catalog_partition *p, const struct plan_report *r);
 /* Does the catalog want a replica on a node that is lost or removed? A group that has not settled then may never do so. */
 bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q);
 bool plan_all_there(const struct plan_input *in,

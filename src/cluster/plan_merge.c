@@ -101,10 +101,9 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
 
 /* ---- who should be merged ---- */
 
-static bool is_quiet(const struct catalog_partition *p, const struct plan_report *r)
+bool plan_may_merge(const struct catalog_partition *p, const struct plan_report *r)
 {
-    return p->split.at.slot == 0 && p->merge.with == 0 && !p->held && catalog_all_stay(p) && plan_settled(p, r) &&
-           r->leader != 0 && point_equal(&r->hi, &p->hi);
+    return plan_at_rest(p, r) && !p->held && r->leader != 0;
 }
 
 /* The right one's copies would come there, and its clients would wait for that node's disk. */
@@ -117,10 +116,31 @@ static bool on_slow_node(const struct plan_input *in, const struct catalog_parti
 
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
 
-static bool is_small(const struct plan_report *a, const struct plan_report *b, const struct plan_bounds *split)
+static bool are_small(const struct plan_input *in, const struct catalog_partition *left,
+                      const struct catalog_partition *right, const struct plan_bounds *split)
 {
-    return below_half(a->keys + b->keys, split->keys) && below_half(a->load + b->load, split->load) &&
+    struct plan_report reports[2];
+    const struct plan_report *a = leads_get(in->reports, left->id, &reports[0]),
+                             *b = leads_get(in->reports, right->id, &reports[1]);
+    return plan_may_merge(left, a) && plan_may_merge(right, b) && below_half(a->keys + b->keys, split->keys) &&
+           below_half(a->load + b->load, split->load) &&
            (below_half(a->bytes + b->bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
+}
+
+/* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */
+static bool all_are_small(const struct plan_input *in, const struct catalog_table *base,
+                          const struct catalog_partition *left, const struct catalog_partition *right,
+                          const struct plan_bounds *split)
+{
+    const struct catalog *c = in->catalog;
+    struct catalog_partition twins[2];
+    if (!are_small(in, left, right, split)) return false;
+    if (MUTATION("base_merged_alone")) return true;
+    for (const struct catalog_table *t = NULL; (t = catalog_colocated(c, base, t)) != NULL;)
+        if (!catalog_twin(c, t, left, &twins[0]) || !catalog_twin(c, t, right, &twins[1]) ||
+            !are_small(in, &twins[0], &twins[1], split))
+            return false;
+    return true;
 }
 
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
@@ -132,18 +152,16 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
     for (size_t t = 0; t < c->table_count; t++) {
         const struct catalog_table *table = &c->tables[t];
         size_t count = catalog_count_of(c, table->rows);
-        if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table)) continue;
+        if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table) || catalog_base(c, table) != NULL)
+            continue;
         size_t spare = count - MAX(table->is.partitions, 1);
         for (struct catalog_at at = {0}; c->map.merged != 0 && catalog_each_of(c, table->rows, &at, &p);)
             spare -= MIN(spare, p.merge.takes);
         struct catalog_at at = {0};
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
-            struct plan_report reports[2];
-            const struct plan_report *a = leads_get(in->reports, p.id, &reports[0]),
-                                     *b = leads_get(in->reports, next.id, &reports[1]);
-            if (next.by_hand || !is_quiet(&p, a) || !is_quiet(&next, b) || !is_small(a, b, split) ||
-                on_slow_node(in, &p) || catalog_tenant_border(c, table, &next.lo)) {
+            if (next.by_hand || !all_are_small(in, table, &p, &next, split) || on_slow_node(in, &p) ||
+                catalog_tenant_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;
             }

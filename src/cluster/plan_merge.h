@@ -18,10 +18,13 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
 
 /* Neighbours that could be one partition: together they have less than half of what partitions are split at, and nobody drew the
  * border between them by hand, nor is it one of an assigned tenant. Few at a time are merged, and none below the number of
- * partitions that their table was made with. Whoever asks waits until a pair has been named for some time. */
+ * partitions that their table was made with. Of colocated tables only the base is named, and only if
+ * the pair is small in all of them. Whoever asks waits until a pair has been named for some time. */
 struct plan_pair {
     uint64_t left_id, right_id, epoch; /* of the left one */
 };
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max);
+/* Is it at rest, led, and not held? r may be NULL. */
+bool plan_may_merge(const struct catalog_partition *p, const struct plan_report *r);
 
 #endif

@@ -563,6 +563,26 @@ static void test_colocated_loses_the_target_of_a_move(void **state)
     bed_deinit(&b);
 }
 
+/* Where the borders differ, a move of the base would leave keys of the other table behind. */
+static void test_base_stays_until_borders_agree(void **state)
+{
+    struct bed b;
+    struct plan_change next[PARTITIONS];
+    bed_init_colocated(&b, 6, 3);
+    b.catalog->node_count = 3;
+    settle(&b);
+    b.catalog->node_count = 6;
+    b.partitions[3].hi.slot = b.partitions[4].lo.slot = 150;
+    size_t n = plan(&b, next), moves = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (next[i].why != PLAN_EVEN) continue;
+        assert_int_equal(next[i].to->id, b.partitions[2].id);
+        moves++;
+    }
+    assert_int_equal(moves, 1);
+    bed_deinit(&b);
+}
+
 /* Partitions of a colocated table: they are made where the other ones are, and go where those go. */
 static void test_colocated(void **state)
 {
@@ -682,6 +702,7 @@ int main(void)
         cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_slow_node_gets_nothing_that_others_can_take),
         cmocka_unit_test(test_slow_node_is_better_than_none),
+        cmocka_unit_test(test_base_stays_until_borders_agree),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_colocated_loses_the_target_of_a_move),
         cmocka_unit_test(test_colocated_replaces_a_lost_learner),

@@ -12,6 +12,12 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
     return plan_settled(p, r) || plan_all_there(in, p) ? SPLIT_UNDER_WAY : SPLIT_HOPELESS;
 }
 
+bool plan_at_rest(const struct catalog_partition *p, const struct plan_report *r)
+{
+    return p->split.at.slot == 0 && p->merge.with == 0 && catalog_all_stay(p) && plan_settled(p, r) &&
+           point_equal(&r->hi, &p->hi);
+}
+
 #define SPLITS_AT_ONCE 4
 #define PARTITIONS_A_NODE \
     4096 /* none is split by itself beyond so many for each node: a bound that is too low must not fill the catalog */
@@ -44,6 +50,21 @@ static bool should_split(const struct catalog_partition *p, const struct plan_re
     return false;
 }
 
+/* Raises *step to what a partition needs that has p's interval in a table that is colocated with p's. */
+static void split_for_colocated(const struct plan_input *in, const struct catalog_table *base,
+                                const struct catalog_partition *p, const struct plan_bounds *b, struct plan_step *step)
+{
+    struct catalog_partition twin;
+    struct plan_report report;
+    struct plan_step its;
+    for (const struct catalog_table *t = NULL; (t = catalog_colocated(in->catalog, base, t)) != NULL;) {
+        if (!catalog_twin(in->catalog, t, p, &twin)) continue;
+        const struct plan_report *r = leads_get(in->reports, twin.id, &report);
+        if (plan_at_rest(&twin, r) && should_split(&twin, r, b, &its) && its.excess > step->excess)
+            *step = (struct plan_step){p->id, p->epoch, its.at, its.excess};
+    }
+}
+
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max)
 {
     const struct catalog *c = in->catalog;
@@ -54,17 +75,22 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
     size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
     size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(plan_up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
     max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
-    bool may = false;
+    const struct catalog_table *t = NULL;
+    bool may = false, followed = false;
     for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
-        if (p.table != table) may = catalog_may_split(c, catalog_table_of_rows(c, p.table));
-        table = p.table;
-        if (!may) continue;
+        if (p.table != table) {
+            t = catalog_table_of_rows(c, p.table);
+            may = catalog_may_split(c, t) && catalog_base(c, t) == NULL;
+            followed = catalog_colocated(c, t, NULL) != NULL;
+            table = p.table;
+        }
+        if (!may || p.id == PARTITION_META) continue;
         const struct plan_report *r = leads_get(in->reports, p.id, &report);
-        struct plan_step step;
-        if (p.id == PARTITION_META || p.split.at.slot != 0 || p.merge.with != 0 || !plan_settled(&p, r)) continue;
-        if (!catalog_all_stay(&p)) continue; /* the catalog would refuse it, each time anew */
-        /* The report of a moment before the last split counts what has gone since. */
-        if (!point_equal(&r->hi, &p.hi) || !should_split(&p, r, bounds, &step)) continue;
+        struct plan_step step = {0};
+        if (!plan_at_rest(&p, r)) continue;
+        should_split(&p, r, bounds, &step);
+        if (followed) split_for_colocated(in, t, &p, bounds, &step);
+        if (step.excess == 0) continue;
         if (n == max && out[n - 1].excess >= step.excess) continue;
         size_t rank = n < max ? n++ : n - 1;
         for (; rank > 0 && out[rank - 1].excess < step.excess; rank--) out[rank] = out[rank - 1];

@@ -22,9 +22,8 @@ size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t m
         for (struct catalog_at at = {0}; n < max && catalog_each_of(c, table->rows, &at, &p);) {
             struct plan_report report;
             struct point border;
-            if (p.split.at.slot != 0 || p.merge.with != 0 || !catalog_tenant_within(c, table, &p, &border)) continue;
-            const struct plan_report *r = leads_get(in->reports, p.id, &report);
-            if (!plan_settled(&p, r) || !catalog_all_stay(&p) || !point_equal(&r->hi, &p.hi)) continue;
+            if (!catalog_tenant_within(c, table, &p, &border)) continue;
+            if (!plan_at_rest(&p, leads_get(in->reports, p.id, &report))) continue;
             out[n++] = (struct plan_step){p.id, p.epoch, border, 0};
         }
     }

@@ -197,13 +197,26 @@ const struct catalog_table *catalog_base(const struct catalog *c, const struct c
     return t->is.colocated[0] != 0 ? catalog_table_named(c, bytes_str(t->is.colocated)) : NULL;
 }
 
+const struct catalog_table *catalog_colocated(const struct catalog *c, const struct catalog_table *base,
+                                              const struct catalog_table *after)
+{
+    if (base == NULL || base->successor_of != 0) return NULL;
+    for (const struct catalog_table *t = after != NULL ? after + 1 : c->tables; t < c->tables + c->table_count; t++)
+        if (t->is.colocated[0] != 0 && strcmp(t->is.colocated, base->is.name) == 0) return t;
+    return NULL;
+}
+
+bool catalog_twin(const struct catalog *c, const struct catalog_table *t, const struct catalog_partition *p,
+                  struct catalog_partition *out)
+{
+    return catalog_partition_of(c, t->rows, &p->lo, out) && point_equal(&out->lo, &p->lo) &&
+           point_equal(&out->hi, &p->hi);
+}
+
 bool catalog_may_split(const struct catalog *c, const struct catalog_table *t)
 {
-    if (t == NULL || t->is.by.kind == SINGLE || t->is.by.kind == EVERYWHERE || t->is.colocated[0] != 0) return false;
-    if (t->successor_of != 0 || catalog_successor(c, t) != NULL) return false;
-    for (size_t i = 0; i < c->table_count; i++)
-        if (c->tables[i].is.colocated[0] != 0 && catalog_base(c, &c->tables[i]) == t) return false;
-    return true;
+    if (t == NULL || t->is.by.kind == SINGLE || t->is.by.kind == EVERYWHERE) return false;
+    return t->successor_of == 0 && catalog_successor(c, t) == NULL;
 }
 
 static size_t size_in_use(const struct catalog_partition *p)

@@ -289,7 +289,13 @@ const char *catalog_setting(const struct catalog *c, const char *name);
 const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name);
 /* The table whose places this one's partitions share; NULL: they have their own. */
 const struct catalog_table *catalog_base(const struct catalog *c, const struct catalog_table *t);
-/* Has its partition several points, which need not be where another table's are? Else it is not split. */
+/* The tables whose base it is, one after the other: the first (after NULL), or the next. NULL: there is no more. */
+const struct catalog_table *catalog_colocated(const struct catalog *c, const struct catalog_table *base,
+                                              const struct catalog_table *after);
+/* The partition of t that has the same interval as p, which is of another table. False: their borders differ. */
+bool catalog_twin(const struct catalog *c, const struct catalog_table *t, const struct catalog_partition *p,
+                  struct catalog_partition *out);
+/* Can its partitions be split and merged? Not those of a single or a multi table, nor while it is repartitioned. */
 bool catalog_may_split(const struct catalog *c, const struct catalog_table *t);
 /* Has it copies, and is none of them being removed? Else it is not split either. */
 bool catalog_all_stay(const struct catalog_partition *p);

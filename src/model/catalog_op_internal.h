@@ -65,8 +65,6 @@ enum status change_run_recover(struct change *c, struct reader *r);
 
 /* True: there is a reason, and it is the result. */
 bool change_refuse_room(struct change *c, const struct catalog *maps, const struct table_definition *d);
-/* Are the borders of its partitions about to change? */
-bool change_is_under_way(const struct catalog *maps, const struct catalog_table *t);
 /* Where the first partitions of an ordered table begin: they rise, and lie between units. Their number is that of the partitions. */
 bool change_read_borders(struct reader *r, struct table_definition *d);
 /* The table with its partitions, where those of `base` begin, if there is one. They have no replicas yet: who plans knows which nodes
@@ -84,8 +82,6 @@ enum status change_run_table_alter(struct change *c, struct reader *r);
 enum status change_run_table_full(struct change *c, struct reader *r);
 void change_delete_tenant(struct change *c, const struct catalog_tenant *t);
 void change_remove_table(struct change *c, const struct catalog *maps, const struct catalog_table *t);
-/* A table that has its places from t. */
-const struct catalog_table *change_colocated_with(const struct catalog *maps, const struct catalog_table *t);
 enum status change_run_table_drop(struct change *c, struct reader *r);
 
 /* ---- catalog_op_tenant.c ---- */

@@ -177,8 +177,8 @@ enum status change_run_split(struct change *c, struct reader *r)
     }
     if (!may) {
         result_error(c->out,
-                     "DENIED partition %llu can't be split: it has all keys of a `single` table, or a colocated "
-                     "table has the same slots",
+                     "DENIED partition %llu can't be split: its table is a `single` or a multi table, or is "
+                     "being repartitioned",
                      (unsigned long long)id);
         return ST_OK;
     }
@@ -231,8 +231,8 @@ static bool refuse_merge(struct change *c, const struct catalog *maps, const str
         result_error(c->out, "DENIED partition %llu has the catalog, which is never divided", id);
     else if (!catalog_may_split(maps, catalog_table_of_rows(maps, p->table)))
         result_error(c->out,
-                     "DENIED partition %llu can't be merged: it has all keys of a `single` table, or a colocated "
-                     "table has the same slots, or its table is being repartitioned",
+                     "DENIED partition %llu can't be merged: its table is a `single` or a multi table, or is "
+                     "being repartitioned",
                      id);
     else if (next == NULL)
         result_error(c->out, "DENIED partition %llu is the last of its table: name the one before it", id);

@@ -16,17 +16,25 @@ static uint64_t stranded_on(const struct catalog *maps, const struct catalog_tab
     return 0;
 }
 
+static bool is_under_way(const struct catalog *maps, const struct catalog_table *t)
+{
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; catalog_each_of(maps, t->rows, &at, &p);)
+        if (p.split.at.slot != 0 || p.merge.with != 0) return true;
+    return false;
+}
+
 /* True: there is a reason, and it is the result. */
 static bool refuse_repartition(struct change *c, const struct catalog *maps, const struct catalog_table *t,
                                const struct catalog_table *next)
 {
     size_t before = c->out->n;
-    if (t->is.colocated[0] != 0)
-        result_error(c->out, "DENIED table '%s' lies where '%s' does, so it can't be repartitioned alone", t->is.name,
-                     t->is.colocated);
-    else if (change_colocated_with(maps, t) != NULL)
-        result_error(c->out, "DENIED table '%s' lies where '%s' does, which would be left behind",
-                     change_colocated_with(maps, t)->is.name, t->is.name);
+    /* Tables that are colocated with it take any borders that it gets, but not another partitioner. */
+    bool same = next->is.by.kind == t->is.by.kind && next->is.by.argument == t->is.by.argument;
+    const struct catalog_table *bound = t->is.colocated[0] != 0 ? t : same ? NULL : catalog_colocated(maps, t, NULL);
+    if (bound != NULL)
+        result_error(c->out, "DENIED table '%s' lies where '%s' does: alter its colocate-with to none first",
+                     bound->is.name, bound->is.colocated);
     else if (keys_have_parts(t->is.by))
         result_error(
             c->out,
@@ -45,7 +53,7 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
     else if (t->id == TABLE_DEFAULT && next->is.by.kind != HASH_TAG)
         result_error(c->out,
                      "DENIED the default table is hashed by tag: clients of Redis Cluster find its keys by that");
-    else if (change_is_under_way(maps, t))
+    else if (is_under_way(maps, t))
         result_error(c->out, "DENIED a partition of table '%s' is being split or merged: try again in a moment",
                      t->is.name);
     else if (stranded_on(maps, t) != 0)

@@ -34,14 +34,6 @@ static bool refuse_create(struct change *c, const struct catalog *maps, const st
     return change_refuse_room(c, maps, d);
 }
 
-bool change_is_under_way(const struct catalog *maps, const struct catalog_table *t)
-{
-    struct catalog_partition p;
-    for (struct catalog_at at = {0}; catalog_each_of(maps, t->rows, &at, &p);)
-        if (p.split.at.slot != 0 || p.merge.with != 0) return true;
-    return false;
-}
-
 /* What a table takes over from the one that it shares its places with. True: it does not fit, and why is the result. */
 static bool refuse_colocated(struct change *c, const struct catalog *maps, struct catalog_table *t)
 {
@@ -70,9 +62,6 @@ static bool refuse_colocated(struct change *c, const struct catalog *maps, struc
         result_error(c->out, "DENIED a table has as many copies as the one it is colocated with: leave replicas away");
     else if (catalog_successor(maps, base) != NULL)
         result_error(c->out, "DENIED table '%s' is being repartitioned: try again later", base->is.name);
-    else if (change_is_under_way(maps, base)) /* their partitions would not be the same ones after it */
-        result_error(c->out, "DENIED a partition of table '%s' is being split or merged: try again in a moment",
-                     base->is.name);
     t->is.partitions = base->is.partitions;
     t->is.replicas = base->is.replicas;
     return !same || c->out->n != c->out_before;
@@ -273,7 +262,10 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     enum status st = change_read_maps(c, &maps);
     if (st != ST_OK) return st;
     const struct catalog_table *old = change_find_table(c, maps, name, epoch);
-    if (old != NULL && old->is.colocated[0] != 0 && given & 1u << TABLE_OPTION_REPLICAS) {
+    bool detaches = given & 1u << TABLE_OPTION_COLOCATE_WITH;
+    if (old != NULL && detaches && to.colocated[0] != 0) {
+        result_error(c->out, "DENIED a table is colocated when it is made: colocate-with can only be altered to none");
+    } else if (old != NULL && old->is.colocated[0] != 0 && !detaches && given & 1u << TABLE_OPTION_REPLICAS) {
         result_error(c->out, "DENIED table '%s' has as many copies as '%s': alter that one", old->is.name,
                      old->is.colocated);
     } else if (old != NULL && given & 1u << TABLE_OPTION_REPLICATION &&
@@ -373,13 +365,6 @@ void change_remove_table(struct change *c, const struct catalog *maps, const str
     remember_dropped(&c->head, t);
 }
 
-const struct catalog_table *change_colocated_with(const struct catalog *maps, const struct catalog_table *t)
-{
-    for (size_t i = 0; i < maps->table_count; i++)
-        if (catalog_base(maps, &maps->tables[i]) == t) return &maps->tables[i];
-    return NULL;
-}
-
 enum status change_run_table_drop(struct change *c, struct reader *r)
 {
     struct bytes name = reader_lp(r);
@@ -391,9 +376,9 @@ enum status change_run_table_drop(struct change *c, struct reader *r)
     const struct catalog_table *t = change_find_table(c, maps, name, epoch);
     if (t != NULL && t->id == TABLE_DEFAULT) {
         result_error(c->out, "DENIED the default table can't be dropped: FLUSHDB empties it");
-    } else if (t != NULL && change_colocated_with(maps, t) != NULL) {
+    } else if (t != NULL && catalog_colocated(maps, t, NULL) != NULL) {
         result_error(c->out, "DENIED table '%s' is colocated with '%s': drop that one first",
-                     change_colocated_with(maps, t)->is.name, t->is.name);
+                     catalog_colocated(maps, t, NULL)->is.name, t->is.name);
     } else if (t != NULL) {
         const struct catalog_table *former = catalog_successor(maps, t);
         if (former != NULL) change_remove_table(c, maps, former);

@@ -166,8 +166,7 @@ static void test_colocated(void **state)
     assert_string_equal(drop(&b, "orders", 0), "6");
     catalog_op_split(&b.body, 1, 2, &(struct point){.slot = 100}, false);
     assert_string_equal(run(&b, CATALOG_SPLIT), "7");
-    assert_string_equal(create_at(&b, "lines", "default", 0, HASH_TAG),
-                        "-DENIED a partition of table 'default' is being split or merged: try again in a moment");
+    assert_string_equal(create_at(&b, "lines", "default", 0, HASH_TAG), "4"); /* it gets the new border later */
     bed_deinit(&b);
 }
 
@@ -276,6 +275,35 @@ static void check_copies(struct bed *b, struct catalog **copies, size_t count)
     buf_deinit(&delta);
     buf_deinit(&want);
     buf_deinit(&is);
+}
+
+static const char *colocate(struct bed *b, const char *name, const char *base)
+{
+    struct table_definition d;
+    uint32_t given = 0;
+    definition_init(&d);
+    assert_int_equal(definition_name(&d, bytes_str(name), NULL), ST_OK);
+    assert_int_equal(definition_set(&d, BYTES_LIT("colocate-with"), bytes_str(base), &given, NULL), ST_OK);
+    catalog_op_table_alter(&b->body, bytes_str(name), 0, given, &d);
+    return run(b, CATALOG_TABLE_ALTER);
+}
+
+static void test_detach(void **state)
+{
+    static const char bound[] = "-DENIED table 'lines' lies where 'orders' does: alter its colocate-with to none first";
+    struct bed b;
+    bed_init(&b);
+    assert_string_equal(create(&b, "orders", 3, TABLE_NO_DATABASE), "2");
+    assert_string_equal(create_at(&b, "lines", "orders", 0, HASH_TAG), "3");
+    assert_string_equal(repartition(&b, "lines", HASH_TAG, 2), bound);
+    assert_string_equal(repartition(&b, "orders", ORDERED, 0), bound);
+    assert_string_equal(colocate(&b, "lines", "default"),
+                        "-DENIED a table is colocated when it is made: colocate-with can only be altered to none");
+    assert_string_equal(colocate(&b, "lines", "none"), "4");
+    assert_string_equal(alter(&b, "lines", 0, 5), "5");
+    assert_string_equal(repartition(&b, "lines", ORDERED, 0), "6");
+    assert_string_equal(drop(&b, "orders", 0), "7");
+    bed_deinit(&b);
 }
 
 static void test_repartition(void **state)
@@ -666,6 +694,7 @@ int main(void)
         cmocka_unit_test(test_tables),
         cmocka_unit_test(test_nodes),
         cmocka_unit_test(test_colocated),
+        cmocka_unit_test(test_detach),
         cmocka_unit_test(test_copies_lose_dropped_tables),
         cmocka_unit_test(test_deltas_of_other_formats),
         cmocka_unit_test(test_repartition),

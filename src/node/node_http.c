@@ -210,13 +210,14 @@ static void middle_answered(struct request *r)
     mem_free(m);
 }
 
-static void find_middle(struct shard *s, struct http_exchange *x, const struct catalog_partition *p)
+/* p is split where the keys of `rows` in its interval are halved. */
+static void find_middle(struct shard *s, struct http_exchange *x, uint32_t rows, const struct catalog_partition *p)
 {
     struct middle *m = mem_zalloc(sizeof *m);
     *m = (struct middle){.shard = s, .exchange = x, .partition_id = p->id, .epoch = p->epoch};
     m->request = (struct request){.kind = REQUEST_READ,
-                                  .table = catalog_table_of_rows(s->catalog, p->table)->id,
-                                  .of_rows = p->table,
+                                  .table = catalog_table_of_rows(s->catalog, rows)->id,
+                                  .of_rows = rows,
                                   .at = p->lo,
                                   .opcode = KV_MIDDLE,
                                   .op_flags = OP_READ,
@@ -265,14 +266,32 @@ static bool named_partition(struct shard *s, struct http_exchange *x, struct byt
     return there;
 }
 
+/* A colocated table has the borders of its base: they are changed there. False: the answer is given. */
+static bool go_to_base(struct shard *s, struct http_exchange *x, struct catalog_partition *p)
+{
+    struct catalog_partition twin;
+    const struct catalog_table *base = plan_base(s->catalog, p->table);
+    if (base == NULL) return true;
+    if (!catalog_twin(s->catalog, base, p, &twin)) {
+        answer_error(x, 409,
+                     "nothing was changed: the partition is still taking the borders of the table that it is "
+                     "colocated with. Try again in a moment");
+        return false;
+    }
+    catalog_partition_copy(p, &twin);
+    return true;
+}
+
 static void change_split(struct shard *s, struct http_exchange *x, const struct http_request *r, bool wanted)
 {
     struct point at;
     struct catalog_partition p;
     if (!named_partition(s, x, r->query, wanted, &at, &p)) return;
+    uint32_t rows = p.table;
+    if (!go_to_base(s, x, &p)) return;
     if (!wanted) at = (struct point){0};
     if (wanted && at.slot == 0 && p.lo.slot == SLOT_ORDERED) {
-        find_middle(s, x, &p);
+        find_middle(s, x, rows, &p);
         return;
     }
     if (wanted && at.slot == 0) at = point_of_slot(p.lo.slot + (p.hi.slot - p.lo.slot) / 2u);
@@ -299,7 +318,7 @@ static void change_merge(struct shard *s, struct http_exchange *x, const struct 
         return;
     }
     struct catalog_partition p, next;
-    if (!named_partition(s, x, r->query, wanted, &unused, &p)) return;
+    if (!named_partition(s, x, r->query, wanted, &unused, &p) || !go_to_base(s, x, &p)) return;
     struct buf op = {0}, answer = {0};
     struct json j = {&answer, false};
     json_begin_object(&j, NULL);

@@ -43,8 +43,8 @@ static const struct {
     [TABLE_OPTION_DATABASE] = {"db", "the number 1 to 15 for Redis's SELECT, or none", false},
     [TABLE_OPTION_COLOCATE_WITH] = {"colocate-with",
                                     "a table that is partitioned the same: equal keys are on the same "
-                                    "nodes, and stay so",
-                                    false},
+                                    "nodes, and stay so. Altered to none, the table goes its own way",
+                                    true},
     [TABLE_OPTION_REPLICATION] =
         {"replication",
          "which disks have a write before it is answered. raft: a majority's; primary:sync: "
@@ -260,7 +260,8 @@ static enum status set_colocated(struct table_definition *d, const char *v, stru
 {
     struct table_definition other;
     if (definition_name(&other, bytes_str(v), err) != ST_OK) return error_prefix(err, ST_INVALID, "colocate-with: ");
-    memcpy(d->colocated, other.name, sizeof d->colocated);
+    if (strcmp(v, "none") == 0) memset(d->colocated, 0, sizeof d->colocated);
+    else memcpy(d->colocated, other.name, sizeof d->colocated);
     return ST_OK;
 }
 
@@ -516,7 +517,8 @@ void definition_lay_out(struct table_definition *d, unsigned sets)
 
 static bool is_laid_out(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->by.argument != 0; }
 
-#define ALTERABLE "replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max and bytes-max"
+#define ALTERABLE \
+    "colocate-with, replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max and bytes-max"
 
 enum status definition_may_alter(uint32_t given, struct error *err)
 {
@@ -549,6 +551,7 @@ void definition_alter(struct table_definition *d, const struct table_definition 
         d->acks = from->acks;
         d->acks_least = from->acks_least;
     }
+    if (given & 1u << TABLE_OPTION_COLOCATE_WITH) memcpy(d->colocated, from->colocated, sizeof d->colocated);
     if (given & 1u << TABLE_OPTION_REPLICAS) d->replicas = from->replicas;
     if (given & 1u << TABLE_OPTION_CONFLICTS) d->conflicts = from->conflicts;
     if (given & 1u << TABLE_OPTION_QUORUMS) d->quorums = from->quorums;

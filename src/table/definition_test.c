@@ -114,6 +114,7 @@ static void test_values(void **state)
         {"bytes-max", "none", "none", ST_OK},
         {"bytes-max", "1023KiB", NULL, ST_INVALID},
         {"colocate-with", "orders", "orders", ST_OK},
+        {"colocate-with", "none", "none", ST_OK},
         {"colocate-with", "9", NULL, ST_INVALID},
         {"colour", "red", NULL, ST_INVALID},
     };
