@@ -1,4 +1,4 @@
-/* drop_test.c - a table that a client of any node has chosen is dropped only by force.
+/* drop_test.c - a table that a client of any node has chosen is dropped only by force; a drop names the nodes that it has not reached.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/console.h"
 #include "sim/rig_test_util.h"
@@ -44,8 +44,60 @@ static void test_guards(void **state)
 #endif
 }
 
+static void cut_off(struct rig *g, unsigned node, bool cut)
+{
+    for (unsigned i = 0; i < g->c->count; i++) {
+        if (i != node) (cut ? net_cut_both : net_heal_both)(g->c->servers[i].machine, g->c->servers[node].machine);
+    }
+}
+
+/* After a plain OK a node refuses the table, also if it is cut off at that very moment. */
+static bool is_final(uint64_t seed)
+{
+    struct rig g;
+    struct console admin, far;
+    rig_init_with(&g, seed, NS_PER_S, 100, 2, 1);
+    unsigned meta = leader_of(&g, PARTITION_META), other = (meta + 1) % 3;
+    struct sim_node *machine = g.c->servers[other].machine;
+    console_init(&admin, g.w, "dropper", g.c->addresses[meta]);
+    console_init(&far, g.w, "far", g.c->addresses[other]);
+    world_run(g.w, NS_PER_S);
+    const char *create = "TABLE CREATE a REPLICATION multi CONSISTENCY one PARTITIONS 1";
+    assert_true(says(&admin, create, "OK") && says(&far, "TABLE USE a", "OK") && says(&far, "SET k v", "OK"));
+    assert_string_equal(console_ask(&admin, "TABLE DROP a FORCE", 1), "OK");
+    cut_off(&g, other, true);
+    bool good = says(&far, "SET k v", "dropped");
+    cut_off(&g, other, false);
+
+    /* One that was cut off before goes on, and is named. */
+    char named[40];
+    snprintf(named, sizeof named, "OK, but not confirmed by node %u:", (unsigned)g.c->servers[other].node_id);
+    world_run(g.w, 3 * NS_PER_S);
+    assert_true(says(&admin, create, "OK") && says(&far, "TABLE USE a", "OK") && says(&far, "SET k v", "OK"));
+    cut_off(&g, other, true);
+    good = good && says(&admin, "TABLE DROP a FORCE", named) && says(&far, "SET k v", "OK");
+    cut_off(&g, other, false);
+    world_run(g.w, 5 * NS_PER_S);
+    good = good && says(&far, "SET k v", "dropped");
+
+    /* So is one that could forget the drop in a crash. */
+    assert_true(says(&admin, create, "OK"));
+    sim_disk_stall(machine, 5 * NS_PER_S);
+    good = good && says(&admin, "TABLE DROP a FORCE", named);
+    rig_deinit(&g);
+    return good;
+}
+
+static void test_is_final(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(is_final(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("drop_confirmed_unseen", is_final, 1));
+#endif
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_guards)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_guards), cmocka_unit_test(test_is_final)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -253,6 +253,7 @@ static int drop(const char *name)
     json_t *answer = ask("DELETE", path, NULL);
     if (answer == NULL) return EXIT_FAILED;
     printf("table '%s' is dropped; its rows are being removed\n", name);
+    if (text(answer, "warning")[0] != 0) printf("%s\n", text(answer, "warning"));
     json_decref(answer);
     return EXIT_OK;
 }

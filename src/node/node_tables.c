@@ -146,8 +146,10 @@ static void done(struct table_change *t)
     } else if (t->verb == TABLE_DROP) {
         struct buf body = {0};
         struct json j = {&body, false};
+        char warning[300];
         json_begin_object(&j, NULL);
         json_put_text(&j, "dropped", c->name);
+        if (table_drop_warning(t, warning, sizeof warning)) json_put_text(&j, "warning", warning);
         json_end_object(&j);
         buf_put_u8(&body, '\n');
         http_answer(c->exchange, 200, JSON_TYPE, buf_view(&body));
@@ -317,7 +319,7 @@ static void named(struct shard *s, struct http_exchange *x, const struct http_re
     definition_init(&c.definition);
     if (!http_query(r->query, "force", force, sizeof force)) snprintf(force, sizeof force, "no");
     bool forced = strcmp(force, "yes") == 0;
-    if (verb == TABLE_DROP && !forced) c.guard = (struct table_guard){.count_users = users_count, .ctx = s};
+    if (verb == TABLE_DROP) c.guard = (struct table_guard){.count_users = users_count, .ctx = s, .forced = forced};
     bool guarded = http_query(r->query, "if-epoch", epoch, sizeof epoch);
     if (!http_query(r->query, "name", name, sizeof name)) answer_error(x, 400, "say which table: ?name=NAME");
     else if (definition_name(&c.definition, bytes_str(name), &err) != ST_OK) answer_error(x, 400, err.text);

@@ -1,7 +1,8 @@
-/* node_users.c - counts the connections of the whole cluster that have chosen a table, before it is dropped.
+/* node_users.c - counts the connections of the whole cluster that have chosen a table, before it is dropped; and asks the same
+ * afterwards, to learn which nodes know of the drop.
  * SPDX-License-Identifier: Apache-2.0
  *
- * MESH_USERS:       question u64 | table u32
+ * MESH_USERS:       question u64 | table u32 | epoch u64
  * MESH_USERS_REPLY: question u64 | connections u64
  *
  * A node that has not answered after two seconds counts for none: one that is down must not prevent every drop. Each question belongs
@@ -11,8 +12,8 @@
 #include "node/node_internal.h"
 #include "session/table_change.h"
 
-#define TRY_NS    (250 * NS_PER_MS)
-#define TRIES_MAX 8
+#define TRY_NS    (50 * NS_PER_MS)
+#define TRIES_MAX 40
 
 /* ---- the node that asks ---- */
 
@@ -21,17 +22,36 @@ struct census {
     struct shard *shard;
     struct table_users *users;
     uint64_t question;
-    struct map missing; /* ids of the nodes that have not answered */
+    struct map answered; /* ids of nodes */
     struct env_timer timer;
     unsigned tries;
 };
 
+/* By the catalog as it is now: the one that the question began with may lack a node that joined before the drop. */
+static bool is_missing(const struct census *c, const struct catalog_node *n)
+{
+    return n->state != NODE_REMOVED && map_get(&c->answered, n->id) == NULL;
+}
+
+static void note_silent(struct census *c)
+{
+    const struct catalog *catalog = c->shard->catalog;
+    struct table_users *u = c->users;
+    u->silent = 0;
+    for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++) {
+        if (!is_missing(c, n)) continue;
+        if (u->silent < TABLE_SILENT_MAX) u->silent_ids[u->silent] = n->id;
+        u->silent++;
+    }
+}
+
 static void end(struct census *c)
 {
     struct table_users *u = c->users;
+    note_silent(c);
     env_timer_stop(&c->timer);
     link_remove(&c->link);
-    map_deinit(&c->missing);
+    map_deinit(&c->answered);
     mem_free(c);
     u->done(u);
 }
@@ -40,16 +60,16 @@ static void ask_missing(struct env_timer *timer)
 {
     struct census *c = CONTAINER_OF(timer, struct census, timer);
     struct buf body = {0};
-    uint64_t node;
-    void *unused;
+    const struct catalog *catalog = c->shard->catalog;
     if (c->tries++ == TRIES_MAX || c->shard->port == NULL) {
         end(c);
         return;
     }
     buf_put_u64(&body, c->question);
     buf_put_u32(&body, c->users->table);
-    for (size_t at = 0; map_each(&c->missing, &at, &node, &unused);)
-        mesh_send(c->shard->mesh, node, MESH_NODE, MESH_URGENT, MESH_USERS, buf_view(&body));
+    buf_put_u64(&body, c->users->epoch);
+    for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++)
+        if (is_missing(c, n)) mesh_send(c->shard->mesh, n->id, MESH_NODE, MESH_URGENT, MESH_USERS, buf_view(&body));
     buf_deinit(&body);
     env_timer_start(&c->timer, TRY_NS);
 }
@@ -59,8 +79,6 @@ void users_count(void *ctx, struct table_users *u)
     struct shard *s = ctx;
     struct census *c = mem_alloc(sizeof *c);
     *c = (struct census){.shard = s, .users = u, .question = env_random_u64(s->node->env)};
-    for (size_t i = 0; i < s->catalog->node_count; i++)
-        if (s->catalog->nodes[i].state != NODE_REMOVED) map_set(&c->missing, s->catalog->nodes[i].id, c);
     list_push_back(&s->censuses, &c->link);
     env_timer_init(s->loop, &c->timer, ask_missing);
     ask_missing(&c->timer);
@@ -73,9 +91,10 @@ void users_on_answer(struct shard *s, const struct mesh_frame *f)
     if (!reader_done(&in)) return;
     for (struct link *k = list_first(&s->censuses); k != NULL; k = list_next(&s->censuses, k)) {
         struct census *c = CONTAINER_OF(k, struct census, link);
-        if (c->question != question || map_remove(&c->missing, f->from_node) == NULL) continue;
+        if (c->question != question || map_set(&c->answered, f->from_node, c) != NULL) continue;
         c->users->count += count;
-        if (c->missing.count == 0 || MUTATION("drop_asks_one_node")) end(c);
+        note_silent(c);
+        if (c->users->silent == 0 || MUTATION("drop_asks_one_node")) end(c);
         return;
     }
 }
@@ -94,7 +113,8 @@ void users_stop(struct shard *s)
 struct tally {
     struct resp_round round;
     struct mesh *mesh;
-    uint64_t question, from_node, count;
+    uint64_t question, from_node, epoch, count;
+    bool behind; /* the disk or a shard has an older catalog than that: it is asked again */
     uint32_t table;
     uint16_t from_shard;
 };
@@ -103,6 +123,7 @@ static void tally_door(struct resp_round *round, struct resp_door *d)
 {
     struct tally *t = CONTAINER_OF(round, struct tally, round);
     t->count += resp_door_users(d, t->table);
+    t->behind = t->behind || resp_door_epoch(d) < t->epoch;
 }
 
 static void answer(struct resp_round *round)
@@ -111,8 +132,9 @@ static void answer(struct resp_round *round)
     struct buf body = {0};
     buf_put_u64(&body, t->question);
     buf_put_u64(&body, t->count);
-    mesh_send(t->mesh, t->from_node, (uint16_t)(MESH_SHARD + t->from_shard), MESH_URGENT, MESH_USERS_REPLY,
-              buf_view(&body));
+    if (!t->behind)
+        mesh_send(t->mesh, t->from_node, (uint16_t)(MESH_SHARD + t->from_shard), MESH_URGENT, MESH_USERS_REPLY,
+                  buf_view(&body));
     buf_deinit(&body);
     mem_free(t);
 }
@@ -124,7 +146,9 @@ void users_on_question(struct shard *s, const struct mesh_frame *f)
         .round = {tally_door, answer}, .mesh = s->mesh, .from_node = f->from_node, .from_shard = f->from_shard};
     t.question = reader_u64(&in);
     t.table = reader_u32(&in);
+    t.epoch = reader_u64(&in);
     if (!reader_done(&in) || s->resp == NULL) return;
+    t.behind = (s->saved != NULL ? s->saved->epoch : 0) < t.epoch;
     struct tally *kept = mem_copy(&t, sizeof t);
     shard_go_round(s, &kept->round);
 }

@@ -259,6 +259,7 @@ uint32_t gate_region(const struct gate *g, uint64_t node_id) { return 0; }
 bool gate_answer_counts(struct gate *g, const struct request *r) { return true; }
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
+bool gate_table_gone(struct gate *g, uint32_t id) { return false; }
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
 {
     return catalog_table_named(g->catalog, name);

@@ -595,7 +595,7 @@ static uint64_t next_attempt(struct gate *g, store_addr_t to, bool bulk)
 static bool end_if_gone(struct flight *f)
 {
     struct gate *g = f->gate;
-    if (g->catalog == NULL || !catalog_table_gone(g->catalog, f->request->table)) return false;
+    if (!gate_table_gone(g, f->request->table)) return false;
     bool maybe = f->request->kind == REQUEST_WRITE && (f->unknown || f->state == FLIGHT_SENT);
     finish(f, maybe ? ST_OUTCOME_UNKNOWN : ST_NOT_FOUND, (struct bytes){0}, "its table was dropped");
     return true;
@@ -811,7 +811,7 @@ void gate_submit(struct gate *g, struct request *r)
         return;
     }
     if (!find_place(f)) {
-        bool gone = g->catalog != NULL && catalog_table_gone(g->catalog, r->table);
+        bool gone = gate_table_gone(g, r->table);
         f->state = gone ? FLIGHT_NEW : FLIGHT_WAIT;
         list_push_back(gone ? &g->answered : &g->early, &f->queue);
         if (gone) env_defer(g->options.loop, &g->answer);

@@ -135,6 +135,7 @@ struct catalog_table;
 struct catalog_own;
 const struct catalog_table *gate_table(struct gate *g, uint32_t id);
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name);
+bool gate_table_gone(struct gate *g, uint32_t id); /* it is known to be dropped */
 /* All that have a name, by id: *at begins with 0. NULL: that was the last one. */
 const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
 /* Why the cutover of its repartition is put off; "": it is not. */

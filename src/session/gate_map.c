@@ -176,6 +176,8 @@ const struct catalog_table *gate_table(struct gate *g, uint32_t id)
     return g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;
 }
 
+bool gate_table_gone(struct gate *g, uint32_t id) { return g->catalog != NULL && catalog_table_gone(g->catalog, id); }
+
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
 {
     return g->catalog != NULL ? catalog_table_named(g->catalog, name) : NULL;

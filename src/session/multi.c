@@ -566,6 +566,7 @@ enum status multi_check(struct multi *m, uint32_t table, struct bytes key, const
     const struct catalog_table *t = table_of(m, table);
     struct quorum_members members;
     if (m->stopped) return error_set(err, ST_UNAVAILABLE, "the node is stopping");
+    if (gate_table_gone(m->gate, table)) return error_set(err, ST_NOT_FOUND, "its table was dropped");
     if (t == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
     const struct multi_set set = multi_set_of_key(m->gate, t, key);
     multi_set_members(m->gate, &set, &members);

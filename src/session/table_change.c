@@ -4,8 +4,11 @@
  * propose ──► CREATE: ask the new partitions of which no leader is known yet, one after another ──► done
  *        └──► else:   ask the catalog, once this node has it as of the change ──► done
  *
- * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. */
+ * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. Each DROP ends by asking all nodes
+ * until they have the catalog without the table. */
 #include "session/table_change.h"
+
+#include <stdio.h>
 
 #include "base/mutation.h"
 #include "model/catalog.h"
@@ -26,7 +29,24 @@ static void end(struct table_change *t)
     t->done(t);
 }
 
-static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || t->guard.count_users != NULL; }
+static bool guarded(const struct table_change *t) { return t->guard.count_users != NULL && !t->guard.forced; }
+static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || guarded(t); }
+
+static void confirmed(struct table_users *u) { end(CONTAINER_OF(u, struct table_change, users)); }
+
+bool table_drop_warning(const struct table_change *t, char *out, size_t max)
+{
+    const struct table_users *u = &t->users;
+    char ids[TABLE_SILENT_MAX * 22 + 1] = "";
+    for (size_t i = 0, n = 0; i < MIN(u->silent, TABLE_SILENT_MAX); i++)
+        n += (size_t)snprintf(ids + n, sizeof ids - n, "%s%llu", i != 0 ? ", " : "",
+                              (unsigned long long)u->silent_ids[i]);
+    snprintf(
+        out, max,
+        "not confirmed by node%s %s%s: clients there may still read and write the table, and what they write is lost",
+        u->silent > 1 ? "s" : "", ids, u->silent > TABLE_SILENT_MAX ? " and more" : "");
+    return u->silent != 0;
+}
 
 static void counted(struct table_users *u)
 {
@@ -40,7 +60,7 @@ static void counted(struct table_users *u)
         end(t);
         return;
     }
-    t->guard.count_users = NULL;
+    t->guard.forced = true;
     buf_deinit(&t->request.body);
     table_change_submit(t->gate, t);
 }
@@ -50,6 +70,10 @@ static void caught_up(struct table_change *t)
 {
     if (t->status != ST_OK || t->guard.count_users == NULL) {
         end(t);
+        return;
+    }
+    if (!guarded(t)) {
+        t->guard.count_users(t->guard.ctx, &t->users);
         return;
     }
     const struct catalog_table *table = gate_table_named(t->gate, bytes_str(t->definition.name));
@@ -152,6 +176,8 @@ static void proposed(struct request *r)
         t->id = (uint32_t)result.number;
         ask_partition(t);
     } else {
+        uint64_t epoch = MUTATION("drop_confirmed_unseen") ? 0 : (uint64_t)result.number;
+        if (!looks(t)) t->users = (struct table_users){.epoch = epoch, .done = confirmed};
         wait_for_epoch(t, (uint64_t)result.number);
     }
 }

@@ -3,7 +3,7 @@
  *
  * Purpose:   takes a change to the catalog and comes back when this node acts by it: a new table's partitions have answered, an
  *            altered one shows what it is now, a dropped one is refused. Other nodes hear of it within some 0.2 s; whoever has to
- *            know for sure looks first (TABLE_LOOK).
+ *            know for sure looks first (TABLE_LOOK). A drop also waits for the other nodes, and names those that it has not reached.
  * Errors:    ST_EXISTS, ST_NOT_FOUND, ST_STALE (the table was changed meanwhile), ST_DENIED: refused, nothing was changed.
  *            ST_UNAVAILABLE, ST_OVERLOADED: not executed. ST_OUTCOME_UNKNOWN. The text is for people.
  * Ownership: the struct is the caller's until table_change_submit, the module's until done has run.
@@ -26,18 +26,25 @@ enum table_verb {
     TABLE_LOOK, /* changes nothing: when it is done, this node knows all changes of tables that were made before it began */
 };
 
+#define TABLE_SILENT_MAX 8u
+
 /* A question to all nodes: how many connections have chosen the table? */
 struct table_users {
     uint32_t table;
-    uint64_t count; /* set before done; nodes that do not answer count for none */
+    uint64_t epoch; /* a node answers only once it acts by a catalog of this epoch, and would after a restart */
+    /* set before done */
+    uint64_t count;                        /* nodes that do not answer count for none */
+    uint32_t silent;                       /* how many those are, … */
+    uint64_t silent_ids[TABLE_SILENT_MAX]; /* … and the first of them */
     void (*done)(struct table_users *u);
 };
 
 /* A drop is refused while other connections have chosen the table. This guards against mistakes and is no lock: a connection that
  * chooses the table a moment later finds it dropped. */
 struct table_guard {
-    void (*count_users)(void *ctx, struct table_users *u); /* NULL: the drop is forced */
+    void (*count_users)(void *ctx, struct table_users *u); /* NULL: there are no other nodes to ask */
     void *ctx;
+    bool forced;        /* users are not counted */
     uint32_t own_table; /* chosen by the connection that asks, which does not count; 0: none */
 };
 
@@ -57,15 +64,17 @@ struct table_change {
     /* set before done */
     enum status status;
     struct error err;
-    uint32_t id; /* CREATE: the table's */
+    uint32_t id;              /* CREATE: the table's */
+    struct table_users users; /* DROP: its silent nodes may still serve the table */
 
     /* its own */
     struct gate *gate;
     struct request request;
-    struct table_users users;
     uint32_t partition; /* CREATE: how many have answered */
 };
 
 void table_change_submit(struct gate *g, struct table_change *t);
+/* Of a drop that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
+bool table_drop_warning(const struct table_change *t, char *out, size_t max);
 
 #endif

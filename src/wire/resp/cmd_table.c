@@ -245,14 +245,22 @@ void cmd_table_create(struct resp_conn *c, const struct bytes *argv, size_t argc
 
 void cmd_table_alter(struct resp_conn *c, const struct bytes *argv, size_t argc) { change(c, argv, argc, TABLE_ALTER); }
 
+static void dropped(struct table_job *j, struct buf *out)
+{
+    char warning[300];
+    if (j->change.status == ST_OK && table_drop_warning(&j->change, warning, sizeof warning))
+        buf_printf(out, "+OK, but %s\r\n", warning);
+    else changed(j, out);
+}
+
 /* name [IF-EPOCH n] [FORCE] */
 void cmd_table_drop(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     const struct resp_door_config *door = &c->door->config;
     struct table_job j = {0};
-    if (argc > 3 && bytes_equal_nocase(argv[argc - 1], "force")) argc--;
-    else j.change.guard = (struct table_guard){door->count_users, door->ctx, c->table};
-    if (read_arguments(c, argv, argc, TABLE_DROP, &j.change)) begin(c, &j, TABLE_DROP, changed);
+    bool forced = argc > 3 && bytes_equal_nocase(argv[argc - 1], "force");
+    j.change.guard = (struct table_guard){door->count_users, door->ctx, forced, c->table};
+    if (read_arguments(c, argv, argc - forced, TABLE_DROP, &j.change)) begin(c, &j, TABLE_DROP, dropped);
 }
 
 void cmd_table_repartition(struct resp_conn *c, const struct bytes *argv, size_t argc)

@@ -62,7 +62,8 @@ bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t)
 {
     struct resp_session *s = &c->session;
     uint32_t tag = gate_session_tag(c->door->gate), was = s->tag;
-    if (!s->own) s->level = t != NULL ? t->is.consistency : (struct level){0};
+    if (!s->own && t != NULL)
+        s->level = t->is.consistency; /* of a dropped table it stays: the gate says what is wrong */
     if (t != NULL) s->replication = (uint8_t)definition_replication(&t->is);
     s->tag = tag;
     bool given_up = was != 0 && was != tag;
