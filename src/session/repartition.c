@@ -580,7 +580,7 @@ static void catalog_answered(struct request *r)
 static void say_why_it_waits(const struct table_keys *k, struct buf *out)
 {
     unsigned long long limit_ms = k->driver->pause_max_ns / NS_PER_MS, advised_ms = 2 * MAX(limit_ms, 1);
-    while (advised_ms * NS_PER_MS < k->needed_ns + k->needed_ns / 4) advised_ms *= 2;
+    while (advised_ms * NS_PER_MS < k->needed_ns + k->needed_ns / 2) advised_ms *= 2;
     buf_printf(
         out,
         "the keys are copied, but the cutover might pause clients for more than %llu ms, so it waits. To allow it, on every node: CONFIG SET repartition-pause %llums",
