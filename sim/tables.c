@@ -472,6 +472,7 @@ static void on_lost(void *ctx)
     struct owner *o = ctx;
     struct key *k = &o->keys[o->key];
     o->vague = o->vague || (o->step == STEP_COMMAND && o->command == COMMAND_ASSIGN);
+    o->changing = o->changing || (o->step == STEP_COMMAND && o->command == COMMAND_REPARTITION);
     if (o->step == STEP_COMMAND && o->command == COMMAND_SET) {
         k->open[k->open_count++] = o->value;
         o->all->counters.open++;
