@@ -60,7 +60,7 @@ static bool share_a_base(const struct catalog *c, const struct catalog_table *ba
 static bool can_merge(const struct plan_input *in, const struct catalog_partition *p)
 {
     struct plan_report report;
-    return plan_may_merge(p, leads_get(in->reports, p->id, &report)) && plan_all_there(in, p);
+    return plan_may_merge(in, p, leads_get(in->reports, p->id, &report)) && plan_all_there(in, p);
 }
 
 size_t plan_colocated_merges(const struct plan_input *in, struct plan_pair *out, size_t max)

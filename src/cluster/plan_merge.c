@@ -101,17 +101,17 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
 
 /* ---- who should be merged ---- */
 
-bool plan_may_merge(const struct catalog_partition *p, const struct plan_report *r)
-{
-    return plan_at_rest(p, r) && !p->held && r->leader != 0;
-}
-
-/* The right one's copies would come there, and its clients would wait for that node's disk. */
+/* Clients of a partition that is being merged would wait for that node's disk. */
 static bool on_slow_node(const struct plan_input *in, const struct catalog_partition *p)
 {
     for (size_t i = 0; i < p->count; i++)
         if (in->health(in->ctx, store_addr_node(p->replicas[i].store)) == PLAN_SLOW) return true;
     return false;
+}
+
+bool plan_may_merge(const struct plan_input *in, const struct catalog_partition *p, const struct plan_report *r)
+{
+    return plan_at_rest(p, r) && !p->held && r->leader != 0 && !on_slow_node(in, p);
 }
 
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
@@ -122,7 +122,7 @@ static bool are_small(const struct plan_input *in, const struct catalog_partitio
     struct plan_report reports[2];
     const struct plan_report *a = leads_get(in->reports, left->id, &reports[0]),
                              *b = leads_get(in->reports, right->id, &reports[1]);
-    return plan_may_merge(left, a) && plan_may_merge(right, b) && below_half(a->keys + b->keys, split->keys) &&
+    return plan_may_merge(in, left, a) && plan_may_merge(in, right, b) && below_half(a->keys + b->keys, split->keys) &&
            below_half(a->load + b->load, split->load) &&
            (below_half(a->bytes + b->bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
 }
@@ -160,7 +160,7 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
         struct catalog_at at = {0};
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
-            if (next.by_hand || !all_are_small(in, table, &p, &next, split) || on_slow_node(in, &p) ||
+            if (next.by_hand || !all_are_small(in, table, &p, &next, split) ||
                 catalog_tenant_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "cluster/plan_colocate.h"
 #include "cluster/plan_merge.h"
 #include "cluster/plan_test_util.h"
 #include "table/place.h"
@@ -97,6 +98,24 @@ static int teardown(void **state)
     return 0;
 }
 
+/* Partitions 2 to 4 become those of a table that is colocated with a base, whose partition 5 has all their slots. */
+static void test_colocated_wait_for_a_slow_node(void **state)
+{
+    struct test *t = *state;
+    struct plan_pair pairs[8];
+    struct catalog *c = t->catalog;
+    c->tables = mem_realloc(c->tables, ++c->table_count * sizeof *c->tables);
+    c->tables[1] = (struct catalog_table){.id = 2, .rows = 2, .is = {.name = "base", .partitions = 3, .replicas = 3}};
+    strcpy(c->tables[0].is.colocated, "base");
+    for (size_t i = 4; i < PARTITIONS; i++) t->partitions[i].table = 2;
+    t->partitions[4].lo = t->partitions[1].lo;
+    put_partitions(c, t->partitions, PARTITIONS);
+    hear_all(&t->heard, &t->map);
+    assert_int_equal(plan_colocated_merges(&t->in, pairs, 8), 1);
+    t->slow = 2;
+    assert_int_equal(plan_colocated_merges(&t->in, pairs, 8), 0);
+}
+
 static void test_who(void **state)
 {
     struct test *t = *state;
@@ -108,6 +127,11 @@ static void test_who(void **state)
     assert_true(pairs[2].left_id == 6 && pairs[2].right_id == 7);
     t->slow = 2;
     assert_int_equal(merges(t, &split, pairs, 8), 0);
+    t->slow = 4;
+    p[2].replicas[2].store = store_addr(4, 0); /* the right one of the first pair */
+    settle(t, 2);
+    assert_int_equal(merges(t, &split, pairs, 8), 2);
+    assert_int_equal(pairs[0].left_id, 4);
     t->slow = 0;
     t->catalog->tables[0].is.partitions = 5;
     assert_int_equal(merges(t, &split, pairs, 8), 1);
@@ -217,6 +241,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_who, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_colocated_wait_for_a_slow_node, setup, teardown),
         cmocka_unit_test_setup_teardown(test_withdrawn_if_the_right_one_cannot_settle, setup, teardown),
         cmocka_unit_test_setup_teardown(test_approach, setup, teardown),
         cmocka_unit_test_setup_teardown(test_ends, setup, teardown)};
