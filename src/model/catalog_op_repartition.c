@@ -192,8 +192,9 @@ enum status change_run_repartition(struct change *c, struct reader *r)
     return st;
 }
 
-/* The table gets the successor's partitions, and the successor the former ones. */
-static void change_places(struct change *c, struct catalog_table *t, struct catalog_table *next)
+/* The table gets the successor's partitions, and the successor the former ones. Colocated tables will get as many. */
+static void change_places(struct change *c, const struct catalog *maps, struct catalog_table *t,
+                          struct catalog_table *next)
 {
     struct catalog_table was = *t;
     t->rows = next->rows;
@@ -204,6 +205,12 @@ static void change_places(struct change *c, struct catalog_table *t, struct cata
     next->is.database = TABLE_NO_DATABASE;
     t->epoch = next->epoch;
     change_write_table(c, t);
+    for (const struct catalog_table *is = NULL; (is = catalog_colocated(maps, t, is)) != NULL;) {
+        struct catalog_table other = *is;
+        other.is.partitions = t->is.partitions;
+        other.epoch = t->epoch;
+        change_write_table(c, &other);
+    }
 }
 
 static bool refuse_step(struct change *c, const struct catalog_table *is, enum repartition how, uint64_t run)
@@ -253,7 +260,7 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
             if (waits) snprintf(next.refused, sizeof next.refused, "%.*s", (int)reason.n, (const char *)reason.p);
             if (how != REPARTITION_FILLING) next.refused[0] = 0;
             next.epoch = c->head.tables_epoch = ++c->head.epoch;
-            if (how == REPARTITION_DONE) change_places(c, &t, &next);
+            if (how == REPARTITION_DONE) change_places(c, maps, &t, &next);
             if (how == REPARTITION_GIVEN_UP) {
                 snprintf(t.refused, sizeof t.refused, "%.*s", (int)reason.n, (const char *)reason.p);
                 t.epoch = next.epoch;

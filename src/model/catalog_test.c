@@ -306,6 +306,24 @@ static void test_detach(void **state)
     bed_deinit(&b);
 }
 
+/* It is the number below which a table is not merged, once it is detached. */
+static void test_colocated_take_the_new_count(void **state)
+{
+    struct bed b;
+    bed_init(&b);
+    assert_string_equal(create(&b, "orders", 3, TABLE_NO_DATABASE), "2");
+    assert_string_equal(create_at(&b, "lines", "orders", 0, HASH_TAG), "3");
+    assert_string_equal(repartition(&b, "orders", HASH_TAG, 7), "4"); /* successor: 4 */
+    struct catalog *before = load(&b);
+    assert_string_equal(step(&b, 4, REPARTITION_DONE, 0), "5");
+    struct catalog *after = load(&b);
+    assert_int_equal(catalog_table_named(after, BYTES_LIT("lines"))->is.partitions, 7);
+    check_copies(&b, &before, 1);
+    catalog_unref(before);
+    catalog_unref(after);
+    bed_deinit(&b);
+}
+
 static void test_repartition(void **state)
 {
     struct bed b;
@@ -695,6 +713,7 @@ int main(void)
         cmocka_unit_test(test_nodes),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_detach),
+        cmocka_unit_test(test_colocated_take_the_new_count),
         cmocka_unit_test(test_copies_lose_dropped_tables),
         cmocka_unit_test(test_deltas_of_other_formats),
         cmocka_unit_test(test_repartition),
