@@ -35,7 +35,6 @@ struct planning {
     double least_size, least_busy;
     struct even_move *moves; /* the best of each node of use.nodes */
     unsigned up_nodes;
-    bool followed;  /* other tables are colocated with the one whose partitions are looked at */
     bool held;      /* all moves rest */
     bool multi;     /* the table whose partitions are looked at is a multi table */
     bool set_moves; /* … and another replica of the same set is moving, missing or out of reach */
@@ -844,6 +843,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     struct planning p = {.in = in, .up_nodes = plan_up_nodes(c), .held = moves_held(c)};
     struct catalog_partition q, base;
     struct plan_report report;
+    struct plan_followers followers = {0};
     unsigned wanted = 0;
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
@@ -860,7 +860,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             table = q.table;
             t = catalog_table_of_rows(c, q.table);
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
-            p.followed = catalog_colocated(c, t, NULL) != NULL;
+            plan_followers_find(&followers, c, t);
         }
         keep_home(&p, t, &q, wanted);
         stay_apart(&p, t, &q, out, n);
@@ -887,13 +887,14 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             }
         }
         /* Until colocated tables have its borders, they could not go along. */
-        held = held || (p.followed && !plan_in_step(c, t, &q));
+        held = held || !plan_in_step(c, &followers, &q);
         if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
             wanted <= TABLE_REPLICAS_MAX && p.use.moving < PLAN_MOVES_MAX)
             consider(&p, &q, w);
     }
     p.use.taken_count = 0;
     if (!p.waits && !p.use.leaders_leave && !MUTATION("never_balanced")) n = move_evenly(&p, out, n, max);
+    plan_followers_deinit(&followers);
     mem_free(p.moves);
     use_deinit(&p.use);
     return n;

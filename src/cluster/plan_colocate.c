@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/plan_colocate.h"
 
+#include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/leads.h"
 #include "cluster/move.h"
@@ -10,11 +11,22 @@
 #define SPLITS_AT_ONCE 32
 #define MERGES_AT_ONCE 8
 
-bool plan_in_step(const struct catalog *c, const struct catalog_table *base, const struct catalog_partition *p)
+void plan_followers_find(struct plan_followers *f, const struct catalog *c, const struct catalog_table *base)
+{
+    f->count = 0;
+    for (const struct catalog_table *t = NULL; (t = catalog_colocated(c, base, t)) != NULL;) {
+        if (f->tables == NULL) f->tables = mem_alloc(c->table_count * sizeof(const struct catalog_table *));
+        f->tables[f->count++] = t;
+    }
+}
+
+void plan_followers_deinit(struct plan_followers *f) { mem_free(f->tables); }
+
+bool plan_in_step(const struct catalog *c, const struct plan_followers *f, const struct catalog_partition *p)
 {
     struct catalog_partition twin;
-    for (const struct catalog_table *t = NULL; (t = catalog_colocated(c, base, t)) != NULL;)
-        if (!catalog_twin(c, t, p, &twin)) return false;
+    for (size_t i = 0; i < f->count; i++)
+        if (!catalog_twin(c, f->tables[i], p, &twin)) return false;
     return true;
 }
 

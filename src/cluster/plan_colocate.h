@@ -10,8 +10,17 @@
 
 #include "cluster/plan_merge.h"
 
-/* Has each table that is colocated with `base` a partition with the interval of p, which is the base's? */
-bool plan_in_step(const struct catalog *c, const struct catalog_table *base, const struct catalog_partition *p);
+/* The tables that are colocated with one. Finding them looks at all tables, so it is done once for all its partitions.
+ * Zeroed to begin; of one catalog. */
+struct plan_followers {
+    const struct catalog_table **tables;
+    size_t count;
+};
+void plan_followers_find(struct plan_followers *f, const struct catalog *c, const struct catalog_table *base);
+void plan_followers_deinit(struct plan_followers *f);
+
+/* Has each of them a partition with the interval of p, which is their base's? */
+bool plan_in_step(const struct catalog *c, const struct plan_followers *f, const struct catalog_partition *p);
 /* Partitions of colocated tables with a border of their base inside. */
 size_t plan_colocated_splits(const struct plan_input *in, struct plan_step *out, size_t max);
 /* Neighbours of colocated tables that lie within one partition of their base. */

@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "cluster/leads.h"
 #include "cluster/move.h"
+#include "cluster/plan_colocate.h"
 
 #define MERGES_AT_ONCE 2
 
@@ -128,7 +129,7 @@ static bool are_small(const struct plan_input *in, const struct catalog_partitio
 }
 
 /* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */
-static bool all_are_small(const struct plan_input *in, const struct catalog_table *base,
+static bool all_are_small(const struct plan_input *in, const struct plan_followers *followers,
                           const struct catalog_partition *left, const struct catalog_partition *right,
                           const struct plan_bounds *split)
 {
@@ -136,10 +137,12 @@ static bool all_are_small(const struct plan_input *in, const struct catalog_tabl
     struct catalog_partition twins[2];
     if (!are_small(in, left, right, split)) return false;
     if (MUTATION("base_merged_alone")) return true;
-    for (const struct catalog_table *t = NULL; (t = catalog_colocated(c, base, t)) != NULL;)
+    for (size_t i = 0; i < followers->count; i++) {
+        const struct catalog_table *t = followers->tables[i];
         if (!catalog_twin(c, t, left, &twins[0]) || !catalog_twin(c, t, right, &twins[1]) ||
             !are_small(in, &twins[0], &twins[1], split))
             return false;
+    }
     return true;
 }
 
@@ -147,6 +150,7 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
 {
     const struct catalog *c = in->catalog;
     struct catalog_partition p, next;
+    struct plan_followers followers = {0};
     size_t n = 0;
     if (c->map.merged >= 2 * MERGES_AT_ONCE || (split->keys == 0 && split->bytes == 0) || moves_held(c)) return 0;
     for (size_t t = 0; t < c->table_count; t++) {
@@ -154,13 +158,14 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
         size_t count = catalog_count_of(c, table->rows);
         if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table) || catalog_base(c, table) != NULL)
             continue;
+        plan_followers_find(&followers, c, table);
         size_t spare = count - MAX(table->is.partitions, 1);
         for (struct catalog_at at = {0}; c->map.merged != 0 && catalog_each_of(c, table->rows, &at, &p);)
             spare -= MIN(spare, p.merge.takes);
         struct catalog_at at = {0};
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
-            if (next.by_hand || !all_are_small(in, table, &p, &next, split) ||
+            if (next.by_hand || !all_are_small(in, &followers, &p, &next, split) ||
                 catalog_tenant_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;
@@ -170,5 +175,6 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
             more = catalog_each_of(c, table->rows, &at, &p); /* each is in one pair */
         }
     }
+    plan_followers_deinit(&followers);
     return n;
 }

@@ -1,6 +1,7 @@
 /* plan_split.c - decides which partitions are split and where, and when a split has ended.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/leads.h"
+#include "cluster/plan_colocate.h"
 
 enum plan_split plan_split_state(const struct plan_input *in, const struct catalog_partition *p)
 {
@@ -51,14 +52,14 @@ static bool should_split(const struct catalog_partition *p, const struct plan_re
 }
 
 /* Raises *step to what a partition needs that has p's interval in a table that is colocated with p's. */
-static void split_for_colocated(const struct plan_input *in, const struct catalog_table *base,
+static void split_for_colocated(const struct plan_input *in, const struct plan_followers *followers,
                                 const struct catalog_partition *p, const struct plan_bounds *b, struct plan_step *step)
 {
     struct catalog_partition twin;
     struct plan_report report;
     struct plan_step its;
-    for (const struct catalog_table *t = NULL; (t = catalog_colocated(in->catalog, base, t)) != NULL;) {
-        if (!catalog_twin(in->catalog, t, p, &twin)) continue;
+    for (size_t i = 0; i < followers->count; i++) {
+        if (!catalog_twin(in->catalog, followers->tables[i], p, &twin)) continue;
         const struct plan_report *r = leads_get(in->reports, twin.id, &report);
         if (plan_at_rest(&twin, r) && should_split(&twin, r, b, &its) && its.excess > step->excess)
             *step = (struct plan_step){p->id, p->epoch, its.at, its.excess};
@@ -75,13 +76,13 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
     size_t of_tenants = MIN(catalog_count(c), 2 * c->tenants->count); /* these are as many as people wanted */
     size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(plan_up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
     max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
-    const struct catalog_table *t = NULL;
-    bool may = false, followed = false;
+    struct plan_followers followers = {0};
+    bool may = false;
     for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
         if (p.table != table) {
-            t = catalog_table_of_rows(c, p.table);
+            const struct catalog_table *t = catalog_table_of_rows(c, p.table);
             may = catalog_may_split(c, t) && catalog_base(c, t) == NULL;
-            followed = catalog_colocated(c, t, NULL) != NULL;
+            plan_followers_find(&followers, c, t);
             table = p.table;
         }
         if (!may || p.id == PARTITION_META) continue;
@@ -89,12 +90,13 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
         struct plan_step step = {0};
         if (!plan_at_rest(&p, r)) continue;
         should_split(&p, r, bounds, &step);
-        if (followed) split_for_colocated(in, t, &p, bounds, &step);
+        split_for_colocated(in, &followers, &p, bounds, &step);
         if (step.excess == 0) continue;
         if (n == max && out[n - 1].excess >= step.excess) continue;
         size_t rank = n < max ? n++ : n - 1;
         for (; rank > 0 && out[rank - 1].excess < step.excess; rank--) out[rank] = out[rank - 1];
         out[rank] = step;
     }
+    plan_followers_deinit(&followers);
     return n;
 }
