@@ -109,17 +109,27 @@ int load_cluster(const char *address, struct cluster *c)
     return code;
 }
 
+#define LEADER_PATIENCE_S 3
+#define LEADER_WAIT_NS    (200 * NS_PER_MS)
+
 json_t *ask_leader(const char *first, const char *method, const char *path)
 {
     char address[300];
     snprintf(address, sizeof address, "%s", first);
-    for (int hops = 0; hops < 4; hops++) {
+    time_t until = time(NULL) + LEADER_PATIENCE_S;
+    for (int hops = 0; hops < 4;) {
         struct buf body = {0};
         struct error err = {0};
         int status = cli_http(address, method, path, (struct bytes){0}, 10 * NS_PER_S, &body, &err);
         json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
         buf_deinit(&body);
         if (status == 200 && answer != NULL) return answer;
+        if (status == 503 && time(NULL) < until) { /* nothing was done: mostly a leader is just changing */
+            json_decref(answer);
+            nanosleep(&(struct timespec){.tv_nsec = LEADER_WAIT_NS}, NULL);
+            continue;
+        }
+        hops++;
         char next[300] = "";
         if (status == 307) snprintf(next, sizeof next, "%s", text(answer, "address"));
         if (status == 0)
