@@ -94,6 +94,8 @@ enum status definition_name(struct table_definition *d, struct bytes name, struc
         return error_set(err, ST_INVALID,
                          "'%.*s' is no name for a table: up to %u letters, digits, '-', '_' and '.', a letter first",
                          (int)MIN(name.n, 80), (const char *)name.p, TABLE_NAME_MAX);
+    if (bytes_equal(name, BYTES_LIT("none")))
+        return error_set(err, ST_INVALID, "'none' is no name for a table: in colocate-with it stands for no table");
     memset(d->name, 0, sizeof d->name);
     memcpy(d->name, name.p, name.n);
     return ST_OK;
@@ -259,9 +261,10 @@ static enum status set_database(struct table_definition *d, const char *v, struc
 static enum status set_colocated(struct table_definition *d, const char *v, struct error *err)
 {
     struct table_definition other;
-    if (definition_name(&other, bytes_str(v), err) != ST_OK) return error_prefix(err, ST_INVALID, "colocate-with: ");
-    if (strcmp(v, "none") == 0) memset(d->colocated, 0, sizeof d->colocated);
-    else memcpy(d->colocated, other.name, sizeof d->colocated);
+    if (strcmp(v, "none") == 0) memset(other.name, 0, sizeof other.name);
+    else if (definition_name(&other, bytes_str(v), err) != ST_OK)
+        return error_prefix(err, ST_INVALID, "colocate-with: ");
+    memcpy(d->colocated, other.name, sizeof d->colocated);
     return ST_OK;
 }
 

@@ -137,13 +137,9 @@ static void test_values(void **state)
 static void test_names(void **state)
 {
     static const char *const good[] = {"a", "orders", "A-b_c.9"};
-    static const char *const bad[] = {"",
-                                      "9a",
-                                      "-a",
-                                      "a b",
-                                      "a/b",
-                                      "caf\xc3\xa9",
-                                      "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"};
+    static const char *const bad[] = {
+        "",    "9a",  "none",        "-a",
+        "a b", "a/b", "caf\xc3\xa9", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"};
     struct table_definition d;
     definition_init(&d);
     for (size_t i = 0; i < ARRAY_COUNT(good); i++) {
