@@ -123,9 +123,11 @@ static bool are_small(const struct plan_input *in, const struct catalog_partitio
     struct plan_report reports[2];
     const struct plan_report *a = leads_get(in->reports, left->id, &reports[0]),
                              *b = leads_get(in->reports, right->id, &reports[1]);
-    return plan_may_merge(in, left, a) && plan_may_merge(in, right, b) && below_half(a->keys + b->keys, split->keys) &&
-           below_half(a->load + b->load, split->load) &&
-           (below_half(a->bytes + b->bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
+    if (!plan_may_merge(in, left, a) || !plan_may_merge(in, right, b)) return false;
+    /* What was deleted stays in the engine's files until a compaction, which an idle store never makes. */
+    uint64_t keys = a->keys + b->keys, bytes = keys != 0 ? a->bytes + b->bytes : 0;
+    return below_half(keys, split->keys) && below_half(a->load + b->load, split->load) &&
+           (below_half(bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
 }
 
 /* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */

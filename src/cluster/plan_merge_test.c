@@ -98,6 +98,17 @@ static int teardown(void **state)
     return 0;
 }
 
+static void test_deleted_bytes_do_not_keep_empty_neighbours_apart(void **state)
+{
+    struct test *t = *state;
+    struct plan_pair pairs[8];
+    const struct plan_bounds split = {.keys = 1000, .bytes = 1000};
+    for (size_t i = 0; i < PARTITIONS; i++) t->reports[i].bytes = 900;
+    assert_int_equal(merges(t, &split, pairs, ARRAY_COUNT(pairs)), 0);
+    t->reports[1].keys = t->reports[2].keys = 0;
+    assert_int_equal(merges(t, &split, pairs, ARRAY_COUNT(pairs)), 1);
+}
+
 /* Partitions 2 to 4 become those of a table that is colocated with a base, whose partition 5 has all their slots. */
 static void test_colocated_wait_for_a_slow_node(void **state)
 {
@@ -240,6 +251,7 @@ static void test_withdrawn_if_the_right_one_cannot_settle(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_deleted_bytes_do_not_keep_empty_neighbours_apart, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who, setup, teardown),
         cmocka_unit_test_setup_teardown(test_colocated_wait_for_a_slow_node, setup, teardown),
         cmocka_unit_test_setup_teardown(test_withdrawn_if_the_right_one_cannot_settle, setup, teardown),

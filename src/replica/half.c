@@ -91,6 +91,7 @@ struct point replica_half(struct replica *r)
     struct host *host = r->host;
     uint64_t bound = host->limits.split_bytes, least = MUTATION("split_off_anything") ? 0 : bound / 4;
     if (bound == 0 || r->bytes <= bound || r->table == TABLE_CATALOG || host->closing) return none;
+    if (r->counters.keys == 0) return none; /* these bytes were deleted; the halves would be merged again */
     struct half *h = &replica_cuts(r)->half;
     if (h->searching) return none;
     if (is_current(h, r, bound)) return h->smaller >= least ? h->at : none;
