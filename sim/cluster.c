@@ -498,6 +498,10 @@ static bool partition_whole(struct sim_cluster *c, const struct catalog *catalog
     if (p->count != wanted)
         return missing(why, size, "partition %" PRIu64 " has %u members in the catalog, not %u", p->id, p->count,
                        wanted);
+    unsigned voters = 0;
+    for (unsigned i = 0; i < p->count; i++) voters += p->replicas[i].roles == RAFT_VOTER;
+    if (p->id == PARTITION_META && voters != plan_voters(catalog, p))
+        return missing(why, size, "meta has %u voters, not %u", voters, plan_voters(catalog, p));
     struct catalog_set set;
     if (caught_up && catalog_set_of(catalog, p, &set) && set.table->successor_of == 0 && set.count > 1 &&
         (p->stranded.replica_id != 0 || catalog_joins(catalog, p)))

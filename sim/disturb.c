@@ -254,7 +254,7 @@ static bool remove_node(struct sim_cluster *c, struct sim_server *s)
 static void look_if_mended(void *ctx)
 {
     struct sim_cluster *c = ctx;
-    bool joined = true; /* with two nodes meta has one copy only */
+    bool joined = true; /* with two nodes meta has one voter only */
     for (unsigned i = 0; i < c->count; i++) joined = joined && (c->servers[i].gone || c->servers[i].member);
     if (!joined || !cluster_whole(c, false, NULL, 0) || !cluster_sound(c, NULL)) {
         after(c, 200 * NS_PER_MS, look_if_mended, c);

@@ -52,6 +52,7 @@ const char *plan_why_text(enum plan_why why)
                                         "a copy is missing",
                                         "one copy too many",
                                         "becomes a voter",
+                                        "becomes a learner",
                                         "goes with its table",
                                         "its tenant's place",
                                         "zones",
@@ -106,7 +107,7 @@ unsigned plan_up_nodes(const struct catalog *c)
 
 static unsigned replicas_with(const struct catalog *c, const struct catalog_partition *p, unsigned nodes)
 {
-    if (p->id == PARTITION_META) return nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1;
+    if (p->id == PARTITION_META) return nodes >= 5 ? 5 : nodes >= 3 ? 3 : MAX(nodes, 1);
     const struct catalog_table *t = catalog_table_of_rows(c, p->table);
     unsigned wanted = t != NULL && t->is.by.kind != EVERYWHERE ? t->is.replicas : 1;
     return wanted == TABLE_ON_ALL_NODES ? nodes : MIN(wanted, nodes);
@@ -115,6 +116,18 @@ static unsigned replicas_with(const struct catalog *c, const struct catalog_part
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p)
 {
     return replicas_with(c, p, plan_up_nodes(c));
+}
+
+/* More voters than TABLE_REPLICAS_MAX make each write wait for more disks, and protect it no better. Two voters of meta would stop
+ * it with the loss of either node: its second replica is a learner, from which `cairn recover` can go on. */
+static unsigned voters_among(const struct catalog_partition *p, unsigned replicas)
+{
+    return p->id == PARTITION_META && replicas == 2 ? 1 : MIN(replicas, TABLE_REPLICAS_MAX);
+}
+
+unsigned plan_voters(const struct catalog *c, const struct catalog_partition *p)
+{
+    return voters_among(p, plan_replicas(c, p));
 }
 
 static bool has_node(const struct catalog_partition *q, uint64_t node_id)
@@ -198,10 +211,28 @@ static unsigned lasting_members(const struct planning *p, const struct catalog_p
     return n;
 }
 
-/* More voters than that make each write wait for more disks, and protect it no better: further copies only follow. */
-static uint8_t next_role(const struct catalog_partition *q)
+static unsigned lasting_voters(const struct planning *p, const struct catalog_partition *q)
 {
+    unsigned n = 0;
+    for (size_t i = 0; i < q->count; i++) {
+        const struct use_node *u = holder_of(p, &q->replicas[i]);
+        n += q->replicas[i].roles == RAFT_VOTER && u != NULL && u->stays;
+    }
+    return n;
+}
+
+/* Is it meta, on fewer than three nodes? */
+static bool wants_one_voter(const struct catalog_partition *q, unsigned wanted)
+{
+    return q->id == PARTITION_META && voters_among(q, wanted) == 1;
+}
+
+/* Replicas beyond the voters that are wanted only follow. */
+static uint8_t next_role(const struct step *s)
+{
+    const struct catalog_partition *q = &s->to;
     unsigned voters = 0;
+    if (wants_one_voter(q, s->wanted)) return lasting_voters(s->p, q) == 0 ? RAFT_VOTER : RAFT_LEARNER;
     for (size_t i = 0; i < q->count; i++) voters += q->replicas[i].roles == RAFT_VOTER;
     return voters < TABLE_REPLICAS_MAX ? RAFT_VOTER : RAFT_LEARNER;
 }
@@ -210,7 +241,7 @@ static void put_replica(struct step *s, struct use_node *n)
 {
     struct catalog_partition *q = &s->to;
     uint16_t store = q->id == PARTITION_META ? 0 : (uint16_t)(q->id % n->stores);
-    uint8_t role = next_role(q); /* before the new one counts */
+    uint8_t role = next_role(s); /* before the new one counts */
     ASSERT(q->count < RAFT_MEMBERS_MAX);
     q->replicas[q->count++] = (struct catalog_replica){.store = store_addr(n->id, store), .roles = role};
     use_add(n, s->w, 1);
@@ -299,7 +330,7 @@ static bool promote_learner(struct step *s)
     struct catalog_partition *q = &s->to;
     struct catalog_replica *best = NULL;
     unsigned least = UINT32_MAX;
-    if (next_role(q) != RAFT_VOTER) return false;
+    if (next_role(s) != RAFT_VOTER) return false;
     for (size_t i = 0; i < q->count; i++) {
         const struct use_node *n = holder_of(s->p, &q->replicas[i]);
         if (q->replicas[i].roles != RAFT_LEARNER || n == NULL || !use_may_get(n)) continue;
@@ -441,6 +472,23 @@ static bool promote(struct step *s)
 {
     s->out->why = PLAN_PROMOTE;
     return promote_learner(s);
+}
+
+/* Meta on fewer than three nodes: the learner votes before the voter's node leaves; of two voters that stay, the leader keeps its vote. */
+static bool keep_one_voter(struct step *s)
+{
+    struct catalog_partition *q = &s->to;
+    if (!wants_one_voter(q, s->wanted)) return false;
+    if (lasting_voters(s->p, q) < 2 || wanted_members(q) > 2) return promote(s);
+    for (struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
+        if (m->roles != RAFT_VOTER || m->store == s->r->leader) continue;
+        m->roles = RAFT_LEARNER;
+        q->preferred = 0;
+        s->out->why = PLAN_DEMOTE;
+        s->out->to_node = node_of(m);
+        return true;
+    }
+    return false;
 }
 
 static bool add_replica(struct step *s)
@@ -704,7 +752,7 @@ static bool rests(const struct planning *p, const struct catalog_partition *q, u
         if (n->barred) return false;
         if (use_crowd(&p->use, q, &q->replicas[i], n->zone) != 0) return false;
     }
-    return q->count == wanted && !find_leader(p, q, w, &unused);
+    return q->count == wanted && q->count == voters_among(q, wanted) && !find_leader(p, q, w, &unused);
 }
 
 /* Does somebody else see to its copies: people, or plan_merge.c, which brings them beside those of its neighbour? */
@@ -726,8 +774,8 @@ static bool next_step(struct step *s, bool done)
         return (done || repairs) && catalog_partition_of(s->p->in->catalog, s->p->base->rows, &q->lo, &base) &&
                follow(s, &base);
     }
-    return (done && (drop_removed(s) || (s->p->use.leaders_leave && choose_leader(s)))) || leave(s, done) ||
-           ((done || wanted_members(q) < 2) && add_replica(s)) ||
+    return (done && (drop_removed(s) || keep_one_voter(s) || (s->p->use.leaders_leave && choose_leader(s)))) ||
+           leave(s, done) || ((done || wanted_members(q) < 2) && add_replica(s)) ||
            (done && (remove_surplus(s) || promote(s) || go_home(s) ||
                      (!s->p->placed && !s->p->set_moves && spread(s)) || choose_leader(s)));
 }

@@ -65,6 +65,7 @@ enum plan_why {
     PLAN_MISSING,   /* there are too few copies */
     PLAN_SURPLUS,   /* … too many */
     PLAN_PROMOTE,   /* a copy that only followed becomes a voter */
+    PLAN_DEMOTE,    /* … and the other way round */
     PLAN_FOLLOW,    /* it goes where the partition is that it belongs to */
     PLAN_HOME,      /* people said where its tenant is to be */
     PLAN_SPREAD,    /* two copies share a zone or a region, and need not */
@@ -128,6 +129,7 @@ bool plan_all_there(const struct plan_input *in,
 unsigned plan_up_nodes(const struct catalog *c);        /* neither drained nor removed */
 /* How many replicas the partition should have, given the nodes there are. */
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p);
+unsigned plan_voters(const struct catalog *c, const struct catalog_partition *p); /* of these; the rest are learners */
 /* The table whose partitions' places this one's share; NULL: they have places of their own. */
 const struct catalog_table *plan_base(const struct catalog *c, uint32_t rows);
 /* Do zones and regions count? Not while some nodes that stay have none and others do, as when they are introduced by restarting one

@@ -16,20 +16,21 @@ static uint64_t node_of(const struct catalog_replica *r) { return store_addr_nod
 static enum status check_copies(const struct leaving *l, const struct catalog_partition *q, struct error *err)
 {
     unsigned voters = 0, left_alive = 0;
-    bool here = false;
+    bool here = false, votes = false;
     for (size_t k = 0; k < q->count; k++) {
         here = here || node_of(&q->replicas[k]) == l->node->id;
         if (q->replicas[k].roles != RAFT_VOTER) continue;
+        votes = votes || node_of(&q->replicas[k]) == l->node->id;
         voters++;
         left_alive += node_of(&q->replicas[k]) != l->node->id &&
                       plan_answers(l->in->health(l->in->ctx, node_of(&q->replicas[k])));
     }
     if (!here) return ST_OK;
-    if (voters == 1)
+    if (voters == 1 && votes)
         return error_set(
             err, ST_DENIED,
-            "it holds the only copy of partition %llu: add a node first, or drain it (cairn node drain %llu)",
-            (unsigned long long)q->id, (unsigned long long)l->node->id);
+            "it holds the only %s of partition %llu: add a node first, or drain it (cairn node drain %llu)",
+            q->count == 1 ? "copy" : "voter", (unsigned long long)q->id, (unsigned long long)l->node->id);
     if (left_alive >= voters / 2 + 1) return ST_OK;
     return error_set(
         err, ST_DENIED,
@@ -123,10 +124,9 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
         if (c->tables[i].successor_of == 0 && check_table(&l, &c->tables[i], &now, &then, err) != ST_OK)
             return err->status;
     if (now.nodes >= 3 && then.nodes < 3)
-        return error_set(
-            err, ST_DENIED,
-            "%u node%s would be left, and the catalog, which has copies on 3, would have one copy: add a node "
-            "first, or accept that with --force",
-            then.nodes, then.nodes == 1 ? "" : "s");
+        return error_set(err, ST_DENIED,
+                         "%u node%s would be left, and the catalog, which has 3 voters, would have one: add a node "
+                         "first, or accept that with --force",
+                         then.nodes, then.nodes == 1 ? "" : "s");
     return ST_OK;
 }

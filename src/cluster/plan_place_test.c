@@ -649,9 +649,35 @@ static void test_refusals(void **state)
     settle(&b);
     uint64_t only = store_addr_node(b.partitions[0].replicas[0].store);
     assert_non_null(strstr(refusal(&b, only, NODE_REMOVED, true), "it holds the only copy of partition 1"));
-    assert_non_null(
-        strstr(refusal(&b, only, NODE_DRAINING, false), "the catalog, which has copies on 3, would have one"));
+    assert_non_null(strstr(refusal(&b, only, NODE_DRAINING, false), "the catalog, which has 3 voters, would have one"));
     assert_string_equal(refusal(&b, only, NODE_DRAINING, true), "");
+    bed_deinit(&b);
+}
+
+/* Meta on two nodes: the learner's node may be removed; the voter's is drained, and the learner votes before the voter goes. */
+static void test_meta_on_two_nodes(void **state)
+{
+    struct bed b;
+    struct plan_change next[PARTITIONS];
+    struct plan_report *r = mem_zalloc(sizeof *r);
+    bed_init(&b, 2, 2);
+    settle(&b);
+    b.partitions[0] = (struct catalog_partition){.id = PARTITION_META, .hi = point_of_slot(1), .count = 2};
+    *r = (struct plan_report){.partition_id = PARTITION_META, .leader = store_addr(1, 0), .config.count = 2};
+    for (uint64_t i = 0; i < 2; i++) {
+        struct raft_member m = r->config.members[i] = (struct raft_member){100 + i, store_addr(1 + i, 0),
+                                                                           i == 0 ? RAFT_VOTER : RAFT_LEARNER};
+        b.partitions[0].replicas[i] = (struct catalog_replica){
+            .replica_id = m.replica_id, .store = m.store, .roles = m.roles};
+    }
+    map_set(&b.reports, PARTITION_META, r);
+    for (size_t i = 0, n = plan(&b, next); i < n; i++) assert_int_not_equal(next[i].to->id, PARTITION_META);
+    assert_non_null(strstr(refusal(&b, 1, NODE_REMOVED, true), "it holds the only voter of partition 1"));
+    assert_null(strstr(refusal(&b, 2, NODE_REMOVED, true), "of partition 1:"));
+    b.catalog->nodes[0].state = NODE_DRAINING;
+    assert_true(plan(&b, next) > 0);
+    assert_int_equal(next[0].to->id, PARTITION_META);
+    assert_int_equal(next[0].why, PLAN_PROMOTE);
     bed_deinit(&b);
 }
 
@@ -707,6 +733,7 @@ int main(void)
         cmocka_unit_test(test_colocated_loses_the_target_of_a_move),
         cmocka_unit_test(test_colocated_replaces_a_lost_learner),
         cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_meta_on_two_nodes),
         cmocka_unit_test(test_drained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -176,11 +176,12 @@ static void test_has_ended(void **state)
     assert_int_equal(split_state(t, p), SPLIT_UNDER_WAY);
 }
 
-/* Meta grows from 1 voter to 3 and then 5 as nodes join, never to an even number; a table's partitions up to what it asks for. */
+/* Meta grows from 1 voter to 3 and then 5 as nodes join, never to an even number: on two nodes it has a learner. A table's partitions up to what it asks for. */
 static void test_replicas_by_nodes(void **state)
 {
     struct test *t = *state;
-    static const unsigned of_meta[] = {1, 1, 3, 3, 5, 5, 5}, of_table[] = {1, 2, 3, 3, 3, 3, 3};
+    static const unsigned of_meta[] = {1, 2, 3, 3, 5, 5, 5}, voters[] = {1, 1, 3, 3, 5, 5, 5},
+                          of_table[] = {1, 2, 3, 3, 3, 3, 3};
     enum { NODES = ARRAY_COUNT(of_meta) };
     t->catalog->nodes = mem_zalloc((NODES + 2) * sizeof *t->catalog->nodes);
     t->catalog->nodes[0] = (struct catalog_node){.id = 1, .state = NODE_REMOVED};
@@ -190,6 +191,7 @@ static void test_replicas_by_nodes(void **state)
         t->catalog->nodes[2 + i] = (struct catalog_node){.id = 3 + i, .state = NODE_UP};
         t->catalog->node_count = 3 + i;
         assert_int_equal(plan_replicas(t->catalog, &t->partitions[0]), of_meta[i]);
+        assert_int_equal(plan_voters(t->catalog, &t->partitions[0]), voters[i]);
         assert_int_equal(plan_replicas(t->catalog, &t->partitions[1]), of_table[i]);
     }
 }

@@ -81,12 +81,6 @@ static unsigned voters_of(const struct leaders *l, const struct catalog_partitio
     return n;
 }
 
-/* Copies beyond so many only follow (plan.c). */
-static unsigned voters_wanted(const struct catalog *c, const struct catalog_partition *p)
-{
-    return MIN(plan_replicas(c, p), TABLE_REPLICAS_MAX);
-}
-
 static void put_health(struct json *j, struct shard *s, const struct node_report *r, const struct leaders *l)
 {
     size_t leaderless = 0, under = 0, stopped = 0;
@@ -94,7 +88,7 @@ static void put_health(struct json *j, struct shard *s, const struct node_report
     struct catalog_partition p;
     for (struct catalog_at at = {0}; c != NULL && catalog_each(c, &at, &p);) {
         leaderless += leader_of(l, s, &p) == 0;
-        under += voters_of(l, &p) < voters_wanted(c, &p);
+        under += voters_of(l, &p) < plan_voters(c, &p);
     }
     for (uint16_t i = 0; i < r->shard_count; i++)
         for (size_t k = 0; k < r->shards[i].replica_count; k++) stopped += r->shards[i].replicas[k].stopped;
@@ -193,7 +187,7 @@ static void put_partitions(struct json *j, struct shard *s, const struct leaders
         json_put_u64(j, "epoch", p->epoch);
         json_put_u64(j, "leader_node", leader_of(l, s, p));
         json_put_u64(j, "voters", voters_of(l, p));
-        json_put_u64(j, "voters_wanted", voters_wanted(c, p));
+        json_put_u64(j, "voters_wanted", plan_voters(c, p));
         json_begin_array(j, "replicas");
         for (size_t k = 0; k < p->count; k++) {
             json_begin_object(j, NULL);
