@@ -127,12 +127,13 @@ static void on_failed(void *ctx, enum status st, const char *text)
     if (!expected && c->finding[0] == 0)
         snprintf(c->finding, sizeof c->finding, "node %s ended: %s: %s", s->host, status_name(st), text);
     /* A real process ends by itself. The operator does what the text says: a damaged catalog is fetched from another node, a
-     * node with other damage is replaced. */
+     * node that repairs its engine is started again, a node with other damage is replaced. */
     s->fetch_catalog = st == ST_CORRUPT && strstr(text, "/catalog'") != NULL && c->options.nodes > 1;
     c->said = c->said || st == ST_CORRUPT;
-    bool lost = st == ST_CORRUPT && expected && !s->fetch_catalog && !c->options.beyond_budget;
+    bool mends = s->fetch_catalog || strstr(text, HOST_REPAIRED_AT_START) != NULL;
+    bool lost = st == ST_CORRUPT && expected && !mends && !c->options.beyond_budget;
     world_at(c->world, world_now_ns(c->world), lost ? lose_now : crash_now, s);
-    if (removed || (st == ST_CORRUPT && c->options.beyond_budget && !s->fetch_catalog)) server_gone(s);
+    if (removed || (st == ST_CORRUPT && c->options.beyond_budget && !mends)) server_gone(s);
     server_restart_later(s, NS_PER_S + rng_below(world_rng(c->world), 2 * NS_PER_S));
 }
 
@@ -519,6 +520,9 @@ static bool partition_whole(struct sim_cluster *c, const struct catalog *catalog
             return missing(why, size, "partition %" PRIu64 ": copy %" PRIu64 " is not there", p->id,
                            p->replicas[i].replica_id);
         replica_info(r, &info);
+        if (caught_up && info.raft.config->count == 0)
+            return missing(why, size, "partition %" PRIu64 ": copy %" PRIu64 " knows no members", p->id,
+                           info.replica_id);
         if (info.raft.role == RAFT_LEADER && info.raft.term > led.raft.term) led = info, leader = r;
     }
     if (leader == NULL) return missing(why, size, "partition %" PRIu64 " has no leader", p->id);
@@ -666,6 +670,7 @@ bool cluster_sound(struct sim_cluster *c, const struct sim_server *but)
                 struct replica *r;
                 struct replica_info info;
                 if (s->node->shards[k].hosts[h] == NULL || host_failed(s->node->shards[k].hosts[h])) return false;
+                if (s->node->shards[k].hosts[h]->repair.aside) return false;
                 for (size_t at = 0; host_each_replica(s->node->shards[k].hosts[h], &at, &r);) {
                     replica_info(r, &info);
                     if (info.raft.suspect || info.raft.damaged) return false;
@@ -675,9 +680,20 @@ bool cluster_sound(struct sim_cluster *c, const struct sim_server *but)
     return true;
 }
 
+/* Has every store that set its engine aside got all its rows again? */
+static bool all_repaired(const struct sim_cluster *c, char *why, size_t why_size)
+{
+    for (const struct sim_server *s = c->servers; s < c->servers + c->count; s++)
+        for (uint16_t i = 0; !s->gone && s->node != NULL && i < s->node->shard_count; i++)
+            for (size_t k = 0; k < s->node->shards[i].host_count; k++)
+                if (s->node->shards[i].hosts[k]->repair.aside)
+                    return missing(why, why_size, "a store of %s has not all its rows again", s->host);
+    return true;
+}
+
 bool sim_cluster_whole(struct sim_cluster *c, char *why, size_t why_size)
 {
-    return cluster_whole(c, true, why, why_size) && all_called_up(c, why, why_size);
+    return cluster_whole(c, true, why, why_size) && all_called_up(c, why, why_size) && all_repaired(c, why, why_size);
 }
 
 void sim_cluster_count_beyond(struct sim_cluster *c, bool served)
@@ -768,6 +784,7 @@ static size_t read_copies(struct sim_server *s, struct copy *out, size_t max)
             for (size_t at = 0; n < max && host_each_replica(h, &at, &r);) {
                 struct error err = {0};
                 struct copy *c = &out[n];
+                if (rebuild_has_no_rows(r)) continue; /* it says so, and serves nothing */
                 if (host_checksum(r, &c->applied, &c->hash, &c->rows, &err) != ST_OK) continue;
                 c->partition_id = replica_partition(r);
                 c->host = s->host;

@@ -191,10 +191,33 @@ static bool rot(struct sim_server *s, const char *part)
     return true;
 }
 
+static unsigned staying(struct sim_cluster *c) { return cluster_members(c) - (cluster_drained(c) != NULL); }
+
+/* The engine's own compaction meets a bad block while the node runs. */
+static void fail_compaction(void *host)
+{
+    struct host *h = host;
+    if (h->closing) return;
+    engine_set_damaged(h->engine, "compaction: a bad block");
+    host_fail(h, ST_CORRUPT, engine_damage(h->engine));
+}
+
+static bool corrupt_block(struct sim_cluster *c)
+{
+    struct sim_server *s = &c->servers[c->corruptible];
+    if (s->gone || !s->ready || staying(c) < 3 || !cluster_whole(c, false, NULL, 0) || !cluster_sound(c, NULL))
+        return false;
+    uint16_t shard = (uint16_t)rng_below(rng_of(c), s->node->shard_count);
+    s->damaged = true;
+    world_call(world_loop(s->machine, shard), fail_compaction, s->node->shards[shard].hosts[0]);
+    cluster_mend(c);
+    return true;
+}
+
 static bool corrupt(struct sim_cluster *c, const char *part, bool read_at_start_only)
 {
     struct sim_server *s = &c->servers[c->corruptible];
-    if (s->gone) return false;
+    if (s->gone || (read_at_start_only && staying(c) < 3)) return false;
     /* It may cost the node: as for one that is lost, the others have to be sound until all is well again. */
     if (read_at_start_only && (c->mending || !cluster_whole(c, false, NULL, 0) || !cluster_sound(c, s))) return false;
     if (!rot(s, part)) return false;
@@ -238,8 +261,6 @@ static bool add_node(struct sim_cluster *c)
     cluster_add(c, NULL);
     return true;
 }
-
-static unsigned staying(struct sim_cluster *c) { return cluster_members(c) - (cluster_drained(c) != NULL); }
 
 /* Three stay, so that damage on one of them stays within the budget; where there is none, two or even one may stay, and the
  * cluster has to refuse what would lose the only copy. */
@@ -311,7 +332,7 @@ static bool act(struct sim_cluster *c, enum sim_fault f)
     if (f == FAULT_POWER_ALL) return power_all(c);
     if (f == FAULT_CORRUPTION) return corrupt(c, "/log/", false);
     if (f == FAULT_CORRUPT_FILE) return corrupt(c, rng_chance(rng, 2) ? "/identity" : "/catalog", true);
-    if (f == FAULT_CORRUPT_ENGINE) return corrupt(c, "/engine/", true);
+    if (f == FAULT_CORRUPT_ENGINE) return rng_chance(rng, 2) ? corrupt_block(c) : corrupt(c, "/engine/", true);
     if (f == FAULT_ADD_NODE) return add_node(c);
     if (s == NULL) return false;
     if (f == FAULT_REMOVE_NODE) return remove_node(c, s);

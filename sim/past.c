@@ -75,6 +75,8 @@ static void answered(struct replica_request *q, enum status st, bool maybe_execu
     (void)maybe_executed;
     struct fact *f = a->fact < FACTS_MAX ? &p->facts[a->fact] : NULL;
     if (result.n != 0 && result.p[0] == 'H') st = ST_MOVED; /* its keys are on their way to other partitions */
+    const struct replica *r = st == ST_CORRUPT ? replica_on(a->server, a->partition_id) : NULL;
+    if (r != NULL && engine_damage(r->host->engine) != NULL) st = ST_IO; /* the disk has lost it, and says so */
     bool same_fact = f != NULL && f->op.n != 0 && f->ts == q->read_ts && f->partition_id == a->partition_id;
     if (st == ST_OK && f == NULL) {
         c->counters.past_facts++;

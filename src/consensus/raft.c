@@ -493,6 +493,11 @@ void raft_restored(struct raft *r, uint64_t now_ns, uint64_t index, uint64_t ter
         /* While the driver installed it, the log came to have the snapshot's last entry: it goes on from there. */
         raft_commit_to(r, MAX(r->commit, index));
         r->applied = MAX(r->applied, index);
+        if (r->configs[0].config->count == 0) { /* it was lost with the rows, and no committed entry here has one */
+            mem_free(r->configs[0].config);
+            r->configs[0].config = raft_config_keep(config);
+            raft_peers_sync(r);
+        }
         raft_check(r);
         return;
     }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "replica/host.h"
 
 #define MAGIC  0x44495243u /* "CRID" */
 #define FORMAT 1
@@ -84,8 +85,10 @@ static void see_name(void *ctx, const char *name)
 static enum status check_store(struct env *env, const char *dir, uint16_t store, struct error *err)
 {
     static const char *const parts[] = {"", "/log", "/engine"};
-    for (size_t i = 0; i < ARRAY_COUNT(parts); i++) {
-        char path[700];
+    char path[700];
+    snprintf(path, sizeof path, "%s/store-%u", dir, store);
+    size_t needed = ARRAY_COUNT(parts) - host_engine_aside(env, path);
+    for (size_t i = 0; i < needed; i++) {
         bool any = false;
         snprintf(path, sizeof path, "%s/store-%u%s", dir, store, parts[i]);
         enum status st = ST_OK;

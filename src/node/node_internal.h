@@ -127,8 +127,9 @@ void node_fence(struct node *n,
 
 /* shard.c */
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err);
-void shard_open_doors(struct shard *s);                /* once the port is known */
-void shard_open_stores(struct shard *s, void *unused); /* once the node has its id */
+void shard_open_doors(struct shard *s);                                        /* once the port is known */
+enum status shard_replaceable(void *shard, uint16_t store, struct error *err); /* host_options.replaceable */
+void shard_open_stores(struct shard *s, void *unused);                         /* once the node has its id */
 void shard_go(struct shard *s,
               void *unused); /* once all stores are open, and the identity says so: opens the replicas */
 void shard_set_catalog(struct shard *s, void *arg);   /* takes the reference to a catalog over */

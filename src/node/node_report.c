@@ -74,6 +74,7 @@ static void add_replica(struct report_shard *out, struct replica *r, uint16_t st
                                  .last_term = info.last_term,
                                  .last_ms = hlc_ms(info.raft.last_ts),
                                  .fenced = info.fenced,
+                                 .no_rows = info.no_rows,
                                  .suspect = info.raft.suspect,
                                  .barred = info.raft.barred,
                                  .stopped = info.stopped};

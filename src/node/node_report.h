@@ -35,7 +35,7 @@ struct report_replica {
     struct op_counters counters;
     uint64_t lease_left_ns;
     uint64_t last_term, last_ms; /* of the last entry in the log */
-    bool suspect, barred, stopped, fenced;
+    bool suspect, barred, stopped, fenced, no_rows;
     char stopped_text[160];
     uint32_t rebuilds;
     bool lost;               /* damaged, and the only copy */

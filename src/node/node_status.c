@@ -337,6 +337,7 @@ static void put_replicas(struct json *j, struct shard *s, const struct node_repo
             if (p->barred) json_put_bool(j, "barred", true);
             json_put_text(j, "stopped", p->stopped ? p->stopped_text : NULL);
             json_put_bool(j, "fenced", p->fenced);
+            if (p->no_rows) json_put_bool(j, "no_rows", true);
             json_put_u64(j, "rebuilds", p->rebuilds);
             json_put_text(j, "damaged", p->lost_text[0] != 0 ? p->lost_text : NULL);
             json_put_bool(j, "only_copy_damaged", p->lost);

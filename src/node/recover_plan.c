@@ -73,9 +73,12 @@ static bool is_doubtful(const json_t *r)
            json_is_true(json_object_get(r, "fenced"));
 }
 
+static bool has_no_rows(const json_t *r) { return json_is_true(json_object_get(r, "no_rows")); }
+
 /* It applies nothing any more, for a reason that going on alone does not change. */
 static bool is_dead(const json_t *r)
 {
+    if (has_no_rows(r)) return true;
     return json_is_string(json_object_get(r, "stopped")) && !json_is_true(json_object_get(r, "fenced"));
 }
 
@@ -104,6 +107,14 @@ static bool better(const struct recover_copy *a, const struct recover_copy *b)
     return a->last_index > b->last_index;
 }
 
+/* It can't lead, and does not vote for the best copy, whose log is behind its own. */
+static bool blocks(const json_t *r, const struct recover_copy *best)
+{
+    uint64_t term = num(r, "last_term");
+    return has_no_rows(r) &&
+           (term > best->last_term || (term == best->last_term && num(r, "last_index") > best->last_index));
+}
+
 /* Can one set of voters elect a leader? A quorum of sound logs can, or all voters if fewer than a quorum of them are damaged. A copy
  * that a node does not tell of yet is being opened, and counts as sound. */
 static bool can_elect(const struct view *v, const json_t *nodes, struct recover_partition *out)
@@ -115,6 +126,7 @@ static bool can_elect(const struct view *v, const json_t *nodes, struct recover_
     {
         const json_t *status = status_of(v, (uint64_t)json_integer_value(id));
         const json_t *copy = copy_on(v, out->id, status);
+        if (blocks(copy, &out->copy)) continue;
         left += status != NULL;
         sound += status != NULL && !json_is_true(json_object_get(copy, "suspect"));
         damaged += json_is_string(json_object_get(copy, "damaged"));

@@ -34,6 +34,7 @@ static json_t *status(unsigned node, const char *partitions, const char *replica
 #define COPY(p, r, term, last, commit, more)                                                                         \
     "{'partition':" #p ",'replica':" #r ",'last_term':" #term ",'last_index':" #last ",'commit':" #commit ",'role':" \
     "'follower'," more "}"
+#define NO_ROWS      "'stopped':'x','fenced':true,'no_rows':true,"
 #define VOTERS(list) "'voters':[" list "],'voters_out':[]"
 
 static void plan(struct recover_plan *p, const char *first, const char *second, const char *peers)
@@ -64,6 +65,12 @@ static void test_choices(void **state)
         {COPY(2, 7, 9, 99, 99, "'stopped':'x','fenced':true," VOTERS("1,3,5")), "", RECOVER_ALONE, 7, 99, true},
         {COPY(2, 7, 9, 99, 99, "'stopped':'x','fenced':false," VOTERS("1,3,5")), "", RECOVER_EMPTY, 0, 0, false},
         {"", "", RECOVER_EMPTY, 0, 0, false},
+        /* a log without rows is no copy; its vote counts unless it is ahead of the best copy */
+        {COPY(2, 7, 9, 99, 99, NO_ROWS VOTERS("1,3,5")), "", RECOVER_EMPTY, 0, 0, false},
+        {COPY(2, 7, 4, 70, 60, NO_ROWS VOTERS("")), COPY(2, 8, 4, 70, 60, VOTERS("1,2,3")), RECOVER_WAITS, 8, 60,
+         false},
+        {COPY(2, 7, 4, 71, 60, NO_ROWS VOTERS("")), COPY(2, 8, 4, 70, 60, VOTERS("1,2,3")), RECOVER_ALONE, 8, 60,
+         false},
         /* a copy that was about to be made has nothing: others are better, and alone it is none */
         {COPY(2, 7, 0, 0, 0, VOTERS("")), "", RECOVER_EMPTY, 7, 0, false},
         {COPY(2, 7, 0, 0, 0, VOTERS("")), COPY(2, 8, 4, 70, 60, "'suspect':true," VOTERS("2,3,5")), RECOVER_ALONE, 8,

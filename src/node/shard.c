@@ -324,6 +324,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .doubted = on_doubted,
                                    .lost = on_lost,
                                    .wanted = on_wanted,
+                                   .replaceable = shard_replaceable,
                                    .catalog_row = store == 0 ? on_catalog_row : NULL, /* meta's replicas are there */
                                    .ctx = s,
                                    .raft_trace = n->options.raft_trace,

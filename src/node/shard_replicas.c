@@ -6,6 +6,7 @@
 #include "node/node_internal.h"
 #include "node/salvage.h"
 #include "replica/takeover.h"
+#include "table/replica_sets.h"
 
 static struct host *host_of(struct shard *s, store_addr_t store)
 {
@@ -160,12 +161,9 @@ static bool known_table(void *ctx, uint32_t table) { return catalog_table_of_row
 /* Before the first replica is opened. */
 static void drop_left_over(struct shard *s, struct catalog *c)
 {
-    struct error err = {0};
-    enum status st = ST_OK;
     s->swept = true;
     if (c->dropped_count == 0 || MUTATION("dropped_rows_stay")) return; /* no table ever was */
-    for (size_t k = 0; k < s->host_count && st == ST_OK; k++) st = host_drop_tables(s->hosts[k], known_table, c, &err);
-    if (st != ST_OK) node_fail(s->node, st, err.text);
+    for (size_t k = 0; k < s->host_count; k++) host_drop_tables(s->hosts[k], known_table, c);
 }
 
 /* A stranded replica is opened as the only member of the partition that it was. */
@@ -267,4 +265,55 @@ void shard_clean_stores(struct shard *s)
         if (host_opening(s->hosts[i]) != 0) return; /* first things first */
     for (size_t i = 0; i < s->host_count; i++) host_clean(s->hosts[i], spec_of, s);
     s->cleaned = true;
+}
+
+/* ---- a damaged engine ---- */
+
+/* ST_DENIED: the partition can't do without its replica on that store. ST_EXISTS: nor is there another. */
+static enum status check_partition(const struct catalog *c, const struct catalog_partition *p, store_addr_t store,
+                                   struct error *err)
+{
+    const struct catalog_table *t = catalog_table_of_rows(c, p->table);
+    unsigned voters = 0, others = 0;
+    bool votes = p->stranded.replica_id != 0 && p->stranded.store == store;
+    for (const struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++) {
+        if (m->store == store) {
+            votes = votes || (m->roles != RAFT_LEARNER && !m->left); /* one that leaves may still vote */
+        } else {
+            voters += m->roles == RAFT_VOTER;
+            others += m->roles != 0;
+        }
+    }
+    if (!votes) return ST_OK;
+    if (t != NULL && t->is.by.kind == EVERYWHERE && sets_replicas(t->is.by) > 1)
+        return error_set(err, ST_DENIED,
+                         "its replica of the multi table '%s' may have writes that no other has. To go on without "
+                         "them, give this node up with cairn recover on another node",
+                         t->is.name);
+    if (others == 0)
+        return error_set(
+            err, ST_EXISTS, "it has the only copy of partition %llu. Restore a checkpoint (cairn restore)%s",
+            (unsigned long long)p->id,
+            c->node_count > 1 ? ", or give up this node and that partition's keys with cairn recover" : "");
+    if (voters >= 2) return ST_OK; /* a majority of three or more */
+    return error_set(err, ST_DENIED,
+                     "partition %llu has no majority without its replica here. Give this node up with cairn recover on "
+                     "another node",
+                     (unsigned long long)p->id);
+}
+
+enum status shard_replaceable(void *shard, uint16_t store, struct error *err)
+{
+    struct shard *s = shard;
+    struct catalog *c = s->saved != NULL ? catalog_ref(s->saved) : NULL; /* stores are opened before it is published */
+    struct catalog_partition p;
+    enum status st = c != NULL ? ST_OK : control_load(s->node->env, s->node->dir, &c, err);
+    if (st == ST_NOT_FOUND) return error_set(err, st, "the node has no catalog yet: start it with an empty directory");
+    if (st != ST_OK) return st;
+    for (struct catalog_at at = {0}; st != ST_EXISTS && catalog_each(c, &at, &p);) { /* the gravest reason is told */
+        enum status one = check_partition(c, &p, store_addr(s->node_id, store), err);
+        if (one != ST_OK) st = one;
+    }
+    catalog_unref(c);
+    return st;
 }

@@ -203,13 +203,16 @@ void host_warm(struct replica *r)
 void host_fail(struct host *h, enum status st, const char *text)
 {
     if (h->failed) return;
+    struct error failure = {0};
+    error_set(&failure, st, "%s", text);
     h->failed = true;
     snprintf(h->failed_text, sizeof h->failed_text, "%s: %s", status_name(st), text);
     diag(DIAG_ERROR, "store.failed node=%llu store=%u why=\"%s\"", (unsigned long long)h->options.node_id,
          h->options.store, h->failed_text);
     liveness_disk_stalled(&h->liveness, true);
     host_step_down_all(h, "the store failed");
-    h->options.failed(h->options.ctx, st, text);
+    repair_explain(h, &failure);
+    h->options.failed(h->options.ctx, st, failure.text);
 }
 
 /* ---- what waits for the log ---- */
@@ -511,6 +514,7 @@ static void tick(struct host *h)
     near_tick(h, now);
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
+    repair_tick(h, now);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
     h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) &&
                h->stats.admission_waiting == 0 && h->parked_count == 0 && list_empty(&h->nears) &&
@@ -549,13 +553,12 @@ static enum status open_parts(struct host *h, struct error *err)
     snprintf(log_dir, sizeof log_dir, "%s/log", h->options.dir);
     snprintf(engine_dir, sizeof engine_dir, "%s/engine", h->options.dir);
     enum status st = env_dir_create(h->env, log_dir, err);
-    if (st == ST_OK) st = env_dir_create(h->env, engine_dir, err);
     if (st == ST_OK) st = env_dir_sync(h->env, h->options.dir, err);
     if (st == ST_OK) st = log_open(h->loop, log_dir, h->options.store_id, &h->limits.log, &events, h, &h->log, err);
     struct engine_options options = {.cache_bytes = h->limits.engine_cache_bytes,
                                      .write_buffer_bytes = h->limits.engine_write_buffer_bytes,
                                      .seed = env_random_u64(h->env)};
-    if (st == ST_OK) st = engine_open(h->env, engine_dir, &options, &h->engine, err);
+    if (st == ST_OK) st = repair_open_engine(h, engine_dir, &options, err);
     return st;
 }
 

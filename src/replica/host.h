@@ -9,7 +9,8 @@
  *             be durable first (votes, acknowledgements) leaves when the log says so.
  * Threading:  the store's shard; blocking work runs on the host's workers.
  * Errors:     a failed log, or an engine that can't write or read, stops the host (host_failed): its leaders step down,
- *             requests are refused, the text says why. It does not come back without a restart. */
+ *             requests are refused, the text says why. It does not come back without a restart. A damaged engine
+ *             is replaced at that restart, if other replicas have all its rows (host_repair.c). */
 #ifndef CAIRN_REPLICA_HOST_H
 #define CAIRN_REPLICA_HOST_H
 
@@ -87,6 +88,8 @@ struct host_options {
     void (*lost)(void *ctx, const struct catalog_loss *l);
     /* A split is applied: may this replica be here, as far as is known? NULL: always. */
     bool (*wanted)(void *ctx, uint64_t partition_id, uint64_t replica_id);
+    /* By the catalog, can other replicas give this store all its rows anew? If not, the text says what to do. */
+    enum status (*replaceable)(void *ctx, uint16_t store, struct error *err);
     /* A row of the catalog was written here, or (value.p NULL) removed; row.n 0: any may have been. NULL: nobody asks. */
     void (*catalog_row)(void *ctx, struct bytes row, struct bytes value);
     void *ctx;
@@ -149,8 +152,13 @@ size_t host_log_replicas(const struct host *h, uint64_t replica_id, bool *out_kn
 bool host_drop_strangers(struct host *h, bool (*known)(void *ctx, uint64_t replica_id), void *ctx);
 
 /* Rows that a crash left of tables that were dropped meanwhile. Before any replica is opened; reads one row of each table, and
- * blocks while it drops. */
-enum status host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx, struct error *err);
+ * blocks while it drops. An error fails the store. */
+void host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx);
+
+/* In the text of a failure that the next start repairs. */
+#define HOST_REPAIRED_AT_START "Start the node again"
+/* Has the store in `dir` set a damaged engine aside? Then a crash may have left it without another. */
+bool host_engine_aside(struct env *env, const char *dir);
 
 /* MESH_BEAT, MESH_RAFT, MESH_SNAPSHOT_*, MESH_SCRUB, MESH_REQUEST, MESH_HOW_FAR, MESH_SO_FAR with this store as endpoint. */
 void host_deliver(struct host *h, const struct mesh_frame *f);

@@ -311,6 +311,16 @@ struct next_part {
     uint64_t since_ns;
 };
 
+/* host_repair.c */
+struct repair {
+    char dir[512];    /* the store's */
+    bool aside;       /* a damaged engine was set aside, and is still there … */
+    uint64_t through; /* … with the rows of replicas up to this id */
+    bool told;        /* the engine is damaged and can't be replaced: it was said */
+    uint64_t look_ns; /* of the next repair_tick that does something */
+    size_t at;        /* among the replicas: who asks for rows next */
+};
+
 struct host {
     struct host_options options;
     struct host_limits limits;
@@ -364,6 +374,7 @@ struct host {
     struct list parked; /* requests for slots of which it will be known in a moment who serves them (split.c) */
     size_t parked_count;
     bool strange_beats; /* some could not be read: it was said */
+    struct repair repair;
     bool failed;
     char failed_text[300];
     bool closing;
@@ -564,7 +575,17 @@ void hold_watch(struct replica *r,
 void hold_look(struct replica *r);                      /* for some more of those not heard of */
 bool hold_looks(const struct replica *r);               /* … soon, for they were not all looked for in this term */
 void hold_forget_all(struct replica *r, bool leads_on); /* but for those that are being ended, if it does */
+/* host_repair.c */
+enum status repair_open_engine(struct host *h, const char *dir, const struct engine_options *options,
+                               struct error *err);
+bool repair_took_rows(const struct host *h, uint64_t replica_id); /* if it had any, they were set aside */
+void repair_tick(struct host *h, uint64_t now);
+void repair_next(struct host *h); /* a replica has got its rows */
+/* The store fails. If that is for damage of the engine: marks it for the next start if it can be replaced, and says what to do. */
+void repair_explain(struct host *h, struct error *failure);
 /* rebuild.c */
+bool rebuild_ask_now(struct replica *r); /* false: it does not wait for rows, or knows nobody to ask */
+bool rebuild_has_no_rows(const struct replica *r);
 void replica_fence(struct replica *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void rebuild_load(struct replica *r, struct bytes text); /* at opening: it was fenced */
 void rebuild_begin(struct replica *r, const char *why);  /* while opening it: it has none */
@@ -572,8 +593,9 @@ void rebuild_tick(struct replica *r, uint64_t now);
 uint64_t rebuild_due(const struct replica *r); /* when rebuild_tick has something to do */
 void rebuild_asked(struct replica *r, uint64_t by, uint64_t applied, bool wants); /* leader */
 bool rebuild_unfit(const struct replica *r, uint64_t replica_id, uint64_t now);   /* leader */
-void rebuild_give_up(struct replica *r);                                          /* its rows count as they are */
-void rebuild_done(struct replica *r);                                             /* a snapshot has replaced the rows */
+void rebuild_sent(struct replica *r, uint64_t to); /* leader: it has installed a snapshot, and may lead again */
+void rebuild_give_up(struct replica *r);           /* its rows count as they are */
+void rebuild_done(struct replica *r);              /* a snapshot has replaced the rows */
 /* split.c */
 bool split_apply_mark(struct replica *r, const struct entry *e,
                       enum status *out_st); /* false: not now, as scrub_apply */

@@ -249,14 +249,12 @@ struct replica *host_in_the_way(const struct replica *r, const struct point *lo,
     return NULL;
 }
 
-/* A split made it, and a crash came before that was durable; then the replica that was split went, or got a snapshot from behind
- * the split. Its log is whole, with all its votes and entries but the first, which stands for the rows: they have to come from
- * its leader. */
-static void begin_without_rows(struct replica *r, const struct log_replica *on_disk)
+/* Its log is whole, with all its votes, but the rows that it goes on from have to come from its leader. */
+static void begin_without_rows(struct replica *r, const struct log_replica *on_disk, const char *why)
 {
     r->applied = on_disk->base_index;
     r->applied_term = on_disk->base_term;
-    rebuild_begin(r, "its rows were lost in a crash right after a split had made it");
+    rebuild_begin(r, why);
 }
 
 /* The raft of a replica, for entries *next to *out_last of the log to be loaded. */
@@ -327,13 +325,21 @@ static enum status begin_anew(struct host *h, struct replica *r, const struct re
     bool from_the_first = spec->first_config != NULL ||
                           (on_disk != NULL && on_disk->base_index == 0 && on_disk->last_index > 0);
     struct point first_hi = kept_point(&r->first_hi);
-    if (from_the_first) r->hi = first_hi;
-    else r->by_snapshot = spec->reshaped || !point_equal(&r->hi, &first_hi);
-    const struct replica *other = spec->from_split ? host_in_the_way(r, &r->lo, &r->hi) : NULL;
+    bool set_aside = on_disk != NULL && on_disk->last_index > 0 && repair_took_rows(h, r->replica_id);
+    if (from_the_first && !set_aside) r->hi = first_hi;
+    else if (!set_aside) r->by_snapshot = spec->reshaped || !point_equal(&r->hi, &first_hi);
+    const struct replica *other = spec->from_split || set_aside ? host_in_the_way(r, &r->lo, &r->hi) : NULL;
     if (other != NULL && !MUTATION("split_child_opened_empty"))
         return error_set(err, ST_BUSY, "partition %llu still has slots of partition %llu here",
                          (unsigned long long)other->partition_id, (unsigned long long)r->partition_id);
-    if (on_disk != NULL && on_disk->base_index == 1 && on_disk->base_term == 1) begin_without_rows(r, on_disk);
+    if (set_aside) {
+        begin_without_rows(r, on_disk, "its rows were in a damaged engine, which was set aside");
+        if (MUTATION("empty_engine_serves")) r->stopped = r->fenced = false;
+    } else if (on_disk != NULL && on_disk->base_index == 1 && on_disk->base_term == 1) {
+        /* A split made it, and a crash came before that was durable; then the replica that was split went, or got a snapshot from
+         * behind the split. The first entry stands for the rows. */
+        begin_without_rows(r, on_disk, "its rows were lost in a crash right after a split had made it");
+    }
     return ST_OK;
 }
 
@@ -373,7 +379,7 @@ static void open_failed(struct opening *o)
     opening_end(o);
     if (h->closing || st == ST_STOPPED) return;
     if (st == ST_BUSY) h->options.refused(h->options.ctx); /* its slots are not free yet: it is asked for again */
-    else h->options.failed(h->options.ctx, st, err.text);
+    else host_fail(h, st, err.text);
 }
 
 /* Gives the raft what was read of its log. */
@@ -462,6 +468,7 @@ static void rows_read(struct env_job *job)
     o->status = load_state(o);
     if (o->status == ST_OK && o->replica->applied == 0) o->status = begin_anew(h, o->replica, &o->spec, &o->err);
     if (o->status == ST_OK) o->status = open_raft(h, o->replica, &o->spec, &o->next, &o->last, &o->err);
+    if (o->status == ST_CORRUPT) engine_set_damaged(h->engine, o->err.text); /* or it has lost what it had flushed */
     o->loaded = true;
     host_takes_slots(o->replica);
     if (o->status != ST_OK) open_failed(o);

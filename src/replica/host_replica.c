@@ -316,8 +316,9 @@ bool host_drop_strangers(struct host *h, bool (*known)(void *ctx, uint64_t repli
     return all_open && n < ARRAY_COUNT(strangers);
 }
 
-enum status host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx, struct error *err)
+void host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx)
 {
+    struct error err = {0};
     struct buf lo = {0}, hi = {0};
     enum status st = ST_OK;
     for (uint64_t table = TABLE_DEFAULT; table < TABLE_SYSTEM && st == ST_OK; table++) {
@@ -329,7 +330,7 @@ enum status host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t t
         engine_iter_first(it);
         bool found = engine_iter_valid(it);
         if (found) table = get_be32(engine_iter_key(it).p);
-        else st = engine_iter_status(it, err);
+        else st = engine_iter_status(it, &err);
         engine_iter_free(it);
         if (!found) break;
         if (known(ctx, (uint32_t)table)) continue;
@@ -337,12 +338,12 @@ enum status host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t t
         buf_clear(&hi);
         buf_put_be32(&lo, (uint32_t)table);
         buf_put_be32(&hi, (uint32_t)table + 1);
-        st = engine_drop_range(h->engine, buf_view(&lo), buf_view(&hi), err);
+        st = engine_drop_range(h->engine, buf_view(&lo), buf_view(&hi), &err);
         diag(DIAG_INFO, "store.table_dropped table=%u", (unsigned)table);
     }
     buf_deinit(&lo);
     buf_deinit(&hi);
-    return st;
+    if (st != ST_OK) host_fail(h, st, err.text);
 }
 
 enum status host_checksum(struct replica *r, uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows,

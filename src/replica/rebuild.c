@@ -1,7 +1,8 @@
 /* rebuild.c - a replica whose rows are wrong gets others from its leader.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Found by a scrub, or by a row that can't be read. The replica is fenced: it serves and applies nothing, can't lead, and has
+ * Found by a scrub, or by a row that can't be read; or they went with a damaged engine (host_repair.c).
+ * The replica is fenced: it serves and applies nothing, can't lead, and has
  * a row that says so (SYSTEM_FENCE), so that a restart forgets nothing. Its log and its votes are whole, so it goes on
  * voting and acknowledging. It asks the leader for a snapshot at or above what it had applied; that one replaces all rows at
  * once, and it goes on applying its own log from there. The row goes after the rows were replaced: a crash in between
@@ -83,6 +84,20 @@ static bool rebuild_waits(const struct replica *r)
     return view.leader != 0 && view.leader != r->replica_id;
 }
 
+bool rebuild_ask_now(struct replica *r)
+{
+    if (!rebuild_waits(r)) return false;
+    r->stop->rebuild_at_ns = r->stop->rebuild_ask_ns = 0;
+    host_wake(r);
+    return true;
+}
+
+/* The windows' generation is the index of the last snapshot: it tells of rows that came just before a crash left the fence standing. */
+bool rebuild_has_no_rows(const struct replica *r)
+{
+    return r->fenced && repair_took_rows(r->host, r->replica_id) && r->windows.generation == 0;
+}
+
 uint64_t rebuild_due(const struct replica *r)
 {
     return rebuild_waits(r) ? MIN(r->stop->rebuild_at_ns, r->stop->pass_at_ns) : UINT64_MAX;
@@ -106,7 +121,7 @@ static bool pass_over(struct replica *r, uint64_t now)
     r->applied = view.commit;
     r->applied_term = term;
     r->applied_ts = r->last_ts = MAX(r->applied_ts, raft_hlc_floor(r->raft));
-    replica_set_applied_config(r, view.config);
+    if (view.config->count != 0) replica_set_applied_config(r, view.config); /* it may have gone with the rows */
     r->applied_dirty = true;
     host_applied(r);
     prefetch_applied(r);
@@ -153,6 +168,12 @@ void rebuild_asked(struct replica *r, uint64_t by, uint64_t applied, bool wants)
     if (wants && r->applied >= applied && r->applied_term != 0) snapshot_start(r, by, true);
 }
 
+void rebuild_sent(struct replica *r, uint64_t to)
+{
+    for (size_t i = 0; r->unfit != NULL && i < RAFT_VOTERS_MAX; i++)
+        if (r->unfit[i].replica_id == to) r->unfit[i].until_ns = 0;
+}
+
 bool rebuild_unfit(const struct replica *r, uint64_t replica_id, uint64_t now)
 {
     for (size_t i = 0; r->unfit != NULL && i < RAFT_VOTERS_MAX; i++)
@@ -176,6 +197,7 @@ void rebuild_done(struct replica *r)
     if (!r->fenced) return;
     rebuild_give_up(r);
     r->host->stats.rebuilt++;
+    repair_next(r->host);
     diag(DIAG_INFO, "replica.rebuilt partition=%llu replica=%llu index=%llu attempts=%u",
          (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)r->applied,
          r->rebuilds);

@@ -491,6 +491,7 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .stopped = r->stopped,
                                  .stopped_text = r->stop != NULL ? r->stop->text : NULL,
                                  .fenced = r->fenced,
+                                 .no_rows = rebuild_has_no_rows(r),
                                  .copies = snapshot_sends(r),
                                  .rebuilds = r->rebuilds};
     raft_view(r->raft, &out->raft);
@@ -527,7 +528,7 @@ enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, u
                             struct error *err)
 {
     struct buf ops = {0};
-    if (r->stopped && !r->fenced) return error_set(err, ST_DENIED, "%s", r->stop->text);
+    if ((r->stopped && !r->fenced) || rebuild_has_no_rows(r)) return error_set(err, ST_DENIED, "%s", r->stop->text);
     if (r->installing || r->receive != NULL) return error_set(err, ST_BUSY, "its rows are being replaced");
     if (op.n != 0) {
         buf_put_varint(&ops, 1);

@@ -160,6 +160,7 @@ struct replica_info {
     bool stopped; /* does not apply any more: the text says why */
     const char *stopped_text;
     bool fenced;       /* … because its rows are wrong: it asks for others */
+    bool no_rows;      /* … or were set aside: it has only its log */
     bool copies;       /* it sends rows to a member */
     uint32_t rebuilds; /* how often it has asked for other rows since it was fenced */
     bool lost;   /* its log is damaged, nobody leads, and by its configuration there is no other copy to repair it */

@@ -134,6 +134,7 @@ static void send_end(struct snapshot_send *s, bool installed)
          (unsigned long long)r->partition_id, (unsigned long long)s->to, (unsigned long long)s->index, s->sequence,
          installed);
     if (installed) r->host->stats.snapshots_sent++;
+    if (installed) rebuild_sent(r, s->to);
     send_free(s);
 }
 

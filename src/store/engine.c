@@ -25,18 +25,36 @@ enum status engine_open(struct env *env, const char *dir, const struct engine_op
 
 void engine_close(struct engine *e)
 {
-    if (e != NULL) e->ops->close(e);
+    if (e == NULL) return;
+    mem_free(e->damage);
+    e->ops->close(e);
+}
+
+void engine_set_damaged(struct engine *e, const char *text)
+{
+    char *none = NULL, *copy = mem_strdup(text);
+    if (!atomic_compare_exchange_strong(&e->damage, &none, copy)) mem_free(copy);
+}
+
+const char *engine_damage(const struct engine *e) { return e->damage; }
+
+static enum status noted(struct engine *e, enum status st, const struct error *err)
+{
+    if (st == ST_CORRUPT) engine_set_damaged(e, err != NULL ? err->text : "a checksum does not match");
+    return st;
 }
 
 enum status engine_get(struct engine *e, struct bytes key, enum engine_read mode, struct engine_value *out,
                        struct error *err)
 {
-    return e->ops->get(e, key, mode, out, err);
+    struct error own; /* damage is described also if the caller does not ask */
+    if (err == NULL) err = &own;
+    return noted(e, e->ops->get(e, key, mode, out, err), err);
 }
 
 enum status engine_get_durable(struct engine *e, struct bytes key, struct engine_value *out, struct error *err)
 {
-    return e->ops->get_durable(e, key, out, err);
+    return noted(e, e->ops->get_durable(e, key, out, err), err);
 }
 
 void engine_value_release(struct engine_value *v)
@@ -48,7 +66,9 @@ void engine_value_release(struct engine_value *v)
 struct engine_iter *engine_iter_new(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,
                                     enum engine_read mode)
 {
-    return e->ops->iter_new(e, s, lo, hi, mode);
+    struct engine_iter *it = e->ops->iter_new(e, s, lo, hi, mode);
+    it->owner = e;
+    return it;
 }
 
 void engine_iter_first(struct engine_iter *it) { it->ops->iter_first(it); }
@@ -71,7 +91,9 @@ void engine_iter_prev(struct engine_iter *it)
 
 enum status engine_iter_status(const struct engine_iter *it, struct error *err)
 {
-    return it->ops->iter_status(it, err);
+    struct error own;
+    if (err == NULL) err = &own;
+    return noted(it->owner, it->ops->iter_status(it, err), err);
 }
 
 struct bytes engine_iter_key(const struct engine_iter *it) { return it->ops->iter_key(it); }
@@ -154,19 +176,19 @@ size_t engine_batch_count(const struct engine_batch *b) { return b->count; }
 
 enum status engine_write(struct engine *e, struct engine_batch *b, struct error *err)
 {
-    return e->ops->write(e, b, err);
+    return noted(e, e->ops->write(e, b, err), err);
 }
 
 uint64_t engine_unflushed_bytes(const struct engine *e) { return e->ops->unflushed_bytes(e); }
 
 /* ---- whole-range work ---- */
 
-enum status engine_flush(struct engine *e, struct error *err) { return e->ops->flush(e, err); }
+enum status engine_flush(struct engine *e, struct error *err) { return noted(e, e->ops->flush(e, err), err); }
 
 enum status engine_drop_ranges(struct engine *e, const struct engine_range *ranges, size_t count, struct error *err)
 {
     for (size_t i = 0; i < count; i++) ASSERT(bytes_compare(ranges[i].lo, ranges[i].hi) < 0);
-    return e->ops->drop_ranges(e, ranges, count, err);
+    return noted(e, e->ops->drop_ranges(e, ranges, count, err), err);
 }
 
 enum status engine_drop_range(struct engine *e, struct bytes lo, struct bytes hi, struct error *err)
@@ -178,7 +200,7 @@ enum status engine_drop_range(struct engine *e, struct bytes lo, struct bytes hi
 enum status engine_checkpoint(struct engine *e, const char *dir, struct error *err)
 {
     if (env_exists(e->env, dir)) return error_set(err, ST_EXISTS, "checkpoint directory '%s' exists", dir);
-    return e->ops->checkpoint(e, dir, err);
+    return noted(e, e->ops->checkpoint(e, dir, err), err);
 }
 
 enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,
@@ -205,7 +227,9 @@ enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, s
 
 enum status engine_ingest_new(struct engine *e, struct engine_ingest **out, struct error *err)
 {
-    return e->ops->ingest_new(e, out, err);
+    enum status st = e->ops->ingest_new(e, out, err);
+    if (st == ST_OK) (*out)->owner = e;
+    return st;
 }
 
 enum status engine_ingest_add(struct engine_ingest *g, struct bytes key, struct bytes value, struct error *err)
@@ -219,7 +243,11 @@ enum status engine_ingest_clear(struct engine_ingest *g, struct bytes lo, struct
     return bytes_compare(lo, hi) < 0 ? g->ops->ingest_clear(g, lo, hi, err) : ST_OK;
 }
 
-enum status engine_ingest_finish(struct engine_ingest *g, struct error *err) { return g->ops->ingest_finish(g, err); }
+enum status engine_ingest_finish(struct engine_ingest *g, struct error *err)
+{
+    struct engine *e = g->owner; /* g is freed */
+    return noted(e, g->ops->ingest_finish(g, err), err);
+}
 
 void engine_ingest_abort(struct engine_ingest *g)
 {

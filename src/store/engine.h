@@ -34,6 +34,13 @@ enum status engine_open(struct env *env, const char *dir, const struct engine_op
                         struct error *err);
 void engine_close(struct engine *e); /* does not flush on purpose; NULL is fine */
 
+/* The text of the first ST_CORRUPT that any call has returned since the engine was opened; NULL: there was none. */
+const char *engine_damage(const struct engine *e);
+void engine_set_damaged(struct engine *e, const char *text); /* the caller has found its rows to be impossible */
+/* The twin only: a block goes bad on its disk, and stays so over restarts. Reads of some keys fail, and so does the compaction that
+ * meets it sooner or later: from then on no write is taken. */
+enum status engine_twin_rot(struct engine *e, struct error *err);
+
 enum engine_read {
     ENGINE_MEMORY,
     ENGINE_DISK,

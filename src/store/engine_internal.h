@@ -3,6 +3,8 @@
 #ifndef CAIRN_STORE_ENGINE_INTERNAL_H
 #define CAIRN_STORE_ENGINE_INTERNAL_H
 
+#include <stdatomic.h>
+
 #include "store/engine.h"
 
 struct engine_ops {
@@ -43,12 +45,15 @@ struct engine_ops {
 struct engine {
     const struct engine_ops *ops;
     struct env *env;
+    _Atomic(char *) damage; /* engine_damage; engine.c writes it, as it does the owners below */
 };
 struct engine_iter {
     const struct engine_ops *ops;
+    struct engine *owner;
 };
 struct engine_ingest {
     const struct engine_ops *ops;
+    struct engine *owner;
 };
 
 /* A batch is its operations in order:

@@ -10,6 +10,8 @@
  * There is one thread, but a simulated worker gives way to others within each file operation. So whoever uses the file
  * holds `file_used`, and whatever is done with the rows is done between two file operations. Calls from the loop write
  * no file: a flush that is to begin there freezes what there is to flush, and the next call from a worker writes it. */
+#include <stdio.h>
+
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -27,6 +29,8 @@ enum {
     FREEZE_ONE_IN = 100,  /* writes */
     THAW_ONE_IN = 3,      /* calls of workers that find something frozen */
     REWRITE_ONE_IN = 40,  /* flushes, of a small file */
+    ROTTEN_ONE_IN = 16,   /* keys that are in the bad block, if there is one … */
+    COMPACT_ONE_IN = 200, /* … and writes at which a compaction has met it */
     BUFFERS_MAX = 3,
     TAKE_TRIES_MAX = 1000,
     REWRITE_BYTES = 64 << 10,
@@ -67,6 +71,7 @@ struct twin {
     uint64_t write_buffer_bytes, flushes;
     struct error broken; /* the disk failed: no write any more */
     bool troubled;
+    bool rotten; /* engine_twin_rot */
     struct rng rng;
     uint64_t seed;
     unsigned busy_left;
@@ -220,8 +225,29 @@ static bool apply(struct twin *t, struct bytes ops)
 
 /* ---- troubles ---- */
 
+static void rot_path(const struct twin *t, char *out, size_t size) { snprintf(out, size, "%s/bad-block", t->dir); }
+
+enum status engine_twin_rot(struct engine *e, struct error *err)
+{
+    ASSERT(e->env->simulated);
+    struct twin *t = (struct twin *)e;
+    struct env_file *f = NULL;
+    char path[600];
+    rot_path(t, path, sizeof path);
+    enum status st = env_file_open(e->env, path, ENV_CREATE, &f, err);
+    env_file_close(f);
+    t->rotten = t->rotten || st == ST_OK;
+    return st == ST_OK ? env_dir_sync(e->env, t->dir, err) : st;
+}
+
+static bool in_bad_block(const struct twin *t, struct bytes key)
+{
+    return t->rotten && hash64(key, 0) % ROTTEN_ONE_IN == 0;
+}
+
 static bool cold(const struct twin *t, struct bytes key)
 {
+    if (in_bad_block(t, key)) return true;
     if (!t->troubled) return false;
     uint64_t slot = hash64(key, t->seed) % COLD_SLOTS;
     return t->warm[slot] != t->epoch && hash_u64(t->seed ^ (slot << 32 | t->epoch)) % COLD_ONE_IN == 0;
@@ -415,6 +441,7 @@ static struct bytes delta_add(struct twin *t, struct bytes ops)
 static enum status twin_write(struct engine *base, struct engine_batch *b, struct error *err)
 {
     struct twin *t = (struct twin *)base;
+    if (t->rotten && rng_chance(&t->rng, COMPACT_ONE_IN)) error_set(&t->broken, ST_CORRUPT, "compaction: a bad block");
     enum status st = check_broken(t, err);
     if (st != ST_OK) return st;
     bool full = t->frozen_bytes + t->delta_bytes > BUFFERS_MAX * t->write_buffer_bytes;
@@ -459,6 +486,7 @@ static enum status twin_get(struct engine *base, struct bytes key, enum engine_r
     struct twin *t = (struct twin *)base;
     if (mode == ENGINE_MEMORY)
         return cold(t, key) ? error_set(err, ST_NOT_READY, "engine read") : get(t, key, UINT64_MAX, out);
+    if (in_bad_block(t, key)) return error_set(err, ST_CORRUPT, "engine read: a bad block");
     enum status st = get(t, key, UINT64_MAX, out); /* before time passes: what it returns may be old by then */
     on_worker(t);
     warm_up(t, key);
@@ -493,6 +521,10 @@ static bool take(struct twin_iter *it, const struct ordered_row *row)
     if (v == NULL) return false;
     struct bytes key = ordered_key(row);
     it->changes = it->t->rows.changes;
+    if (it->mode != ENGINE_MEMORY && in_bad_block(it->t, key)) {
+        it->status = ST_CORRUPT;
+        return true;
+    }
     if (it->mode != ENGINE_MEMORY) {
         warm_up(it->t, key);
     } else if (cold(it->t, key)) {
@@ -862,6 +894,9 @@ enum status twin_open(struct env *env, const char *dir, const struct engine_opti
     t->epoch = 1;
     t->dir = mem_strdup(dir);
     t->frozen_seq = t->flushing_seq = UINT64_MAX;
+    char path[600];
+    rot_path(t, path, sizeof path);
+    t->rotten = env_exists(env, path);
     enum status st = twin_file_open(env, dir, load, t, &t->file, err);
     if (st == ST_OK && t->file.bytes > t->file.image_bytes) {
         /* What was read may be in the page cache only (a failed sync leaves clean pages): it is not built upon. */
