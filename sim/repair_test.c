@@ -90,7 +90,22 @@ static void test_repaired(void **state)
         if (!is_repaired(seed)) fail_msg("seed %llu", (unsigned long long)seed);
 }
 
-/* No snapshot comes for a long while: the old files stay, the log is bounded, and nobody can have the empty replica go on alone. */
+/* Its leader is told that only this replica is wanted. */
+static bool is_left_alone(struct rig *g, const struct replica *r)
+{
+    struct replica *leader = replica_on(&g->c->servers[leader_of(g, r->partition_id)], r->partition_id);
+    struct raft_view view;
+    raft_view(leader->raft, &view);
+    struct raft_config alone = {
+        .epoch = view.config->epoch, .count = 1, .members = {{r->replica_id, r->host->self, RAFT_VOTER}}};
+    replica_reconcile(leader, &alone, 0);
+    raft_view(leader->raft, &view);
+    return raft_config_joint(view.config);
+}
+
+static void checkpointed(void *status, enum status st, const struct error *err) { *(enum status *)status = st; }
+
+/* No snapshot comes for a long while: the old files stay, the log is bounded, and nothing takes the empty replica for a copy. */
 static bool keeps_files_until_repaired(uint64_t seed)
 {
     struct rig g;
@@ -110,6 +125,10 @@ static bool keeps_files_until_repaired(uint64_t seed)
     world_run(g.w, NS_PER_S);
     struct replica *r = replica_on(&g.c->servers[2], PARTITION_META + 1);
     good = good && r != NULL && replica_recover(r, 1, UINT32_MAX, 0, (struct bytes){0}, &err) == ST_DENIED;
+    good = good && !is_left_alone(&g, r);
+    enum status checkpoint = ST_OK;
+    host_checkpoint(host_of(&g, 2), "/checkpoint", checkpointed, &checkpoint);
+    good = good && checkpoint == ST_BUSY;
     host_of(&g, 0)->limits.snapshots_max = host_of(&g, 1)->limits.snapshots_max = allowed;
     good = good && ends_well(&g);
     rig_deinit(&g);

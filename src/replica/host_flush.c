@@ -253,6 +253,8 @@ void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, en
     if (st == ST_OK) st = h->long_runs != 0 ? ST_BUSY : rows_flush(h->rows, &err);
     if (st == ST_BUSY)
         error_set(&err, ST_BUSY, "the engine of store %u is too busy just now: try again", h->options.store);
+    if (st == ST_OK && h->repair.aside)
+        st = error_set(&err, ST_BUSY, "store %u is being repaired, and lacks rows: ask another node", h->options.store);
     if (st != ST_OK) {
         done(ctx, st, &err);
         return;

@@ -634,6 +634,18 @@ static bool as_wanted(const struct raft_config *now, const struct raft_config *w
     return now->count == members;
 }
 
+/* Would a majority of its voters need a fenced replica? Then those that leave may have the only rows. */
+static bool needs_unfit(const struct replica *r, const struct raft_config *c, uint64_t now)
+{
+    unsigned voters = 0, fit = 0;
+    for (const struct raft_member *m = c->members; m < c->members + c->count; m++) {
+        if (!(m->roles & RAFT_VOTER)) continue;
+        voters++;
+        fit += !rebuild_unfit(r, m->replica_id, now);
+    }
+    return fit <= voters / 2;
+}
+
 static void change_config(struct replica *r, const struct raft_view *view, const struct raft_config *next, uint64_t now)
 {
     struct error err = {0};
@@ -680,6 +692,7 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
     if (r->applied_term != view.term) return RECONCILED_NOT_YET;
     struct raft_config next;
     if (now >= r->change_retry_ns && next_config(r, &view, wanted, &next)) {
+        if (needs_unfit(r, &next, now)) return RECONCILED_NOT_YET;
         spare_replay(r);
         change_config(r, &view, &next, now);
         return RECONCILED_NOT_YET;
