@@ -404,7 +404,10 @@ static void send_second(struct client *c)
 static void exec_done(struct client *c, const struct reply *exec)
 {
     if (exec->type == '-') {
-        end_op(c, outcome_of_error(c, exec->text), c->op.a, 0);
+        const struct reply *cause = exec; /* of an EXECABORT: the command that was not queued */
+        for (const struct reply *r = c->replies; r < exec && strncmp(exec->text, "EXECABORT", 9) == 0; r++)
+            if (r->type == '-' && strncmp(r->text, "SESSION_LOST", 12) == 0) cause = r;
+        end_op(c, outcome_of_error(c, cause->text), c->op.a, 0);
     } else if (exec->type == '_') {
         c->all->counters.aborted++;
         end_op(c, SIM_FAILED, 0, 0);

@@ -377,10 +377,15 @@ uint64_t sim_cluster_lost(const struct sim_cluster *c) { return raft_watch_lost(
 bool sim_cluster_lost_told(struct sim_cluster *c)
 {
     uint64_t group, index;
-    if (raft_watch_accounted(c->watch, &group, &index)) return true;
+    const struct catalog *newest = NULL;
+    for (unsigned i = 0; i < c->count; i++) {
+        const struct catalog *own = c->servers[i].node != NULL ? c->servers[i].node->shards[0].catalog : NULL;
+        if (own != NULL && (newest == NULL || own->epoch > newest->epoch)) newest = own;
+    }
+    if (newest == NULL || raft_watch_accounted(c->watch, newest, &group, &index)) return true;
     snprintf(c->finding, sizeof c->finding,
              "partition %" PRIu64 ": entry %" PRIu64
-             " was acknowledged and is lost, and nobody says so, or of its time",
+             " was acknowledged and is lost, but a replica's log or the catalog does not say so, or not of its time",
              group, index);
     return false;
 }

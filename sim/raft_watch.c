@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/status.h"
+#include "model/catalog_loss.h"
 #include "model/catalog_set.h"
 #include "sim/heap.h"
 
@@ -64,12 +65,22 @@ static bool is_told(const struct raft_watch *w, const struct promise *p)
     return told;
 }
 
-bool raft_watch_accounted(const struct raft_watch *w, uint64_t *out_group, uint64_t *out_index)
+/* By its index, for operators, and so that a session which has seen nothing else is told. */
+static bool is_recorded(const struct catalog *c, const struct promise *p)
+{
+    struct catalog_loss l;
+    bool found = catalog_loss_count(c) > CATALOG_LOSSES_KEPT;
+    for (uint64_t number = 0; !found && catalog_each_loss(c, &number, &l);)
+        found = l.partition_id == p->group && l.from <= p->index && (l.state == LOSS_OPEN || p->index <= l.to);
+    return found && (p->ts == 0 || catalog_loss_hits(c, &(struct exposure){.oldest = p->ts, .newest = p->ts}));
+}
+
+bool raft_watch_accounted(const struct raft_watch *w, const struct catalog *c, uint64_t *out_group, uint64_t *out_index)
 {
     for (size_t at = 0; at < w->lost.n; at += sizeof(struct promise)) {
         struct promise p;
         memcpy(&p, w->lost.p + at, sizeof p);
-        if (is_told(w, &p)) continue;
+        if (is_told(w, &p) && is_recorded(c, &p)) continue;
         *out_group = p.group;
         *out_index = p.index;
         return false;

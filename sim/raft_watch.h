@@ -40,7 +40,9 @@ struct lost_entries {
     hlc_t after, until; /* stamped above and up to; until 0: it does not say */
 };
 void raft_watch_told(struct raft_watch *w, const struct lost_entries *l);
-/* Has somebody said so of each that was, and when it was written? False: of this one nobody has, or another time was said. */
-bool raft_watch_accounted(const struct raft_watch *w, uint64_t *out_group, uint64_t *out_index);
+struct catalog;
+/* Do a replica and the catalog say so of each that was, and when it was written? False: not of this one. */
+bool raft_watch_accounted(const struct raft_watch *w, const struct catalog *c, uint64_t *out_group,
+                          uint64_t *out_index);
 
 #endif

@@ -1,6 +1,7 @@
 /* takeover_test.c - a primary table with two replicas survives the loss of either, and never has two primaries.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/move.h"
+#include "model/catalog_loss.h"
 #include "sim/console_test_util.h"
 
 enum { PARTITION = 2 };
@@ -62,6 +63,10 @@ static void test_each_is_lost_in_turn(void **state)
         lose(&p, p.primary);
         ask(&p, "INCR n", "2");
         bring_back(&p, p.primary);
+        const struct catalog *c = p.secondary->node->shards[0].catalog;
+        assert_int_equal(catalog_loss_count(c),
+                         seed % 2 == 0); /* what may have been lost was not, as its primary says */
+        assert_false(catalog_each_loss(c, &(uint64_t){0}, &(struct catalog_loss){0}));
         lose(&p, p.secondary);
         ask(&p, "INCR n", "3");
         pair_deinit(&p);

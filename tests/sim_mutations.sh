@@ -80,6 +80,7 @@ grant_holder_dropped        survivors
 loss_not_told               async
 promised_before_sync        async
 loss_of_another_time        async
+loss_waits_for_old_leader   async
 weak_for_all                levels
 weak_called_strong          levels
 majority_meets_all_writes   levels

@@ -36,6 +36,7 @@ enum status {
     ST_DENIED,          /* not allowed */
     ST_STOPPED,         /* shutting down */
     ST_MOVED,           /* not executed: the key is in another partition, since a split */
+    ST_SESSION_LOST,    /* not executed: a failover may have lost what its session has seen */
     ST_COUNT
 };
 

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "cli/status.h"
 #include "env/real.h"
+#include "model/catalog_loss.h"
 #include "node/settings.h"
 #include "wire/http/http.h"
 
@@ -448,7 +449,7 @@ static size_t print_table_problems(const struct cluster *c, size_t n)
     return n;
 }
 
-/* Of the last day: acknowledged writes of asynchronous tables that a failover took back. */
+/* Of the last day: acknowledged writes of asynchronous tables that a failover took back, or may have. */
 static size_t print_losses(const struct cluster *c, size_t n)
 {
     size_t i;
@@ -458,9 +459,14 @@ static size_t print_losses(const struct cluster *c, size_t n)
         char when[32] = "";
         struct tm tm;
         time_t at = (time_t)(num(l, "at_ms") / 1000);
-        if (at + 24 * 3600 < time(NULL) || gmtime_r(&at, &tm) == NULL) continue;
+        if (at + (time_t)(CATALOG_LOSS_RECENT_MS / 1000) < time(NULL) || gmtime_r(&at, &tm) == NULL) continue;
         strftime(when, sizeof when, "%F %T", &tm);
         n = problem(n);
+        if (json_object_get(l, "to") == NULL) {
+            printf("partition %" PRIu64 ": entries from %" PRIu64 " on may have been lost with their leader, %s UTC\n",
+                   num(l, "partition"), num(l, "from"), when);
+            continue;
+        }
         printf("partition %" PRIu64 ": %sentries %" PRIu64 " to %" PRIu64 " were lost with their leader, %s UTC\n",
                num(l, "partition"), json_is_true(json_object_get(l, "exact")) ? "" : "about ", num(l, "from"),
                num(l, "to"), when);

@@ -181,22 +181,6 @@ bool control_tell_all(struct control *c)
     return more;
 }
 
-/* What the leader before had published, the next one does not have. */
-static void look_for_loss(struct control *c, const struct plan_report *known, const struct plan_report *said)
-{
-    struct catalog_loss l = {.partition_id = said->partition_id,
-                             .term = known->term,
-                             .from = said->began + 1,
-                             .to = known->promised,
-                             .after = said->began_ts,
-                             .until = known->promised_ts,
-                             .at_ms = env_wall_ms(c->env)};
-    if (known->term >= said->term || said->began == 0 || l.to < l.from || !catalog_loss_is_news(c->catalog, &l)) return;
-    buf_clear(&c->message);
-    catalog_op_loss(&c->message, &l);
-    c->options.propose(c->options.ctx, CATALOG_SETTING, buf_view(&c->message));
-}
-
 /* What a node leads by its own word. That it leads no more may come later than another's word that he does. A partition that a
  * split has made is heard of before the catalog names it. */
 static void hear_lead(struct control *c, uint64_t node, struct plan_report *said)
@@ -206,7 +190,6 @@ static void hear_lead(struct control *c, uint64_t node, struct plan_report *said
     if (known != NULL && said->term < known->term) return;
     if (said->leader != 0) {
         said->busy = busy_hear(&c->busy, said->partition_id, said->busy);
-        if (known != NULL) look_for_loss(c, known, said);
         c->plan_wanted |= !leads_same_state(known, said);
         c->use_changed |= leads_put(&c->reports, said);
         leads_put(&c->leaders, said);

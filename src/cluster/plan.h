@@ -28,10 +28,7 @@ struct plan_report {
     struct point half;   /* that halves the bytes of a partition above the bound (replica_half); likewise */
     bool copies;         /* it sends rows to a member */
     uint64_t bytes;      /* about what a copy takes on disk */
-    uint64_t promised;   /* of an asynchronous table: up to which entry clients were answered, some moments ago */
-    uint64_t began;      /* the last entry before its leader's term */
-    hlc_t promised_ts, began_ts; /* the last timestamps of these; 0: not known */
-    uint64_t busy;               /* its leader's time for it: us a second, of the last minute or so */
+    uint64_t busy;       /* its leader's time for it: us a second, of the last minute or so */
     /* In force there, committed. Last, as it is large (raft.h). */
     struct raft_config config;
 };

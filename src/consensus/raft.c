@@ -601,6 +601,7 @@ void raft_view(const struct raft *r, struct raft_view *out)
                               .damaged = r->damaged,
                               .transferring = r->transfer_to != 0,
                               .busy = r->busy,
+                              .by_transfer = r->role == RAFT_LEADER && r->vote_transfer,
                               .can_vote = raft_is_voter(r),
                               .config = c->config,
                               .config_index = c->index,

@@ -385,7 +385,8 @@ struct raft_view {
     hlc_t last_ts;         /* of the last entry: its first timestamp */
     bool suspect, damaged; /* damaged and the only voter: it will never lead; only a restore from elsewhere helps */
     bool transferring, busy;
-    bool can_vote;                    /* a voter by its own configuration */
+    bool by_transfer; /* it leads because the previous leader handed over, and so has that one's whole log */
+    bool can_vote;    /* a voter by its own configuration */
     const struct raft_config *config; /* the one in force: the last in the log */
     uint64_t config_index;            /* of its entry */
     bool config_committed;

@@ -155,11 +155,22 @@ const struct catalog_table *catalog_successor(const struct catalog *c, const str
     return NULL;
 }
 
+/* Where it is, or would be: settings are sorted by name. */
+static size_t setting_place(const struct catalog *c, const char *name)
+{
+    size_t lo = 0, hi = c->setting_count;
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2;
+        if (strcmp(c->settings[mid].name, name) < 0) lo = mid + 1;
+        else hi = mid;
+    }
+    return lo;
+}
+
 const char *catalog_setting(const struct catalog *c, const char *name)
 {
-    for (size_t i = 0; i < c->setting_count; i++)
-        if (strcmp(c->settings[i].name, name) == 0) return c->settings[i].value;
-    return "";
+    size_t i = setting_place(c, name);
+    return i < c->setting_count && strcmp(c->settings[i].name, name) == 0 ? c->settings[i].value : "";
 }
 
 static void name_filled(uint64_t partition_id, char out[40])
@@ -716,8 +727,7 @@ void catalog_set_partition(struct catalog *c, const struct catalog_partition *p)
 
 void catalog_set_setting(struct catalog *c, const struct catalog_setting *s)
 {
-    size_t i = 0;
-    while (i < c->setting_count && strcmp(c->settings[i].name, s->name) < 0) i++;
+    size_t i = setting_place(c, s->name);
     if (i == c->setting_count || strcmp(c->settings[i].name, s->name) != 0)
         insert_at((void **)&c->settings, &c->setting_count, sizeof *c->settings, i);
     c->settings[i] = *s;

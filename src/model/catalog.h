@@ -54,6 +54,8 @@ enum catalog_opcode {
     CATALOG_TAKEOVER,
     CATALOG_REPLACE, /* catalog_set.h */
     CATALOG_RELEASE,
+    CATALOG_TERM, /* catalog_loss.h */
+    CATALOG_TERM_END,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -402,25 +404,11 @@ struct catalog_choice {
 void catalog_op_recover(struct buf *out, const char *note, const uint64_t *lost, size_t lost_count,
                         const struct catalog_choice *choices, size_t count);
 void catalog_op_setting(struct buf *out, const char *name, const char *value);
-/* Entries of an asynchronous partition that clients were told of, and that a failover took back: the last time that it did. */
-struct catalog_loss {
-    uint64_t partition_id, term; /* the leader's that was lost */
-    uint64_t from, to, at_ms;
-    bool exact;         /* by that leader's own log; else by what it had published */
-    hlc_t after, until; /* what is lost was stamped above `after`, and up to `until`; 0: not known */
-};
 /* A replica of a multi table (a partition with one copy) that was lost began anew, empty: it joins until it has what all others have. That is
  * told by the setting CATALOG_FILLED and the partition: an epoch since that recovery. */
 #define CATALOG_FILLED "filled-"
 bool catalog_joins(const struct catalog *c, const struct catalog_partition *p);
 void catalog_op_filled(struct buf *out, uint64_t partition_id, uint64_t epoch); /* a body of CATALOG_SETTING */
-#define CATALOG_LOSSES "lost-"                                       /* and the partition: the setting that has it */
-void catalog_op_loss(struct buf *out, const struct catalog_loss *l); /* a body of CATALOG_SETTING */
-bool catalog_loss_of(const struct catalog_setting *s, struct catalog_loss *out); /* false: it is another setting */
-/* Does it tell more than the catalog knows? */
-bool catalog_loss_is_news(const struct catalog *c, const struct catalog_loss *l);
-/* Who tells of a loss may not know its times, and the catalog may. */
-void catalog_loss_add_times(const struct catalog *c, struct catalog_loss *l);
 /* epoch: of the table as the change was thought out; 0: whatever it is. Results: the new table's id; the catalog's epoch. */
 /* borders: of an ordered table's first partitions, rising. */
 void catalog_op_table_create(struct buf *out, const struct table_definition *d, const struct point *borders,

@@ -1,52 +1,263 @@
-/* catalog_loss.c - what a failover of an asynchronous table lost, as a setting of the catalog: one for each partition, its last.
+/* catalog_loss.c - see catalog_loss.h.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "model/catalog_loss.h"
+
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 
-#include "model/catalog.h"
+#include "base/mutation.h"
+#include "model/catalog_op_internal.h"
+#include "model/result.h"
 
-void catalog_op_loss(struct buf *out, const struct catalog_loss *l)
+#define LOSSES     "lost-" /* and a loss's place in the ring */
+#define LOSS_COUNT LOSSES "count"
+
+/* What is kept of a partition. */
+struct terms {
+    uint64_t term, previous_index; /* the latest that was registered */
+    hlc_t floor;
+    uint64_t ended_term, acknowledged, exact; /* an end that was told before the next term was registered */
+};
+
+/* ---- settings that are lists of numbers ---- */
+
+static void parse_numbers(const char *text, uint64_t *out, size_t count)
 {
-    char name[64], value[200];
-    snprintf(name, sizeof name, CATALOG_LOSSES "%020" PRIu64, l->partition_id);
-    snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d %" PRIu64 " %" PRIu64, l->term,
-             l->from, l->to, l->at_ms, l->exact, l->after, l->until);
-    catalog_op_setting(out, name, value);
-}
-
-bool catalog_loss_of(const struct catalog_setting *s, struct catalog_loss *out)
-{
-    int exact = 0;
-    *out = (struct catalog_loss){0};
-    if (strncmp(s->name, CATALOG_LOSSES, strlen(CATALOG_LOSSES)) != 0) return false;
-    /* NOLINTBEGIN(cert-err34-c): numbers as catalog_op_loss writes them */
-    bool read = sscanf(s->name + strlen(CATALOG_LOSSES), "%" SCNu64, &out->partition_id) == 1 &&
-                sscanf(s->value, "%" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %d %" SCNu64 " %" SCNu64, &out->term,
-                       &out->from, &out->to, &out->at_ms, &exact, &out->after, &out->until) >= 5;
-    /* NOLINTEND(cert-err34-c) */
-    out->exact = exact != 0;
-    return read;
-}
-
-bool catalog_loss_is_news(const struct catalog *c, const struct catalog_loss *l)
-{
-    for (size_t i = 0; i < c->setting_count; i++) {
-        struct catalog_loss known;
-        if (!catalog_loss_of(&c->settings[i], &known) || known.partition_id != l->partition_id) continue;
-        if (known.term != l->term) return known.term < l->term;
-        return l->exact ? !known.exact || l->to > known.to : !known.exact && l->to > known.to;
+    for (size_t i = 0; i < count; i++) {
+        char *end;
+        out[i] = strtoull(text, &end, 10);
+        text = end;
     }
-    return true;
 }
 
-void catalog_loss_add_times(const struct catalog *c, struct catalog_loss *l)
+static void write_numbers(struct change *c, struct catalog_setting s, const uint64_t *numbers, size_t count)
 {
-    for (size_t i = 0; i < c->setting_count && l->until == 0; i++) {
-        struct catalog_loss known;
-        if (!catalog_loss_of(&c->settings[i], &known) || known.partition_id != l->partition_id || known.term != l->term)
-            continue;
-        l->after = known.after;
-        l->until = known.until;
+    size_t n = 0;
+    ASSERT(count * 21 < sizeof s.value);
+    for (size_t i = 0; i < count; i++)
+        n += (size_t)snprintf(s.value + n, sizeof s.value - n, "%s%" PRIu64, i != 0 ? " " : "", numbers[i]);
+    s.epoch = c->head.epoch;
+    change_write_setting(c, &s);
+}
+
+static struct catalog_setting setting_of_terms(uint64_t partition_id)
+{
+    struct catalog_setting s = {0};
+    snprintf(s.name, sizeof s.name, "term-%020" PRIu64, partition_id);
+    return s;
+}
+
+static struct catalog_setting setting_of_loss(uint64_t number)
+{
+    struct catalog_setting s = {0};
+    snprintf(s.name, sizeof s.name, LOSSES "%03" PRIu64, number % CATALOG_LOSSES_KEPT);
+    return s;
+}
+
+static struct terms terms_of(const struct catalog *c, uint64_t partition_id)
+{
+    uint64_t n[6];
+    struct catalog_setting s = setting_of_terms(partition_id);
+    parse_numbers(catalog_setting(c, s.name), n, ARRAY_COUNT(n));
+    return (struct terms){n[0], n[1], n[2], n[3], n[4], n[5]};
+}
+
+static void write_terms(struct change *c, uint64_t partition_id, const struct terms *t)
+{
+    const uint64_t n[] = {t->term, t->previous_index, t->floor, t->ended_term, t->acknowledged, t->exact};
+    write_numbers(c, setting_of_terms(partition_id), n, ARRAY_COUNT(n));
+}
+
+static struct catalog_loss loss_of(const struct catalog *c, uint64_t number)
+{
+    uint64_t n[8];
+    struct catalog_setting s = setting_of_loss(number);
+    parse_numbers(catalog_setting(c, s.name), n, ARRAY_COUNT(n));
+    return (struct catalog_loss){n[0], n[1], n[2], n[3], n[4], n[5], n[6], (uint8_t)MIN(n[7], LOSS_EXACT)};
+}
+
+static void write_loss(struct change *c, uint64_t number, const struct catalog_loss *l)
+{
+    const uint64_t n[] = {l->partition_id, l->term, l->from, l->to, l->after, l->until, l->at_ms, l->state};
+    write_numbers(c, setting_of_loss(number), n, ARRAY_COUNT(n));
+}
+
+/* ---- questions ---- */
+
+uint64_t catalog_registered_term(const struct catalog *c, uint64_t partition_id)
+{
+    return terms_of(c, partition_id).term;
+}
+
+uint64_t catalog_loss_count(const struct catalog *c) { return strtoull(catalog_setting(c, LOSS_COUNT), NULL, 10); }
+
+static uint64_t forgotten(uint64_t count) { return count - MIN(count, CATALOG_LOSSES_KEPT); }
+static bool is_empty(const struct catalog_loss *l) { return l->state != LOSS_OPEN && l->to < l->from; }
+
+bool catalog_each_loss(const struct catalog *c, uint64_t *number, struct catalog_loss *out)
+{
+    uint64_t count = catalog_loss_count(c);
+    for (*number = MAX(*number, forgotten(count)); *number < count;) {
+        *out = loss_of(c, ++*number);
+        if (!is_empty(out)) return true;
     }
+    return false;
+}
+
+bool catalog_loss_hits(const struct catalog *c, const struct exposure *e)
+{
+    struct catalog_loss l;
+    if (e->newest == 0) return false;
+    if (e->losses_known < forgotten(catalog_loss_count(c))) return true;
+    for (uint64_t number = e->losses_known; catalog_each_loss(c, &number, &l);)
+        if (e->newest > l.after && e->oldest <= l.until) return true;
+    return false;
+}
+
+/* ---- ops ---- */
+
+void catalog_op_term(struct buf *out, const struct catalog_term *t)
+{
+    buf_put_u64(out, t->partition_id);
+    buf_put_u64(out, t->term);
+    buf_put_u64(out, t->previous_index);
+    buf_put_u64(out, t->previous_term);
+    buf_put_u64(out, t->previous_ts);
+    buf_put_u64(out, t->floor);
+    buf_put_u64(out, t->at_ms);
+    buf_put_u8(out, t->succession);
+}
+
+static bool get_term(struct reader *r, struct catalog_term *t)
+{
+    t->partition_id = reader_u64(r);
+    t->term = reader_u64(r);
+    t->previous_index = reader_u64(r);
+    t->previous_term = reader_u64(r);
+    t->previous_ts = reader_u64(r);
+    t->floor = reader_u64(r);
+    t->at_ms = reader_u64(r);
+    t->succession = reader_u8(r);
+    return reader_done(r) && t->succession <= SUCCESSION_FIRST;
+}
+
+void catalog_op_term_end(struct buf *out, const struct catalog_term_end *e)
+{
+    buf_put_u64(out, e->partition_id);
+    buf_put_u64(out, e->term);
+    buf_put_u64(out, e->acknowledged);
+    buf_put_u8(out, e->exact);
+}
+
+static bool get_term_end(struct reader *r, struct catalog_term_end *e)
+{
+    e->partition_id = reader_u64(r);
+    e->term = reader_u64(r);
+    e->acknowledged = reader_u64(r);
+    e->exact = reader_u8(r) != 0;
+    return reader_done(r) && e->term != 0;
+}
+
+static enum status read_known(struct change *c, uint64_t partition_id, struct catalog *into)
+{
+    struct catalog_setting s = setting_of_terms(partition_id);
+    enum status st = change_read_settings(c, s.name, into);
+    return st == ST_OK ? change_read_settings(c, LOSSES, into) : st;
+}
+
+static void close_loss(struct catalog_loss *l, uint64_t acknowledged, bool exact)
+{
+    l->to = acknowledged;
+    l->state = exact ? LOSS_EXACT : LOSS_ABOUT;
+}
+
+/* False: nothing can have been lost between the registered term and this one. */
+static bool find_loss(const struct terms *known, const struct catalog_term *t, struct catalog_loss *out)
+{
+    *out = (struct catalog_loss){.partition_id = t->partition_id,
+                                 .term = t->previous_term,
+                                 .from = t->previous_index + 1,
+                                 .after = t->previous_ts,
+                                 .until = t->floor,
+                                 .at_ms = t->at_ms};
+    if (t->succession == SUCCESSION_FIRST) return false;
+    if (known->term != t->previous_term) { /* a leader in between never registered: what it lacked is not known */
+        out->term = 0;
+        out->from = MIN(known->previous_index, t->previous_index) + 1;
+        out->after = MIN(known->floor, t->previous_ts);
+        return true;
+    }
+    if (t->succession == SUCCESSION_WHOLE || MUTATION("loss_waits_for_old_leader")) return false;
+    if (known->ended_term == t->previous_term) close_loss(out, known->acknowledged, known->exact != 0);
+    return !is_empty(out);
+}
+
+static void register_term(struct change *c, const struct catalog *known, const struct catalog_term *t)
+{
+    struct terms terms = terms_of(known, t->partition_id);
+    struct catalog_loss l;
+    if (t->term <= terms.term) return;
+    c->head.epoch++;
+    if (find_loss(&terms, t, &l)) {
+        uint64_t number = catalog_loss_count(known) + 1;
+        write_loss(c, number, &l);
+        write_numbers(c, (struct catalog_setting){.name = LOSS_COUNT}, &number, 1);
+    }
+    terms.term = t->term;
+    terms.previous_index = t->previous_index;
+    terms.floor = t->floor;
+    write_terms(c, t->partition_id, &terms);
+    change_write_head(c);
+}
+
+static void end_term(struct change *c, const struct catalog *known, const struct catalog_term_end *e)
+{
+    struct terms terms = terms_of(known, e->partition_id);
+    struct catalog_loss l;
+    if (e->term >= terms.term && e->term > terms.ended_term) {
+        terms.ended_term = e->term;
+        terms.acknowledged = e->acknowledged;
+        terms.exact = e->exact;
+        c->head.epoch++;
+        write_terms(c, e->partition_id, &terms);
+        change_write_head(c);
+        return;
+    }
+    for (uint64_t number = 0; catalog_each_loss(known, &number, &l);) {
+        if (l.partition_id != e->partition_id || l.term != e->term || l.state != LOSS_OPEN) continue;
+        close_loss(&l, e->acknowledged, e->exact);
+        c->head.epoch++;
+        write_loss(c, number, &l);
+        change_write_head(c);
+        return;
+    }
+}
+
+enum status change_run_term(struct change *c, struct reader *r)
+{
+    struct catalog_term t;
+    if (!get_term(r, &t)) return change_malformed(c);
+    struct catalog *known = catalog_new();
+    enum status st = read_known(c, t.partition_id, known);
+    if (st == ST_OK) {
+        register_term(c, known, &t);
+        result_int(c->out, (int64_t)c->head.epoch);
+    }
+    catalog_unref(known);
+    return st;
+}
+
+enum status change_run_term_end(struct change *c, struct reader *r)
+{
+    struct catalog_term_end e;
+    if (!get_term_end(r, &e)) return change_malformed(c);
+    struct catalog *known = catalog_new();
+    enum status st = read_known(c, e.partition_id, known);
+    if (st == ST_OK) {
+        end_term(c, known, &e);
+        result_int(c->out, (int64_t)c->head.epoch);
+    }
+    catalog_unref(known);
+    return st;
 }

@@ -96,16 +96,31 @@ static bool read_map(void *ctx, struct bytes row, struct bytes value)
     return r->status == ST_OK;
 }
 
+/* Takes lo and hi. */
+static enum status read_rows(struct change *c, struct buf *lo, struct buf *hi, struct catalog *into)
+{
+    struct reading reading = {.catalog = into, .status = ST_OK};
+    enum status st = c->view->scan(c->view->ctx, buf_view(lo), buf_view(hi), false, read_map, &reading);
+    buf_deinit(lo);
+    buf_deinit(hi);
+    return st == ST_OK ? reading.status : st;
+}
+
 enum status change_read_kinds(struct change *c, enum catalog_kind first, enum catalog_kind last, struct catalog *into)
 {
     struct buf lo = {0}, hi = {0};
-    struct reading reading = {.catalog = into, .status = ST_OK};
     catalog_row(&lo, first, BYTES_LIT(""));
     catalog_row(&hi, last + 1, BYTES_LIT(""));
-    enum status st = c->view->scan(c->view->ctx, buf_view(&lo), buf_view(&hi), false, read_map, &reading);
-    buf_deinit(&lo);
-    buf_deinit(&hi);
-    return st == ST_OK ? reading.status : st;
+    return read_rows(c, &lo, &hi, into);
+}
+
+enum status change_read_settings(struct change *c, const char *prefix, struct catalog *into)
+{
+    struct buf lo = {0}, hi = {0};
+    catalog_row(&lo, CATALOG_KIND_SETTING, bytes_str(prefix));
+    catalog_row(&hi, CATALOG_KIND_SETTING, bytes_str(prefix));
+    buf_put_u8(&hi, 0xff);
+    return read_rows(c, &lo, &hi, into);
 }
 
 static enum status read_from_tables(struct change *c, uint8_t last_kind, struct catalog **out)
@@ -184,6 +199,8 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         case CATALOG_MERGE: st = change_run_merge(&c, &r); break;
         case CATALOG_REPLACE: st = change_run_replace(&c, &r); break;
         case CATALOG_RELEASE: st = change_run_release(&c, &r); break;
+        case CATALOG_TERM: st = change_run_term(&c, &r); break;
+        case CATALOG_TERM_END: st = change_run_term_end(&c, &r); break;
         case CATALOG_TAKEOVER: st = change_run_takeover(&c, &r); break;
         case CATALOG_MOVE: st = change_run_move(&c, &r); break;
         case CATALOG_RECOVER: st = change_run_recover(&c, &r); break;

@@ -26,6 +26,7 @@ void change_write_tenant(struct change *c, const struct catalog_tenant *t);
 void change_write_partition(struct change *c, const struct catalog_partition *p);
 enum status change_read_node(struct change *c, uint64_t id, struct catalog_node *out);
 enum status change_read_kinds(struct change *c, enum catalog_kind first, enum catalog_kind last, struct catalog *into);
+enum status change_read_settings(struct change *c, const char *prefix, struct catalog *into);
 /* All tables and partitions, as a catalog without anything else: the caller's to release. */
 enum status change_read_maps(struct change *c, struct catalog **out);
 /* … and the tenants of directory tables. */
@@ -34,6 +35,11 @@ enum status change_read_maps_and_tenants(struct change *c, struct catalog **out)
 enum status change_read_tables(struct change *c, struct catalog **out);
 enum status change_malformed(struct change *c);
 void change_write_setting(struct change *c, const struct catalog_setting *s);
+
+/* ---- catalog_loss.c ---- */
+
+enum status change_run_term(struct change *c, struct reader *r);
+enum status change_run_term_end(struct change *c, struct reader *r);
 
 /* ---- catalog_op_node.c ---- */
 

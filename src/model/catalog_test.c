@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
 #include "model/catalog.h"
+#include "model/catalog_loss.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -673,36 +674,86 @@ static void test_nodes(void **state)
     bed_deinit(&b);
 }
 
-/* Who was the leader says exactly what was lost, but may not know when it was written: then it stays as others said. */
+/* Term `term` begins after entry 10 * term, stamped 100 * term; earlier leaders may have stamped 50 more. */
+static void begin_term(struct bed *b, uint64_t partition_id, uint64_t term, enum succession succession)
+{
+    catalog_op_term(&b->body, &(struct catalog_term){.partition_id = partition_id,
+                                                     .term = term,
+                                                     .previous_index = 10 * term,
+                                                     .previous_term = term - 1,
+                                                     .previous_ts = 100 * term,
+                                                     .floor = 100 * term + 50,
+                                                     .succession = (uint8_t)succession});
+    run(b, CATALOG_TERM);
+}
+
+static void end_term(struct bed *b, uint64_t term, uint64_t acknowledged)
+{
+    catalog_op_term_end(&b->body, &(struct catalog_term_end){2, term, acknowledged, true});
+    run(b, CATALOG_TERM_END);
+}
+
+static void assert_losses(struct bed *b, const char *wanted)
+{
+    struct catalog *c = load(b);
+    struct catalog_loss l;
+    struct buf text = {0};
+    for (uint64_t number = 0; catalog_each_loss(c, &number, &l);) {
+        buf_printf(&text, "%u..", (unsigned)l.from);
+        buf_printf(&text, l.state == LOSS_OPEN ? "? " : "%u ", (unsigned)l.to);
+    }
+    buf_put_u8(&text, 0);
+    assert_string_equal((const char *)text.p, wanted);
+    buf_deinit(&text);
+    catalog_unref(c);
+}
+
+static bool is_hit(struct bed *b, hlc_t oldest, hlc_t newest, uint64_t losses_known)
+{
+    struct catalog *c = load(b);
+    bool hit = catalog_loss_hits(c, &(struct exposure){oldest, newest, losses_known});
+    catalog_unref(c);
+    return hit;
+}
+
 static void test_losses(void **state)
 {
     struct bed b;
-    struct catalog_loss about = {
-        .partition_id = 2, .term = 3, .from = 5, .to = 7, .at_ms = 9, .after = 40, .until = 50};
-    struct catalog_loss exact = {.partition_id = 2, .term = 3, .from = 5, .to = 8, .at_ms = 10, .exact = true},
-                        got = {0};
     bed_init(&b);
-    for (int i = 0; i < 2; i++) {
-        struct catalog *c = load(&b);
-        assert_true(catalog_loss_is_news(c, i == 0 ? &about : &exact));
-        catalog_loss_add_times(c, &exact);
-        assert_int_equal(exact.until, i == 0 ? 0 : 50);
-        catalog_op_loss(&b.body, i == 0 ? &about : &exact);
-        run(&b, CATALOG_SETTING);
-        catalog_unref(c);
-    }
-    struct catalog *c = load(&b);
-    assert_false(catalog_loss_is_news(c, &about));
-    for (size_t i = 0; i < c->setting_count && got.partition_id == 0; i++) catalog_loss_of(&c->settings[i], &got);
-    assert_int_equal(got.to, 8);
-    assert_true(got.exact);
-    assert_int_equal(got.after, 40);
-    assert_int_equal(got.until, 50);
-    struct catalog_setting before = {.name = CATALOG_LOSSES "2",
-                                     .value = "3 5 7 9 1"}; /* as it was written without times */
-    assert_true(catalog_loss_of(&before, &got));
-    assert_int_equal(got.until, 0);
-    catalog_unref(c);
+    begin_term(&b, 2, 1, SUCCESSION_FIRST);
+    begin_term(&b, 2, 2, SUCCESSION_WHOLE);
+    assert_losses(&b, "");
+    begin_term(&b, 2, 3, SUCCESSION_FAILOVER);
+    begin_term(&b, 2, 3, SUCCESSION_FAILOVER); /* repeated */
+    begin_term(&b, 2, 4, SUCCESSION_FAILOVER);
+    assert_losses(&b, "31..? 41..? ");
+    end_term(&b, 2, 33);
+    assert_true(is_hit(&b, 401, 401, 0));
+    end_term(&b, 3, 40); /* its successor had it all */
+    assert_false(is_hit(&b, 401, 401, 0));
+    assert_losses(&b, "31..33 ");
+
+    end_term(&b, 4, 50); /* the former leader is heard first */
+    begin_term(&b, 2, 5, SUCCESSION_FAILOVER);
+    end_term(&b, 5, 62);
+    begin_term(&b, 2, 6, SUCCESSION_FAILOVER);
+    assert_losses(&b, "31..33 61..62 ");
+    begin_term(&b, 2, 8, SUCCESSION_WHOLE); /* term 7 never registered */
+    end_term(&b, 7, 0);
+    assert_losses(&b, "31..33 61..62 61..? ");
+    assert_true(is_hit(&b, 701, 701, 0));
+
+    assert_false(is_hit(&b, 200, 300, 0));
+    assert_true(is_hit(&b, 350, 350, 0));
+    assert_false(is_hit(&b, 351, 600, 0));
+    assert_true(is_hit(&b, 200, 360, 0)); /* it has gone on elsewhere */
+    assert_false(is_hit(&b, 200, 360, 1));
+
+    /* What is no longer kept may have hit anything. */
+    for (uint64_t i = 0; i < CATALOG_LOSSES_KEPT; i++) begin_term(&b, 2, 9 + i, SUCCESSION_FAILOVER);
+    assert_true(is_hit(&b, 1, 1, 3));
+    assert_false(is_hit(&b, 1, 1, 4));
+    assert_false(is_hit(&b, 0, 0, 0));
     bed_deinit(&b);
 }
 

@@ -194,17 +194,6 @@ static void propose(void *ctx, uint16_t opcode, struct bytes body)
     shard_propose(&n->shards[0], opcode, body, NS_PER_S);
 }
 
-void node_tell_lost(struct node *n, const struct catalog_loss *l)
-{
-    struct buf body = {0};
-    struct catalog_loss whole = *l;
-    if (!catalog_loss_is_news(control_catalog(n->control), l)) return;
-    catalog_loss_add_times(control_catalog(n->control), &whole);
-    catalog_op_loss(&body, &whole);
-    shard_propose(&n->shards[0], CATALOG_SETTING, buf_view(&body), 60 * NS_PER_S); /* it is said once */
-    buf_deinit(&body);
-}
-
 void node_make_control(struct node *n, struct catalog *first)
 {
     struct control_options options = {

@@ -5,6 +5,7 @@
  * of a connection to another node peer. Sums over shards are as last told, at most a second old. */
 #include <stdio.h>
 
+#include "model/catalog_loss.h"
 #include "node/node_pages.h"
 
 static void head(struct buf *out, const char *name, const char *type, const char *help)
@@ -345,9 +346,22 @@ static void put_health(const struct node_report *r, struct buf *out)
     }
 }
 
+/* From the catalog, so the same on every node. */
+static void put_losses(struct shard *s, struct buf *out)
+{
+    uint64_t open = 0, closed = 0, now_ms = env_wall_ms(s->node->env);
+    struct catalog_loss l;
+    for (uint64_t number = 0; s->catalog != NULL && catalog_each_loss(s->catalog, &number, &l);)
+        *(l.state == LOSS_OPEN ? &open : &closed) += l.at_ms + CATALOG_LOSS_RECENT_MS >= now_ms;
+    head(out, "cairn_losses", "gauge", "failovers of the last day that lost acknowledged writes, or may have");
+    put(out, "cairn_losses", "{state=\"possible\"}", open);
+    put(out, "cairn_losses", "{state=\"confirmed\"}", closed);
+}
+
 void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
 {
     put_process(s, r, out);
+    put_losses(s, out);
     put_sums(s, out);
     put_stores(r, out);
     put_replicas(r, out);

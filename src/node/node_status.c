@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/map.h"
+#include "model/catalog_loss.h"
 #include "node/node_pages.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
@@ -246,15 +247,14 @@ static void put_recoveries(struct json *j, const struct catalog *c)
 static void put_losses(struct json *j, const struct catalog *c)
 {
     json_begin_array(j, "losses");
-    for (size_t i = 0; c != NULL && i < c->setting_count; i++) {
-        struct catalog_loss l;
-        if (!catalog_loss_of(&c->settings[i], &l) || !catalog_has(c, l.partition_id)) continue;
+    struct catalog_loss l;
+    for (uint64_t number = 0; c != NULL && catalog_each_loss(c, &number, &l);) {
         json_begin_object(j, NULL);
         json_put_u64(j, "partition", l.partition_id);
         json_put_u64(j, "from", l.from);
-        json_put_u64(j, "to", l.to);
+        if (l.state != LOSS_OPEN) json_put_u64(j, "to", l.to);
         json_put_u64(j, "at_ms", l.at_ms);
-        json_put_bool(j, "exact", l.exact);
+        json_put_bool(j, "exact", l.state == LOSS_EXACT);
         json_end_object(j);
     }
     json_end_array(j);

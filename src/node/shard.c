@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/move.h"
+#include "model/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/salvage.h"
 #include "session/repartition.h"
@@ -168,10 +169,6 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
                                        .hi = info->plan_durable ? info->hi : (struct point){0},
                                        .plan_epoch = info->plan_epoch,
                                        .copies = info->copies,
-                                       .promised = info->promised,
-                                       .began = info->began,
-                                       .promised_ts = info->promised_ts,
-                                       .began_ts = info->began_ts,
                                        .keys = (uint64_t)info->counters.keys,
                                        .bytes = info->bytes,
                                        .busy = info->busy_us}};
@@ -291,16 +288,13 @@ static void on_doubted(void *ctx, uint64_t node_id)
     node_on_shard(s->node, 0, hear_doubt, mem_copy(&node_id, sizeof node_id));
 }
 
-static void hear_lost(struct shard *s, void *arg)
+/* It is said once: if that fails, the loss stays open. */
+static void on_term_ended(void *ctx, const struct catalog_term_end *e)
 {
-    if (s->node->control != NULL) node_tell_lost(s->node, arg);
-    mem_free(arg);
-}
-
-static void on_lost(void *ctx, const struct catalog_loss *l)
-{
-    struct shard *s = ctx;
-    node_on_shard(s->node, 0, hear_lost, mem_copy(l, sizeof *l));
+    struct buf body = {0};
+    catalog_op_term_end(&body, e);
+    shard_propose(ctx, CATALOG_TERM_END, buf_view(&body), 60 * NS_PER_S);
+    buf_deinit(&body);
 }
 
 /* ---- stores ---- */
@@ -322,7 +316,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .failed = on_host_failed,
                                    .refused = on_refused,
                                    .doubted = on_doubted,
-                                   .lost = on_lost,
+                                   .term_ended = on_term_ended,
                                    .wanted = on_wanted,
                                    .replaceable = shard_replaceable,
                                    .catalog_row = store == 0 ? on_catalog_row : NULL, /* meta's replicas are there */

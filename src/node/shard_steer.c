@@ -4,6 +4,7 @@
 #include "cluster/move.h"
 #include "node/node_internal.h"
 #include "replica/in_sync.h"
+#include "replica/loss.h"
 #include "replica/takeover.h"
 
 #define STEER_MAX    1024u /* partitions of shard.steer looked at in a tick */
@@ -94,6 +95,16 @@ static bool steer_in_sync(struct shard *s, struct replica *r, const struct catal
     return under_way;
 }
 
+/* Until then the partition is not split, merged, moved or altered: the catalog has the loss before whatever follows from these. */
+static bool registers_term(struct shard *s, struct replica *r)
+{
+    struct buf ask = {0};
+    bool under_way = loss_register_step(r, s->catalog, &ask);
+    if (ask.n != 0) shard_propose(s, CATALOG_TERM, buf_view(&ask), NS_PER_S);
+    buf_deinit(&ask);
+    return under_way;
+}
+
 static bool opens(const struct shard *s)
 {
     for (size_t k = 0; k < s->host_count; k++)
@@ -111,6 +122,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     if (is_replaced(r, &p)) return RECONCILED_ALL;
     if (goes_on_alone(r, &p) || takes_over(s, r, &p)) return RECONCILED_NOT_YET;
     if (!replica_leads(r)) return RECONCILED_ALL;
+    if (registers_term(s, r)) return RECONCILED_NOT_YET;
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
     if (t != NULL) replica_want_retention(r, t->is.retention_ms);
     catalog_wanted(&p, &wanted);

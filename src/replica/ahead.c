@@ -8,10 +8,8 @@
  *
  * What can't be run ahead (rows that are not in memory, a repeated request, an entry that is no op, a split under way) waits until it is
  * committed, and all behind it with it. */
-#include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/catalog.h"
 #include "model/op_overlay.h"
 #include "model/result.h"
 #include "replica/host_internal.h"
@@ -34,9 +32,9 @@ struct ahead {
     bool windows_stale;
 };
 
-static bool active(const struct replica *r) { return r->ahead != NULL && r->ahead->index > r->applied; }
-uint64_t ahead_index(const struct replica *r) { return active(r) ? r->ahead->index : r->applied; }
-hlc_t ahead_ts(const struct replica *r) { return active(r) ? MAX(r->ahead->ts, r->applied_ts) : r->applied_ts; }
+bool ahead_active(const struct replica *r) { return r->ahead != NULL && r->ahead->index > r->applied; }
+uint64_t ahead_index(const struct replica *r) { return ahead_active(r) ? r->ahead->index : r->applied; }
+hlc_t ahead_ts(const struct replica *r) { return ahead_active(r) ? MAX(r->ahead->ts, r->applied_ts) : r->applied_ts; }
 
 void ahead_end(struct replica *r)
 {
@@ -49,7 +47,7 @@ void ahead_end(struct replica *r)
 
 bool ahead_pause(struct replica *r)
 {
-    if (!active(r)) return false;
+    if (!ahead_active(r)) return false;
     r->ahead->pause = true;
     return true;
 }
@@ -57,7 +55,7 @@ bool ahead_pause(struct replica *r)
 void ahead_view(struct replica *r, struct op_view *view)
 {
     struct ahead *a = r->ahead;
-    if (!active(r)) return;
+    if (!ahead_active(r)) return;
     a->base = *view;
     *view->counters = a->over.counters;
     view->ctx = &a->over;
@@ -155,12 +153,14 @@ static bool step(struct replica *r, const struct entry *e)
     return done;
 }
 
-/* Are the rows, and who has them, as plain as an overlay needs them? */
+/* Are the rows, and who has them, as plain as an overlay needs them? The configuration has to be committed: by it the next leader
+ * knows that it may lack something. */
 static bool possible(const struct replica *r, const struct raft_view *view)
 {
-    return view->role == RAFT_LEADER && view->config->acks == RAFT_ACKS_LEADER && !view->transferring && !r->stopped &&
-           r->applied_term == view->term && r->mark.slot == 0 && r->barrier == NULL && r->into == 0 && !r->closing &&
-           r->counters.handover.state == HANDOVER_NONE && r->long_run == NULL && !r->installing;
+    return view->role == RAFT_LEADER && view->config->acks == RAFT_ACKS_LEADER && view->config_committed &&
+           !view->transferring && !r->stopped && r->applied_term == view->term && r->mark.slot == 0 &&
+           r->barrier == NULL && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
+           r->long_run == NULL && !r->installing;
 }
 
 void ahead_run(struct replica *r)
@@ -168,13 +168,13 @@ void ahead_run(struct replica *r)
     struct raft_view view;
     raft_view(r->raft, &view);
     if (!possible(r, &view)) {
-        if (r->ahead != NULL && !active(r)) ahead_end(r);
+        if (r->ahead != NULL && !ahead_active(r)) ahead_end(r);
         if (r->ahead != NULL && view.role != RAFT_LEADER) ahead_end(r);
         return;
     }
     if (r->ahead == NULL) r->ahead = mem_zalloc(sizeof *r->ahead);
     struct ahead *a = r->ahead;
-    if (a->term != view.term || !active(r)) {
+    if (a->term != view.term || !ahead_active(r)) {
         begin(r, view.term);
         if (a->pause) { /* this turn is theirs */
             a->pause = false;
@@ -196,93 +196,4 @@ void ahead_run(struct replica *r)
         r->promised_term = view.term;
         r->promised_at_most = false;
     }
-}
-
-/* ---- what is lost ---- */
-
-hlc_t ahead_end_of(const struct replica *r, uint64_t index)
-{
-    const struct entry *e = r->applied != index ? raft_entry_peek(r->raft, index) : NULL;
-    if (e == NULL)
-        return r->applied_ts; /* or some entries before it: few are in a log, and neither in the rows nor in memory */
-    if (e->kind != ENTRY_OPS) return e->ts;
-    struct reader in = reader_of(entry_data(e));
-    hlc_t ts = e->ts;
-    struct op op;
-    for (uint64_t n = reader_varint(&in); n > 0 && op_decode(reader_lp(&in), &op); n--) ts += op_timestamps(&op);
-    return MAX(ts - 1, e->ts);
-}
-
-/* A leader's first entry names it; once that is applied the applied row says so. So this is known however often the node was started anew,
- * and whoever it has voted for since. */
-void ahead_loaded(struct replica *r, const struct entry *e)
-{
-    struct bytes data = entry_data(e);
-    if (e->kind == ENTRY_NOOP && data.n == 8 && get_u64(data.p) == r->replica_id)
-        r->led_last = MAX(r->led_last, e->term);
-}
-
-bool ahead_keeps_led(const struct replica *r)
-{
-    struct raft_view view;
-    if (r->raft == NULL || r->led_last == 0) return false;
-    raft_view(r->raft, &view);
-    return view.config->acks == RAFT_ACKS_LEADER;
-}
-
-void ahead_opened(struct replica *r)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    r->log_end = view.last_index;
-    r->log_end_term = raft_term_at(r->raft, view.last_index);
-    r->promised_at_most = true;
-    if (r->led_last != r->log_end_term) return;
-    r->promised = r->log_end; /* at most that much was */
-    r->promised_ts = ahead_end_of(r, r->log_end);
-    r->promised_term = r->log_end_term;
-}
-
-/* until: the last timestamp of what was lost; 0: not known. */
-static void tell_lost(struct replica *r, uint64_t term, uint64_t from, uint64_t to, bool exact, hlc_t until)
-{
-    struct catalog_loss l = {.partition_id = r->partition_id,
-                             .term = term,
-                             .from = from,
-                             .to = to,
-                             .at_ms = env_wall_ms(r->host->env),
-                             .exact = exact,
-                             .after = ahead_end_of(r, from - 1),
-                             .until = until};
-    if (to < from || MUTATION("loss_not_told")) return;
-    if (l.after >= l.until) l.after = l.until = 0; /* the rows are newer already, by a snapshot: others may know */
-    if (MUTATION("loss_of_another_time")) l.after = l.until;
-    diag(DIAG_ERROR,
-         "replica.lost partition=%llu replica=%llu term=%llu from=%llu to=%llu exact=%d after=%llu until=%llu",
-         (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)l.term,
-         (unsigned long long)from, (unsigned long long)to, exact, (unsigned long long)l.after,
-         (unsigned long long)l.until);
-    r->host->stats.lost_entries += to - from + 1;
-    if (r->host->options.lost != NULL) r->host->options.lost(r->host->options.ctx, &l);
-}
-
-void ahead_replaced(struct replica *r, uint64_t from)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    if (r->log_end < from || view.config->acks != RAFT_ACKS_LEADER) return;
-    bool promised = r->promised_term == r->log_end_term; /* else another led, and this is what he may have promised */
-    tell_lost(r, r->log_end_term, from, promised ? r->promised : r->log_end, promised && !r->promised_at_most,
-              promised ? r->promised_ts : 0);
-    r->promised = MIN(r->promised, from - 1);
-}
-
-void ahead_discarded(struct replica *r)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    if (view.config->acks != RAFT_ACKS_LEADER) return;
-    /* Also if entries of a later term follow them: it may have been elected again, and have committed nothing. */
-    tell_lost(r, r->promised_term, view.commit + 1, r->promised, false, r->promised_ts);
-    r->promised = MIN(r->promised, view.commit);
 }

@@ -26,7 +26,7 @@
 #include "store/rows.h"
 
 struct host;
-struct catalog_loss;
+struct catalog_term_end;
 
 /* Working values; defaults in host_limits_default. The simulator shrinks them. */
 struct host_limits {
@@ -84,8 +84,8 @@ struct host_options {
     void (*refused)(void *ctx);
     /* A store of that node no longer supports this one: its lease ran out. NULL: nobody asks. */
     void (*doubted)(void *ctx, uint64_t node_id);
-    /* Clients of an asynchronous table were answered for these entries, and another leads without them. NULL: nobody asks. */
-    void (*lost)(void *ctx, const struct catalog_loss *l);
+    /* A replica that led an asynchronous partition has met a later term. NULL: nobody asks. */
+    void (*term_ended)(void *ctx, const struct catalog_term_end *e);
     /* A split is applied: may this replica be here, as far as is known? NULL: always. */
     bool (*wanted)(void *ctx, uint64_t partition_id, uint64_t replica_id);
     /* By the catalog, can other replicas give this store all its rows anew? If not, the text says what to do. */

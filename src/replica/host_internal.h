@@ -9,6 +9,7 @@
 
 #include "base/id_queue.h"
 #include "base/map.h"
+#include "model/catalog_loss.h"
 #include "replica/host.h"
 #include "replica/pace.h"
 #include "replica/stage.h"
@@ -213,7 +214,6 @@ struct replica {
         uint64_t hi; /* its hash */
         bool copies;
         uint16_t behind;
-        uint64_t promised;
     } told;           /* leader: what it last reported of itself, but for its members */
     struct link busy; /* in host.busy: has something to do at the end of this turn */
     uint64_t due_ns;  /* when a tick has to look at it again; UINT64_MAX: never (host_due.c) */
@@ -249,8 +249,8 @@ struct replica {
     uint64_t promised, promised_term; /* … up to where clients were answered so, as leader of that term */
     hlc_t promised_ts;                /* the last timestamp of that */
     uint64_t led_last;              /* the last term in which it led; 0: none that is known. In the applied row, too */
-    uint64_t began;                 /* leader: the last entry before its term */
-    hlc_t began_ts;                 /* … of an asynchronous table: its last timestamp */
+    uint64_t open_term;             /* loss.c: it led in that term, and has not told how it ended; 0: none */
+    struct catalog_term *began;     /* … how the term began that it leads an asynchronous partition in; else NULL */
     uint64_t log_end, log_end_term; /* the last entry handed to the log */
     struct follower *followers;     /* acks.c: RAFT_VOTERS_MAX; NULL: nobody keeps answers waiting */
     uint64_t acks_due_ns;           /* … when they have to be looked at again; UINT64_MAX: no need */
@@ -491,14 +491,8 @@ void ahead_view(struct replica *r,
                 struct op_view *view);         /* looks through what was answered; view->counters is filled in */
 uint64_t ahead_index(const struct replica *r); /* what a read shows: up to which entry, and its timestamp */
 hlc_t ahead_ts(const struct replica *r);
-hlc_t ahead_end_of(const struct replica *r, uint64_t index); /* the last timestamp in an entry of its log */
-bool ahead_pause(struct replica *r); /* true: ask again, in a turn in which the rows are all there is */
-/* What was promised and is lost: entries from there on are replaced by others; the log is given up, and others may have its end. */
-void ahead_replaced(struct replica *r, uint64_t from);
-void ahead_discarded(struct replica *r);
-void ahead_loaded(struct replica *r, const struct entry *e); /* found in the log at the start */
-bool ahead_keeps_led(const struct replica *r);               /* has the applied row to say when it led? */
-void ahead_opened(struct replica *r);                        /* with its log */
+bool ahead_pause(struct replica *r);        /* true: ask again, in a turn in which the rows are all there is */
+bool ahead_active(const struct replica *r); /* do reads look through the overlay? */
 
 /* replica_apply.c */
 /* Was the op applied before? If its session tells, or can't tell any more, that is appended to out. */

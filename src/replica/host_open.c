@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "replica/loss.h"
 #include "table/place.h"
 
 #define OPENS_MAX  16u
@@ -348,7 +349,7 @@ static void begin(struct host *h, struct replica *r)
 {
     host_takes_slots(r);
     raft_start(r->raft, host_now(h));
-    ahead_opened(r);
+    loss_opened(r);
     if (r->applied != 0 && replica_reshaped(r)) raft_compacted(r->raft, 1); /* as split_apply */
     hlc_see(&h->clock, r->applied_ts);
     map_set(&h->replicas, r->partition_id, r);
@@ -393,7 +394,7 @@ static enum status load_read(struct host *h, struct replica *r, const struct log
                 err, ST_VERSION,
                 "partition %llu: entry %llu has a configuration that this build can't read: use the newer cairn",
                 (unsigned long long)r->partition_id, (unsigned long long)e->index);
-        ahead_loaded(r, e);
+        loss_loaded(r, e);
     }
     return ST_OK;
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "replica/loss.h"
 #include "table/place.h"
 
 static void unwatch(struct host *h, store_addr_t *stores, size_t count)
@@ -172,7 +173,7 @@ static void detach(struct replica *r, enum status st)
 
 void host_drop_now(struct replica *r)
 {
-    ahead_discarded(r);
+    loss_log_discarded(r);
     detach(r, ST_NOT_LEADER);
     log_drop(r->host->log, r->replica_id);
     host_drop_later(r);

@@ -248,6 +248,7 @@ bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
     const struct near_proof *p = proof_of(r);
     hlc_t complete = complete_to(r);
     if (r->installing || r->applied == 0 || r->applied_config.n == 0) return false;
+    if (ahead_active(r)) return false; /* a leader without a lease: what it has run ahead may be lost by now */
     if (c->inherited && r->counters.handover.run == 0) return false;
     if (complete < c->after && !MUTATION("session_ignored")) {
         ask(r, false); /* a quiet partition has nothing newer, and the leader can say so */

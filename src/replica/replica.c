@@ -10,6 +10,7 @@
 #include "base/mutation.h"
 #include "replica/host_internal.h"
 #include "replica/in_sync.h"
+#include "replica/loss.h"
 #include "table/place.h"
 
 #define TRANSFER_AGAIN_NS (3 * NS_PER_S) /* between attempts to hand leadership over */
@@ -48,7 +49,7 @@ void replica_encode_applied(const struct replica *r, struct buf *out)
         buf_put_u64(out, r->counters.watermark);
     }
     /* A new member that is fed from the log's beginning has none until it applies its first one. */
-    bool led = ahead_keeps_led(r);
+    bool led = loss_keeps_led(r);
     buf_put_u8(out, (uint8_t)((r->applied_config.n != 0 ? APPLIED_CONFIG : 0) | (led ? APPLIED_LED : 0)));
     if (led) buf_put_u64(out, r->led_last);
     buf_put_bytes(out, buf_view(&r->applied_config));
@@ -246,6 +247,7 @@ void replica_free(struct replica *r)
     mem_free(r->watched);
     mem_free(r->followers);
     ahead_end(r);
+    loss_forget(r);
     queues_free(r->queues);
     mem_free(r);
 }
@@ -310,7 +312,7 @@ static void persist(struct replica *r, const struct raft_ready *ready)
 {
     struct host *h = r->host;
     if (ready->persist_from <= ready->persist_to) {
-        ahead_replaced(r, ready->persist_from);
+        loss_log_changes(r, ready->persist_from, raft_term_at(r->raft, ready->persist_to));
         r->log_end = ready->persist_to;
         r->log_end_term = raft_term_at(r->raft, ready->persist_to);
         for (uint64_t i = ready->persist_from; i <= ready->persist_to; i++) {
@@ -353,8 +355,7 @@ static void role_changed(struct replica *r)
         if (r->led_term != view.term) {
             if (r->led_term != 0) replica_lost_leadership(r); /* lost and won again between two turns */
             r->led_term = r->led_last = view.term;
-            for (r->began = view.last_index; r->began > 0 && raft_term_at(r->raft, r->began) == view.term;) r->began--;
-            r->began_ts = view.config->acks == RAFT_ACKS_LEADER ? ahead_end_of(r, r->began) : 0;
+            loss_term_begins(r);
             r->host->stats.elections++;
             r->load = (struct load){.time.began_ns = host_now(r->host)}; /* as a follower it saw no requests */
             r->told.busy = 0;
@@ -367,6 +368,7 @@ static void role_changed(struct replica *r)
         }
     } else {
         r->led_term = 0;
+        loss_forget(r);
         replica_lost_leadership(r);
     }
     r->host->options.changed(r->host->options.ctx, r);
@@ -400,8 +402,7 @@ uint64_t replica_news_due(const struct replica *r)
         r->told.copies != snapshot_sends(r) || r->told.behind != r->behind)
         return 0;
     bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0;
-    bool promised = r->promised_term == r->led_term && r->told.promised != r->promised;
-    bool grown = promised || r->told.keys != (uint64_t)r->counters.keys || r->told.bytes != r->bytes;
+    bool grown = r->told.keys != (uint64_t)r->counters.keys || r->told.bytes != r->bytes;
     return asked || grown ? r->told.at_ns + NS_PER_S : UINT64_MAX;
 }
 
@@ -417,7 +418,6 @@ static void tell_news(struct replica *r, uint64_t now)
     r->told.hi = point_hash(&r->hi);
     r->told.copies = snapshot_sends(r);
     r->told.behind = r->behind;
-    r->told.promised = r->promised;
     r->told.at_ns = now;
     r->host->options.changed(r->host->options.ctx, r);
 }
@@ -480,10 +480,6 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .counters = r->counters,
                                  .bytes = r->bytes,
                                  .busy_us = r->told.busy / NS_PER_US,
-                                 .promised = r->promised_term == r->led_term ? r->promised : 0,
-                                 .began = r->began,
-                                 .promised_ts = r->promised_ts,
-                                 .began_ts = r->began_ts,
                                  .plan_epoch = r->plan_epoch,
                                  .gained = r->gained,
                                  .closed_for = r->into,

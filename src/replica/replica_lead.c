@@ -6,6 +6,7 @@
 #include "model/kv_build.h"
 #include "model/result.h"
 #include "replica/host_internal.h"
+#include "replica/loss.h"
 
 #define EVALUATE_TRIES_MAX 64
 #define READ_FETCHES       4 /* of single rows for one read; then a worker reads all that it needs */
@@ -83,6 +84,7 @@ static void begin_request(struct replica *r, struct replica_request *q)
 
 static enum status submit_near(struct replica *r, struct replica_request *q)
 {
+    if (loss_unknown_to_gate(r, &q->consistency)) return ST_BUSY;
     begin_request(r, q);
     enum status st = near_submit(r, q);
     if (st == ST_OK) count_submitted(r, q);
@@ -107,6 +109,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     raft_view(r->raft, &view);
     if (view.transferring) return ST_NOT_LEADER;
     if (!point_in(&q->at, &r->lo, replica_serves_to(r))) return ST_MOVED;
+    if (loss_unknown_to_gate(r, &q->consistency)) return ST_BUSY;
     begin_request(r, q);
     if (q->elsewhere && !MUTATION("since_of_another_partition"))
         op_limit_since((uint8_t *)q->op.p, q->op.n, r->split_ts);
@@ -209,7 +212,8 @@ static enum status allow_read_at(struct replica *r, hlc_t ts)
 
 static void strong_receipt(const struct replica *r, struct consistency *c)
 {
-    c->got = (struct receipt){.level = LEVEL_STRONG, .node_id = r->host->options.node_id, .ts = ahead_ts(r)};
+    c->got = (struct receipt){
+        .level = LEVEL_STRONG, .uncommitted = ahead_active(r), .node_id = r->host->options.node_id, .ts = ahead_ts(r)};
 }
 
 /* Turns an OP_EVALUATE op into a write set. True: q is done with, or has to wait; false: go on with q->evaluated. */
@@ -441,14 +445,17 @@ void flight_free(struct flight *f)
     mem_free(f);
 }
 
-static void answer_flight(struct replica *r, struct flight *f, const struct buf *results, const uint32_t *ends)
+static void answer_flight(struct replica *r, struct flight *f, const struct buf *results, const uint32_t *ends,
+                          bool ahead)
 {
     struct queues *qs = queues(r);
     raft_answered(r->raft, f->index);
     host_took(r->host, PACE_WRITE, host_now(r->host) - f->begun_ns);
     uint32_t start = 0;
-    struct receipt got = {
-        .copies = (uint8_t)(1 + holders(r, f->index)), .node_id = r->host->options.node_id, .ts = f->ts};
+    struct receipt got = {.uncommitted = ahead,
+                          .copies = (uint8_t)(1 + holders(r, f->index)),
+                          .node_id = r->host->options.node_id,
+                          .ts = f->ts};
     qs->pending_bytes -= f->weak_bytes;
     for (size_t i = 0; i < f->count; start = ends[i++]) {
         struct replica_request *q = f->requests[i];
@@ -482,7 +489,7 @@ void replica_answer_entry(struct replica *r, const struct entry *e, const struct
     link_remove(&f->link);
     f->ts = r->last_ts;
     if (acks_index(r) >= f->index) {
-        answer_flight(r, f, results, ends);
+        answer_flight(r, f, results, ends, false);
         return;
     }
     buf_put(&f->results, results->p, results->n);
@@ -498,7 +505,7 @@ void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, co
     if (f == NULL) return;
     link_remove(&f->link);
     f->ts = ts;
-    answer_flight(r, f, results, ends);
+    answer_flight(r, f, results, ends, true);
 }
 
 void replica_answer_waiting(struct replica *r)
@@ -512,7 +519,7 @@ void replica_answer_waiting(struct replica *r)
         struct flight *f = CONTAINER_OF(k, struct flight, link);
         link_remove(k);
         qs->pending_bytes -= f->results.n;
-        answer_flight(r, f, &f->results, f->ends);
+        answer_flight(r, f, &f->results, f->ends, false);
     }
 }
 
@@ -628,7 +635,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
 {
     uint64_t began, ended;
     c->generation = replica_generation(r);
-    if (c->generation == HOST_STRANDED) return false;
+    if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
     strong_receipt(r, c);

@@ -23,6 +23,7 @@ void request_encode(const struct request_head *q, struct buf *out)
     buf_put_u32(out, q->consistency.level.entries);
     buf_put_u64(out, q->consistency.after);
     buf_put_u8(out, q->consistency.inherited);
+    buf_put_varint(out, q->consistency.term_below);
     buf_put_bytes(out, q->op);
 }
 
@@ -45,6 +46,7 @@ bool request_decode(struct bytes in, struct request_head *out)
     out->consistency.level.entries = reader_u32(&r);
     out->consistency.after = reader_u64(&r);
     out->consistency.inherited = reader_u8(&r) != 0;
+    out->consistency.term_below = reader_varint(&r);
     out->op = reader_bytes(&r, reader_left(&r));
     return !r.failed && level_valid(&out->consistency.level);
 }
@@ -61,6 +63,7 @@ void reply_encode(const struct reply_head *p, struct buf *out)
     buf_put_u64(out, p->leader);
     buf_put_u8(out, p->got.level);
     buf_put_u8(out, p->got.follower);
+    buf_put_u8(out, p->got.uncommitted);
     buf_put_u8(out, p->got.copies);
     buf_put_u64(out, p->got.ts);
     buf_put_u64(out, p->got.stale_ns);
@@ -81,6 +84,7 @@ bool reply_decode(struct bytes in, struct reply_head *out)
     out->leader = reader_u64(&r);
     out->got = (struct receipt){.level = reader_u8(&r)};
     out->got.follower = reader_u8(&r) != 0;
+    out->got.uncommitted = reader_u8(&r) != 0;
     out->got.copies = reader_u8(&r);
     out->got.ts = reader_u64(&r);
     out->got.stale_ns = reader_u64(&r);
@@ -196,6 +200,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
     if (elsewhere) { /* the gate's map is from before a split or merge */
         p.partition_id = r->partition_id;
         h->stats.handed_over++;
+        consistency_elsewhere(&q.consistency);
     }
     if (r != NULL) p.gained = r->gained;
     if (r != NULL && q.kind != REPLICA_WAIT && !op_decode(q.op, &op)) {

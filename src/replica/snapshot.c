@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
+#include "replica/loss.h"
 #include "table/place.h"
 
 #define CHUNK_FIRST   1
@@ -585,7 +586,7 @@ static void installed(struct snapshot_receive *s)
     replica_forget_read(r);
     /* Unless the log came to have the snapshot's last entry meanwhile, it starts anew after it. */
     if (raft_term_at(r->raft, s->index) != s->term) {
-        ahead_discarded(r);
+        loss_log_discarded(r);
         log_reset(h->log, r->replica_id, s->index, s->term);
         r->log_end = s->index;
         r->log_end_term = s->term;

@@ -533,6 +533,7 @@ void split_unpark(struct host *h)
         h->parked_count--;
         q->deadline_ns = 0;
         q->elsewhere = q->elsewhere || to != r;
+        if (to != r) consistency_elsewhere(&q->consistency);
         enum status st = to == NULL || late ? ST_MOVED : replica_submit(to, q);
         if (st != ST_OK) q->done(q, st, false, (struct bytes){0});
     }

@@ -30,7 +30,9 @@ struct gate {
     struct list waiting; /* requests, oldest first */
     size_t waiting_count, submitted, read_now_served;
     hlc_t ts;
-    hlc_t lost_ts; /* a write of that time was lost with its leader; 0: none was */
+    uint64_t loss_count;
+    hlc_t lost_ts; /* the latest loss took a write of that time */
+    hlc_t losses_kept_since;
     bool read_now; /* reads may be served at once */
     bool leads;    /* false: every partition is led by node 2 */
     bool no_map;
@@ -253,7 +255,14 @@ bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point 
 struct env_loop *gate_loop(struct gate *g) { return g->loop; }
 
 uint32_t gate_session_tag(const struct gate *g) { return 0x12340001; }
-bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen) { return seen != 0 && seen == g->lost_ts; }
+uint64_t gate_loss_count(const struct gate *g) { return g->loss_count; }
+hlc_t gate_losses_kept_since(const struct gate *g) { return g->losses_kept_since; }
+
+bool gate_saw_lost(const struct gate *g, const struct exposure *e)
+{
+    return e->losses_known < g->loss_count && e->newest != 0 && e->oldest <= g->lost_ts && g->lost_ts <= e->newest;
+}
+
 uint64_t gate_distance(const struct gate *g, uint64_t node_id) { return g->distance[node_id]; }
 uint32_t gate_region(const struct gate *g, uint64_t node_id) { return 0; }
 bool gate_answer_counts(struct gate *g, const struct request *r) { return true; }

@@ -540,6 +540,7 @@ static bool wants_any_copy(const struct flight *f)
 static struct consistency consistency_of(const struct flight *f)
 {
     struct consistency c = f->request->consistency;
+    c.term_below = gate_term_below(f->gate, f->request, f->place->partition_id);
     bool weak = f->request->kind == REQUEST_WRITE && c.level.kind == LEVEL_WEAK && f->sends == 0 && !f->unknown;
     if (!f->near && !weak) c.level = (struct level){0};
     else if (c.level.kind == LEVEL_AVAILABLE)
@@ -601,6 +602,15 @@ static bool end_if_gone(struct flight *f)
     return true;
 }
 
+/* True: a loss has hit the request's session, and it has got its answer. A write that may have been executed goes on to its outcome. */
+static bool end_if_session_lost(struct flight *f)
+{
+    bool maybe = f->request->kind == REQUEST_WRITE && (f->unknown || f->sends != 0);
+    if (maybe || !gate_saw_lost(f->gate, &f->request->consistency.exposure)) return false;
+    finish(f, ST_SESSION_LOST, (struct bytes){0}, GATE_LOST_WITH_LEADER);
+    return true;
+}
+
 /* By a newer catalog its point may be in another partition. */
 static void look_again(struct flight *f)
 {
@@ -615,7 +625,7 @@ static void dispatch(struct flight *f)
     struct gate *g = f->gate;
     struct request *r = f->request;
     uint64_t now = env_now_ns(g->env);
-    if (end_if_gone(f)) return;
+    if (end_if_gone(f) || end_if_session_lost(f)) return;
     if (f->misfit != FITS) {
         answer_anew(f, f->misfit == KEYS_APART ? put_apart : put_other_replication);
         return;
@@ -820,7 +830,8 @@ void gate_submit(struct gate *g, struct request *r)
     f->near = r->kind == REQUEST_READ && r->consistency.level.kind != LEVEL_STRONG &&
               r->consistency.level.kind != LEVEL_AVAILABLE;
     /* What refuses at once would answer inside this call: such flights are dispatched from a task. */
-    if (f->misfit != FITS || f->near || wants_any_copy(f) || f->op.n > BULK_BYTES) {
+    if (f->misfit != FITS || f->near || wants_any_copy(f) || f->op.n > BULK_BYTES ||
+        gate_saw_lost(g, &r->consistency.exposure)) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;
@@ -869,7 +880,8 @@ bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
     uint64_t id, unused;
     if (!catalog_route(g->catalog, r->rows, &r->at, &id, &unused)) return false;
     struct replica *replica = g->options.local(g->options.ctx, id);
-    if (replica == NULL) return false;
+    if (replica == NULL || gate_saw_lost(g, &r->consistency.exposure)) return false;
+    r->consistency.term_below = gate_term_below(g, r, id);
     struct op op = {.semantics = OP_SEMANTICS,
                     .opcode = r->opcode,
                     .flags = r->op_flags,
@@ -1219,6 +1231,5 @@ void gate_free(struct gate *g)
     catalog_unref(g->catalog);
     mem_free(g->map_nodes);
     for (size_t i = 0; i < GATE_MAPS; i++) mem_free(g->maps[i].partitions);
-    mem_free(g->gaps);
     mem_free(g);
 }

@@ -142,11 +142,14 @@ const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
 const char *gate_table_waits(struct gate *g, const struct catalog_table *t);
 /* As catalog_each_tenant. */
 bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out);
-/* What tokens of sessions are marked with: the cluster (upper 16 bits), and its incarnation, which changes when a majority of copies is
- * given up; 0: not known yet. */
+/* What tokens of sessions are marked with: the cluster (upper 16 bits), and its incarnation (lower 4), which changes when a majority of copies
+ * is given up; 0: not known yet. */
 uint32_t gate_session_tag(const struct gate *g);
-/* Was the last that a session has seen stamped when writes of that table were, which a failover has lost since? */
-bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen);
+/* Of asynchronous tables (model/catalog_loss.h): how many losses this node knows of, and whether one of them hits a session. */
+uint64_t gate_loss_count(const struct gate *g);
+bool gate_saw_lost(const struct gate *g, const struct exposure *e);
+hlc_t gate_losses_kept_since(const struct gate *g); /* losses before that time may have been forgotten; 0: none was */
+#define GATE_LOST_WITH_LEADER "an asynchronous table has failed over"
 uint64_t gate_epoch(const struct gate *g); /* of the catalog that this node has; 0: none */
 /* Does this node know who leads the partition that has the point? `table`: its id. */
 bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point *at);

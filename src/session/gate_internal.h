@@ -13,19 +13,14 @@
 struct place {
     uint64_t partition_id;
     uint64_t session, next_sequence;
-    hlc_t since;         /* what the partition has said that it has forgotten up to (op.since) */
-    struct list writes;  /* flights with an id, by rising sequence */
-    store_addr_t leader; /* 0: unknown */
-    uint64_t term;       /* of the newest news; 0: none */
-    bool own;            /* that news was of a replica on this node */
-    bool doubted;        /* the leader did not answer: requests go to the members in turn */
-    unsigned rotate;     /* which member to ask when nobody knows */
-};
-
-/* Times of which the rows of a table lack something that clients were told of (struct catalog_loss). */
-struct gap {
-    uint32_t rows;
-    hlc_t after, until;
+    hlc_t since;                                /* what the partition has said that it has forgotten up to (op.since) */
+    struct list writes;                         /* flights with an id, by rising sequence */
+    store_addr_t leader;                        /* 0: unknown */
+    uint64_t term;                              /* of the newest news; 0: none */
+    bool own;                                   /* that news was of a replica on this node */
+    bool doubted;                               /* the leader did not answer: requests go to the members in turn */
+    uint64_t registered_term, registered_epoch; /* catalog_registered_term, as of that catalog; 0: not looked up */
+    unsigned rotate;                            /* which member to ask when nobody knows */
 };
 
 struct gate {
@@ -34,8 +29,7 @@ struct gate {
     uint64_t node_id;
     struct catalog *catalog;
     uint32_t session_tag;
-    struct gap *gaps;
-    size_t gap_count;
+    uint64_t loss_count;
     struct map places;                     /* partition id → struct place */
     uint64_t gone_forgotten;               /* of so many partitions that are no more there is none (catalog_gone) */
     struct map flights;                    /* id → struct flight */
@@ -79,6 +73,8 @@ store_addr_t gate_choose_near(struct gate *g, struct place *place);
 
 /* ---- gate_map.c ---- */
 
-void gate_note_losses(struct gate *g); /* session_tag and gaps, from a new catalog */
+void gate_note_losses(struct gate *g); /* session_tag and loss_count, from a new catalog */
+/* For consistency.term_below of a request that goes to that partition. */
+uint64_t gate_term_below(struct gate *g, const struct request *r, uint64_t partition_id);
 
 #endif

@@ -2,39 +2,52 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog_loss.h"
 #include "session/gate_internal.h"
 
 /* ---- losses ---- */
 
 static uint32_t tag_of(const struct catalog *c)
 {
+    if (c->epoch == 0) return 0;
     uint32_t cluster = (uint32_t)hash64(bytes_of(c->cluster_id, sizeof c->cluster_id), 0) | 1u;
-    return cluster << 16 | (uint32_t)(hash_u64(c->lost_epoch) & 0xffff);
+    return cluster << 16 | (uint32_t)(c->lost_epoch / CATALOG_RECOVERY_JUMP % 16);
 }
 
 uint32_t gate_session_tag(const struct gate *g) { return g->session_tag; }
 
-bool gate_saw_lost(const struct gate *g, uint32_t table, hlc_t seen)
+uint64_t gate_loss_count(const struct gate *g) { return g->loss_count; }
+
+bool gate_saw_lost(const struct gate *g, const struct exposure *e)
 {
-    for (size_t i = 0; i < g->gap_count; i++)
-        if (g->gaps[i].after < seen && seen <= g->gaps[i].until &&
-            g->gaps[i].rows == catalog_rows_of(g->catalog, table))
-            return true;
-    return false;
+    return e->newest != 0 && e->losses_known < g->loss_count && catalog_loss_hits(g->catalog, e);
+}
+
+hlc_t gate_losses_kept_since(const struct gate *g)
+{
+    struct catalog_loss oldest;
+    uint64_t number = 0;
+    return g->loss_count > CATALOG_LOSSES_KEPT && catalog_each_loss(g->catalog, &number, &oldest) ? oldest.until : 0;
+}
+
+uint64_t gate_term_below(struct gate *g, const struct request *r, uint64_t partition_id)
+{
+    uint64_t routed, gained;
+    if (r->consistency.exposure.newest == 0) return 0;
+    /* The catalog is from before a split or merge, and may lack a loss of the partition that had the point. */
+    if (!catalog_route(g->catalog, r->rows, &r->at, &routed, &gained) || routed != partition_id) return 1;
+    struct place *p = gate_place(g, partition_id);
+    if (p->registered_epoch != g->catalog->epoch) {
+        p->registered_term = catalog_registered_term(g->catalog, partition_id);
+        p->registered_epoch = g->catalog->epoch;
+    }
+    return p->registered_term + 1;
 }
 
 void gate_note_losses(struct gate *g)
 {
-    const struct catalog *c = g->catalog;
-    struct catalog_partition p;
-    g->session_tag = tag_of(c);
-    g->gap_count = 0;
-    for (size_t i = 0; i < c->setting_count; i++) {
-        struct catalog_loss l;
-        if (!catalog_loss_of(&c->settings[i], &l) || !catalog_partition(c, l.partition_id, &p)) continue;
-        g->gaps = mem_realloc(g->gaps, (g->gap_count + 1) * sizeof *g->gaps);
-        g->gaps[g->gap_count++] = (struct gap){p.table, l.after, l.until};
-    }
+    g->session_tag = tag_of(g->catalog);
+    g->loss_count = catalog_loss_count(g->catalog);
 }
 
 /* ---- the map as doors see it ---- */

@@ -62,6 +62,7 @@ struct receipt {
     uint8_t level;    /* enum level_kind */
     bool follower;    /* who answered does not lead the partition */
     bool coordinator; /* … coordinated a request to a multi table, where nobody leads */
+    bool uncommitted; /* it shows entries of an asynchronous table that a failover may still lose */
     uint8_t copies;   /* of a write: so many disks had it when it was answered; 0: of a read */
     uint64_t node_id; /* who answered */
     hlc_t
@@ -74,15 +75,29 @@ const char *receipt_role(const struct receipt *r);
 /* For people and headers: "asked=bounded:1s; got=strong; node=2; role=leader; timestamp=…; stale-ms=0". */
 void receipt_show(const struct receipt *r, const struct level *asked, char *out, size_t max);
 
+/* What a session has seen that was not committed then (receipt.uncommitted). */
+struct exposure {
+    hlc_t oldest, newest;  /* its timestamps; newest 0: there is nothing */
+    uint64_t losses_known; /* the losses up to this number (model/catalog_loss.h) took none of it */
+};
+
 /* A request's part in all that. Zero: strong, and no session. */
 struct consistency {
     struct level level;
     hlc_t after; /* what is answered has all up to it; what is written is stamped above it */
     bool
         inherited; /* its partitions took their keys over from others: a copy that has not applied that yet has none of them */
+    struct exposure
+        exposure; /* of its session, for the gate alone: it fails with ST_SESSION_LOST if a loss hits that */
+    /* Set by the gate of an exposed session: it knows what was lost before the terms below this one. A replica in a later term refuses;
+     * 0: none does. */
+    uint64_t term_below;
     struct receipt got;
     uint64_t
         generation; /* with `got`: of its replica set, as the replica that answered knew it (host_set_generation) */
 };
+
+/* The request goes to another partition than its gate's map says: the gate knows none of that one's terms. */
+static inline void consistency_elsewhere(struct consistency *c) { c->term_below = c->term_below != 0; }
 
 #endif

@@ -90,13 +90,13 @@ static void on_done(struct request *r)
         finish(b);
         return;
     }
+    resp_level_ended(cmd->conn, r);
     if (r->status != ST_OK) {
         b->door->stats.errors++;
         resp_put_status(&cmd->reply, cmd->write, r->status, r->err.text);
         finish(b);
         return;
     }
-    resp_level_got(cmd->conn, r);
     bool good = result_next(&in, &v), nothing = v.tag == 'n' || v.tag == 'N';
     if (b->state == BLOCK_PREPARE && good && v.tag != 'e') {
         if (b->wait.prepare(&b->body, r->result)) {

@@ -274,6 +274,7 @@ static void slot_leave(struct resp_conn *c, struct resp_cmd *cmd)
         struct resp_cmd *next = bucket_pop(b);
         *(next->write ? &b->writes : &b->reads) += 1;
         if (next->write) group_gather(b, next);
+        resp_level_expose(c, &next->request);
         submit(next);
     }
 }
@@ -435,7 +436,7 @@ static void on_done(struct request *r)
         resp_conn_wake(c);
         return;
     }
-    if (r->status == ST_OK) resp_level_got(c, r);
+    resp_level_ended(c, r);
     struct result head = {0};
     struct reader results = reader_of(r->result);
     /* Anything but an array answers the whole group. */
@@ -753,13 +754,14 @@ static bool may_grow(const struct command *command, const struct bytes *argv, si
 bool resp_conn_look(struct resp_conn *c)
 {
     struct gate *g = c->door->gate;
-    if (c->table_epoch == gate_epoch(g)) return true;
+    if (c->table_epoch == gate_epoch(g)) return resp_level_check(c);
     const struct catalog_table *t = gate_table(g, c->table);
     c->table_epoch = gate_epoch(g);
     c->value_max = t != NULL ? t->is.value_max : 0;
     c->full = t != NULL ? t->full : 0;
     if (t != NULL) c->by = definition_keys_by(&t->is);
-    return resp_level_refresh(c, t);
+    resp_level_refresh(c, t);
+    return resp_level_check(c);
 }
 
 /* Does the table say no: is it full, are there too many arguments, is one larger than it allows, or what the session has seen lost? Then

@@ -97,10 +97,8 @@ static void on_part_done(struct request *r)
     j->door->parts_out--;
     j->seen_hi = r->seen_hi;
     j->seen_before = r->seen_before;
-    if (r->status == ST_OK && j->cmd->conn != NULL) {
-        resp_level_got(j->cmd->conn, r);
-        resp_receipt_add(&j->cmd->receipt, r);
-    }
+    if (j->cmd->conn != NULL) resp_level_ended(j->cmd->conn, r);
+    if (r->status == ST_OK && j->cmd->conn != NULL) resp_receipt_add(&j->cmd->receipt, r);
     j->executed += r->status == ST_OK && r->kind == REQUEST_WRITE;
     if (r->status == ST_OK) part_executed(j, p->number, r->result);
     else if (j->missed == NULL || !j->missed(j, p->number)) resp_job_fail(j, r->status, r->err.text);

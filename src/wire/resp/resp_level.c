@@ -7,8 +7,7 @@
 #include "wire/resp/cmd_door.h"
 #include "wire/resp/resp_internal.h"
 
-#define LOST_WITH_LEADER "the table's last writes were lost with their leader"
-#define AHEAD_MS         1500u /* a token's time may be so far ahead of this node's wall clock: writes are stamped above it */
+#define AHEAD_MS 1500u /* a token's time may be so far ahead of this node's wall clock: writes are stamped above it */
 
 struct level resp_level(const struct resp_conn *c)
 {
@@ -23,6 +22,17 @@ bool resp_level_refused(const struct resp_conn *c, const struct level *l, struct
     return true;
 }
 
+void resp_level_expose(const struct resp_conn *c, struct request *r)
+{
+    const struct resp_session *s = &c->session;
+    uint8_t level = r->consistency.level.kind;
+    bool ordered = level <= LEVEL_NEAR || level == LEVEL_SESSION || level == LEVEL_MONOTONIC;
+    bool counts = s->used && (r->kind == REQUEST_WRITE || (r->kind == REQUEST_READ && ordered));
+    r->consistency.exposure = counts && s->exposure.newest != 0
+                                  ? s->exposure
+                                  : (struct exposure){.losses_known = gate_loss_count(c->door->gate)};
+}
+
 void resp_level_ask(const struct resp_conn *c, const struct level *l, struct request *r)
 {
     const struct resp_session *s = &c->session;
@@ -30,6 +40,7 @@ void resp_level_ask(const struct resp_conn *c, const struct level *l, struct req
     bool read = r->kind == REQUEST_READ && r->opcode != KV_LOCK_RENEW; /* that is for the leader alone */
     if (read || (r->kind == REQUEST_WRITE && l->kind == LEVEL_WEAK)) r->consistency.level = *l;
     if (read && c->readonly && l->kind == LEVEL_STRONG) r->consistency.level.kind = LEVEL_NEAR;
+    resp_level_expose(c, r);
     if (!s->used && l->kind == LEVEL_STRONG) return;
     /* A leader may not have applied yet what a follower has answered already: so strong reads look at it, too. */
     if (!read || l->kind == LEVEL_SESSION) r->consistency.after = MAX(s->read_to, s->wrote_to);
@@ -37,10 +48,22 @@ void resp_level_ask(const struct resp_conn *c, const struct level *l, struct req
         r->consistency.after = s->read_to;
 }
 
+static void expose(struct exposure *e, const struct exposure *more)
+{
+    if (e->newest == 0) *e = *more;
+    e->oldest = MIN(e->oldest, more->oldest);
+    e->newest = MAX(e->newest, more->newest);
+    e->losses_known = MIN(e->losses_known, more->losses_known);
+}
+
 void resp_level_got(struct resp_conn *c, const struct request *r)
 {
+    const struct receipt *got = &r->consistency.got;
     hlc_t *to = r->kind == REQUEST_WRITE ? &c->session.wrote_to : &c->session.read_to;
-    *to = MAX(*to, r->consistency.got.ts);
+    *to = MAX(*to, got->ts);
+    /* A loss that became known while the request was under way may have taken its answer. */
+    if (got->uncommitted)
+        expose(&c->session.exposure, &(struct exposure){got->ts, got->ts, r->consistency.exposure.losses_known});
 }
 
 struct quorum resp_level_needs(const struct resp_conn *c, const struct level *l, bool write)
@@ -58,22 +81,46 @@ void resp_level_merged(struct resp_conn *c, bool write, hlc_t ts, bool settled)
     if (!gate_clock(c->door->gate)->fenced && hlc_ms(ts) <= env_wall_ms(c->door->env) + AHEAD_MS) *to = MAX(*to, ts);
 }
 
-bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t)
+static void begin_anew(struct resp_session *s)
+{
+    s->read_to = s->wrote_to = 0;
+    s->read_unsettled = s->wrote_unsettled = false;
+    s->exposure = (struct exposure){0};
+}
+
+void resp_level_ended(struct resp_conn *c, const struct request *r)
+{
+    if (r->status == ST_OK) resp_level_got(c, r);
+    /* Of several that are told, the first has begun the session anew. */
+    else if (r->status == ST_SESSION_LOST && gate_saw_lost(c->door->gate, &c->session.exposure))
+        begin_anew(&c->session);
+}
+
+void resp_level_refresh(struct resp_conn *c, const struct catalog_table *t)
 {
     struct resp_session *s = &c->session;
-    uint32_t tag = gate_session_tag(c->door->gate), was = s->tag;
     if (!s->own && t != NULL)
         s->level = t->is.consistency; /* of a dropped table it stays: the gate says what is wrong */
     if (t != NULL) s->replication = (uint8_t)definition_replication(&t->is);
-    s->tag = tag;
-    bool given_up = was != 0 && was != tag;
-    if (!s->used || (!given_up && !gate_saw_lost(c->door->gate, c->table, MAX(s->read_to, s->wrote_to)))) return true;
-    s->read_to = s->wrote_to = 0;
-    s->read_unsettled = s->wrote_unsettled = false;
+    s->used = s->used || s->level.kind == LEVEL_SESSION || s->level.kind == LEVEL_MONOTONIC;
+}
+
+bool resp_level_check(struct resp_conn *c)
+{
+    struct resp_session *s = &c->session;
+    struct gate *g = c->door->gate;
+    uint32_t was = s->tag;
+    s->tag = gate_session_tag(g);
+    if (!s->used) return true;
+    bool given_up = was != 0 && was != s->tag;
+    if (!given_up && !gate_saw_lost(g, &s->exposure)) {
+        s->exposure.losses_known = MAX(s->exposure.losses_known, gate_loss_count(g));
+        return true;
+    }
+    begin_anew(s);
     s->last = resp_receipt_begin(c);
-    resp_put_errorf(resp_conn_out(c),
-                    "SESSION_LOST not executed: %s, and what this session has seen may be lost. It begins anew",
-                    given_up ? "a majority of copies was given up" : LOST_WITH_LEADER);
+    resp_put_status(resp_conn_out(c), false, ST_SESSION_LOST,
+                    given_up ? "a majority of copies was given up" : GATE_LOST_WITH_LEADER);
     return false;
 }
 
@@ -244,12 +291,34 @@ void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)
 
 #define TOKEN_UNSETTLED (UINT64_C(1) << 63)
 
+/* A token's exposure is 0 if the session has none; else 1 + its losses_known, modulo EXPOSURE_CYCLE. */
+#define EXPOSURE_SHIFT  4
+#define EXPOSURE_MASK   (0xfffu << EXPOSURE_SHIFT)
+#define EXPOSURE_CYCLE  4095u
+#define EXPOSURE_AHEAD  1024u /* the node that gave it may know so many losses more than this one */
+
+static uint32_t exposure_encode(const struct exposure *e)
+{
+    return e->newest == 0 ? 0 : (uint32_t)(1 + e->losses_known % EXPOSURE_CYCLE) << EXPOSURE_SHIFT;
+}
+
+/* Any of what it has seen may be what was uncommitted. */
+static struct exposure exposure_decode(const struct gate *g, hlc_t seen, uint64_t tag)
+{
+    uint64_t code = (tag & EXPOSURE_MASK) >> EXPOSURE_SHIFT, most = gate_loss_count(g) + EXPOSURE_AHEAD;
+    if (code == 0) return (struct exposure){0};
+    uint64_t back = (most + EXPOSURE_CYCLE - (code - 1)) % EXPOSURE_CYCLE;
+    bool too_old = back > most || seen < gate_losses_kept_since(g); /* its number may have gone round */
+    return (struct exposure){.newest = seen, .losses_known = too_old ? 0 : most - back};
+}
+
 static void put_token(const struct resp_conn *c, struct buf *out)
 {
     char text[SESSION_TEXT + 1];
     hlc_t seen = MAX(c->session.read_to, c->session.wrote_to);
     if (c->session.read_unsettled || c->session.wrote_unsettled) seen |= TOKEN_UNSETTLED;
-    snprintf(text, sizeof text, "%016llx%08x", (unsigned long long)seen, gate_session_tag(c->door->gate));
+    snprintf(text, sizeof text, "%016llx%08x", (unsigned long long)seen,
+             gate_session_tag(c->door->gate) | exposure_encode(&c->session.exposure));
     resp_put_bulk_str(out, text);
 }
 
@@ -265,39 +334,51 @@ static bool parse_hex(struct bytes text, uint64_t *out)
     return true;
 }
 
+static void take_token(struct resp_conn *c, uint64_t first, uint64_t tag, struct buf *out)
+{
+    hlc_t seen = first & ~TOKEN_UNSETTLED;
+    struct resp_session *s = &c->session;
+    struct gate *g = c->door->gate;
+    uint32_t known = gate_session_tag(g);
+    struct exposure exposure = exposure_decode(g, seen, tag);
+    bool given_up = (tag & ~(uint64_t)EXPOSURE_MASK) != known;
+    if (tag >> 16 != known >> 16) {
+        resp_put_errorf(out, "ERR this token is of a session with another cluster");
+    } else if (given_up || gate_saw_lost(g, &exposure)) {
+        resp_put_errorf(
+            out,
+            "SESSION_LOST since this token was given %s, and what its session has seen may be lost: begin a "
+            "new one",
+            given_up ? "a majority of copies was given up" : GATE_LOST_WITH_LEADER);
+    } else if (hlc_ms(seen) > env_wall_ms(c->door->env) + AHEAD_MS) {
+        resp_put_errorf(out, "ERR this token is from the future: it is %llu ms ahead of this node's clock",
+                        (unsigned long long)(hlc_ms(seen) - env_wall_ms(c->door->env)));
+    } else {
+        s->used = true;
+        s->read_to = MAX(s->read_to, seen);
+        if (first & TOKEN_UNSETTLED) s->read_unsettled = true;
+        if (exposure.newest != 0) expose(&s->exposure, &exposure);
+        resp_put_ok(out);
+    }
+}
+
 void cmd_session(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    uint64_t first = 0, tag = 0, known = gate_session_tag(c->door->gate);
+    uint64_t first = 0, tag = 0;
     struct buf *out = resp_conn_out(c);
     bool token = argc == 2 && argv[1].n == SESSION_TEXT && parse_hex(bytes_of(argv[1].p, 16), &first) &&
                  parse_hex(bytes_of(argv[1].p + 16, 8), &tag);
-    hlc_t seen = first & ~TOKEN_UNSETTLED;
     if (argc > 2) {
         resp_put_errorf(out, "ERR wrong number of arguments for 'session' command");
     } else if (argc == 2 && !token) {
         resp_put_errorf(out, "ERR this is no token of a session: it has %u hexadecimal digits, as SESSION gives it",
                         SESSION_TEXT);
-    } else if (known == 0) {
+    } else if (gate_session_tag(c->door->gate) == 0) {
         resp_put_errorf(out, "UNAVAILABLE not executed: this node does not know its cluster yet");
     } else if (argc == 1) {
         c->session.used = true;
         put_token(c, out);
-    } else if (tag >> 16 != known >> 16) {
-        resp_put_errorf(out, "ERR this token is of a session with another cluster");
-    } else if (tag != known) {
-        resp_put_errorf(
-            out, "SESSION_LOST since this token was given a majority of copies was given up, and what its session "
-                 "has seen may be lost: begin a new one");
-    } else if (gate_saw_lost(c->door->gate, c->table, seen)) {
-        resp_put_errorf(out, "SESSION_LOST since this token was given " LOST_WITH_LEADER
-                             ", and what its session has seen may be lost: begin a new one");
-    } else if (hlc_ms(seen) > env_wall_ms(c->door->env) + AHEAD_MS) {
-        resp_put_errorf(out, "ERR this token is from the future: it is %llu ms ahead of this node's clock",
-                        (unsigned long long)(hlc_ms(seen) - env_wall_ms(c->door->env)));
     } else {
-        c->session.used = true;
-        c->session.read_to = MAX(c->session.read_to, seen);
-        if (first & TOKEN_UNSETTLED) c->session.read_unsettled = true;
-        resp_put_ok(out);
+        take_token(c, first, tag, out);
     }
 }

@@ -13,8 +13,8 @@
 
 struct resp_conn;
 
-#define SESSION_TEXT \
-    24u /* a token's 12 bytes in hexadecimal: unsettled (1 bit), timestamp (63), cluster u16, incarnation u16 */
+/* A token's 12 bytes in hexadecimal: unsettled (1 bit), timestamp (63), cluster u16, exposure (12 bits), incarnation (4 bits). */
+#define SESSION_TEXT 24u
 
 /* What a command asked for, and got; of several requests, what holds for all of them. */
 struct resp_receipt {
@@ -45,10 +45,11 @@ struct resp_session {
     bool used;                /* it asked for less than strong, or took or gave a token: what it has seen counts */
     hlc_t read_to, wrote_to;  /* all that it has read, or written, is stamped at most so */
     bool read_unsettled, wrote_unsettled; /* … and some of it, in a merging table, may be on fewer than a majority */
-    bool receipts;                        /* RECEIPT ON */
-    uint32_t commands;                    /* begun since then */
-    struct resp_receipt last;             /* of the newest command that has ended */
-    uint32_t tag; /* of the cluster and its incarnation that these are of; 0: not looked at yet */
+    struct exposure exposure;
+    bool receipts;            /* RECEIPT ON */
+    uint32_t commands;        /* begun since then */
+    struct resp_receipt last; /* of the newest command that has ended */
+    uint32_t tag;             /* of the cluster and its incarnation that these are of; 0: not looked at yet */
 };
 
 struct level resp_level(const struct resp_conn *c); /* of the command that is being executed */
@@ -57,6 +58,10 @@ bool resp_level_refused(const struct resp_conn *c, const struct level *l, struct
 /* Before a request is sent, and when it has been answered with ST_OK. */
 void resp_level_ask(const struct resp_conn *c, const struct level *l, struct request *r);
 void resp_level_got(struct resp_conn *c, const struct request *r);
+/* It has waited for other commands since resp_level_ask, and is sent now. */
+void resp_level_expose(const struct resp_conn *c, struct request *r);
+/* It has ended, with any status: in place of resp_level_got. */
+void resp_level_ended(struct resp_conn *c, const struct request *r);
 /* Likewise in a merging table: the replicas that are needed, and what was answered. ts: of the newest write that was found. */
 struct quorum resp_level_needs(const struct resp_conn *c, const struct level *l, bool write);
 void resp_level_merged(struct resp_conn *c, bool write, hlc_t ts, bool settled);
@@ -67,7 +72,9 @@ void resp_receipt_add(struct resp_receipt *is, const struct request *r);
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out);
 /* All three, for a read that was answered at once. */
 void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *out);
-/* The catalog is new, or the connection's table is another. False: writes of its session may be lost, and the error is written. */
-bool resp_level_refresh(struct resp_conn *c, const struct catalog_table *t);
+/* The catalog is new, or the connection's table is another. */
+void resp_level_refresh(struct resp_conn *c, const struct catalog_table *t);
+/* Before each command on keys. False: what its session has seen may be lost, and the error is written. */
+bool resp_level_check(struct resp_conn *c);
 
 #endif

@@ -132,26 +132,45 @@ static void test_sessions(void **state)
     fake_stream_free(other);
 }
 
-/* A failover of the table has lost what the session had seen last: it is told once, whether it came by a token or was there. */
+#define LOST_COMMAND \
+    "-SESSION_LOST not executed: an asynchronous table has failed over, and what this session has seen may be lost. It begins anew\r\n"
+#define LOST_TOKEN \
+    "-SESSION_LOST since this token was given an asynchronous table has failed over, and what its session has seen may be lost: begin a new one\r\n"
+
+static void write_ahead(struct bed *b, struct fake_stream *s, hlc_t ts)
+{
+    say(s, "SET a 1\r\n");
+    fake_settle(&b->env);
+    CONTAINER_OF(list_first(&b->gate.waiting), struct request, link)->consistency.got.uncommitted = true;
+    answer_at(b, s, ts);
+}
+
+/* A failover has lost what the session had seen: it is told once, whether it came by a token or was there. */
 static void test_session_lost(void **state)
 {
     struct bed b;
     open_bed(&b);
     struct fake_stream *s = client_new(&b), *other = client_new(&b);
     ask(s, "CONSISTENCY session\r\n", "+OK\r\n");
-    said(&b, s, "SET a 1\r\n", hlc_from_ms(3000));
-    said(&b, other, "SET a 1\r\n", hlc_from_ms(3000)); /* it never asked for a session */
+    write_ahead(&b, s, hlc_from_ms(3000));
+    write_ahead(&b, other, hlc_from_ms(3000)); /* it never asked for a session */
+    ask(s, "SESSION\r\n", "$24\r\n000000002ee0000012340011\r\n");
+    said(&b, s, "SET b 1\r\n", hlc_from_ms(3500)); /* it goes on before the loss is known */
     b.gate.lost_ts = hlc_from_ms(3000);
-    conn_of(s)->table_epoch = conn_of(other)->table_epoch = 0; /* the catalog says so */
-    ask(s, "GET a\r\n",
-        "-SESSION_LOST not executed: the table's last writes were lost with their leader, and what this session has seen "
-        "may be lost. It begins anew\r\n");
+    b.gate.loss_count = 1;
+    ask(s, "GET a\r\n", LOST_COMMAND);
     assert_int_equal(said(&b, s, "GET a\r\n", hlc_from_ms(2000)).after, 0);
     said(&b, other, "GET a\r\n", hlc_from_ms(2000));
-    ask(s, "SESSION 000000002ee0000012340001\r\n",
-        "-SESSION_LOST since this token was given the table's last writes were lost with their leader, and what its session "
-        "has seen may be lost: begin a new one\r\n");
-    ask(s, "SESSION 000000002ee0000112340001\r\n", "+OK\r\n");
+    ask(other, "AT session GET a\r\n", LOST_COMMAND);
+    ask(s, "SESSION 000000002ee0000012340011\r\n", LOST_TOKEN);
+    ask(s, "SESSION 000000002ee0000112340011\r\n", LOST_TOKEN);
+    ask(s, "SESSION 000000002ee0000012340001\r\n", "+OK\r\n"); /* it saw only what was committed */
+    ask(s, "SESSION 000000002ee0000012340021\r\n", "+OK\r\n"); /* it knew of the loss */
+    ask(s, "SESSION 000000002ee0000012340031\r\n", "+OK\r\n"); /* … and of one more than this node */
+    b.gate.loss_count = 4095 + 1;                              /* the number has gone round */
+    ask(other, "SESSION 000000002ee0000012340021\r\n", "+OK\r\n");
+    b.gate.losses_kept_since = hlc_from_ms(3001);
+    ask(other, "SESSION 000000002ee0000012340021\r\n", LOST_TOKEN);
     bed_close(&b);
     fake_stream_free(s);
     fake_stream_free(other);

@@ -219,6 +219,10 @@ void resp_put_status(struct buf *out, bool write, enum status st, const char *te
         break;
     case ST_OVERLOADED:
     case ST_BUSY: resp_put_errorf(out, "OVERLOADED not executed: %s", why); break;
+    case ST_SESSION_LOST:
+        resp_put_errorf(
+            out, "SESSION_LOST not executed: %s, and what this session has seen may be lost. It begins anew", why);
+        break;
     case ST_TIMEOUT: resp_put_errorf(out, "TIMEOUT not executed: %s", why); break;
     case ST_UNAVAILABLE:
     case ST_STOPPED:

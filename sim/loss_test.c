@@ -1,0 +1,177 @@
+/* loss_test.c - what a failover of an asynchronous table loses is reported, and its sessions are told, while the old primary stays away.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "model/catalog_loss.h"
+#include "sim/console_test_util.h"
+
+struct scene {
+    struct desk d;
+    struct sim_server *primary;
+    unsigned door; /* another node */
+    uint64_t partition_id;
+    char take_token[100];
+};
+
+static const struct catalog *catalog_at(struct scene *s) { return s->d.g.c->servers[s->door].node->shards[0].catalog; }
+
+static void find_primary(struct scene *s)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        struct sim_server *at = &s->d.g.c->servers[i];
+        if (at->node != NULL && replica_leads(replica_on(at, s->partition_id))) s->primary = at;
+    }
+    s->door = (unsigned)(s->primary - s->d.g.c->servers + 1) % NODES;
+}
+
+static void scene_init(struct scene *s, uint64_t seed)
+{
+    struct catalog_partition p;
+    s->door = 0;
+    desk_init(&s->d, seed, 1);
+    desk_expect(&s->d, 0, "TABLE CREATE t partitions 1 replication primary:async consistency session", "OK");
+    desk_run(&s->d, 15);
+    const struct catalog *c = catalog_at(s);
+    assert_true(catalog_each_of(c, catalog_table_named(c, BYTES_LIT("t"))->rows, &(struct catalog_at){0}, &p));
+    s->partition_id = p.id;
+    find_primary(s);
+    for (unsigned i = 0; i < NODES; i++) desk_expect(&s->d, i, "TABLE USE t\r\nSET k old", "OK");
+    desk_run(&s->d, 1);
+    assert_int_equal(catalog_loss_count(catalog_at(s)), 0);
+}
+
+static void scene_deinit(struct scene *s)
+{
+    assert_null(sim_cluster_finding(s->d.g.c));
+    rig_deinit(&s->d.g);
+}
+
+/* The primary acknowledges a write that nobody else gets, and dies. */
+static void lose_write(struct scene *s)
+{
+    unsigned at = (unsigned)(s->primary - s->d.g.c->servers);
+    for (unsigned i = 0; i < NODES; i++)
+        if (i != at) net_cut_both(s->primary->machine, s->d.g.c->servers[i].machine);
+    desk_expect(&s->d, at, "SET k new", "OK");
+    snprintf(s->take_token, sizeof s->take_token, "SESSION %.24s", console_ask(&s->d.at[at], "SESSION", 1));
+    server_crash(s->primary, SIM_POWER_LOSS);
+    net_heal_all(s->d.g.w);
+}
+
+static void bring_back(struct scene *s)
+{
+    server_restart_later(s->primary, NS_PER_MS);
+    desk_run(&s->d, 15);
+}
+
+/* The first that is not empty; partition 0: there is none. */
+static struct catalog_loss first_loss(struct scene *s)
+{
+    struct catalog_loss l;
+    uint64_t number = 0;
+    return catalog_each_loss(catalog_at(s), &number, &l) ? l : (struct catalog_loss){0};
+}
+
+/* The read is under way during the failover, so it reaches the new leader before the loss is in any catalog. */
+static bool told_in_time(uint64_t seed)
+{
+    static struct scene s;
+    scene_init(&s, seed);
+    lose_write(&s);
+    desk_expect(&s.d, s.door, s.take_token, "OK");
+    bool told = strncmp(console_ask(&s.d.at[s.door], "GET k", 1), "SESSION_LOST", 12) == 0;
+    if (told) desk_expect(&s.d, s.door, "GET k", "old");
+    scene_deinit(&s);
+    return told;
+}
+
+static void test_read_during_the_failover(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(told_in_time(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("loss_unknown_to_gate", told_in_time, 1));
+    assert_true(caught("loss_waits_for_old_leader", told_in_time, 1));
+#endif
+}
+
+static void test_old_primary_stays_away(void **state)
+{
+    static struct scene s;
+    scene_init(&s, 1);
+    lose_write(&s);
+    desk_run(&s.d, 5);
+    assert_int_equal(first_loss(&s).partition_id, s.partition_id);
+    assert_int_equal(first_loss(&s).state, LOSS_OPEN);
+    desk_expect(&s.d, s.door, "TABLE USE default", "OK"); /* whatever table the token is given in */
+    desk_expect(&s.d, s.door, s.take_token, "SESSION_LOST");
+
+    bring_back(&s);
+    assert_int_equal(first_loss(&s).state, LOSS_ABOUT);
+    assert_int_equal(first_loss(&s).to, first_loss(&s).from);
+    assert_true(sim_cluster_lost(s.d.g.c) == 1 && sim_cluster_lost_told(s.d.g.c));
+
+    find_primary(&s); /* a later failover does not erase it */
+    server_crash(s.primary, SIM_KILL);
+    desk_run(&s.d, 5);
+    assert_int_equal(catalog_loss_count(catalog_at(&s)), 2);
+    assert_true(catalog_loss_hits(catalog_at(&s), &(struct exposure){first_loss(&s).until, first_loss(&s).until, 0}));
+    scene_deinit(&s);
+}
+
+/* The session's newest timestamp is past the loss, and of another table, before anybody knows of the loss. */
+static void test_session_has_gone_on(void **state)
+{
+    static struct scene s;
+    scene_init(&s, 2);
+    lose_write(&s);
+    desk_expect(&s.d, s.door, s.take_token, "OK");
+    desk_expect(&s.d, s.door, "TABLE USE default", "OK");
+    const char *reply = console_ask(&s.d.at[s.door], "SET z 1", 1);
+    assert_string_equal(reply, "OK");
+    desk_run(&s.d, 5);
+    desk_expect(&s.d, s.door, "TABLE USE t\r\nGET k", "SESSION_LOST");
+    scene_deinit(&s);
+}
+
+static void test_nothing_was_lost(void **state)
+{
+    static struct scene s;
+    scene_init(&s, 3);
+    unsigned second = (s.door + 1) % NODES;
+    desk_expect(&s.d, s.door, "SET k old", "OK");
+    desk_run(&s.d, 1);
+    server_crash(s.primary, SIM_KILL);
+    desk_run(&s.d, 5);
+    assert_int_equal(first_loss(&s).partition_id, s.partition_id);
+    desk_expect(&s.d, s.door, "GET k", "old"); /* all that it saw is older than the new leader's last entry */
+    bring_back(&s);
+    assert_int_equal(first_loss(&s).partition_id, 0);
+    assert_int_equal(catalog_loss_count(catalog_at(&s)), 1); /* none for handing the leadership back */
+    desk_expect(&s.d, second, "GET k", "old");
+    scene_deinit(&s);
+}
+
+/* Its own node is the primary, which is cut off and comes back. It never asked for a session: its table's default does. */
+static void test_session_by_default(void **state)
+{
+    static struct scene s;
+    scene_init(&s, 4);
+    unsigned at = (unsigned)(s.primary - s.d.g.c->servers);
+    for (unsigned i = 0; i < NODES; i++)
+        if (i != at) net_cut_both(s.primary->machine, s.d.g.c->servers[i].machine);
+    desk_expect(&s.d, at, "SET k new", "OK");
+    desk_run(&s.d, 5);
+    net_heal_all(s.d.g.w);
+    desk_run(&s.d, 10);
+    assert_int_equal(first_loss(&s).state, LOSS_EXACT);
+    desk_expect(&s.d, at, "GET k", "SESSION_LOST");
+    desk_expect(&s.d, at, "GET k", "old");
+    scene_deinit(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_read_during_the_failover), cmocka_unit_test(test_old_primary_stays_away),
+        cmocka_unit_test(test_session_has_gone_on), cmocka_unit_test(test_nothing_was_lost),
+        cmocka_unit_test(test_session_by_default)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
