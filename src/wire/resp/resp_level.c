@@ -158,7 +158,7 @@ struct resp_receipt resp_receipt_begin(struct resp_conn *c)
 {
     if (!c->session.receipts) return (struct resp_receipt){0};
     c->session.commands += c->session.commands != UINT32_MAX;
-    return (struct resp_receipt){.number = c->session.commands};
+    return (struct resp_receipt){.number = c->session.commands, .asked = resp_level(c)};
 }
 
 void resp_receipt_add(struct resp_receipt *is, const struct request *r)
@@ -167,7 +167,7 @@ void resp_receipt_add(struct resp_receipt *is, const struct request *r)
     struct receipt *all = &is->got;
     if (is->number == 0) return;
     is->write = r->kind == REQUEST_WRITE;
-    is->asked = r->consistency.level;
+    if (!is->write) is->asked = r->consistency.level; /* a write's request has no level but weak */
     if (all->node_id == 0) {
         *all = *got;
         return;

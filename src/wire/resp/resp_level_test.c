@@ -223,6 +223,10 @@ static void test_receipts(void **state)
     give(&b, (struct receipt){.node_id = 2, .copies = 3, .ts = 7});
     assert_said(s, "+OK\r\n");
     ask(s, "RECEIPT\r\n", "*12\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "7", "+copies", "3"));
+    say(s, "AT eventual SET a 1\r\n");
+    give(&b, (struct receipt){.node_id = 2, .copies = 3, .ts = 7});
+    assert_said(s, "+OK\r\n");
+    ask(s, "RECEIPT\r\n", "*12\r\n" RECEIPT("+eventual", "+strong", "2", "+leader", "7", "+copies", "3"));
     /* That of the last command, though another one is answered later. */
     say(s, "AT eventual GET a\r\nAT bounded:1s GET b\r\n");
     fake_settle(&b.env);
