@@ -407,7 +407,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     struct sim_clients_options client_options = {
         .count = 8, .think_ns = 23 * NS_PER_MS, .timeout_ns = 8 * NS_PER_S, .objects = 8, .ops_per_object = 60};
     enum sim_profile profile = o->profile_given ? o->profile : sim_profile_of_seed(o->seed);
-    sim_profile_apply(profile, w, &cluster_options, &client_options);
+    const struct sim_cell cell = sim_matrix_cell(o->seed);
+    sim_profile_apply(profile, o->matrix ? &cell : NULL, w, &cluster_options, &client_options);
     bool alters = profile == PROFILE_MULTI && rng_chance(rng, 3);
     if (alters) cluster_options.faults &= ~(1u << FAULT_REPARTITION); /* a table is handed over once a minute at most */
     if (o->nodes != 0) cluster_options.nodes = o->nodes;
@@ -502,7 +503,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                " --seconds %" PRIu64,
                o->seed, cluster_options.nodes, sim_profile_name(profile), violation, o->seed, o->seconds);
         if (o->nodes != 0) printf(" --nodes %u", o->nodes);
-        if (o->profile_given) printf(" --profile %s", sim_profile_name(profile));
+        if (o->matrix) printf(" --matrix");
+        else if (o->profile_given) printf(" --profile %s", sim_profile_name(profile));
         printf(" --log\n");
         fflush(stdout);
     }
@@ -743,7 +745,7 @@ static void run_share(struct run_options o, uint64_t seeds, unsigned jobs, unsig
     uint64_t first = o.seed;
     for (uint64_t i = job; i < seeds && !__atomic_load_n(&suite->stop, __ATOMIC_RELAXED); i += jobs) {
         o.seed = mine->seed = first + i;
-        if (o.matrix) o.profile = sim_matrix_profile(o.seed);
+        if (o.matrix) o.profile = sim_matrix_cell(o.seed).profile;
         bool ok = run_seed(&o, t, &mine->trace);
         if (seeds > 1 && i % 25 == 0 && o.trace_path == NULL) t->failed += !same_again(&o, t, mine->trace);
         if (!ok && o.first) __atomic_store_n(&suite->stop, true, __ATOMIC_RELAXED);
@@ -931,7 +933,7 @@ int sim_main(int argc, char **argv)
     o.nodes = (unsigned)nodes;
     struct totals t = {0};
     uint64_t trace = run_suite(&o, seeds, (unsigned)MIN(jobs, seeds), &t);
-    if (o.matrix) return print_matrix(&t);
+    if (o.matrix && seeds > 1) return print_matrix(&t); /* one seed: a replay */
     print_totals(&t);
     t.failed += never_happened(&o, &t, seeds);
     if (seeds == 1) printf("trace-hash: %016" PRIx64 "\n", trace);

@@ -4,8 +4,17 @@
 
 #include <inttypes.h>
 
-/* Conflicts are accounted for by the clients of the profile `multi`. */
-enum sim_profile sim_matrix_profile(uint64_t seed) { return seed % 10 == 0 ? PROFILE_MULTI : PROFILE_LEVELS; }
+/* Drawn by chance, some cells would get no run at all. A run is judged for linearizability at one level, so it takes many to fill that column;
+ * the two levels that promise it get twice as many. Half of the asynchronous runs lose writes, and count elsewhere. */
+struct sim_cell sim_matrix_cell(uint64_t seed)
+{
+    static const uint8_t modes[] = {MODE_RAFT,      MODE_SYNC,  MODE_ASYNC, MODE_MULTI,
+                                    MODE_SEMI_SYNC, MODE_ASYNC, MODE_PAXOS};
+    enum { COLUMNS = ARRAY_COUNT(modes) + 1, ROWS = SIM_LEVELS + 2 };
+    uint64_t column = seed % COLUMNS, row = (seed / COLUMNS + column) % ROWS;
+    if (column == ARRAY_COUNT(modes)) return (struct sim_cell){.profile = PROFILE_MULTI}; /* accounts for conflicts */
+    return (struct sim_cell){PROFILE_LEVELS, (enum sim_mode)modes[column], (unsigned)(row % SIM_LEVELS)};
+}
 
 static void put_name(FILE *out, const char *name) { fprintf(out, "\n| %-19s |", name); }
 static void put_text(FILE *out, const char *text) { fprintf(out, " %-17s |", text); }

@@ -19,7 +19,8 @@ struct sim_matrix {
     const struct raft_answers *answers;
 };
 
-enum sim_profile sim_matrix_profile(uint64_t seed);
+/* What a seed's run is of. Any 88 seeds in a row have each mode at each level. */
+struct sim_cell sim_matrix_cell(uint64_t seed);
 void sim_matrix_print(const struct sim_matrix *m, FILE *out);
 /* Its first part alone: a table for each mode that was run. */
 void sim_matrix_print_levels(const struct sim_levels_counters levels[SIM_MODES], FILE *out);

@@ -105,11 +105,12 @@ static void draw_quorums(struct rng *rng, struct sim_cluster_options *c, struct 
 }
 
 /* How the table of the profile `levels` is replicated, and which faults that bears. */
-static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, struct sim_clients_options *k)
+static enum sim_mode draw_mode(struct rng *rng, const struct sim_cell *cell, struct sim_cluster_options *c,
+                               struct sim_clients_options *k)
 {
     static const uint8_t modes[] = {MODE_RAFT, MODE_RAFT,      MODE_RAFT,  MODE_RAFT,  MODE_RAFT,  MODE_RAFT,
                                     MODE_SYNC, MODE_SEMI_SYNC, MODE_ASYNC, MODE_MULTI, MODE_MULTI, MODE_PAXOS};
-    enum sim_mode mode = (enum sim_mode)modes[rng_below(rng, ARRAY_COUNT(modes))];
+    enum sim_mode mode = cell != NULL ? cell->mode : (enum sim_mode)modes[rng_below(rng, ARRAY_COUNT(modes))];
     if (mode == MODE_MULTI) c->faults = only(c->faults, MULTI_FAULTS);
     else if (mode == MODE_ASYNC) c->faults = only(c->faults, ASYNC_FAULTS);
     else if (mode == MODE_PAXOS) c->faults = only(c->faults, PAXOS_FAULTS);
@@ -133,7 +134,7 @@ static enum sim_mode draw_mode(struct rng *rng, struct sim_cluster_options *c, s
     return mode;
 }
 
-void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_options *c,
+void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct world *w, struct sim_cluster_options *c,
                        struct sim_clients_options *k)
 {
     struct rng *rng = world_rng(w);
@@ -372,12 +373,12 @@ void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_o
         break;
     case PROFILE_LEVELS:
         busy_clients(k);
-        k->reads_at = (int)rng_below(rng, SIM_LEVELS);
+        k->reads_at = (int)(cell != NULL ? cell->level : rng_below(rng, SIM_LEVELS));
         k->weak_writes = true;
         c->nodes = MAX(c->nodes, 3);
         c->partitions = 1 + (unsigned)rng_below(rng, 3);
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
-        k->mode = draw_mode(rng, c, k);
+        k->mode = draw_mode(rng, cell, c, k);
         if (c->moves != 0 || k->mode >= MODE_MULTI || !rng_chance(rng, 3)) break;
         c->nodes = 5; /* a leader goes on with one follower, while the others have another */
         c->moves = MOVE_CUT_IN_TWO;

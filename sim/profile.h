@@ -11,6 +11,7 @@
 
 #include "sim/client.h"
 #include "sim/cluster.h"
+#include "sim/levels.h"
 
 enum sim_profile {
     PROFILE_NONE,
@@ -56,8 +57,15 @@ bool sim_profile_find(const char *name, enum sim_profile *out);
 /* What the seed draws for a run that was not given one: none, half of the time. */
 enum sim_profile sim_profile_of_seed(uint64_t seed);
 
-/* Changes what the run has drawn. */
-void sim_profile_apply(enum sim_profile p, struct world *w, struct sim_cluster_options *c,
+/* A run of the matrix (matrix.h). Mode and level are of the profile `levels`. */
+struct sim_cell {
+    enum sim_profile profile;
+    enum sim_mode mode;
+    unsigned level;
+};
+
+/* Changes what the run has drawn. cell NULL: mode and level are drawn, too. */
+void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct world *w, struct sim_cluster_options *c,
                        struct sim_clients_options *k);
 /* After the limits were shrunk. */
 struct host_limits;

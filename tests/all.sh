@@ -60,6 +60,7 @@ mutation_tests() { ctest --test-dir build/mutations --output-on-failure -j "$job
 fuzzers() { find src sim -name '*_fuzz.c' | xargs -n 1 basename -s .c | sort; }
 sim_seeds() { build/cairn sim --seeds "${CAIRN_SIM_SEEDS:-300}" --jobs "$jobs"; }
 sim_losses() { build/cairn sim --profile losses --seeds 100 --jobs "$jobs"; }
+sim_matrix() { build/cairn sim --matrix --seeds 88 --jobs "$jobs"; } # each mode at each level; each checker has to fire
 raft_traces() {
     local seed files=()
     for seed in 1 2 3 4 5 6; do
@@ -104,6 +105,7 @@ computing() {
     step tidy tests/tidy.sh
     step sim sim_seeds
     step sim-losses sim_losses
+    step sim-matrix sim_matrix
     step raft-trace raft_traces
     step build-asan build asan && {
         step tests-asan ctest --test-dir build/asan --output-on-failure -j "$jobs"
