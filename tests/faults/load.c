@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * faults_load --address A,B,C [--clients N] [--seconds N] [--think-ms N] [--timeout-ms N] [--writers] [--history FILE]
+ *             [--table NAME]
  *
  * Half of the clients stay with one node whatever happens to it, as a client in the wrong half of a cut network does;
  * the others go to the next node when theirs fails. Each has one command under way. With --writers all go on to the
@@ -55,7 +56,7 @@ struct reply {
 };
 
 enum phase { AWAY, CONNECTING, READY, BUSY };
-enum kind { OBJECT_OP, INSERT, READ_BACK_INSERTS };
+enum kind { OBJECT_OP, INSERT, READ_BACK_INSERTS, USE_TABLE };
 
 struct client {
     unsigned index, at; /* at: which address */
@@ -83,7 +84,7 @@ static struct {
     unsigned address_count, client_count;
     uint64_t seconds, think_ns, timeout_ns;
     bool writers;
-    const char *history;
+    const char *history, *table; /* NULL: none is written; the default table */
 } options = {.client_count = 16, .seconds = 3600, .think_ns = 4 * NS_PER_MS, .timeout_ns = NS_PER_S};
 
 static struct client clients[CLIENTS_MAX];
@@ -313,7 +314,7 @@ static void end_op(struct client *c, enum sim_outcome outcome, int64_t a, int64_
 
 static void broken(struct client *c, uint64_t now)
 {
-    if (c->phase == BUSY) end_op(c, SIM_UNKNOWN, 0, 0, now);
+    if (c->phase == BUSY && c->kind != USE_TABLE) end_op(c, SIM_UNKNOWN, 0, 0, now);
     leave(c, now);
 }
 
@@ -337,6 +338,18 @@ static void transmit(struct client *c, struct buf *out, uint64_t now)
     c->last_count = 0;
     if (send(c->fd, out->p, out->n, MSG_NOSIGNAL) != (ssize_t)out->n) broken(c, now);
     buf_deinit(out);
+}
+
+static void on_connected(struct client *c, uint64_t now)
+{
+    struct buf out = {0};
+    c->phase = READY;
+    c->due_ns = now;
+    if (options.table == NULL) return;
+    c->kind = USE_TABLE;
+    c->missing = 1;
+    put(&out, "TABLE USE %s", options.table);
+    transmit(c, &out, now);
 }
 
 static void begin(struct client *c, uint64_t now)
@@ -451,6 +464,12 @@ static void check_inserts(struct client *c)
 
 static void on_replies(struct client *c, uint64_t now)
 {
+    if (c->kind == USE_TABLE) { /* a node that has just started may not know the table yet */
+        c->phase = READY;
+        c->due_ns = now;
+        if (c->error[0] != 0) leave(c, now);
+        return;
+    }
     if (c->error[0] != 0) {
         enum sim_outcome outcome = outcome_of_error(c);
         end_op(c, outcome, 0, 0, now);
@@ -527,12 +546,8 @@ static void turn(void)
         if (c->phase == CONNECTING) {
             int error = 0;
             getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
-            if (error != 0) {
-                leave(c, now);
-            } else {
-                c->phase = READY;
-                c->due_ns = now;
-            }
+            if (error != 0) leave(c, now);
+            else on_connected(c, now);
         } else {
             on_readable(c, now);
         }
@@ -601,6 +616,7 @@ static bool parse_options(int argc, char **argv)
         else if (strcmp(name, "--think-ms") == 0) options.think_ns = number * NS_PER_MS;
         else if (strcmp(name, "--timeout-ms") == 0) options.timeout_ns = number * NS_PER_MS;
         else if (strcmp(name, "--history") == 0) options.history = argv[i];
+        else if (strcmp(name, "--table") == 0 && strlen(argv[i]) < 100) options.table = argv[i];
         else return false;
     }
     return options.address_count > 0;
@@ -657,7 +673,7 @@ int main(int argc, char **argv)
     if (!parse_options(argc, argv)) {
         fprintf(stderr,
                 "faults_load: usage: --address A:P,B:P [--clients N] [--seconds N] [--think-ms N] [--timeout-ms N] "
-                "[--writers] [--history FILE]\n");
+                "[--writers] [--history FILE] [--table NAME]\n");
         return 2;
     }
     struct sigaction action = {.sa_handler = on_signal};
