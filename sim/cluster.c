@@ -377,11 +377,7 @@ uint64_t sim_cluster_lost(const struct sim_cluster *c) { return raft_watch_lost(
 bool sim_cluster_lost_told(struct sim_cluster *c)
 {
     uint64_t group, index;
-    const struct catalog *newest = NULL;
-    for (unsigned i = 0; i < c->count; i++) {
-        const struct catalog *own = c->servers[i].node != NULL ? c->servers[i].node->shards[0].catalog : NULL;
-        if (own != NULL && (newest == NULL || own->epoch > newest->epoch)) newest = own;
-    }
+    const struct catalog *newest = cluster_catalog(c);
     if (newest == NULL || raft_watch_accounted(c->watch, newest, &group, &index)) return true;
     snprintf(c->finding, sizeof c->finding,
              "partition %" PRIu64 ": entry %" PRIu64

@@ -170,7 +170,6 @@ void node_stop_joining(struct node *n);
 /* node.c */
 size_t node_client_bytes(const struct node_options *o); /* the limit of the budget */
 void node_make_control(struct node *n, struct catalog *first);
-/* Shard 0: tells the catalog, unless it knows. */
 
 /* node_users.c */
 void users_count(void *ctx, struct table_users *u); /* table_guard.count_users; ctx is the shard */
