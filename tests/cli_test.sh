@@ -534,13 +534,15 @@ if start --data first --stores 2 --partitions 5; then
     awk 'BEGIN { for (i = 0; i < 300; i++) printf "Package: p%d\nX: %d\nY: y\n\n", i, i }' >list
     says '300 records' load --deb822 list --address "$address"
     says 'OK' query --address "$address" SET before yes
-    says 'directory' table create shops --partitioning directory --partitions 1 --address "$address"
+    says 'directory' table create shops --partitioning directory --partitions 1 --replication primary:async --address "$address"
     says '1 tenant with' table assign shops acme --address "$address"
+    for _ in $(seq 200); do grep -qa term-0 first/catalog && break || sleep 0.1; done # until a leader has registered its term
     says 'first/checkpoints/[0-9]+' checkpoint --address "$address"
     checkpoint=$(cat out)
     says 'OK' query --address "$address" SET after yes
     says "${checkpoint##*/}" checkpoint list --address "$address"
     says 'restored 2,301 keys in 9 partitions' restore --from "$checkpoint" --data second
+    grep -qa term-0 "$checkpoint/catalog" && ! grep -qa term-0 second/catalog && good || bad "terms begin anew, so none stays registered"
     expect 1 'not empty' restore --from "$checkpoint" --data second
     # a damaged file is found: the checksums of all blocks are read
     cp -r "$checkpoint" damaged

@@ -5,11 +5,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/mutation.h"
 #include "model/catalog_op_internal.h"
 #include "model/result.h"
 
+#define TERMS      "term-" /* and a partition */
 #define LOSSES     "lost-" /* and a loss's place in the ring */
 #define LOSS_COUNT LOSSES "count"
 
@@ -44,7 +46,7 @@ static void write_numbers(struct change *c, struct catalog_setting s, const uint
 static struct catalog_setting setting_of_terms(uint64_t partition_id)
 {
     struct catalog_setting s = {0};
-    snprintf(s.name, sizeof s.name, "term-%020" PRIu64, partition_id);
+    snprintf(s.name, sizeof s.name, TERMS "%020" PRIu64, partition_id);
     return s;
 }
 
@@ -113,6 +115,23 @@ bool catalog_loss_hits(const struct catalog *c, const struct exposure *e)
     for (uint64_t number = e->losses_known; catalog_each_loss(c, &number, &l);)
         if (e->newest > l.after && e->oldest <= l.until) return true;
     return false;
+}
+
+/* ---- forgetting ---- */
+
+static bool has_prefix(const struct catalog_setting *s, const char *prefix)
+{
+    return strncmp(s->name, prefix, strlen(prefix)) == 0;
+}
+
+void catalog_forget_losses(struct catalog *c)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->setting_count; i++) {
+        const struct catalog_setting *s = &c->settings[i];
+        if (!has_prefix(s, TERMS) && !has_prefix(s, LOSSES)) c->settings[kept++] = *s;
+    }
+    c->setting_count = kept;
 }
 
 /* ---- ops ---- */

@@ -66,4 +66,7 @@ bool catalog_each_loss(const struct catalog *c, uint64_t *number, struct catalog
 /* May a loss that the session does not know of have taken something that it saw? Yes, too, if such a loss is no longer kept. */
 bool catalog_loss_hits(const struct catalog *c, const struct exposure *e);
 
+/* For a catalog that is not shared yet, of a cluster whose logs and terms all begin anew. */
+void catalog_forget_losses(struct catalog *c);
+
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "cluster/control.h"
+#include "model/catalog_loss.h"
 #include "node/checkpoint.h"
 #include "node/identity.h"
 #include "replica/restore.h"
@@ -125,6 +126,7 @@ static enum status make_catalog(struct restoring *r)
         t->run = 0;
         if (t->repartition == REPARTITION_FILLING) t->repartition = REPARTITION_GIVEN_UP;
     }
+    catalog_forget_losses(c); /* else its leaders would take their terms for registered */
     for (size_t i = 0; i < c->setting_count; i++) c->settings[i].epoch = epoch;
     for (size_t i = 0; i < c->tenants->count; i++) c->tenants->items[i].epoch = epoch;
     r->parts = mem_zalloc((catalog_count(c) + 1) * sizeof *r->parts);
