@@ -167,11 +167,43 @@ static void test_session_by_default(void **state)
     scene_deinit(&s);
 }
 
+static void test_partition_is_merged_away(void **state)
+{
+    static struct scene s;
+    struct catalog_partition right;
+    scene_init(&s, 5);
+    const uint64_t left_id = s.partition_id;
+    assert_true(admin_split_at(s.d.g.c, left_id, 1));
+    desk_run(&s.d, 10);
+    assert_true(catalog_partition(catalog_at(&s), left_id, &right));
+    assert_true(catalog_partition_of(catalog_at(&s), right.table, &(struct point){.slot = 1}, &right));
+    assert_int_not_equal(right.id, left_id);
+    s.partition_id = right.id;
+    find_primary(&s);
+    lose_write(&s);
+    desk_run(&s.d, 5);
+    assert_int_not_equal(catalog_registered_term(catalog_at(&s), right.id), 0);
+    bring_back(&s);
+    assert_true(admin_merge_at(s.d.g.c, left_id, true));
+    desk_run(&s.d, 20);
+
+    for (s.door = 0; s.door < NODES; s.door++) {
+        assert_false(catalog_has(catalog_at(&s), right.id));
+        assert_int_equal(catalog_registered_term(catalog_at(&s), right.id), 0);
+        assert_int_equal(first_loss(&s).partition_id, right.id);
+    }
+    assert_true(sim_cluster_lost(s.d.g.c) == 1 && sim_cluster_lost_told(s.d.g.c));
+    s.door = (unsigned)(s.primary - s.d.g.c->servers + 1) % NODES;
+    desk_expect(&s.d, s.door, s.take_token, "SESSION_LOST");
+    desk_expect(&s.d, s.door, "GET k", "old");
+    scene_deinit(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_read_during_the_failover), cmocka_unit_test(test_old_primary_stays_away),
-        cmocka_unit_test(test_session_has_gone_on), cmocka_unit_test(test_nothing_was_lost),
-        cmocka_unit_test(test_session_by_default)};
+        cmocka_unit_test(test_session_has_gone_on),      cmocka_unit_test(test_nothing_was_lost),
+        cmocka_unit_test(test_session_by_default),       cmocka_unit_test(test_partition_is_merged_away)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

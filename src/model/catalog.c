@@ -733,6 +733,18 @@ void catalog_set_setting(struct catalog *c, const struct catalog_setting *s)
     c->settings[i] = *s;
 }
 
+static enum status drop_setting(struct catalog *c, struct bytes id)
+{
+    char name[sizeof c->settings->name] = "";
+    if (id.n == 0 || id.n >= sizeof name) return ST_CORRUPT;
+    memcpy(name, id.p, id.n);
+    size_t i = setting_place(c, name);
+    if (i == c->setting_count || strcmp(c->settings[i].name, name) != 0) return ST_OK;
+    c->setting_count--;
+    memmove(&c->settings[i], &c->settings[i + 1], (c->setting_count - i) * sizeof *c->settings);
+    return ST_OK;
+}
+
 /* ---- copies ---- */
 
 #define DELTA_FORMAT 4
@@ -814,6 +826,7 @@ enum status catalog_merge(struct catalog *c, struct bytes delta)
     struct catalog head = {0};
     if (!catalog_get_head(&r, &head)) return ST_CORRUPT;
     if (head.epoch <= c->epoch) return ST_OK;
+    uint64_t gone = catalog_gone(c);
     if (since == 0) {
         c->node_count = c->table_count = c->setting_count = 0;
         catalog_map_deinit(&c->map);
@@ -829,6 +842,7 @@ enum status catalog_merge(struct catalog *c, struct bytes delta)
     if (!reader_done(&r)) return ST_CORRUPT;
     catalog_take_head(c, &head);
     catalog_forget_tenants(c);
+    if (catalog_gone(c) != gone) catalog_forget_terms(c);
     return ST_OK;
 }
 
@@ -915,6 +929,7 @@ enum status catalog_drop_row(struct catalog *c, struct bytes row_key)
     struct row_parts p;
     if (!row_parse(row_key, &p) || p.table != TABLE_CATALOG || p.space != SPACE_HEAD) return ST_CORRUPT;
     if (p.hash48 == CATALOG_KIND_TENANT) return catalog_drop_tenant(c, p.rest);
+    if (p.hash48 == CATALOG_KIND_SETTING) return drop_setting(c, p.rest);
     if (p.rest.n != 8) return ST_CORRUPT;
     if (p.hash48 == CATALOG_KIND_PARTITION) catalog_map_remove(&c->map, get_be64(p.rest.p));
     else if (p.hash48 == CATALOG_KIND_TABLE) remove_table(c, (uint32_t)get_be64(p.rest.p));

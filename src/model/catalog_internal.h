@@ -33,6 +33,8 @@ void catalog_set_node(struct catalog *c, const struct catalog_node *n);
 void catalog_set_table(struct catalog *c, const struct catalog_table *t);
 void catalog_set_setting(struct catalog *c, const struct catalog_setting *s);
 void catalog_set_tenant(struct catalog *c, const struct catalog_tenant *t);
+/* Deltas do not say that a setting was deleted: a copy drops the registered terms of the partitions that it no longer has. */
+void catalog_forget_terms(struct catalog *c);
 /* The one of a row, by what catalog_tenant_row has put behind its kind. ST_OK, ST_CORRUPT. */
 enum status catalog_drop_tenant(struct catalog *c, struct bytes id);
 /* All of a table that was dropped. */

@@ -134,6 +134,25 @@ void catalog_forget_losses(struct catalog *c)
     c->setting_count = kept;
 }
 
+void catalog_forget_terms(struct catalog *c)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->setting_count; i++) {
+        const struct catalog_setting *s = &c->settings[i];
+        if (!has_prefix(s, TERMS) || catalog_has(c, strtoull(s->name + strlen(TERMS), NULL, 10)))
+            c->settings[kept++] = *s;
+    }
+    c->setting_count = kept;
+}
+
+void change_delete_terms(struct change *c, uint64_t partition_id)
+{
+    struct catalog_setting s = setting_of_terms(partition_id);
+    buf_clear(&c->key);
+    catalog_row(&c->key, CATALOG_KIND_SETTING, bytes_str(s.name));
+    c->view->del(c->view->ctx, buf_view(&c->key));
+}
+
 /* ---- ops ---- */
 
 void catalog_op_term(struct buf *out, const struct catalog_term *t)
@@ -178,10 +197,15 @@ static bool get_term_end(struct reader *r, struct catalog_term_end *e)
     return reader_done(r) && e->term != 0;
 }
 
+/* The partition, unless it is gone; its terms; all losses. */
 static enum status read_known(struct change *c, uint64_t partition_id, struct catalog *into)
 {
+    struct bytes value;
     struct catalog_setting s = setting_of_terms(partition_id);
-    enum status st = change_read_settings(c, s.name, into);
+    change_row_of_id(c, CATALOG_KIND_PARTITION, partition_id);
+    enum status st = c->view->get(c->view->ctx, buf_view(&c->key), &value);
+    if (st == ST_OK) st = catalog_load_row(into, buf_view(&c->key), value);
+    if (st == ST_OK || st == ST_NOT_FOUND) st = change_read_settings(c, s.name, into);
     return st == ST_OK ? change_read_settings(c, LOSSES, into) : st;
 }
 
@@ -216,7 +240,7 @@ static void register_term(struct change *c, const struct catalog *known, const s
 {
     struct terms terms = terms_of(known, t->partition_id);
     struct catalog_loss l;
-    if (t->term <= terms.term) return;
+    if (t->term <= terms.term || !catalog_has(known, t->partition_id)) return;
     c->head.epoch++;
     if (find_loss(&terms, t, &l)) {
         uint64_t number = catalog_loss_count(known) + 1;
@@ -234,7 +258,7 @@ static void end_term(struct change *c, const struct catalog *known, const struct
 {
     struct terms terms = terms_of(known, e->partition_id);
     struct catalog_loss l;
-    if (e->term >= terms.term && e->term > terms.ended_term) {
+    if (catalog_has(known, e->partition_id) && e->term >= terms.term && e->term > terms.ended_term) {
         terms.ended_term = e->term;
         terms.acknowledged = e->acknowledged;
         terms.exact = e->exact;

@@ -5,7 +5,8 @@
  *            acknowledged, that records a loss: open-ended, until the former leader says how far it had acknowledged. The two may come in
  *            either order (docs/decisions/0039-answers-ahead.md).
  * Rows:      settings, described in docs/formats.md.
- * Bounds:    losses are numbered from 1; the latest CATALOG_LOSSES_KEPT are kept.
+ * Bounds:    losses are numbered from 1; the latest CATALOG_LOSSES_KEPT are kept, whatever becomes of their partitions. A registered
+ *            term goes with its partition.
  * Threading: pure. */
 #ifndef CAIRN_MODEL_CATALOG_LOSS_H
 #define CAIRN_MODEL_CATALOG_LOSS_H
@@ -54,7 +55,8 @@ struct catalog_term_end {
     bool exact;            /* … and that one was */
 };
 
-/* Bodies of CATALOG_TERM and CATALOG_TERM_END. Repeating either changes nothing. */
+/* Bodies of CATALOG_TERM and CATALOG_TERM_END. Repeating either changes nothing. Of a partition that is gone no term is registered, but a
+ * loss is still closed. */
 void catalog_op_term(struct buf *out, const struct catalog_term *t);
 void catalog_op_term_end(struct buf *out, const struct catalog_term_end *e);
 

@@ -40,6 +40,7 @@ void change_write_setting(struct change *c, const struct catalog_setting *s);
 
 enum status change_run_term(struct change *c, struct reader *r);
 enum status change_run_term_end(struct change *c, struct reader *r);
+void change_delete_terms(struct change *c, uint64_t partition_id); /* its losses stay */
 
 /* ---- catalog_op_node.c ---- */
 

@@ -280,6 +280,7 @@ void change_delete_partition(struct change *c, uint64_t id)
 {
     change_row_of_id(c, CATALOG_KIND_PARTITION, id);
     c->view->del(c->view->ctx, buf_view(&c->key));
+    change_delete_terms(c, id);
 }
 
 static enum status merged(struct change *c, struct catalog_partition *p, const struct catalog_partition *right)

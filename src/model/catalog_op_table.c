@@ -339,12 +339,6 @@ static void remember_dropped(struct catalog *head, const struct catalog_table *t
     head->dropped[head->dropped_count++].table = t->id;
 }
 
-static void delete_row(struct change *c, enum catalog_kind kind, uint64_t id)
-{
-    change_row_of_id(c, kind, id);
-    c->view->del(c->view->ctx, buf_view(&c->key));
-}
-
 void change_delete_tenant(struct change *c, const struct catalog_tenant *t)
 {
     buf_clear(&c->key);
@@ -355,12 +349,12 @@ void change_delete_tenant(struct change *c, const struct catalog_tenant *t)
 void change_remove_table(struct change *c, const struct catalog *maps, const struct catalog_table *t)
 {
     struct catalog_partition p;
-    for (struct catalog_at at = {0}; catalog_each_of(maps, t->rows, &at, &p);)
-        delete_row(c, CATALOG_KIND_PARTITION, p.id);
+    for (struct catalog_at at = {0}; catalog_each_of(maps, t->rows, &at, &p);) change_delete_partition(c, p.id);
     size_t first, end;
     catalog_tenants_of(maps, t->id, &first, &end);
     for (size_t i = first; i < end; i++) change_delete_tenant(c, &maps->tenants->items[i]);
-    delete_row(c, CATALOG_KIND_TABLE, t->id);
+    change_row_of_id(c, CATALOG_KIND_TABLE, t->id);
+    c->view->del(c->view->ctx, buf_view(&c->key));
     c->head.tables_epoch = ++c->head.epoch;
     remember_dropped(&c->head, t);
 }

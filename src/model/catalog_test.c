@@ -687,9 +687,9 @@ static void begin_term(struct bed *b, uint64_t partition_id, uint64_t term, enum
     run(b, CATALOG_TERM);
 }
 
-static void end_term(struct bed *b, uint64_t term, uint64_t acknowledged)
+static void end_term(struct bed *b, uint64_t partition_id, uint64_t term, uint64_t acknowledged)
 {
-    catalog_op_term_end(&b->body, &(struct catalog_term_end){2, term, acknowledged, true});
+    catalog_op_term_end(&b->body, &(struct catalog_term_end){partition_id, term, acknowledged, true});
     run(b, CATALOG_TERM_END);
 }
 
@@ -727,19 +727,19 @@ static void test_losses(void **state)
     begin_term(&b, 2, 3, SUCCESSION_FAILOVER); /* repeated */
     begin_term(&b, 2, 4, SUCCESSION_FAILOVER);
     assert_losses(&b, "31..? 41..? ");
-    end_term(&b, 2, 33);
+    end_term(&b, 2, 2, 33);
     assert_true(is_hit(&b, 401, 401, 0));
-    end_term(&b, 3, 40); /* its successor had it all */
+    end_term(&b, 2, 3, 40); /* its successor had it all */
     assert_false(is_hit(&b, 401, 401, 0));
     assert_losses(&b, "31..33 ");
 
-    end_term(&b, 4, 50); /* the former leader is heard first */
+    end_term(&b, 2, 4, 50); /* the former leader is heard first */
     begin_term(&b, 2, 5, SUCCESSION_FAILOVER);
-    end_term(&b, 5, 62);
+    end_term(&b, 2, 5, 62);
     begin_term(&b, 2, 6, SUCCESSION_FAILOVER);
     assert_losses(&b, "31..33 61..62 ");
     begin_term(&b, 2, 8, SUCCESSION_WHOLE); /* term 7 never registered */
-    end_term(&b, 7, 0);
+    end_term(&b, 2, 7, 0);
     assert_losses(&b, "31..33 61..62 61..? ");
     assert_true(is_hit(&b, 701, 701, 0));
 
@@ -754,6 +754,40 @@ static void test_losses(void **state)
     assert_true(is_hit(&b, 1, 1, 3));
     assert_false(is_hit(&b, 1, 1, 4));
     assert_false(is_hit(&b, 0, 0, 0));
+    bed_deinit(&b);
+}
+
+static void test_terms_go_with_their_partitions(void **state)
+{
+    struct bed b;
+    struct buf delta = {0};
+    bed_init(&b);
+    create(&b, "t", 1, TABLE_NO_DATABASE);
+    struct catalog *copy = load(&b);
+    const uint64_t id = copy->next_partition - 1;
+    catalog_unref(copy);
+    begin_term(&b, 2, 1, SUCCESSION_FIRST);
+    begin_term(&b, id, 1, SUCCESSION_FIRST);
+    begin_term(&b, id, 2, SUCCESSION_FAILOVER);
+    copy = load(&b);
+    assert_int_equal(catalog_registered_term(copy, id), 2);
+    drop(&b, "t", 0);
+
+    begin_term(&b, id, 3, SUCCESSION_FAILOVER); /* late */
+    assert_losses(&b, "21..? ");
+    end_term(&b, id, 1, 22);
+    end_term(&b, id, 2, 33);
+    assert_losses(&b, "21..22 ");
+    struct catalog *c = load(&b);
+    assert_int_equal(c->setting_count, copy->setting_count - 1);
+    assert_int_equal(catalog_registered_term(c, id), 0);
+    assert_int_equal(catalog_registered_term(c, 2), 1);
+    catalog_encode(c, copy->epoch, &delta);
+    assert_int_equal(catalog_merge(copy, buf_view(&delta)), ST_OK);
+    expect_same(copy, c);
+    catalog_unref(copy);
+    catalog_unref(c);
+    buf_deinit(&delta);
     bed_deinit(&b);
 }
 
@@ -774,6 +808,7 @@ int main(void)
         cmocka_unit_test(test_tenants),
         cmocka_unit_test(test_tenants_come_and_go),
         cmocka_unit_test(test_losses),
+        cmocka_unit_test(test_terms_go_with_their_partitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
