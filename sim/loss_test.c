@@ -1,7 +1,10 @@
 /* loss_test.c - what a failover of an asynchronous table loses is reported, and its sessions are told, while the old primary stays away.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
 #include "model/catalog_loss.h"
 #include "sim/console_test_util.h"
+#include "sim/recovery.h"
 
 struct scene {
     struct desk d;
@@ -199,11 +202,82 @@ static void test_partition_is_merged_away(void **state)
     scene_deinit(&s);
 }
 
+static void expect_page(struct sim_cluster *c, const struct sim_server *s, const char *path, const char *text)
+{
+    struct buf page = {0};
+    assert_int_equal(sim_get(c, s->address, path, &page), 200);
+    buf_put_u8(&page, 0);
+    if (strstr((const char *)page.p, text) == NULL) fail_msg("%s does not have '%s'", path, text);
+    buf_deinit(&page);
+}
+
+static struct sim_server *leader_among(struct sim_cluster *c, uint64_t partition_id)
+{
+    for (struct sim_server *s = c->servers; s < c->servers + c->count; s++)
+        if (replica_on(s, partition_id) != NULL && replica_leads(replica_on(s, partition_id))) return s;
+    fail_msg("nobody leads partition %" PRIu64, partition_id);
+    return NULL;
+}
+
+/* Of five nodes the catalog's leader has no replica of the partition, and still hears the primary when its secondaries don't. */
+static void test_published_index_is_a_lower_bound(void **state)
+{
+    static struct desk d;
+    char text[100];
+    d.g = (struct rig){.w = world_new(6)};
+    struct sim_cluster *c = d.g.c = sim_cluster_new(
+        d.g.w, &(struct sim_cluster_options){.nodes = 5, .shards = 1, .partitions = 1});
+    console_init(&d.at[0], d.g.w, "c1", c->servers[0].address);
+    desk_run(&d, 10);
+    uint64_t id = 0;
+    unsigned table = 0;
+    while (id == 0 || replica_on(leader_among(c, PARTITION_META), id) != NULL) {
+        assert_true(++table < 10);
+        snprintf(text, sizeof text, "TABLE CREATE t%u partitions 1 replication primary:async", table);
+        desk_expect(&d, 0, text, "OK");
+        desk_run(&d, 10);
+        id = cluster_catalog(c)->next_partition - 1;
+    }
+    struct sim_server *primary = leader_among(c, id), *meta = leader_among(c, PARTITION_META);
+    console_init(&d.at[1], d.g.w, "c2", primary->address);
+    desk_run(&d, 1);
+    snprintf(text, sizeof text, "TABLE USE t%u", table);
+    desk_expect(&d, 1, text, "OK");
+    const struct replica *r = replica_on(primary, id);
+    do desk_expect(&d, 1, "SET k old", "OK"); /* until its next report is near: within its lease */
+    while (host_now(r->host) - r->told.at_ns < 800 * NS_PER_MS);
+    world_run(d.g.w, 50 * NS_PER_MS);
+
+    for (struct sim_server *s = c->servers; s < c->servers + c->count; s++)
+        if (s != primary && replica_on(s, id) != NULL) net_cut_both(primary->machine, s->machine);
+    desk_expect(&d, 1, "SET k published", "OK");
+    const uint64_t published = r->promised;
+    while (r->told.promised != published && replica_leads(r)) world_run(d.g.w, NS_PER_MS);
+    desk_expect(&d, 1, "SET k unpublished", "OK");
+    world_run(d.g.w, 250 * NS_PER_MS);
+    server_crash(primary, SIM_POWER_LOSS);
+    net_heal_all(d.g.w);
+    desk_run(&d, 5);
+    snprintf(text, sizeof text, "\"from\":%" PRIu64 ",\"to_at_least\":%" PRIu64 ",", published, published);
+    expect_page(c, meta, "/status.json", text);
+    expect_page(c, meta, "/metrics", "cairn_losses{state=\"confirmed\"} 1\n");
+
+    server_restart_later(primary, NS_PER_MS);
+    desk_run(&d, 15);
+    snprintf(text, sizeof text, "\"from\":%" PRIu64 ",\"to\":%" PRIu64 ",", published, published + 1);
+    expect_page(c, meta, "/status.json", text);
+    assert_null(sim_cluster_finding(c));
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_read_during_the_failover), cmocka_unit_test(test_old_primary_stays_away),
-        cmocka_unit_test(test_session_has_gone_on),      cmocka_unit_test(test_nothing_was_lost),
-        cmocka_unit_test(test_session_by_default),       cmocka_unit_test(test_partition_is_merged_away)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_read_during_the_failover),
+                                       cmocka_unit_test(test_old_primary_stays_away),
+                                       cmocka_unit_test(test_session_has_gone_on),
+                                       cmocka_unit_test(test_nothing_was_lost),
+                                       cmocka_unit_test(test_session_by_default),
+                                       cmocka_unit_test(test_partition_is_merged_away),
+                                       cmocka_unit_test(test_published_index_is_a_lower_bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

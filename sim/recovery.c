@@ -50,6 +50,11 @@ static int call(struct sim_cluster *c, const char *address, const char *method, 
     return a.status;
 }
 
+int sim_get(struct sim_cluster *c, const char *address, const char *path, struct buf *out)
+{
+    return call(c, address, "GET", path, (struct bytes){0}, out);
+}
+
 static bool order(struct sim_cluster *c, const char *address, const char *path, struct bytes body, char *why,
                   size_t why_size)
 {
@@ -74,7 +79,7 @@ static const char *look(struct sim_cluster *c, struct recover_plan *out)
     for (unsigned i = 0; i < c->count; i++) {
         const struct sim_server *s = &c->servers[i];
         if (s->gone || s->node == NULL || !world_running(s->machine)) continue;
-        if (call(c, s->address, "GET", RECOVER_PATH, (struct bytes){0}, &answer) != 200) continue;
+        if (sim_get(c, s->address, RECOVER_PATH, &answer) != 200) continue;
         pages[n] = json_loadb((const char *)answer.p, answer.n, 0, NULL);
         if (pages[n] == NULL) continue;
         address = s->address;

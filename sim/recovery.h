@@ -9,5 +9,7 @@
 /* Asks every node over HTTP, plans, and has the plan carried out, while the world runs. The plan is the caller's to deinit in any case.
  * False: no copy of the catalog is left, or somebody refused; why says so. cut_short: once the catalog goes on. */
 bool sim_recover(struct sim_cluster *c, bool cut_short, struct recover_plan *out, char *why, size_t why_size);
+/* One page of a node, while the world runs. Returns the HTTP status; 0: no answer. */
+int sim_get(struct sim_cluster *c, const char *address, const char *path, struct buf *out);
 
 #endif

@@ -462,6 +462,12 @@ static size_t print_losses(const struct cluster *c, size_t n)
         if (at + (time_t)(CATALOG_LOSS_RECENT_MS / 1000) < time(NULL) || gmtime_r(&at, &tm) == NULL) continue;
         strftime(when, sizeof when, "%F %T", &tm);
         n = problem(n);
+        if (json_object_get(l, "to_at_least") != NULL) {
+            printf("partition %" PRIu64 ": entries %" PRIu64 " to at least %" PRIu64
+                   " were lost with their leader, %s UTC\n",
+                   num(l, "partition"), num(l, "from"), num(l, "to_at_least"), when);
+            continue;
+        }
         if (json_object_get(l, "to") == NULL) {
             printf("partition %" PRIu64 ": entries from %" PRIu64 " on may have been lost with their leader, %s UTC\n",
                    num(l, "partition"), num(l, "from"), when);

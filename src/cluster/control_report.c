@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control_internal.h"
+#include "model/catalog_loss.h"
 
 #define FREED_MAX 256 /* told at a time */
 
@@ -181,6 +182,16 @@ bool control_tell_all(struct control *c)
     return more;
 }
 
+/* The next leader lacks entries that the previous one had published as acknowledged. It is said once: the loss is recorded without it, too. */
+static void bound_loss(struct control *c, const struct plan_report *known, const struct plan_report *said)
+{
+    if (known->term == said->term || said->began == 0 || known->promised <= said->began) return;
+    buf_clear(&c->message);
+    catalog_op_term_end(&c->message,
+                        &(struct catalog_term_end){said->partition_id, known->term, known->promised, LOSS_OPEN});
+    c->options.propose(c->options.ctx, CATALOG_TERM_END, buf_view(&c->message));
+}
+
 /* What a node leads by its own word. That it leads no more may come later than another's word that he does. A partition that a
  * split has made is heard of before the catalog names it. */
 static void hear_lead(struct control *c, uint64_t node, struct plan_report *said)
@@ -190,6 +201,7 @@ static void hear_lead(struct control *c, uint64_t node, struct plan_report *said
     if (known != NULL && said->term < known->term) return;
     if (said->leader != 0) {
         said->busy = busy_hear(&c->busy, said->partition_id, said->busy);
+        if (known != NULL) bound_loss(c, known, said);
         c->plan_wanted |= !leads_same_state(known, said);
         c->use_changed |= leads_put(&c->reports, said);
         leads_put(&c->leaders, said);

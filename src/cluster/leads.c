@@ -105,6 +105,8 @@ static void put_more(const struct plan_report *r, struct buf *out)
     point_put(&r->half, out);
     buf_put_u64(out, r->bytes);
     buf_put_u64(out, r->busy);
+    buf_put_varint(out, r->promised);
+    buf_put_varint(out, r->began);
     raft_config_encode(&r->config, out);
 }
 
@@ -121,6 +123,8 @@ static bool get_more(struct bytes in, struct plan_report *out)
     out->half = point_get(&r);
     out->bytes = reader_u64(&r);
     out->busy = reader_u64(&r);
+    out->promised = reader_varint(&r);
+    out->began = reader_varint(&r);
     return !r.failed && raft_config_decode(reader_bytes(&r, reader_left(&r)), &out->config);
 }
 

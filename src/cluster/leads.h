@@ -8,7 +8,7 @@
  *             another run, or missed something, begins anew.
  * Frames:     may be lost, repeated, or come late: what is not newer than the place is ignored, what begins after it, too.
  * Format:     run u64 | after u64 | through u64 | varint count | (partition u64, term u64, leader store u64 (0: nobody known),
- *             copies u8, lp more) …; more: where it ends (point), plan epoch u64, keys u64, load u64, cut, middle and half (points), bytes u64, busy u64, config; empty if the list is followed for its
+ *             copies u8, lp more) …; more: where it ends (point), plan epoch u64, keys u64, load u64, cut, middle and half (points), bytes u64, busy u64, promised and began (varints), config; empty if the list is followed for its
  *             leaders alone.
  * Bounds:     LEADS_MAX changes a message; `through` says how far it reaches.
  * Threading:  values; one owner. */

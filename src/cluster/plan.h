@@ -29,6 +29,9 @@ struct plan_report {
     bool copies;         /* it sends rows to a member */
     uint64_t bytes;      /* about what a copy takes on disk */
     uint64_t busy;       /* its leader's time for it: us a second, of the last minute or so */
+    /* Of an asynchronous table, else 0: */
+    uint64_t promised; /* the last entry that its leader acknowledged ahead of a majority, some moments ago */
+    uint64_t began;    /* the last entry before its leader's term */
     /* In force there, committed. Last, as it is large (raft.h). */
     struct raft_config config;
 };

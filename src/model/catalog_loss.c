@@ -19,7 +19,7 @@
 struct terms {
     uint64_t term, previous_index; /* the latest that was registered */
     hlc_t floor;
-    uint64_t ended_term, acknowledged, exact; /* an end that was told before the next term was registered */
+    uint64_t ended_term, acknowledged, state; /* an end that was told before the next term was registered */
 };
 
 /* ---- settings that are lists of numbers ---- */
@@ -67,7 +67,7 @@ static struct terms terms_of(const struct catalog *c, uint64_t partition_id)
 
 static void write_terms(struct change *c, uint64_t partition_id, const struct terms *t)
 {
-    const uint64_t n[] = {t->term, t->previous_index, t->floor, t->ended_term, t->acknowledged, t->exact};
+    const uint64_t n[] = {t->term, t->previous_index, t->floor, t->ended_term, t->acknowledged, t->state};
     write_numbers(c, setting_of_terms(partition_id), n, ARRAY_COUNT(n));
 }
 
@@ -95,7 +95,7 @@ uint64_t catalog_registered_term(const struct catalog *c, uint64_t partition_id)
 uint64_t catalog_loss_count(const struct catalog *c) { return strtoull(catalog_setting(c, LOSS_COUNT), NULL, 10); }
 
 static uint64_t forgotten(uint64_t count) { return count - MIN(count, CATALOG_LOSSES_KEPT); }
-static bool is_empty(const struct catalog_loss *l) { return l->state != LOSS_OPEN && l->to < l->from; }
+static bool is_empty(const struct catalog_loss *l) { return l->state != LOSS_OPEN && !catalog_loss_confirmed(l); }
 
 bool catalog_each_loss(const struct catalog *c, uint64_t *number, struct catalog_loss *out)
 {
@@ -185,7 +185,7 @@ void catalog_op_term_end(struct buf *out, const struct catalog_term_end *e)
     buf_put_u64(out, e->partition_id);
     buf_put_u64(out, e->term);
     buf_put_u64(out, e->acknowledged);
-    buf_put_u8(out, e->exact);
+    buf_put_u8(out, e->state);
 }
 
 static bool get_term_end(struct reader *r, struct catalog_term_end *e)
@@ -193,8 +193,8 @@ static bool get_term_end(struct reader *r, struct catalog_term_end *e)
     e->partition_id = reader_u64(r);
     e->term = reader_u64(r);
     e->acknowledged = reader_u64(r);
-    e->exact = reader_u8(r) != 0;
-    return reader_done(r) && e->term != 0;
+    e->state = reader_u8(r);
+    return reader_done(r) && e->term != 0 && e->state <= LOSS_EXACT;
 }
 
 /* The partition, unless it is gone; its terms; all losses. */
@@ -209,10 +209,10 @@ static enum status read_known(struct change *c, uint64_t partition_id, struct ca
     return st == ST_OK ? change_read_settings(c, LOSSES, into) : st;
 }
 
-static void close_loss(struct catalog_loss *l, uint64_t acknowledged, bool exact)
+/* Only a lower bound is ever replaced. */
+static bool tells_more(const struct catalog_term_end *e, uint64_t acknowledged, uint64_t state)
 {
-    l->to = acknowledged;
-    l->state = exact ? LOSS_EXACT : LOSS_ABOUT;
+    return state == LOSS_OPEN && (e->state != LOSS_OPEN || e->acknowledged > acknowledged);
 }
 
 /* False: nothing can have been lost between the registered term and this one. */
@@ -232,7 +232,10 @@ static bool find_loss(const struct terms *known, const struct catalog_term *t, s
         return true;
     }
     if (t->succession == SUCCESSION_WHOLE || MUTATION("loss_waits_for_old_leader")) return false;
-    if (known->ended_term == t->previous_term) close_loss(out, known->acknowledged, known->exact != 0);
+    if (known->ended_term == t->previous_term) {
+        out->to = known->acknowledged;
+        out->state = (uint8_t)known->state;
+    }
     return !is_empty(out);
 }
 
@@ -258,18 +261,21 @@ static void end_term(struct change *c, const struct catalog *known, const struct
 {
     struct terms terms = terms_of(known, e->partition_id);
     struct catalog_loss l;
-    if (catalog_has(known, e->partition_id) && e->term >= terms.term && e->term > terms.ended_term) {
+    bool news = e->term == terms.ended_term ? tells_more(e, terms.acknowledged, terms.state)
+                                            : e->term > terms.ended_term;
+    if (catalog_has(known, e->partition_id) && e->term >= terms.term && news) {
         terms.ended_term = e->term;
         terms.acknowledged = e->acknowledged;
-        terms.exact = e->exact;
+        terms.state = e->state;
         c->head.epoch++;
         write_terms(c, e->partition_id, &terms);
         change_write_head(c);
         return;
     }
     for (uint64_t number = 0; catalog_each_loss(known, &number, &l);) {
-        if (l.partition_id != e->partition_id || l.term != e->term || l.state != LOSS_OPEN) continue;
-        close_loss(&l, e->acknowledged, e->exact);
+        if (l.partition_id != e->partition_id || l.term != e->term || !tells_more(e, l.to, l.state)) continue;
+        l.to = e->acknowledged;
+        l.state = e->state;
         c->head.epoch++;
         write_loss(c, number, &l);
         change_write_head(c);

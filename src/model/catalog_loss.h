@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   every leader of an asynchronous partition registers its term. Unless it can prove that it has all that its predecessors
- *            acknowledged, that records a loss: open-ended, until the former leader says how far it had acknowledged. The two may come in
- *            either order (docs/decisions/0039-answers-ahead.md).
+ *            acknowledged, that records a loss: open-ended, until the former leader says how far it had acknowledged. Its last report
+ *            is a lower bound meanwhile. The three may come in any order (docs/decisions/0039-answers-ahead.md).
  * Rows:      settings, described in docs/formats.md.
  * Bounds:    losses are numbered from 1; the latest CATALOG_LOSSES_KEPT are kept, whatever becomes of their partitions. A registered
  *            term goes with its partition.
@@ -18,7 +18,7 @@
 #define CATALOG_LOSS_RECENT_MS (UINT64_C(24) * 3600 * 1000) /* for so long a loss is a problem to be shown */
 
 enum loss_state {
-    LOSS_OPEN,  /* the former leader has not been heard: `to` is unknown, and nothing may be lost at all */
+    LOSS_OPEN,  /* the former leader is away: `to` is the last that it published, 0 if unknown; more may be lost */
     LOSS_ABOUT, /* it has restarted since: `to` is the end of its log, which it need not have acknowledged */
     LOSS_EXACT,
 };
@@ -31,6 +31,9 @@ struct catalog_loss {
     uint64_t at_ms;
     uint8_t state; /* enum loss_state */
 };
+
+/* False: it may have lost nothing at all. */
+static inline bool catalog_loss_confirmed(const struct catalog_loss *l) { return l->to >= l->from; }
 
 enum succession {
     SUCCESSION_FAILOVER, /* it may lack entries that the previous leader acknowledged */
@@ -48,11 +51,11 @@ struct catalog_term {
     uint8_t succession; /* enum succession */
 };
 
-/* How a term ended, by its own leader. */
+/* How far a term's leader had acknowledged: by its own word afterwards, or (LOSS_OPEN) by its last report. */
 struct catalog_term_end {
     uint64_t partition_id, term;
-    uint64_t acknowledged; /* no entry after it was acknowledged ahead of a majority */
-    bool exact;            /* … and that one was */
+    uint64_t acknowledged; /* the last entry acknowledged ahead of a majority: at least, at most, or exactly */
+    uint8_t state;         /* enum loss_state: which of these */
 };
 
 /* Bodies of CATALOG_TERM and CATALOG_TERM_END. Repeating either changes nothing. Of a partition that is gone no term is registered, but a

@@ -689,7 +689,7 @@ static void begin_term(struct bed *b, uint64_t partition_id, uint64_t term, enum
 
 static void end_term(struct bed *b, uint64_t partition_id, uint64_t term, uint64_t acknowledged)
 {
-    catalog_op_term_end(&b->body, &(struct catalog_term_end){partition_id, term, acknowledged, true});
+    catalog_op_term_end(&b->body, &(struct catalog_term_end){partition_id, term, acknowledged, LOSS_EXACT});
     run(b, CATALOG_TERM_END);
 }
 
@@ -700,7 +700,8 @@ static void assert_losses(struct bed *b, const char *wanted)
     struct buf text = {0};
     for (uint64_t number = 0; catalog_each_loss(c, &number, &l);) {
         buf_printf(&text, "%u..", (unsigned)l.from);
-        buf_printf(&text, l.state == LOSS_OPEN ? "? " : "%u ", (unsigned)l.to);
+        if (catalog_loss_confirmed(&l)) buf_printf(&text, "%u", (unsigned)l.to);
+        buf_printf(&text, "%s ", l.state == LOSS_OPEN ? "?" : "");
     }
     buf_put_u8(&text, 0);
     assert_string_equal((const char *)text.p, wanted);
@@ -757,6 +758,37 @@ static void test_losses(void **state)
     bed_deinit(&b);
 }
 
+static void publish(struct bed *b, uint64_t term, uint64_t acknowledged)
+{
+    catalog_op_term_end(&b->body, &(struct catalog_term_end){2, term, acknowledged, LOSS_OPEN});
+    run(b, CATALOG_TERM_END);
+}
+
+static void test_lower_bounds_of_losses(void **state)
+{
+    struct bed b;
+    bed_init(&b);
+    begin_term(&b, 2, 1, SUCCESSION_FIRST);
+    begin_term(&b, 2, 2, SUCCESSION_FAILOVER);
+    publish(&b, 1, 20); /* the next leader has that: it proves nothing either way */
+    assert_losses(&b, "21..? ");
+    publish(&b, 1, 23);
+    publish(&b, 1, 22);
+    assert_losses(&b, "21..23? ");
+    end_term(&b, 2, 1, 25);
+    publish(&b, 1, 23);
+    assert_losses(&b, "21..25 ");
+
+    publish(&b, 2, 32); /* each before the next term is registered */
+    begin_term(&b, 2, 3, SUCCESSION_FAILOVER);
+    publish(&b, 3, 42);
+    end_term(&b, 2, 3, 44);
+    publish(&b, 3, 42);
+    begin_term(&b, 2, 4, SUCCESSION_FAILOVER);
+    assert_losses(&b, "21..25 31..32? 41..44 ");
+    bed_deinit(&b);
+}
+
 static void test_terms_go_with_their_partitions(void **state)
 {
     struct bed b;
@@ -808,6 +840,7 @@ int main(void)
         cmocka_unit_test(test_tenants),
         cmocka_unit_test(test_tenants_come_and_go),
         cmocka_unit_test(test_losses),
+        cmocka_unit_test(test_lower_bounds_of_losses),
         cmocka_unit_test(test_terms_go_with_their_partitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -349,13 +349,13 @@ static void put_health(const struct node_report *r, struct buf *out)
 /* From the catalog, so the same on every node. */
 static void put_losses(struct shard *s, struct buf *out)
 {
-    uint64_t open = 0, closed = 0, now_ms = env_wall_ms(s->node->env);
+    uint64_t possible = 0, confirmed = 0, now_ms = env_wall_ms(s->node->env);
     struct catalog_loss l;
     for (uint64_t number = 0; s->catalog != NULL && catalog_each_loss(s->catalog, &number, &l);)
-        *(l.state == LOSS_OPEN ? &open : &closed) += l.at_ms + CATALOG_LOSS_RECENT_MS >= now_ms;
+        *(catalog_loss_confirmed(&l) ? &confirmed : &possible) += l.at_ms + CATALOG_LOSS_RECENT_MS >= now_ms;
     head(out, "cairn_losses", "gauge", "failovers of the last day that lost acknowledged writes, or may have");
-    put(out, "cairn_losses", "{state=\"possible\"}", open);
-    put(out, "cairn_losses", "{state=\"confirmed\"}", closed);
+    put(out, "cairn_losses", "{state=\"possible\"}", possible);
+    put(out, "cairn_losses", "{state=\"confirmed\"}", confirmed);
 }
 
 void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)

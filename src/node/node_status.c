@@ -252,7 +252,7 @@ static void put_losses(struct json *j, const struct catalog *c)
         json_begin_object(j, NULL);
         json_put_u64(j, "partition", l.partition_id);
         json_put_u64(j, "from", l.from);
-        if (l.state != LOSS_OPEN) json_put_u64(j, "to", l.to);
+        if (catalog_loss_confirmed(&l)) json_put_u64(j, l.state == LOSS_OPEN ? "to_at_least" : "to", l.to);
         json_put_u64(j, "at_ms", l.at_ms);
         json_put_bool(j, "exact", l.state == LOSS_EXACT);
         json_end_object(j);

@@ -169,6 +169,8 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
                                        .hi = info->plan_durable ? info->hi : (struct point){0},
                                        .plan_epoch = info->plan_epoch,
                                        .copies = info->copies,
+                                       .promised = info->promised,
+                                       .began = info->began,
                                        .keys = (uint64_t)info->counters.keys,
                                        .bytes = info->bytes,
                                        .busy = info->busy_us}};

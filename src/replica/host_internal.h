@@ -214,6 +214,7 @@ struct replica {
         uint64_t hi; /* its hash */
         bool copies;
         uint16_t behind;
+        uint64_t promised;
     } told;           /* leader: what it last reported of itself, but for its members */
     struct link busy; /* in host.busy: has something to do at the end of this turn */
     uint64_t due_ns;  /* when a tick has to look at it again; UINT64_MAX: never (host_due.c) */

@@ -126,7 +126,7 @@ static void end_term(struct replica *r)
     struct catalog_term_end e = {.partition_id = r->partition_id,
                                  .term = r->open_term,
                                  .acknowledged = r->promised_term == r->open_term ? r->promised : 0,
-                                 .exact = !r->promised_at_most};
+                                 .state = r->promised_at_most ? LOSS_ABOUT : LOSS_EXACT};
     r->open_term = 0;
     if (e.term != 0 && h->options.term_ended != NULL) h->options.term_ended(h->options.ctx, &e);
 }

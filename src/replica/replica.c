@@ -394,7 +394,7 @@ static bool take_ready(struct replica *r)
            ready.before_count != 0 || ready.after_count != 0 || ready.fetch_count != 0 || ready.read_count != 0;
 }
 
-/* Keys and load are told once a second, the rest at once. */
+/* Keys, load and what was acknowledged ahead are told once a second, the rest at once. */
 uint64_t replica_news_due(const struct replica *r)
 {
     if (!replica_leads(r) || r->stopped) return UINT64_MAX;
@@ -402,7 +402,8 @@ uint64_t replica_news_due(const struct replica *r)
         r->told.copies != snapshot_sends(r) || r->told.behind != r->behind)
         return 0;
     bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0;
-    bool grown = r->told.keys != (uint64_t)r->counters.keys || r->told.bytes != r->bytes;
+    bool grown = r->told.promised != r->promised || r->told.keys != (uint64_t)r->counters.keys ||
+                 r->told.bytes != r->bytes;
     return asked || grown ? r->told.at_ns + NS_PER_S : UINT64_MAX;
 }
 
@@ -418,6 +419,7 @@ static void tell_news(struct replica *r, uint64_t now)
     r->told.hi = point_hash(&r->hi);
     r->told.copies = snapshot_sends(r);
     r->told.behind = r->behind;
+    r->told.promised = r->promised;
     r->told.at_ns = now;
     r->host->options.changed(r->host->options.ctx, r);
 }
@@ -480,6 +482,8 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .counters = r->counters,
                                  .bytes = r->bytes,
                                  .busy_us = r->told.busy / NS_PER_US,
+                                 .promised = r->promised_term == r->led_term ? r->promised : 0,
+                                 .began = r->began != NULL ? r->began->previous_index : 0,
                                  .plan_epoch = r->plan_epoch,
                                  .gained = r->gained,
                                  .closed_for = r->into,

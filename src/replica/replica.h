@@ -150,7 +150,8 @@ struct replica_info {
     uint64_t bytes; /* about what its rows take on disk, as of the last flush */
     uint64_t
         busy_us; /* leader: its loop's time for it, a second, of the last seconds; 0: nobody asks it for anything */
-    uint64_t plan_epoch; /* the newest plan of a split or merge, or of none, that was applied */
+    uint64_t promised, began; /* as in plan_report */
+    uint64_t plan_epoch;      /* the newest plan of a split or merge, or of none, that was applied */
     uint64_t gained; /* the epoch of the plan by which it last got places; 0: it has those that it was founded with */
     uint64_t closed_for; /* the neighbour that is to take it over; 0: it is open */
     bool plan_durable;   /* what the last plan did is on this store's disk */
