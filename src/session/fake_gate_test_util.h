@@ -30,6 +30,7 @@ struct gate {
     struct list waiting; /* requests, oldest first */
     size_t waiting_count, submitted, read_now_served;
     hlc_t ts;
+    uint32_t recoveries;
     uint64_t loss_count;
     hlc_t lost_ts; /* the latest loss took a write of that time */
     hlc_t losses_kept_since;
@@ -254,7 +255,7 @@ bool gate_leads(struct gate *g, uint32_t table, const struct point *at) { return
 bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point *at) { return false; }
 struct env_loop *gate_loop(struct gate *g) { return g->loop; }
 
-uint32_t gate_session_tag(const struct gate *g) { return 0x12340001; }
+uint32_t gate_session_tag(const struct gate *g) { return 0x12340001 + g->recoveries; }
 uint64_t gate_loss_count(const struct gate *g) { return g->loss_count; }
 hlc_t gate_losses_kept_since(const struct gate *g) { return g->losses_kept_since; }
 

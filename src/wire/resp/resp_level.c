@@ -111,8 +111,11 @@ bool resp_level_check(struct resp_conn *c)
     struct gate *g = c->door->gate;
     uint32_t was = s->tag;
     s->tag = gate_session_tag(g);
-    if (!s->used) return true;
     bool given_up = was != 0 && was != s->tag;
+    if (!s->used) {
+        if (given_up) begin_anew(s); /* the recovered catalog may count losses from a lower number */
+        return true;
+    }
     if (!given_up && !gate_saw_lost(g, &s->exposure)) {
         s->exposure.losses_known = MAX(s->exposure.losses_known, gate_loss_count(g));
         return true;

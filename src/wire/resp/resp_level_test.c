@@ -176,6 +176,26 @@ static void test_session_lost(void **state)
     fake_stream_free(other);
 }
 
+/* The catalog that a recovery goes on from may know fewer losses than a connection did that had no session then. */
+static void test_losses_are_counted_anew_after_a_recovery(void **state)
+{
+    struct bed b;
+    open_bed(&b);
+    struct fake_stream *s = client_new(&b);
+    b.gate.loss_count = 5;
+    write_ahead(&b, s, hlc_from_ms(2000));
+    b.gate.recoveries = 1;
+    b.gate.loss_count = 0;
+    said(&b, s, "GET a\r\n", hlc_from_ms(2000));
+    ask(s, "CONSISTENCY session\r\n", "+OK\r\n");
+    write_ahead(&b, s, hlc_from_ms(3000));
+    b.gate.lost_ts = hlc_from_ms(3000);
+    b.gate.loss_count = 1;
+    ask(s, "GET a\r\n", LOST_COMMAND);
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
 static void test_tokens_that_are_refused(void **state)
 {
     static const struct {
@@ -311,10 +331,14 @@ static void test_transactions_with_an_id(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_levels),       cmocka_unit_test(test_several_slots),
-        cmocka_unit_test(test_weak_writes),  cmocka_unit_test(test_sessions),
-        cmocka_unit_test(test_receipts),     cmocka_unit_test(test_transactions_with_an_id),
-        cmocka_unit_test(test_session_lost), cmocka_unit_test(test_tokens_that_are_refused)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels),
+                                       cmocka_unit_test(test_several_slots),
+                                       cmocka_unit_test(test_weak_writes),
+                                       cmocka_unit_test(test_sessions),
+                                       cmocka_unit_test(test_receipts),
+                                       cmocka_unit_test(test_transactions_with_an_id),
+                                       cmocka_unit_test(test_session_lost),
+                                       cmocka_unit_test(test_losses_are_counted_anew_after_a_recovery),
+                                       cmocka_unit_test(test_tokens_that_are_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
