@@ -593,7 +593,7 @@ says 'OK' query --address "127.0.0.1:$((port + 11))" SET kept yes
 
 # ---- a node is emptied and gets its copies again, when moves may go on ----
 address=127.0.0.1:$((port + 10))
-comes '"id":2,[^}]*"copies":4' status --json --address "$address"
+comes '"id":2,[^}]*"copies":5' status --json --address "$address"
 expect 1 "node 2 can't be drained now: table 'default' has 2 copies .*--force" node drain 2 --address "$address"
 says 'node 2 is being drained.*node 2 is empty' node drain 2 --force --address "$address"
 says 'all moves rest' moves pause --address "$address"
@@ -603,7 +603,7 @@ comes 'All moves are paused.*Held.*: partition 3 .*at most 8.00 MiB/s' moves --a
 says 'node 2 is undrained: it gets its share' node undrain 2 --address "$address"
 comes 'Nothing to do now.*Moves rest' rebalance --explain --address "$address"
 says 'all moves go on' moves resume --address "$address"
-comes '"id":2,[^}]*"copies":3' status --json --address "$address"
+comes '"id":2,[^}]*"copies":4' status --json --address "$address"
 says '"held": \[[^0-9]*3[^0-9]*\]' moves --json --address "$address"
 says 'partition 3 may move' moves resume 3 --address "$address"
 says 'copying has no bound' moves rate 0 --address "$address"
