@@ -158,12 +158,20 @@ static void submit(struct resp_cmd *cmd)
     gate_submit(cmd->door->gate, &cmd->request);
 }
 
+/* Submits the read whose turn it is, if there was no room for its reply and now there is. */
+static void read_again(struct resp_conn *c)
+{
+    struct link *k = list_first(&c->pending);
+    if (k == NULL) return;
+    struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
+    if (cmd->state == CMD_AGAIN && unsent(c) < c->door->config.output_pause) submit(cmd);
+}
+
 /* Sends the replies that are next. */
 static void advance(struct resp_conn *c)
 {
     for (struct link *k; (k = list_first(&c->pending)) != NULL;) {
         struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
-        if (cmd->state == CMD_AGAIN && unsent(c) < c->door->config.output_pause) submit(cmd);
         if (cmd->state != CMD_DONE) break;
         if (!cmd->silent) {
             out_prepare(c);
@@ -172,6 +180,7 @@ static void advance(struct resp_conn *c)
         pending_remove(c, cmd);
         cmd_give(cmd);
     }
+    read_again(c);
 }
 
 /* ---- slots ---- */
@@ -378,7 +387,10 @@ static bool no_room(const struct resp_conn *c, const struct resp_cmd *cmd, const
 {
     bool next = list_first(&c->pending) == &cmd->link && unsent(c) < c->door->config.output_pause;
     if (next || cmd->write || cmd->group != NULL || r->status != ST_OK || r->body.n == 0) return false;
-    return r->result.n + c->pending_bytes + unsent(c) > c->door->config.output_max;
+    const struct resp_door_config *cfg = &c->door->config;
+    size_t bytes = r->result.n + c->pending_bytes + unsent(c);
+    /* A client that reads its replies is not to be evicted for the depth of its pipeline. */
+    return bytes > cfg->output_max || (bytes > cfg->output_pause && bytes > budget_limit(cfg->budget) / 4);
 }
 
 /* While a table is repartitioned, keys that lie together may be about to part: then they can't be in one op, and nothing was
@@ -429,6 +441,10 @@ static void on_done(struct request *r)
             next = cmd->group;
             cmd_give(cmd);
         }
+        return;
+    }
+    if (c->evicted && cmd->group == NULL) { /* nothing counts its replies any more, and none is sent */
+        cmd->state = CMD_DONE;
         return;
     }
     if (no_room(c, cmd, r)) {
@@ -1086,8 +1102,9 @@ static void conn_turn(struct env_task *task)
         return;
     }
     run_buffered(c);
-    advance(c); /* there may be room now for what was to be read again */
+    advance(c);
     if (!c->evicted) flush(c);
+    if (!c->evicted) read_again(c); /* a stream that took all at once never says that it has drained */
     bool finished = c->hang_up || (c->eof && (c->starved || c->in.n == c->in_at));
     if (c->kill || (finished && c->pending_count == 0 && unsent(c) == 0)) {
         resp_conn_close(c);

@@ -9,7 +9,7 @@
 /* Silence is counted in sweeps over all connections, not by the clock: a node that was itself stopped for a minute blames no client. */
 #define SWEEPS 12
 
-/* The connection may be in the middle of a command, so its input stays until its turn closes it. Its output goes at once: within one
+/* The connection may be in the middle of a command, so its input stays until its turn closes it. Its replies go at once: within one
  * turn of the loop many connections may each be given a large reply. */
 static void on_evict(struct budget_holder *h, const char *why)
 {
@@ -21,6 +21,10 @@ static void on_evict(struct budget_holder *h, const char *why)
     c->evicted = c->kill = true;
     buf_deinit(&c->out);
     c->out_at = 0;
+    for (struct link *k = list_first(&c->pending); k != NULL; k = list_next(&c->pending, k)) {
+        struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
+        if (cmd->state == CMD_DONE) buf_deinit(&cmd->reply);
+    }
     resp_conn_wake(c);
 }
 

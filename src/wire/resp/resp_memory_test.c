@@ -148,6 +148,50 @@ static void test_unread_replies(void **state)
     crowd_deinit(&c);
 }
 
+/* Answers `count` pipelined reads of the large value, the last one first, without a turn in between. */
+static void answer_backwards(struct crowd *c, struct fake_stream *s, size_t count)
+{
+    c->bed.gate.read_now = false;
+    for (size_t i = 0; i < count; i++) say(s, "get big\r\n");
+    for (size_t i = count; i > 0; i--) fake_gate_answer(&c->bed.gate, i - 1, ST_OK, true);
+}
+
+static void test_a_deep_pipeline_passes(void **state)
+{
+    struct crowd c;
+    crowd_init(&c, 4 * MIB);
+    store_big(&c, MIB);
+    struct fake_stream *s = join(&c);
+    answer_backwards(&c, s, 10);
+    for (int i = 0; i < 20; i++) settle_all(&c.bed);
+    assert_int_equal(s->sent.n, 10 * (MIB + 12));
+    assert_int_equal(stats_of(&c).evicted, 0);
+    crowd_deinit(&c);
+}
+
+/* Between its eviction and its turn nothing counts a connection, so it must keep no replies: neither those it had nor later ones. */
+static void test_the_evicted_keep_no_replies(void **state)
+{
+    struct crowd c;
+    crowd_init(&c, 64 * MIB);
+    store_big(&c, MIB);
+    struct fake_stream *s = join(&c);
+    c.bed.gate.read_now = false;
+    for (int i = 0; i < 3; i++) say(s, "get big\r\n");
+    fake_gate_answer(&c.bed.gate, 1, ST_OK, true);
+    budget_set_limit(c.budget, MIB / 2);
+    budget_shed(c.bed.config.budget);
+    fake_gate_answer(&c.bed.gate, 0, ST_OK, true);
+    struct resp_conn *conn = conn_of(s);
+    size_t held = conn->out.cap;
+    for (struct link *k = list_first(&conn->pending); k != NULL; k = list_next(&conn->pending, k))
+        held += CONTAINER_OF(k, struct resp_cmd, link)->reply.cap;
+    assert_true(held < BUDGET_STEP);
+    settle_all(&c.bed);
+    assert_closed_with(s, UNKNOWN);
+    crowd_deinit(&c);
+}
+
 /* A reply from several slots counts while it is put together, and is given up as soon as there is no room for it. */
 static void test_gathered_replies(void **state)
 {
@@ -222,6 +266,7 @@ int main(void)
         cmocka_unit_test(test_unfinished_commands),      cmocka_unit_test(test_what_commands_keep),
         cmocka_unit_test(test_unread_replies),           cmocka_unit_test(test_gathered_replies),
         cmocka_unit_test(test_the_largest_value_passes), cmocka_unit_test(test_stalled_sender),
+        cmocka_unit_test(test_a_deep_pipeline_passes),   cmocka_unit_test(test_the_evicted_keep_no_replies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
