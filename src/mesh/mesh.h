@@ -28,6 +28,7 @@
 
 #include "base/bytes.h"
 #include "base/lineage.h"
+#include "base/quota.h"
 #include "base/status.h"
 #include "env/env.h"
 
@@ -101,6 +102,7 @@ struct mesh_options {
     uint16_t shard, shard_count;
     size_t queue_bytes_max[MESH_LANES]; /* per peer */
     size_t frame_bytes_max;             /* larger ones are refused by both sides */
+    struct quota *results; /* counts each large MESH_REPLY until it is delivered or sent; NULL: nobody counts */
     size_t peers_max;
     uint64_t ping_ns; /* between pings to a peer that is in use; 0: one second */
     void (*deliver)(void *ctx, const struct mesh_frame *f);

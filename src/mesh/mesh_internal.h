@@ -11,6 +11,7 @@
 #ifndef CAIRN_MESH_MESH_INTERNAL_H
 #define CAIRN_MESH_MESH_INTERNAL_H
 
+#include "base/large.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "env/env.h"
@@ -60,7 +61,13 @@ struct mesh_part {
     struct mesh_body body;
     size_t sent; /* of own, then of the body */
     uint64_t frames;
+    size_t result_bytes; /* held of mesh_options.results */
 };
+
+static inline void mesh_count_result(const struct mesh_options *o, size_t *held, uint8_t kind, size_t bytes)
+{
+    if (kind == MESH_REPLY && bytes > LARGE_MIN) quota_add(o->results, held, bytes);
+}
 
 struct mesh_link {
     struct mesh_peer *peer;

@@ -23,8 +23,9 @@ struct batch {
     struct link link; /* in mailbox.used or mailbox.spare */
     struct mesh_mailbox *box;
     struct buf records;
-    size_t bytes;   /* as counted in mailbox.bytes */
-    bool delivered; /* atomic: the receiver is through with it */
+    size_t bytes;        /* as counted in mailbox.bytes */
+    size_t result_bytes; /* held of mesh_options.results */
+    bool delivered;      /* atomic: the receiver is through with it */
 };
 
 struct mesh_mailbox {
@@ -52,6 +53,7 @@ void mesh_local_init(struct mesh *m)
 
 static void batch_free(struct batch *b)
 {
+    quota_release(b->box->from->o.results, &b->result_bytes);
     buf_deinit(&b->records);
     mem_free(b);
 }
@@ -118,6 +120,7 @@ enum status mesh_local_put(struct mesh *m, uint16_t shard, enum mesh_lane lane, 
     put_u32(p + 20, (uint32_t)size);
     mesh_frame_put_head(b, f->kind, f->endpoint, head, body, m->check_local);
     large_put(b, body, f->whole);
+    mesh_count_result(&m->o, &box->filling->result_bytes, f->kind, body.n);
     box->bytes += RECORD_BYTES + size;
     box->filling->bytes += RECORD_BYTES + size;
     m->stats.local_sent++;
@@ -146,6 +149,7 @@ static void batch_deliver(struct batch *b, struct mesh *to)
         mesh_deliver(to, &f);
     }
     buf_clear_keep(&b->records, MESH_KEEP_BYTES);
+    quota_release(to->o.results, &b->result_bytes);
     __atomic_store_n(&b->delivered, true, __ATOMIC_RELEASE);
 }
 

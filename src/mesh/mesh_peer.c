@@ -27,6 +27,7 @@ static void part_drop(struct mesh_link *l, struct mesh_part *part)
     link_remove(&part->link);
     mesh_body_release(&part->body);
     buf_clear_keep(&part->own, MESH_KEEP_BYTES);
+    quota_release(l->peer->mesh->o.results, &part->result_bytes);
     if (l->spare != NULL) {
         buf_deinit(&part->own);
         mem_free(part);
@@ -80,6 +81,7 @@ static void out_put(struct mesh_link *l, uint16_t endpoint, uint8_t kind, struct
     } else {
         mesh_frame_put(&part->own, kind, endpoint, head, body->bytes, true);
     }
+    mesh_count_result(&l->peer->mesh->o, &part->result_bytes, kind, body->bytes.n);
     part->frames++;
     l->out_frames++;
     l->out_bytes += n;

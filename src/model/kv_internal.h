@@ -54,11 +54,12 @@ static inline enum status kv_through_rows(const struct kv_run *run, uint64_t row
     return kv_through(run, MIN(rows, UINT64_MAX / OP_ROW_COST) * OP_ROW_COST);
 }
 /* To be asked before so many bytes of a value become part of the result. ST_NO_MEMORY: it would be too large; the op ends with
- * that, having written nothing, and an error is its answer. */
+ * that, having written nothing, and an error is its answer. Others: op_view.answers. */
 static inline enum status kv_answers(const struct kv_run *run, uint64_t bytes)
 {
     run->made->answered += bytes;
-    return run->made->answered > KV_ANSWER_MAX ? ST_NO_MEMORY : ST_OK;
+    if (run->made->answered > KV_ANSWER_MAX) return ST_NO_MEMORY;
+    return run->view->answers != NULL ? run->view->answers(run->view->answers_ctx, run->made->answered) : ST_OK;
 }
 /* An op that writes while it answers can't end so. It asks before it begins, and notes what it gave: a bounded number of bytes. */
 static inline enum status kv_may_give(const struct kv_run *run) { return kv_answers(run, 0); }

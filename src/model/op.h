@@ -142,6 +142,10 @@ struct op_view {
      * nothing that is replicated. */
     bool (*held)(void *held_ctx, struct bytes key, uint64_t token, uint64_t ttl_ms, enum op_held what);
     void *held_ctx;
+    /* NULL in writes, and where nobody counts. Asked before the values in the result come to so many bytes; the op ends with any
+     * other status than ST_OK. */
+    enum status (*answers)(void *answers_ctx, uint64_t bytes);
+    void *answers_ctx;
 };
 /* What an op changed at a point. */
 void op_count(struct op_view *v, const struct point *at, int64_t keys, int64_t expires, int64_t garbage);

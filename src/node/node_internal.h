@@ -85,6 +85,7 @@ struct node {
     struct shard *shards;
     uint16_t shard_count;
     struct budget *budget;               /* of the memory that clients hold, on all shards */
+    struct quota results;                /* of large results between the stores and the doors */
     struct shard_stats *heard;           /* shard 0's: the latest of each shard */
     unsigned heard_count;                /* … reports since they were last passed on */
     struct control *control;             /* shard 0's */
@@ -168,7 +169,7 @@ void node_on_who(struct shard *s, const struct mesh_frame *f); /* shard 0 */
 void node_founded(struct node *n);                             /* all stores are open */
 void node_stop_joining(struct node *n);
 /* node.c */
-size_t node_client_bytes(const struct node_options *o); /* the limit of the budget */
+size_t node_client_bytes(const struct node_options *o); /* the limit of the budget, and of the results */
 void node_make_control(struct node *n, struct catalog *first);
 
 /* node_users.c */

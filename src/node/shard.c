@@ -313,6 +313,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .node_id = s->node_id,
                                    .store = store,
                                    .limits = &n->options.limits,
+                                   .results = &n->results,
                                    .accept_loss = n->options.accept_loss,
                                    .changed = on_replica_changed,
                                    .failed = on_host_failed,
@@ -555,6 +556,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .queue_bytes_max = {64 << 20, 64 << 20},
                                 .frame_bytes_max = n->options.limits.pending_bytes_max +
                                                    (16u << 20), /* any entry fits */
+                                .results = &n->results,
                                 .peers_max = CATALOG_NODES_MAX,
                                 .ping_ns = NS_PER_S,
                                 .deliver = deliver,

@@ -8,11 +8,16 @@
  *   expected ──► (asked for) the part after it is expected, and read ──► (asked for) answered with what was read, or when it is
  *
  * What was read before it was asked for is the answer only if it would be the same now: no entry was applied since, nothing expires by
- * itself, and the replica serves the same points. Else it is read again. */
+ * itself, and the replica serves the same points. Else it is read again.
+ *
+ * A short request can ask for a result of any size, so a large result grows only within the node's quota (host_options.results). A read
+ * that finds it taken by others ends ST_BUSY, and the gate asks again. */
+#include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/history_view.h"
 #include "model/kv_build.h"
+#include "model/result.h"
 #include "replica/disk_view.h"
 #include "replica/host_internal.h"
 
@@ -34,6 +39,9 @@ struct disk_read {
     bool goes_on; /* it is not the first part of its range */
     enum status status;
     struct buf op, result;
+    struct quota *quota;
+    size_t held;      /* of the quota */
+    enum status room; /* not ST_OK: what the quota refused with */
 };
 
 enum status replica_run_read(const struct op *op, struct op_view *view, hlc_t read_ts, hlc_t newest, struct buf *result)
@@ -50,8 +58,18 @@ static void free_read(struct disk_read *d)
 {
     buf_deinit(&d->op);
     buf_deinit(&d->result);
+    quota_release(d->quota, &d->held);
     disk_view_deinit(&d->disk);
     mem_free(d);
+}
+
+/* In whole steps, rounded down: a small result touches nothing that threads share. */
+static enum status make_room(void *ctx, uint64_t bytes)
+{
+    struct disk_read *d = ctx;
+    size_t size = MAX(bytes, d->result.n);
+    if (d->room == ST_OK) d->room = quota_grow(d->quota, &d->held, size - size % LARGE_MIN);
+    return d->room;
 }
 
 static void on_worker(struct env_job *job)
@@ -61,6 +79,13 @@ static void on_worker(struct env_job *job)
     bool ok = op_decode(buf_view(&d->op), &op);
     ASSERT(ok);
     d->status = replica_run_read(&op, &d->view, d->read_ts, d->newest, &d->result);
+    disk_view_deinit(&d->disk);
+    if (d->status == ST_OK) make_room(d, 0); /* for what the op did not announce */
+    if (d->room == ST_OK) return;
+    buf_deinit(&d->result);
+    d->status = d->room == ST_BUSY ? ST_BUSY : ST_OK;
+    if (d->status == ST_OK)
+        result_error(&d->result, "ERR the reply would be larger than client-memory: ask for less at a time");
 }
 
 static void on_done(struct env_job *job);
@@ -80,6 +105,7 @@ static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts
     d->applied = r->applied;
     d->read_ts = read_ts;
     d->newest = r->last_ts;
+    d->quota = h->options.results;
     d->status = ST_STOPPED; /* unless it runs */
     d->view = (struct op_view){.ctx = &d->disk,
                                .table = r->table,
@@ -90,7 +116,9 @@ static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts
                                .counters = &d->counters,
                                .get = disk_view_get,
                                .get_front = disk_view_get,
-                               .scan = disk_view_scan};
+                               .scan = disk_view_scan,
+                               .answers = make_room,
+                               .answers_ctx = d};
     buf_put_bytes(&d->op, op);
     d->job = (struct env_job){.run = on_worker, .done = on_done};
     r->jobs++;

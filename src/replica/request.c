@@ -1,5 +1,6 @@
 /* request.c - requests that come from a gate elsewhere: decoded, submitted, answered over the mesh.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host_internal.h"
@@ -130,6 +131,14 @@ static void answer(struct host *h, uint64_t node, uint16_t endpoint, const struc
     send_reply(h, node, endpoint, &busy, NULL);
 }
 
+/* For a read that the loop has run: a worker's result has its room already, and that of a write can't be made again. */
+static void drop_if_no_room(const struct host *h, struct reply_head *p)
+{
+    if (p->result.n <= LARGE_MIN || !quota_exhausted(h->options.results)) return;
+    p->status = ST_BUSY;
+    p->result = (struct bytes){0};
+}
+
 static void note(struct remote *m, uint64_t bytes)
 {
     uint8_t size[8];
@@ -168,7 +177,8 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
                            .got = q->consistency.got,
                            .generation = q->consistency.generation,
                            .result = result};
-    if (result.n > LARGE_REPLY) note(m, result.n);
+    if (q->kind == REPLICA_READ && q->result_whole == NULL) drop_if_no_room(m->host, &p);
+    if (p.result.n > LARGE_REPLY) note(m, p.result.n);
     answer(m->host, m->node, m->endpoint, &p, q->result_whole);
     link_remove(&m->link);
     buf_deinit(&m->op);
@@ -215,6 +225,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             p.seen_hi = *replica_serves_to(r);
             p.seen_before = replica_begins_before(r, &q.at);
             p.result = buf_view(&h->scratch);
+            drop_if_no_room(h, &p);
         } else {
             struct remote *m = mem_zalloc(sizeof *m);
             m->host = h;

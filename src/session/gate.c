@@ -69,6 +69,7 @@ struct flight {
     bool unknown;                  /* an attempt may have been executed */
     bool near;                     /* the last attempt was to a copy that need not lead */
     bool near_refused;             /* … and one has refused: the leader is asked before another copy is */
+    bool busy;                     /* an attempt was answered ST_BUSY */
     uint8_t misfit;                /* enum fit */
     bool abandoned;                /* `here` is with a replica, but the request was answered */
     struct buf op;
@@ -416,6 +417,7 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     }
     if (!maybe && f->sends > 0) f->sends--; /* that one was not executed, nor will be */
     f->unknown = f->unknown || (maybe && f->request->kind == REQUEST_WRITE);
+    f->busy = f->busy || st == ST_BUSY;
     if (st == ST_OVERLOADED && !f->unknown) {
         finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;
@@ -1050,6 +1052,7 @@ static void on_tick(struct env_timer *timer)
         if (!late || is_patient(f, now)) continue;
         give_up(f, f->place == NULL        ? "this node does not know the partitions yet"
                    : f->place->leader == 0 ? "the partition has no leader that this node can reach"
+                   : f->busy               ? "the partition's leader was busy with other large replies: try again later"
                                            : "the partition's leader did not answer in time");
     }
     for (struct link *k = list_first(&g->sent); k != NULL; k = next) {

@@ -275,6 +275,7 @@ static void fanout_reply(struct resp_job *j, struct buf *out, int proto)
     if (f->command->merge == MERGE_SUM) resp_put_int(out, f->sum);
     else if (f->command->merge == MERGE_OK) resp_put_ok(out);
     if (f->command->merge != MERGE_BY_KEY) return;
+    buf_reserve(out, f->results.n); /* a buffer that grows is there twice meanwhile */
     resp_put_array(out, f->keys);
     for (size_t i = 0; i < f->keys; i++) {
         struct reader r = reader_of(bytes_of(f->results.p + f->places[i], f->results.n - f->places[i]));

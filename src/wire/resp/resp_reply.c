@@ -203,6 +203,7 @@ void resp_put_result(struct buf *out, int proto, struct bytes encoded)
 {
     struct reader r = reader_of(encoded);
     size_t before = out->n;
+    if (encoded.n > LARGE_MIN) buf_reserve(out, encoded.n); /* a buffer that grows is there twice meanwhile */
     if (resp_put_result_from(out, proto, &r) && reader_left(&r) == 0) return;
     out->n = before;
     resp_put_errorf(out, "ERR internal error: malformed result");
