@@ -187,14 +187,19 @@ cairn_well() {
     [[ $text == *'"ready":true'* && $text == *'"leaderless":0'* && $text == *'"under_replicated":0'* ]] &&
         [[ $(grep -o '"state":"up"' <<<"$text" | wc -l) == "${2:-3}" ]]
 }
-cairn_spread() { [[ $("$probe" leaders "$(address 1)" | wc -l) == 3 ]]; }
+# All lead something, and the balancer has no more to do.
+cairn_spread() {
+    [[ $("$probe" leaders "$(address 1)" | wc -l) == 3 ]] &&
+        [[ $("$cairn" rebalance --explain --json --address "$(address 1)") =~ \"moving\":\ ?0 ]] &&
+        [[ $("$cairn" rebalance --explain --json --address "$(address 1)") =~ \"changes\":\ ?\[\] ]]
+}
 cairn_up() {
     cairn_node 1
     until_true 120 cairn_well 1 1 || return 1
     cairn_node 2
     cairn_node 3
     until_true 120 cairn_well || return 1
-    until_true 20 cairn_spread || say "cairn: not every node leads something: $("$probe" leaders "$(address 1)" | tr '\n' ' ')"
+    until_true 20 cairn_spread || say "cairn: leaders are not spread yet: $("$probe" leaders "$(address 1)" | tr '\n' ' ')"
 }
 
 etcd_member() {
