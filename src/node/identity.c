@@ -87,7 +87,7 @@ static enum status check_store(struct env *env, const char *dir, uint16_t store,
     static const char *const parts[] = {"", "/log", "/engine"};
     char path[700];
     snprintf(path, sizeof path, "%s/store-%u", dir, store);
-    size_t needed = ARRAY_COUNT(parts) - host_engine_aside(env, path);
+    size_t needed = host_engine_aside(env, path) ? ARRAY_COUNT(parts) - 1 : ARRAY_COUNT(parts);
     for (size_t i = 0; i < needed; i++) {
         bool any = false;
         snprintf(path, sizeof path, "%s/store-%u%s", dir, store, parts[i]);
