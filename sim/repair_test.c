@@ -1,7 +1,7 @@
 /* repair_test.c - a block of a store's engine goes bad: the engine is replaced and filled by the other replicas, or, where these can't,
  * kept.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sim/rig_test_util.h"
+#include "sim/console_test_util.h"
 
 static void rig_start(struct rig *g, uint64_t seed, struct sim_cluster_options *options)
 {
@@ -161,6 +161,104 @@ static void test_needed_rows_are_kept(void **state)
     assert_true(is_kept(2));
 }
 
+/* The node is the first to hear of the damage, and its engine goes on taking writes. */
+static void find_damage(struct rig *g, unsigned node)
+{
+    g->c->servers[node].damaged = true;
+    engine_set_damaged(host_of(g, node)->engine, "engine read: a bad block");
+}
+
+static void stop_engine(struct rig *g, unsigned node)
+{
+    find_damage(g, node);
+    world_call(world_loop(g->c->servers[node].machine, 0), meet_compaction, host_of(g, node));
+}
+
+/* The other partitions could do without the store; a replica of a multi table is a group of one. */
+static void test_multi_replicas_are_kept(void **state)
+{
+    static const char *const tables[] = {"TABLE CREATE m replication multi db 1",
+                                         "TABLE CREATE m replication multi conflicts paxos db 1"};
+    static struct desk d;
+    for (size_t i = 0; i < ARRAY_COUNT(tables); i++) {
+        struct error err = {0};
+        desk_init_with(&d, 1 + i, (struct sim_cluster_options){.partitions = 1, .beyond_budget = true});
+        struct sim_server *s = &d.g.c->servers[2];
+        assert_int_equal(shard_replaceable(&s->node->shards[0], 0, &err), ST_OK);
+        desk_expect(&d, 0, tables[i], "OK");
+        desk_run(&d, 5);
+        assert_int_equal(shard_replaceable(&s->node->shards[0], 0, &err), ST_DENIED);
+        assert_non_null(strstr(err.text, "the multi table 'm'"));
+        find_damage(&d.g, 2);
+        desk_run(&d, 3);
+        assert_true(s->node != NULL && host_of(&d.g, 2)->repair.told);
+        stop_engine(&d.g, 2);
+        assert_false(run_until_aside(&d.g, 2));
+        assert_true(s->gone);
+        rig_deinit(&d.g);
+    }
+}
+
+static void fence(void *replica) { replica_fence(replica, "a row can't be read"); }
+
+/* The two others answer, but have set their engines aside: nobody else has rows, which a follower sees only by the lack of a leader. */
+static void test_last_rows_are_kept(void **state)
+{
+    static struct desk d;
+    desk_init(&d, 1, 1);
+    host_of(&d.g, 2)->limits.snapshots_max = 0;
+    stop_engine(&d.g, 0);
+    stop_engine(&d.g, 1);
+    desk_run(&d, 10);
+    assert_true(is_aside(&d.g, 0) && is_aside(&d.g, 1));
+    server_crash(&d.g.c->servers[2], SIM_KILL); /* as leader it had heard of their fences */
+    server_restart_later(&d.g.c->servers[2], NS_PER_MS);
+    run_until_open(&d.g, 2);
+    while (host_replica(host_of(&d.g, 2), PARTITION_META + 1) == NULL) world_run(d.g.w, NS_PER_MS);
+    host_of(&d.g, 2)->limits.snapshots_max = 0;
+    world_call(world_loop(d.g.c->servers[2].machine, 0), fence, host_replica(host_of(&d.g, 2), PARTITION_META + 1));
+    world_run(d.g.w, 300 * NS_PER_MS);
+    struct replica *meta = host_replica(host_of(&d.g, 2), PARTITION_META);
+    world_call(world_loop(d.g.c->servers[2].machine, 0), fence, meta);
+    desk_run(&d, 2);
+    find_damage(&d.g, 2);
+    desk_run(&d, 10);
+    assert_false(is_aside(&d.g, 2));
+    assert_true(host_of(&d.g, 2)->repair.told);
+    rig_deinit(&d.g);
+}
+
+/* The configuration, which says that writes are answered ahead, goes with the rows. */
+static void test_lost_answers_are_told(void **state)
+{
+    static struct desk d;
+    desk_init_with(&d, 1, (struct sim_cluster_options){.partitions = 1, .small_limits = true});
+    desk_expect(&d, 0, "TABLE ALTER default replication primary:async", "OK");
+    desk_run(&d, 10);
+    unsigned leader = leader_of(&d.g, PARTITION_META + 1);
+    host_of(&d.g, leader)->limits.keep_entries_bytes = 1;
+    for (unsigned i = 0; i < 3; i++) {
+        for (unsigned k = 0; k < 300; k++) desk_expect(&d, leader, "SET k 1", "OK");
+        flush_all(&d.g);
+    }
+    desk_expect(&d, leader, "SET k 2", "OK");
+    for (unsigned i = 1; i < NODES; i++) {
+        server_crash(&d.g.c->servers[(leader + i) % NODES], SIM_KILL);
+        server_restart_later(&d.g.c->servers[(leader + i) % NODES], 5 * NS_PER_S);
+    }
+    desk_expect(&d, leader, "SET k 3", "OK");
+    stop_engine(&d.g, leader);
+    desk_run(&d, 4);
+    struct raft_view view;
+    raft_view(host_replica(host_of(&d.g, leader), PARTITION_META + 1)->raft, &view);
+    assert_int_equal(view.config->count, 0);
+    desk_run(&d, 20);
+    desk_expect(&d, (leader + 1) % NODES, "GET k", "2");
+    assert_int_not_equal(host_of(&d.g, leader)->stats.lost_entries, 0);
+    assert_true(sim_cluster_lost_told(d.g.c));
+    rig_deinit(&d.g);
+}
+
 static void test_planted_bugs(void **state)
 {
     if (!mutations_compiled) skip();
@@ -175,8 +273,12 @@ static void test_planted_bugs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_repaired), cmocka_unit_test(test_files_are_kept_meanwhile),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_repaired),
+                                       cmocka_unit_test(test_files_are_kept_meanwhile),
                                        cmocka_unit_test(test_needed_rows_are_kept),
+                                       cmocka_unit_test(test_multi_replicas_are_kept),
+                                       cmocka_unit_test(test_last_rows_are_kept),
+                                       cmocka_unit_test(test_lost_answers_are_told),
                                        cmocka_unit_test(test_planted_bugs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,7 +103,8 @@ static bool open_wanted(struct shard *s, struct host *h, const struct catalog *c
                                 .hi = p->hi,
                                 .first_hi = p->first_hi,
                                 .from_split = p->parent != 0,
-                                .reshaped = p->gained != 0};
+                                .reshaped = p->gained != 0,
+                                .answers_ahead = table != NULL && table->is.acks == RAFT_ACKS_LEADER};
     if (catalog_first_config(p, m->replica_id, &first)) spec.first_config = &first;
     spec.is_new = s->new_replicas != 0 && m->replica_id >= s->new_replicas;
     if (p->recovered.replica_id == 0)

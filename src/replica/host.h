@@ -122,6 +122,7 @@ struct replica_spec {
     bool from_split;       /* the partition was split off another: that one may still have its slots here */
     bool reshaped;         /* it got places since it was founded: its log from the beginning is for nobody new */
     bool closed;           /* only if it has rows here: its neighbour is to take them over */
+    bool answers_ahead;    /* its table is primary:async, by the catalog */
     const struct raft_config *first_config;
     /* A group that replaces a lost one starts above that one's terms: gates and the planner ignore leaders of older terms. */
     uint64_t term_min;

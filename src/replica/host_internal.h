@@ -94,6 +94,7 @@ struct replica_stop {
     char text[256]; /* why */
     uint64_t rebuild_at_ns, rebuild_ask_ns;
     uint64_t pass_at_ns; /* when it may next pass over entries */
+    bool answers_ahead;  /* of replica_spec, if it was opened fenced */
 };
 
 /* Where an ordered partition was halved when it had so many keys. */

@@ -313,7 +313,10 @@ static enum status open_raft(struct host *h, struct replica *r, const struct rep
                                    .trace = h->options.raft_trace,
                                    .trace_ctx = h->options.raft_trace_ctx};
     r->raft = raft_new(&options, &state, host_now(h));
-    if (r->fenced) raft_set_unfit(r->raft, true);
+    if (r->fenced) {
+        raft_set_unfit(r->raft, true);
+        r->stop->answers_ahead = spec->answers_ahead;
+    }
     *next = state.base_index + 1;
     *out_last = last;
     return ST_OK;

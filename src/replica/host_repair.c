@@ -51,12 +51,14 @@ static bool can_stand_in(const struct replica *r, const struct raft_member *m)
 }
 
 /* Are the other voters a majority? `now`: those that can stand in. A fenced replica does not vote for a shorter log than its own, and
- * can't lead: so an election must not need it. */
+ * can't lead: so an election must not need it. Only a leader hears who else is fenced; but a leader has rows, so `now` there has to be
+ * one, also for a learner, whose rows may be the last. */
 static bool others_suffice(const struct replica *r, bool now)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
     const struct raft_member *self = raft_config_find(view.config, r->replica_id);
+    if (now && self != NULL && view.leader == 0) return false;
     for (unsigned role = RAFT_VOTER; role <= RAFT_VOTER_OUT; role <<= 1) {
         unsigned voters = 0, others = 0;
         if (self == NULL || !(self->roles & role)) continue;

@@ -145,11 +145,17 @@ static void tell_lost(struct replica *r, uint64_t term, uint64_t from, uint64_t 
     r->host->stats.lost_entries += to - from + 1;
 }
 
+/* Its configuration may have gone with a damaged engine (host_repair.c). */
+static bool may_have_promised(const struct replica *r, const struct raft_config *c)
+{
+    return c->count != 0 ? c->acks == RAFT_ACKS_LEADER : r->fenced && r->stop->answers_ahead;
+}
+
 void loss_log_changes(struct replica *r, uint64_t from, uint64_t last_term)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    bool async = view.config->acks == RAFT_ACKS_LEADER;
+    bool async = may_have_promised(r, view.config);
     if (async && last_term > r->open_term) end_term(r);
     if (r->led_term != 0) r->open_term = r->led_term;
     else if (last_term > r->open_term) r->open_term = 0;
@@ -164,7 +170,7 @@ void loss_log_discarded(struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    if (view.config->acks != RAFT_ACKS_LEADER) return;
+    if (!may_have_promised(r, view.config)) return;
     if (view.role != RAFT_LEADER && !r->host->closing) end_term(r);
     /* Also if entries of a later term follow them: it may have been elected again, and have committed nothing. */
     tell_lost(r, r->promised_term, view.commit + 1, r->promised, false, r->promised_ts);
