@@ -259,6 +259,24 @@ static void test_lost_answers_are_told(void **state)
     rig_deinit(&d.g);
 }
 
+/* By then the fenced replica asks only once a minute. */
+static void test_a_new_leader_hears_of_the_fence(void **state)
+{
+    static struct desk d;
+    desk_init(&d, 1, 1);
+    host_of(&d.g, 0)->limits.snapshots_max = host_of(&d.g, 1)->limits.snapshots_max = 0;
+    stop_engine(&d.g, 2);
+    desk_run(&d, 70);
+    unsigned first = leader_of(&d.g, PARTITION_META + 1);
+    server_crash(&d.g.c->servers[first], SIM_KILL);
+    desk_run(&d, 3);
+    const struct replica *fenced = host_replica(host_of(&d.g, 2), PARTITION_META + 1);
+    const struct replica *next = host_replica(host_of(&d.g, 1 - first), PARTITION_META + 1);
+    assert_true(fenced->fenced && replica_leads(next));
+    assert_true(rebuild_unfit(next, fenced->replica_id, host_now(next->host)));
+    rig_deinit(&d.g);
+}
+
 static void test_planted_bugs(void **state)
 {
     if (!mutations_compiled) skip();
@@ -279,6 +297,7 @@ int main(void)
                                        cmocka_unit_test(test_multi_replicas_are_kept),
                                        cmocka_unit_test(test_last_rows_are_kept),
                                        cmocka_unit_test(test_lost_answers_are_told),
+                                       cmocka_unit_test(test_a_new_leader_hears_of_the_fence),
                                        cmocka_unit_test(test_planted_bugs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

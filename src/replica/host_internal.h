@@ -94,6 +94,7 @@ struct replica_stop {
     char text[256]; /* why */
     uint64_t rebuild_at_ns, rebuild_ask_ns;
     uint64_t pass_at_ns; /* when it may next pass over entries */
+    uint64_t told_term;  /* of the last leader that was told of the fence */
     bool answers_ahead;  /* of replica_spec, if it was opened fenced */
 };
 

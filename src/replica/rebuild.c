@@ -98,9 +98,17 @@ bool rebuild_has_no_rows(const struct replica *r)
     return r->fenced && repair_took_rows(r->host, r->replica_id) && r->windows.generation == 0;
 }
 
+/* A new leader is told at once: until it knows, it counts this replica's rows as a copy. */
+static uint64_t tell_at_ns(const struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    return view.term != r->stop->told_term ? 0 : r->stop->rebuild_at_ns;
+}
+
 uint64_t rebuild_due(const struct replica *r)
 {
-    return rebuild_waits(r) ? MIN(r->stop->rebuild_at_ns, r->stop->pass_at_ns) : UINT64_MAX;
+    return rebuild_waits(r) ? MIN(tell_at_ns(r), r->stop->pass_at_ns) : UINT64_MAX;
 }
 
 /* Not while rows are on their way: they would be older than what was passed over. A configuration has to be the last one
@@ -134,8 +142,9 @@ void rebuild_tick(struct replica *r, uint64_t now)
     struct raft_view view;
     if (!rebuild_waits(r)) return;
     bool passed = pass_over(r, now);
-    if (now < r->stop->rebuild_at_ns && !passed) return;
+    if (now < tell_at_ns(r) && !passed) return;
     raft_view(r->raft, &view);
+    r->stop->told_term = view.term;
     bool wants = r->rebuilds < REBUILDS_MAX || passed || now >= r->stop->rebuild_ask_ns; /* seldom, but without end */
     r->stop->rebuild_at_ns = now + (r->rebuilds < REBUILDS_MAX ? MIN(REBUILD_MIN_NS << r->rebuilds, REBUILD_MAX_NS)
                                                                : FENCED_NOTE_NS);
