@@ -127,6 +127,62 @@ static void test_barrier_is_what_prevents_it(void **state)
 }
 #endif
 
+/* ---- a split that is applied late ---- */
+
+/* What a leader answers while no limit of its clock is acknowledged, as just after a restart. -1: nothing yet. */
+static int64_t exists_without_limit(struct replica *r, struct bytes body)
+{
+    struct liveness *l = &r->host->liveness;
+    hlc_t wanted = l->limit_wanted;
+    if (!replica_leads(r) || r->applied_term < 2 || raft_lease_until(r->raft) <= host_now(r->host)) return -1;
+    l->limit_wanted = 0;
+    int64_t n = ask_number(r, KV_EXISTS, body);
+    l->limit_wanted = wanted;
+    return n;
+}
+
+/* A key of the child expires between the logging of SPLIT and the child's first election. */
+static bool expired_meanwhile_is_gone(uint64_t seed)
+{
+    struct rig g;
+    struct given set = {0};
+    struct buf keys = {0};
+    int64_t exists = -1;
+    rig_init(&g, seed, 20 * NS_PER_MS, 100);
+    sim_clients_finish(g.clients);
+    world_run(g.w, NS_PER_S);
+    unsigned node = leader_of(&g, PARENT);
+    struct replica *r = host_replica(host_of(&g, node), PARENT);
+    assert_true(key_slot(BYTES_LIT("a")) >= SLOT);
+    kv_build_set(&set.body, BYTES_LIT("a"), 0, (struct kv_when){KV_WHEN_RELATIVE, 2000}, BYTES_LIT("1"));
+    give(&g, node, PARENT, &set, "a", KV_SET, LEVEL_STRONG);
+    assert_true(admin_split_at(g.c, PARENT, SLOT));
+    for (int i = 0; i < 20000 && r->barrier == NULL; i++) world_run(g.w, 50 * NS_PER_US);
+    assert_true(r->barrier != NULL && set.answer.done);
+    for (unsigned i = 0; i < g.c->count; i++) host_replica(host_of(&g, i), PARENT)->installing = true;
+    world_run(g.w, 4 * NS_PER_S);
+    for (unsigned i = 0; i < g.c->count; i++) host_replica(host_of(&g, i), PARENT)->installing = false;
+    kv_build_keys(&keys, (struct bytes[]){BYTES_LIT("a")}, 1);
+    for (int i = 0; i < 100000 && exists < 0; i++) {
+        world_run(g.w, 50 * NS_PER_US);
+        for (unsigned k = 0; k < g.c->count && exists < 0; k++)
+            if (has_child(&g, k)) exists = exists_without_limit(host_replica(host_of(&g, k), CHILD), buf_view(&keys));
+    }
+    assert_true(exists >= 0);
+    buf_deinit(&keys);
+    given_deinit(&set);
+    rig_deinit(&g);
+    return exists == 0;
+}
+
+static void test_child_begins_at_the_present(void **state)
+{
+    assert_true(expired_meanwhile_is_gone(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("child_at_time_of_split", expired_meanwhile_is_gone, 1));
+#endif
+}
+
 /* ---- a request that was made for the parent ---- */
 
 /* What its gate had heard from the parent about forgotten sessions, after the split, says nothing of the child: that has forgotten
@@ -211,6 +267,7 @@ int main(void)
 #endif
         cmocka_unit_test(test_power_lost_before_it_is_durable),
         cmocka_unit_test(test_leader_that_does_not_apply),
+        cmocka_unit_test(test_child_begins_at_the_present),
         cmocka_unit_test(test_a_retry_is_known_to_the_child),
         cmocka_unit_test(test_what_the_parent_said_of_the_forgotten),
     };

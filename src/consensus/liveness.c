@@ -180,6 +180,7 @@ hlc_t liveness_want_limit(struct liveness *l, hlc_t limit)
     return bound_wanted(l, l->limit_wanted);
 }
 
+void liveness_see_wall(struct liveness *l, hlc_t wall) { l->wall = wall; }
 void liveness_disk_stalled(struct liveness *l, bool stalled) { l->disk_stalled = stalled; }
 void liveness_clock_off(struct liveness *l, bool off) { l->clock_off = off; }
 void liveness_resting(struct liveness *l, bool resting) { l->resting = resting; }

@@ -88,6 +88,7 @@ struct liveness {
     struct map peers; /* store_addr → struct liveness_peer */
     uint64_t epoch_next;
     uint64_t events;     /* lapses and changes told so far: lets a driver pass them on to its groups a few at a time */
+    hlc_t wall;          /* the wall clock, as it was last told; 0: never */
     hlc_t limit_wanted;  /* ours, told to peers with the next heartbeat */
     hlc_t bound_durable; /* on our disk: at or above every limit that we acknowledged or use ourselves */
     hlc_t
@@ -121,6 +122,7 @@ void liveness_bound_durable(struct liveness *l, hlc_t bound);
 /* The limit that this store wants to use from now on; never falls. Told to peers with the next heartbeats. Returns the bound
  * that must be made durable here for it (0: it is already): a store counts its own limit only up to its durable bound. */
 hlc_t liveness_want_limit(struct liveness *l, hlc_t limit);
+void liveness_see_wall(struct liveness *l, hlc_t wall); /* for raft_vote_floor only; leases do not use it */
 void liveness_disk_stalled(struct liveness *l, bool stalled);
 /* The node's clock is fenced: its replicas campaign last, and its heartbeats say so. Leases use no wall clock, and go on. */
 void liveness_clock_off(struct liveness *l, bool off);

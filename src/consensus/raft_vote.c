@@ -86,8 +86,13 @@ bool raft_vote_bound(const struct raft *r, uint64_t candidate)
 }
 
 /* Bounds are there because of former leaders. The first one of a group that was split off has none: those of the group before had
- * stamped and served below its first entry, and serve its keys no more (docs/decisions/0013). */
-hlc_t raft_vote_floor(const struct raft *r, hlc_t bound) { return r->split_off && r->term == 2 ? 0 : bound; }
+ * stamped and served below its first entry, and serve its keys no more (docs/decisions/0013). It begins at the present
+ * all the same: the split may have been logged long ago, and reads are served at the floor until a limit is acknowledged. */
+hlc_t raft_vote_floor(const struct raft *r, hlc_t bound)
+{
+    if (!r->split_off || r->term != 2) return bound;
+    return MUTATION("child_at_time_of_split") ? 0 : MIN(bound, r->liveness->wall);
+}
 
 static uint8_t suspect_flags(const struct raft *r)
 {

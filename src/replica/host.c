@@ -348,6 +348,7 @@ static void raise_limit(struct host *h)
 {
     hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
     hlc_t limit = MAX(wall + hlc_from_ms(h->limits.hlc_ahead_ms), h->clock.last + hlc_from_ms(LIMIT_ROOM_MS));
+    liveness_see_wall(&h->liveness, wall);
     want_bound(h, liveness_want_limit(&h->liveness, limit));
 }
 
