@@ -131,10 +131,37 @@ static void test_too_slow_waits_for_a_higher_limit(void **state)
     assert_true(end(&b, advised_ns));
 }
 
+static bool is_split(struct bed *b) { return catalog_count_of(cluster_catalog(b->g.c), table(b)->rows) > TAKERS; }
+static bool may_split(struct bed *b) { return catalog_may_split(cluster_catalog(b->g.c), table(b)); }
+
+/* Not before every new partition knows the outcome; but long before the former ones are dropped. */
+static void test_split_soon_after(void **state)
+{
+    struct bed b;
+    struct catalog_partition p;
+    begin(&b, 1);
+    run_until(&b, is_done);
+    assert_false(may_split(&b));
+    run_until(&b, may_split);
+    for (struct catalog_at at = {0}; catalog_each_of(cluster_catalog(b.g.c), table(&b)->rows, &at, &p);)
+        assert_int_equal(host_replica(host_of(&b.g, leader_of(&b.g, p.id)), p.id)->counters.handover.state,
+                         HANDOVER_NONE);
+    assert_true(catalog_partition_of(cluster_catalog(b.g.c), table(&b)->rows, &(struct point){0}, &p));
+    assert_true(admin_split_at(b.g.c, p.id, p.hi.slot / 2));
+    run_until(&b, is_split);
+    assert_non_null(successor(&b));
+    server_crash(b.driver, SIM_POWER_LOSS); /* the next leader of meta drops the former partitions */
+    server_restart_later(b.driver, 2 * NS_PER_S);
+    world_run(b.g.w, 70 * NS_PER_S);
+    assert_null(successor(&b));
+    assert_true(end(&b, PAUSE_NS));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_request_waits_longer), cmocka_unit_test(test_a_node_stalls),
-        cmocka_unit_test(test_cancelled_while_closed), cmocka_unit_test(test_too_slow_waits_for_a_higher_limit)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_no_request_waits_longer),
+                                       cmocka_unit_test(test_a_node_stalls), cmocka_unit_test(test_split_soon_after),
+                                       cmocka_unit_test(test_cancelled_while_closed),
+                                       cmocka_unit_test(test_too_slow_waits_for_a_higher_limit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,7 +227,9 @@ bool catalog_twin(const struct catalog *c, const struct catalog_table *t, const 
 bool catalog_may_split(const struct catalog *c, const struct catalog_table *t)
 {
     if (t == NULL || t->is.by.kind == SINGLE || t->is.by.kind == EVERYWHERE) return false;
-    return t->successor_of == 0 && catalog_successor(c, t) == NULL;
+    /* A repartitioning tells the partitions that there were when it began: a child would stay in its parent's step for good. */
+    const struct catalog_table *next = catalog_successor(c, t);
+    return t->successor_of == 0 && (next == NULL || next->repartition == REPARTITION_SETTLED);
 }
 
 static size_t size_in_use(const struct catalog_partition *p)
@@ -478,8 +480,9 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
     t->run = reader_u64(r);
     t->full = reader_u8(r);
     if (!get_text(r, t->refused, sizeof t->refused)) return false;
-    return definition_decode(r, &t->is) && t->full <= (FULL_KEYS | FULL_BYTES) && t->repartition <= REPARTITION_DONE &&
-           t->rows != TABLE_CATALOG && t->id != TABLE_CATALOG && t->id < TABLE_SYSTEM && t->is.replicas != 0;
+    return definition_decode(r, &t->is) && t->full <= (FULL_KEYS | FULL_BYTES) &&
+           t->repartition <= REPARTITION_SETTLED && t->rows != TABLE_CATALOG && t->id != TABLE_CATALOG &&
+           t->id < TABLE_SYSTEM && t->is.replicas != 0;
 }
 
 #define REPLICA_LEFT        128 /* flags beside `was` */

@@ -93,7 +93,8 @@ enum repartition {
     REPARTITION_NONE,    /* a table of its own */
     REPARTITION_FILLING, /* a successor that takes over the keys */
     REPARTITION_GIVEN_UP,
-    REPARTITION_DONE, /* it has the former partitions, until nobody asks them any more */
+    REPARTITION_DONE,    /* it has the former partitions; the new ones may not know yet that it is decided */
+    REPARTITION_SETTLED, /* … all of them know. It stays until nobody asks the former ones any more */
 };
 #define CATALOG_REASON_MAX 250u
 enum catalog_full { FULL_KEYS = 1, FULL_BYTES = 2 };
@@ -427,7 +428,8 @@ void catalog_op_assign(struct buf *out, struct bytes name, uint64_t epoch, bool 
 void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, bool only_count,
                             const struct table_definition *d, const struct point *borders, size_t border_count);
 /* FILLING: it goes on, and from here on `run` drives it. DONE: the successor has all keys, and the
- * two change places, if `run` drives it. NONE: the successor is dropped, after DONE or if it was given up. Saying it twice does no harm. */
+ * two change places, if `run` drives it. SETTLED: after DONE, the new partitions have all been told.
+ * NONE: the successor is dropped, after DONE or if it was given up. Saying it twice does no harm. */
 void catalog_op_repartition_step(struct buf *out, uint32_t successor, enum repartition how, uint64_t run);
 /* … GIVEN_UP: it can't be done, and the table says why. */
 void catalog_op_repartition_refuse(struct buf *out, uint32_t successor, uint64_t run, struct bytes reason);

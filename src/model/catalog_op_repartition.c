@@ -218,9 +218,13 @@ static bool refuse_step(struct change *c, const struct catalog_table *is, enum r
     static const char *const texts[] = {[REPARTITION_FILLING] = "goes on",
                                         [REPARTITION_GIVEN_UP] = "was given up",
                                         [REPARTITION_DONE] = "is done already"};
-    bool filling = is->repartition == REPARTITION_FILLING;
-    if (how == REPARTITION_NONE ? filling : !filling && is->repartition != how) {
-        result_error(c->out, "DENIED this repartitioning %s", texts[is->repartition]);
+    enum repartition outcome = MIN(is->repartition, REPARTITION_DONE);
+    bool filling = outcome == REPARTITION_FILLING;
+    bool fits = how == REPARTITION_NONE      ? !filling
+                : how == REPARTITION_SETTLED ? outcome == REPARTITION_DONE
+                                             : filling || outcome == how;
+    if (!fits) {
+        result_error(c->out, "DENIED this repartitioning %s", texts[outcome]);
         return true;
     }
     bool ends = how == REPARTITION_DONE || how == REPARTITION_GIVEN_UP;
@@ -239,7 +243,7 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
     uint64_t run = reader_u64(r);
     struct bytes reason = reader_bytes(r, reader_left(r));
     struct catalog *maps;
-    if (r->failed || how > REPARTITION_DONE ||
+    if (r->failed || how > REPARTITION_SETTLED ||
         (how != REPARTITION_FILLING && (how == REPARTITION_GIVEN_UP) != (reason.n != 0)) ||
         reason.n > CATALOG_REASON_MAX || (reason.n != 0 && memchr(reason.p, 0, reason.n) != NULL))
         return change_malformed(c);
@@ -253,9 +257,9 @@ enum status change_run_repartition_step(struct change *c, struct reader *r)
         bool waits = how == REPARTITION_FILLING && reason.n != 0 && !bytes_equal(reason, bytes_str(is->refused));
         if (how == REPARTITION_NONE) {
             change_remove_table(c, maps, is);
-        } else if (how != is->repartition || run > is->run || waits) {
+        } else if (how > is->repartition || (how == REPARTITION_FILLING && run > is->run) || waits) {
             struct catalog_table next = *is, t = *of;
-            next.run = MAX(run, is->run);
+            if (how == REPARTITION_FILLING) next.run = MAX(run, is->run);
             next.repartition = how;
             if (waits) snprintf(next.refused, sizeof next.refused, "%.*s", (int)reason.n, (const char *)reason.p);
             if (how != REPARTITION_FILLING) next.refused[0] = 0;
@@ -285,7 +289,7 @@ enum status change_run_repartition_cancel(struct change *c, struct reader *r)
     if (st != ST_OK) return st;
     const struct catalog_table *t = catalog_table_named(maps, name);
     const struct catalog_table *is = t != NULL ? catalog_successor(maps, t) : NULL;
-    if (is == NULL || is->repartition == REPARTITION_DONE) {
+    if (is == NULL || is->repartition >= REPARTITION_DONE) {
         result_error(c->out, "NOTFOUND no table '%.*s' is being repartitioned", (int)MIN(name.n, TABLE_NAME_MAX),
                      (const char *)name.p);
     } else {

@@ -206,7 +206,7 @@ const struct catalog_table *change_find_table(struct change *c, const struct cat
         return NULL;
     }
     const struct catalog_table *next = catalog_successor(maps, t);
-    if (next != NULL && next->repartition != REPARTITION_DONE) {
+    if (next != NULL && next->repartition < REPARTITION_DONE) {
         result_error(c->out, "DENIED table '%s' is being repartitioned: wait until that has ended, or give it up",
                      t->is.name);
         return NULL;

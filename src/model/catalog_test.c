@@ -370,6 +370,7 @@ static void test_repartition(void **state)
     catalog_op_table_drop(&b.body, BYTES_LIT("orders"), 0);
     assert_string_equal(run(&b, CATALOG_REPARTITION_CANCEL), "8");
     assert_string_equal(step(&b, 4, REPARTITION_DONE, 9), "-DENIED this repartitioning was given up");
+    assert_string_equal(step(&b, 4, REPARTITION_SETTLED, 9), "-DENIED this repartitioning was given up");
     assert_string_equal(step(&b, 4, REPARTITION_NONE, 9), "9");
     assert_string_equal(drop(&b, "orders", 0), "10");
     check_copies(&b, copies, count);
@@ -434,7 +435,11 @@ static void test_other_replication(void **state)
         "-DENIED a multi table is partitioned by the hash of the tag: only the number of its partitions can be changed");
     assert_string_equal(alter_replication(&b, "primary:sync", "1"), "11"); /* successor: 5 */
     assert_string_equal(step(&b, 5, REPARTITION_FILLING, 9), "12");
+    assert_string_equal(step(&b, 5, REPARTITION_SETTLED, 9), "-DENIED this repartitioning goes on");
     assert_string_equal(step(&b, 5, REPARTITION_DONE, 9), "13");
+    assert_string_equal(step(&b, 5, REPARTITION_SETTLED, 10), "14"); /* by whoever drives it by then */
+    assert_string_equal(step(&b, 5, REPARTITION_SETTLED, 11), "14");
+    assert_string_equal(step(&b, 5, REPARTITION_DONE, 9), "14"); /* a late one: they do not change places again */
     assert_orders(&b, "primary:sync", 4, "");
     bed_deinit(&b);
 }

@@ -53,9 +53,9 @@ void put_table(struct json *j, const struct catalog *c, const struct catalog_tab
     if (t->refused[0] != 0) json_put_text(j, "refused", t->refused); /* why its last repartitioning was given up */
     if (t->successor_of != 0) {
         json_put_u64(j, "successor-of", t->successor_of);
-        json_put_bool(j, "former", t->repartition == REPARTITION_DONE);
+        json_put_bool(j, "former", t->repartition >= REPARTITION_DONE);
     }
-    if (next != NULL && next->repartition != REPARTITION_DONE) { /* its keys are on their way there */
+    if (next != NULL && next->repartition < REPARTITION_DONE) { /* its keys are on their way there */
         json_put_u64(j, "successor", next->id);
         json_put_bool(j, "given-up", next->repartition == REPARTITION_GIVEN_UP);
         if (next->refused[0] != 0) json_put_text(j, "waits", next->refused); /* why the cutover is put off */

@@ -16,6 +16,7 @@
  *   CHANGE    the catalog: the two change places. This decides it
  *   TELL      givers: GONE, so that nodes that have not heard of it yet find the way
  *   SETTLE    takers: NONE. They are partitions as others are
+ *   SETTLED   the catalog: they may be split and merged
  *   AFTER     nobody asks the givers any more: they are dropped
  *
  * CLOSE, REST and OPEN have half of the pause that is allowed. When that is over, or anything fails, the givers are reopened at once
@@ -62,6 +63,7 @@ enum step {
     STEP_CHANGE,
     STEP_TELL,
     STEP_SETTLE,
+    STEP_SETTLED,
     STEP_AFTER,
     STEP_UNDO,
     STEP_FORGET,
@@ -706,6 +708,7 @@ static bool advance(struct table_keys *k)
     case STEP_CHANGE: done = recorded(k, REPARTITION_DONE); break;
     case STEP_TELL: done = told_givers(k, HANDOVER_GONE); break;
     case STEP_SETTLE: done = told_takers(k, HANDOVER_NONE, 0); break;
+    case STEP_SETTLED: done = recorded(k, REPARTITION_SETTLED); break;
     case STEP_AFTER: done = true; break;
     case STEP_UNDO: done = told_givers(k, HANDOVER_NONE); break;
     case STEP_FORGET: done = forgotten(k); break;
@@ -785,7 +788,7 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     const struct catalog_table *t = catalog_table(c, successor->successor_of);
     if (t == NULL) return;
     struct table_keys *k = mem_zalloc(sizeof *k);
-    k->left = successor->repartition == REPARTITION_DONE;
+    k->left = successor->repartition >= REPARTITION_DONE;
     const struct catalog_table *giver = k->left ? successor : t, *taker = k->left ? t : successor;
     struct point *givers_at = points_of(c, giver->rows, &k->giver_count);
     k->takers_at = points_of(c, taker->rows, &k->taker_count);
@@ -811,6 +814,10 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     }
     mem_free(givers_at);
     list_push_back(&d->jobs, &k->link);
+    if (successor->repartition == REPARTITION_SETTLED) {
+        enter(k, STEP_AFTER);
+        wait(k, d->linger_ns);
+    }
     go(k);
 }
 
