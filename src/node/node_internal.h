@@ -66,6 +66,7 @@ struct shard {
     uint64_t gone_dropped;    /* copies of so many partitions that are no more are not here either (catalog_gone) */
     struct map again;         /* partition id → what is left to do for it (LEFT_…) */
     bool swept;               /* rows of tables that are no more were looked for */
+    uint64_t swept_gone;      /* … when catalog_gone was this */
     bool quiet;               /* the next tick is far: nothing is to be done */
     bool cleaned;             /* what a crash may have left is being looked for */
     bool reconciled;          /* the replicas here are those that the catalog wants */
