@@ -593,8 +593,9 @@ static bool choose_leader(struct step *s)
     if (c.gain > 0 && s->p->use.leaders_open) return false;
     if (can_wait(s->p, c.was) && !admit(s, c.gain > 0 ? THROTTLE_BALANCE : THROTTLE_HANDOVER)) return false;
     s->to.preferred = c.replica_id;
-    use_lead(&s->p->use, c.to, s->w, 1);
-    if (c.from != NULL) use_lead(&s->p->use, c.from, s->w, -1);
+    int counted = s->to.id != PARTITION_META; /* as use_count has it */
+    use_lead(&s->p->use, c.to, s->w, counted);
+    if (c.from != NULL) use_lead(&s->p->use, c.from, s->w, -counted);
     s->out->why = c.why;
     s->out->gain = c.gain;
     s->out->from_node = c.from != NULL ? c.from->id : 0;

@@ -430,6 +430,22 @@ static void test_leader_of_meta(void **state)
     bed_deinit(&b);
 }
 
+/* Nodes that lead 1, 2 and 2 partitions of clients are as even as they can be, also if the last one leads meta besides. */
+static void test_leader_of_meta_does_not_count(void **state)
+{
+    static const uint64_t leaders[PARTITIONS] = {3, 1, 2, 2, 3, 3};
+    struct bed b;
+    struct plan_change next[PARTITIONS];
+    bed_init(&b, 3, 3);
+    settle(&b);
+    struct plan_report *said = map_remove(&b.reports, b.partitions[0].id);
+    said->partition_id = b.partitions[0].id = PARTITION_META;
+    map_set(&b.reports, PARTITION_META, said);
+    for (size_t i = 0; i < PARTITIONS; i++) lead_on(&b.partitions[i], leaders[i], leaders[i]);
+    assert_int_equal(plan(&b, next), 0);
+    bed_deinit(&b);
+}
+
 /* A partition that nobody leads can get no copies: none are planned, and those it was to get hold nobody else back. */
 static void test_without_leader(void **state)
 {
@@ -724,6 +740,7 @@ int main(void)
         cmocka_unit_test(test_leaders_over_zones),
         cmocka_unit_test(test_without_leader),
         cmocka_unit_test(test_leader_of_meta),
+        cmocka_unit_test(test_leader_of_meta_does_not_count),
         cmocka_unit_test(test_multi_parts),
         cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_slow_node_gets_nothing_that_others_can_take),

@@ -101,8 +101,8 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
         chosen = chosen || plan_leads(q, m);
         others = others || (m->roles == RAFT_VOTER && is != NULL && use_may_get(n));
         /* Leaders of what follows go where those of their base go: counted, they would push these on. So would
-         * the replicas of a multi table, which lead only themselves. */
-        if (!follows && !multi && plan_leads(q, m)) use_lead(u, n, w, 1);
+         * the replicas of a multi table, which lead only themselves, and meta's leader, which serves no client. */
+        if (!follows && !multi && q->id != PARTITION_META && plan_leads(q, m)) use_lead(u, n, w, 1);
         /* What nobody leads gets no copy, and must not hold back what others need. */
         if (!led || (is != NULL && is->roles == m->roles) || !plan_answers(n->health)) continue;
         gets = true;
