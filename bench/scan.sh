@@ -7,6 +7,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 keys=${1:-200000} rounds=${2:-7} port=${3:-17800} cuts=(1 16 128)
+ninja -C build cairn scan_bench >/dev/null || exit 1
 mkdir -p build/bench
 work=$(realpath "$(mktemp -d build/bench/scan.XXXXXX)")
 # Partitions stay as they are made. The iterator has 32 MiB of cache for its one table; the node gets as much for each of its three.
