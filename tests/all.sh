@@ -35,6 +35,7 @@ step() { # NAME COMMAND …
         else
             printf 'FAILED  %-28s %4d s   (all of it: %s)\n' "$name" $((SECONDS - begin)) "$logs/$name.log"
             grep -nE 'error:|FAILED|\*\*\*Failed|Assert|ERROR:|WARNING: ThreadSanitizer|SUMMARY:|not ok' "$logs/$name.log" | head -20 | sed 's/^/        /'
+            grep -a -m 1 -A 60 '^FAILED ' "$logs/$name.log" | sed 's/^/        /' # a scenario's own account follows its line
             tail -n 15 "$logs/$name.log" | sed 's/^/        /'
         fi
     } >"$logs/$name.said"

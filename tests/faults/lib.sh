@@ -48,7 +48,7 @@ pass() { printf 'RESULT pass %s\n' "$*"; exit 0; }
 skip() { printf 'RESULT skip %s\n' "$*"; exit 77; }
 fail() {
     local i
-    printf 'RESULT fail %s\n' "$*"
+    printf 'RESULT fail %s\n' "$*" >&2 # callers may have redirected the output
     for i in "${!pid[@]}"; do [[ -d $work ]] && status_of "$i" >"$work/status-$i.json"; done
     exit 1
 }
@@ -170,6 +170,7 @@ scrub_ok() {
 load_start() { # OPTION …
     local all
     all=$(IFS=,; echo "${address[*]}")
+    : >"$work/load.out" # here, not in the child: the "ready" of an earlier load must not be taken for this one's
     "$build/faults_load" --address "$all" --history "$work/history.jsonl" "$@" >"$work/load.out" 2>&1 &
     load_pid=$!
     started+=("$load_pid")
