@@ -8,6 +8,9 @@
  * Where memory is short, cold rows are cut to their front, the last written first, as they are still in the caches; then the
  * hand of CLOCK goes round the index: a clean row not referenced since it passed is cut, and one that was cut before is evicted.
  *
+ * A cold row that is cut already would grow with each write, only to be cut again. It stays as it is, with the new front, and its
+ * value waits for the flush in `spill`: that is what a row means that is both cut and dirty.
+ *
  * Range deletions not yet flushed are a list. Putting one drops the rows of its range from the table, dirty ones, too;
  * so every dirty row in a range came after it, and a batch is: the ranges, then the dirty rows.
  *
@@ -31,6 +34,8 @@ enum {
     RANGE_COST = 64, /* counted for a range deletion beside its keys */
     SHRINK_FACTOR = 4,
     SHRINK_BYTES = 1024,
+    SPILL_VALUE_MAX = 4096,
+    SPILL_KEEP = 2 << 20,
     AHEAD = 4,        /* rows fetched into the cache while others are copied */
     SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
 };
@@ -95,6 +100,7 @@ struct sweep {
 struct dirty {
     uint64_t first; /* what the key begins with: mostly enough to tell two apart, without a look at the rows */
     struct row *row;
+    uint32_t spill_at, spill_n; /* the value, if the row is cut */
 };
 
 struct rows {
@@ -127,6 +133,7 @@ struct rows {
     /* The dirty rows, for scans and for the engine: sorted up to dirty_sorted, then in the order in which they came. */
     struct dirty *dirty;
     size_t dirty_n, dirty_cap, dirty_sorted;
+    struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
     unsigned fetches, waiters; /* under way */
     struct list ready;         /* waiters whose row is here */
@@ -202,7 +209,7 @@ static void prefetch_row(const struct row *w)
 /* What prefetch_row leaves out, up to where the processor sees by itself that a long value is being copied. */
 static void prefetch_rest(const struct row *w)
 {
-    size_t end = MIN(sizeof *w + w->key_n + w->value_n, 7 * CACHE_LINE) + CACHE_LINE;
+    size_t end = w->cut ? 0 : MIN(sizeof *w + w->key_n + w->value_n, 7 * CACHE_LINE) + CACHE_LINE;
     for (size_t at = 2 * CACHE_LINE; at < end; at += CACHE_LINE) __builtin_prefetch((const char *)w + at);
 }
 
@@ -247,7 +254,7 @@ static void mark_dirty(struct rows *r, struct row *w)
     }
     w->dirty = true;
     w->dirty_at = (uint32_t)r->dirty_n;
-    r->dirty[r->dirty_n++] = (struct dirty){first_of(key_of(w)), w};
+    r->dirty[r->dirty_n++] = (struct dirty){.first = first_of(key_of(w)), .row = w};
     r->stats.dirty++;
     r->stats.dirty_bytes += cost(w);
 }
@@ -277,6 +284,29 @@ static struct dirty *dirty_of(const struct rows *r, const struct row *w)
     struct dirty *d = &r->dirty[w->dirty_at >= r->dirty_sorted ? w->dirty_at : dirty_below(r, key_of(w))];
     ASSERT(d->row == w);
     return d;
+}
+
+static struct bytes dirty_value(const struct rows *r, const struct dirty *d)
+{
+    return d->row->cut ? bytes_of(r->spill.p + d->spill_at, d->spill_n) : value_of(d->row);
+}
+
+static bool can_spill(const struct rows *r, const struct row *w, struct bytes value)
+{
+    return w->cut && !w->dirty && value.n > ROWS_WHOLE_BYTES && value.n <= SPILL_VALUE_MAX &&
+           r->spill.n <= UINT32_MAX - SPILL_VALUE_MAX;
+}
+
+static void spill(struct rows *r, struct row *w, struct bytes value)
+{
+    memcpy(w->bytes + w->key_n, value.p, ROWS_FRONT_BYTES);
+    mark_dirty(r, w);
+    struct dirty *d = dirty_of(r, w);
+    d->spill_at = (uint32_t)r->spill.n;
+    d->spill_n = (uint32_t)value.n;
+    buf_put_bytes(&r->spill, value);
+    r->stats.bytes += value.n;
+    r->stats.dirty_bytes += value.n;
 }
 
 static void drop_dirty(struct rows *r, struct bytes lo, struct bytes hi)
@@ -422,7 +452,9 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
     uint32_t hash = hash_of(r, key);
     struct row *w = find(r, key, hash);
     bool again = w != NULL;
-    w = again ? set(r, w, kind, value) : insert(r, key, hash, kind, value);
+    if (!again) w = insert(r, key, hash, kind, value);
+    else if (cold && can_spill(r, w, value)) spill(r, w, value);
+    else w = set(r, w, kind, value);
     w->referenced = again && !cold;
     w->cold = cold;
     w->brief = false;
@@ -446,6 +478,11 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
 {
     uint32_t hash = hash_of(r, key);
     struct row *w = find(r, key, hash);
+    if (w != NULL && w->cut && w->dirty && whole) {
+        r->stats.hits++;
+        *out = dirty_value(r, dirty_of(r, w));
+        return ST_OK;
+    }
     if (w != NULL && !(w->cut && whole)) {
         if (w->kind == ROW_UNKNOWN) return ST_NOT_READY;
         r->stats.hits++;
@@ -598,19 +635,21 @@ static void drop_ranges(struct rows *r)
     r->ranges_n = 0;
 }
 
-static void batch_row(struct rows *r, const struct row *w)
+static void batch_row(struct rows *r, const struct dirty *d)
 {
-    if (w->kind == ROW_VALUE) engine_batch_put(r->batch, key_of(w), value_of(w));
-    else engine_batch_delete(r->batch, key_of(w));
+    if (d->row->kind == ROW_VALUE) engine_batch_put(r->batch, key_of(d->row), dirty_value(r, d));
+    else engine_batch_delete(r->batch, key_of(d->row));
 }
 
 /* The engine has the dirty rows. Rows that grew by being written make room now, each for itself. */
 static void clean_all(struct rows *r)
 {
+    r->stats.bytes -= r->spill.n;
+    r->stats.dirty_bytes -= r->spill.n;
+    buf_clear_keep(&r->spill, SPILL_KEEP);
     for (size_t i = 0; i < r->dirty_n; i++) r->stats.bytes -= cost(r->dirty[i].row);
     for (size_t i = 0; i < r->dirty_n; i++) {
         struct row *w = r->dirty[i].row;
-        if (i + AHEAD < r->dirty_n) row_index_prefetch(&r->index, r->dirty[i + AHEAD].row->hash);
         make_room(r, w->brief ? 0 : cost(w));
         r->stats.bytes += cost(w);
         mark_clean(r, w);
@@ -651,17 +690,16 @@ enum status rows_flush(struct rows *r, struct error *err)
         engine_batch_delete_range(r->batch, buf_view(&r->ranges[i].lo), buf_view(&r->ranges[i].hi));
     if (MUTATION("applied_apart_from_data")) { /* the rows of tables before the others, which say how far they go */
         for (size_t i = 0; i < r->dirty_n; i++)
-            if (r->dirty[i].row->bytes[0] != 0xff) batch_row(r, r->dirty[i].row);
+            if (r->dirty[i].row->bytes[0] != 0xff) batch_row(r, &r->dirty[i]);
         st = engine_write(r->e, r->batch, err);
         if (st != ST_OK) return st;
         engine_batch_clear(r->batch);
     }
-    dirty_sort(r);
     ASSERT(r->dirty_n == r->stats.dirty);
     for (size_t i = 0; i < r->dirty_n; i++) {
         if (i + 2 * AHEAD < r->dirty_n) prefetch_row(r->dirty[i + 2 * AHEAD].row);
         if (i + AHEAD < r->dirty_n) prefetch_rest(r->dirty[i + AHEAD].row);
-        batch_row(r, r->dirty[i].row);
+        batch_row(r, &r->dirty[i]);
     }
     st = engine_write(r->e, r->batch, err);
     r->refused = st == ST_BUSY;
@@ -710,7 +748,8 @@ static enum status merge(struct rows *r, struct engine_iter *it, size_t at, size
             if (st != ST_OK) return st;
             if (left == 0) return ST_OK;
         }
-        struct row *w = left != 0 ? r->dirty[reverse ? at + left - 1 : at].row : NULL;
+        const struct dirty *d = left != 0 ? &r->dirty[reverse ? at + left - 1 : at] : NULL;
+        const struct row *w = d != NULL ? d->row : NULL;
         int c = w == NULL ? 1 : !have ? -1 : bytes_compare(key_of(w), engine_iter_key(it));
         if (w != NULL && have && reverse) c = -c;
         if (c > 0) {
@@ -718,7 +757,7 @@ static enum status merge(struct rows *r, struct engine_iter *it, size_t at, size
         } else {
             left--;
             if (!reverse) at++;
-            if (w->kind == ROW_VALUE && !each(ctx, key_of(w), value_of(w))) return ST_OK;
+            if (w->kind == ROW_VALUE && !each(ctx, key_of(w), dirty_value(r, d))) return ST_OK;
         }
         if (c >= 0) step(r, it, reverse);
     }
@@ -838,7 +877,7 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
         add_waiter(r, &fetch_of(w)->waiters, done, ctx);
         return ST_OK;
     }
-    if ((w != NULL && !w->cut) || deleted(r, key) != NULL) {
+    if ((w != NULL && (!w->cut || w->dirty)) || deleted(r, key) != NULL) {
         add_waiter(r, &r->ready, done, ctx);
         queue_task(r);
         return ST_OK;
@@ -942,6 +981,7 @@ void rows_free(struct rows *r)
     } while (hash != 0);
     row_index_deinit(&r->index);
     buf_deinit(&r->cold);
+    buf_deinit(&r->spill);
     for (size_t i = 0; i < r->sweeps_n; i++) {
         buf_deinit(&r->sweeps[i].lo);
         buf_deinit(&r->sweeps[i].hi);

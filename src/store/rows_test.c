@@ -302,6 +302,49 @@ static void cut_rows_that_grow_again_make_room(void **state)
     }
 }
 
+static bool is_all_n(void *ctx, struct bytes key, struct bytes value)
+{
+    *(bool *)ctx = value.n == 300 && value.p[0] == 'n' && value.p[299] == 'n';
+    return false;
+}
+
+static void a_cut_row_that_is_written_cold_stays_cut(void **state)
+{
+    struct fixture *f = *state;
+    enum { ROWS = 100 };
+    reopen(f, 0, ROWS * 120, 1 << 20);
+    uint8_t key[8], value[300] = {0};
+    for (uint64_t i = 0; i < ROWS; i++) { /* the last ones come when memory is short */
+        put_be64(key, i);
+        rows_put_cold(f->r, bytes_of(key, 8), bytes_of(value, sizeof value));
+        flush(f);
+    }
+    put_be64(key, ROWS - 2);
+    struct bytes k = bytes_of(key, 8), v;
+    struct rows_stats before = stats(f);
+    memset(value, 'n', sizeof value);
+    rows_put_cold(f->r, k, bytes_of(value, sizeof value));
+    assert_true(stats(f).dirty_bytes > sizeof value);
+
+    unsigned done = 0;
+    bool scanned = false;
+    assert_int_equal(rows_fetch(f->r, k, count_done, &done), ST_OK); /* the engine's is older */
+    test_run_all(f->t);
+    assert_int_equal(done, 1);
+    assert_int_equal(rows_get(f->r, k, &v), ST_OK);
+    assert_true(bytes_equal(v, bytes_of(value, sizeof value)));
+    assert_int_equal(rows_scan(f->r, k, (struct bytes){0}, false, is_all_n, &scanned), ST_OK);
+    assert_true(scanned);
+
+    flush(f);
+    assert_int_equal(stats(f).bytes, before.bytes);
+    assert_int_equal(stats(f).cuts, before.cuts);
+    assert_int_equal(rows_get_front(f->r, k, &v), ST_OK);
+    assert_true(bytes_equal(v, bytes_of(value, ROWS_FRONT_BYTES)));
+    assert_int_equal(rows_get(f->r, k, &v), ST_OK);
+    assert_true(bytes_equal(v, bytes_of(value, sizeof value)));
+}
+
 static void dirty_rows_stay_while_the_engine_refuses(void **state)
 {
     struct fixture *f = *state;
@@ -962,6 +1005,7 @@ int main(void)
         TEST(clean_rows_are_evicted_and_hot_ones_stay),
         TEST(rows_are_cut_before_they_go_cold_ones_first),
         TEST(cut_rows_that_grow_again_make_room),
+        TEST(a_cut_row_that_is_written_cold_stays_cut),
         TEST(dirty_rows_stay_while_the_engine_refuses),
         TEST(a_fetch_brings_the_row_for_all_who_asked),
         TEST(a_fetched_row_never_overwrites_a_newer_state),
