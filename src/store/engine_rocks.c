@@ -187,6 +187,24 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     return ST_OK;
 }
 
+/* RocksDB has one pool of threads for the flushes of a process and one for its compactions, of one thread each however many engines there
+ * are. Here each has a thread for every engine that is open. */
+static void count_engines(int change)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static int engines, threads;
+    pthread_mutex_lock(&lock);
+    engines += change;
+    if (engines > threads) {
+        rocksdb_env_t *pools = rocksdb_create_default_env();
+        threads = engines;
+        rocksdb_env_set_high_priority_background_threads(pools, threads);
+        rocksdb_env_set_low_priority_background_threads(pools, threads);
+        rocksdb_env_destroy(pools);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
 struct stale {
     struct env *env;
     const char *dir;
@@ -217,6 +235,7 @@ static void rocks_close(struct engine *base)
     if (e->write != NULL) rocksdb_writeoptions_destroy(e->write);
     if (e->options != NULL) rocksdb_options_destroy(e->options);
     pthread_mutex_destroy(&e->gate);
+    count_engines(-1);
     mem_free(e->dir);
     mem_free(e);
 }
@@ -705,6 +724,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     e->base = (struct engine){&rocks_ops, env};
     e->dir = mem_strdup(dir);
     pthread_mutex_init(&e->gate, NULL);
+    count_engines(1);
     e->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(e->write, 1);
     rocksdb_writeoptions_set_no_slowdown(e->write, 1);
