@@ -179,7 +179,8 @@ redis_primary=1 # which of the three
 cairn_node() { # NUMBER
     local join=()
     (($1 == 1)) || join=(--join "$(address 1)")
-    start "cairn$1" "$cairn" serve --listen "$(address "$1")" --data "$work/cairn$1" --shards 1 --log-level warn "${join[@]}"
+    start "cairn$1" "$cairn" serve --listen "$(address "$1")" --data "$work/cairn$1" --shards 1 --log-level warn "${join[@]}" \
+        ${modes:+--idle-poll 0s} # there CPU time is compared
 }
 cairn_well() {
     local text

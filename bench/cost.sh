@@ -25,7 +25,7 @@ done
 mkdir -p build/bench
 work=$(realpath "$(mktemp -d build/bench/cost.XXXXXX)")
 addresses=127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))
-build/cairn local --nodes 3 --port "$port" --dir "$work" --fresh >"$work/local.log" 2>&1 &
+build/cairn local --nodes 3 --port "$port" --dir "$work" --fresh -- --idle-poll 0s >"$work/local.log" 2>&1 &
 cluster=$!
 trap 'kill -TERM $cluster 2>/dev/null; wait $cluster; rm -rf "$work"' EXIT
 for ((i = 0; i < 100; i++)); do

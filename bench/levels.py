@@ -5,7 +5,7 @@
 
 Reads 1,000 keys through all nodes in turn, DEPTH commands under way. All kinds, or those with WORD in their names, take turns in each round. Prints microseconds for a read, of
 all nodes together: the lower quartile of the rounds, the median, and the range; for receipts the median of what they
-added within a round."""
+added within a round. Start the nodes with --idle-poll 0s, or their waiting is counted."""
 import os
 import socket
 import statistics

@@ -13,6 +13,8 @@ struct env *env_real_new(void);
 void env_real_free(struct env *env);
 
 struct env_loop *env_real_loop_new(struct env *env);
+/* While the loop is busy, it looks for work for so long before it sleeps. 0, as at first: never. Before it runs. */
+void env_real_loop_poll(struct env_loop *loop, uint64_t ns);
 void env_real_loop_run(struct env_loop *loop); /* until stopped; may be called again */
 /* Any thread. Tasks that it posted before still run. A loop that does not run yet will stop after its first turn. */
 void env_real_loop_stop(struct env_loop *loop);

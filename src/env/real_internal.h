@@ -34,6 +34,8 @@ enum {
     REAL_LISTEN_PAUSE_MS = 100,    /* a listener rests this long when the machine has no descriptors or memory */
     REAL_KEEPALIVE_S = 60,         /* an idle connection is probed after this */
     REAL_WORKER_THREADS_MAX = 256, /* of one worker */
+    REAL_BUSY_PERIOD_US = 10000,   /* a loop is busy after a period … */
+    REAL_BUSY_PERCENT = 20,        /* … of which its turns took so much */
     REAL_TURN_US = 200,            /* what a thread asks of the processor at a time */
 };
 
@@ -71,7 +73,8 @@ struct real_loop {
     uv_loop_t uv;
     uv_prepare_t prepare; /* ends the turn: right before the loop waits */
     uv_idle_t idle;       /* active: the loop must not block */
-    uv_async_t wake;
+    uv_poll_t wake;       /* of wake_fd, an eventfd */
+    int wake_fd;
     uv_signal_t signals[2];
     bool idle_on;
     bool signals_on;
@@ -79,9 +82,13 @@ struct real_loop {
     void *on_signal_ctx;
     struct real_timers timers;
     struct list deferred;
-    struct list posted;           /* by this loop's thread, and taken from the inbox */
-    _Atomic(struct link *) inbox; /* posted by others: a stack, the newest first, chained by `next` */
-    atomic_bool asleep;           /* it is or will be blocked, and nobody has undertaken to wake it */
+    struct list posted;            /* by this loop's thread, and taken from the inbox */
+    _Atomic(struct link *) inbox;  /* posted by others: a stack, the newest first, chained by `next` */
+    atomic_bool asleep;            /* it is or will be blocked, and nobody has undertaken to wake it */
+    uint64_t poll_ns;              /* env_real_loop_poll */
+    uint64_t woke_ns;              /* when this turn began; 0: it has not */
+    uint64_t period_ns, worked_ns; /* since when the time of turns is added up, and their sum */
+    bool busy;                     /* in the period before */
     atomic_bool stop;
     atomic_bool runs; /* some thread is in env_real_loop_run */
     struct list streams;
@@ -101,14 +108,16 @@ struct real_address {
 static inline struct real_env *real_env_of(struct env *env) { return (struct real_env *)env; }
 static inline struct real_loop *real_loop_of(struct env_loop *loop) { return (struct real_loop *)loop; }
 
+uint64_t real_now_ns(struct env *env);
+
 /* Called first in everything that libuv calls: until the turn ends, posting needs no wake-up. */
 static inline void real_loop_awake(struct real_loop *l)
 {
     atomic_store_explicit(&l->asleep, false, memory_order_relaxed);
+    if (l->woke_ns == 0) l->woke_ns = real_now_ns(l->base.env);
 }
 
 /* real.c */
-uint64_t real_now_ns(struct env *env);
 enum status real_status_of(int errnum); /* of the network */
 
 /* The calling thread wants the processor for little at a time and soon after it wakes, not after whoever has it. */

@@ -3,13 +3,19 @@
  *
  * A turn of the loop is: libuv polls the sockets and calls back for all that are ready; then, right before it would
  * poll again, loop_end_turn fires due timers, runs what was posted and last what was deferred. Then the loop blocks,
- * unless tasks are left.
+ * unless tasks are left. A busy loop polls for a moment first (docs/decisions/0065-idle-poll.md).
  *
  * Sleeping and waking: a poster pushes to the inbox and then looks at `asleep`; the loop sets `asleep` and then looks
  * at the inbox. Both orders are sequentially consistent, so one of the two sees the other. The poster that turns
- * `asleep` to false is the one that pays for the wake-up; all others, and all while the loop is awake, only push. */
+ * `asleep` to false is the one that pays for the wake-up; all others, and all while the loop is awake, only push.
+ *
+ * The wake-up is an eventfd of our own. With uv_async (before libuv 1.45) the woken loop spins until the sender has returned from its
+ * write; where cores are short it has just taken the sender's. */
 #include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
 #include <signal.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -41,6 +47,12 @@ void real_undefer(struct env_task *task)
     link_remove(&task->link);
 }
 
+static void loop_wake(struct real_loop *l)
+{
+    int rc = eventfd_write(l->wake_fd, 1);
+    ASSERT(rc == 0);
+}
+
 void real_post(struct env_loop *loop, struct env_task *task)
 {
     struct real_loop *l = real_loop_of(loop);
@@ -54,7 +66,7 @@ void real_post(struct env_loop *loop, struct env_task *task)
     do {
         task->link.next = top;
     } while (!atomic_compare_exchange_weak(&l->inbox, &top, &task->link));
-    if (atomic_load(&l->asleep) && atomic_exchange(&l->asleep, false)) uv_async_send(&l->wake);
+    if (atomic_load(&l->asleep) && atomic_exchange(&l->asleep, false)) loop_wake(l);
 }
 
 /* Moves what others posted behind what is in `posted`, the oldest first. */
@@ -100,6 +112,28 @@ static void loop_end_turn(struct real_loop *l)
     }
 }
 
+static void count_turn(struct real_loop *l, uint64_t now)
+{
+    l->worked_ns += now - l->woke_ns;
+    l->woke_ns = 0;
+    if (now - l->period_ns < REAL_BUSY_PERIOD_US * NS_PER_US) return;
+    l->busy = l->worked_ns * 100 >= (now - l->period_ns) * REAL_BUSY_PERCENT;
+    l->period_ns = now;
+    l->worked_ns = 0;
+}
+
+/* Waits for something to do without sleeping, but lets any other thread have the core. False: nothing came. Sockets that libuv has
+ * not yet told the kernel of are not seen; they wait until it ends. */
+static bool loop_poll(struct real_loop *l, uint64_t until_ns)
+{
+    struct pollfd sockets = {.fd = uv_backend_fd(&l->uv), .events = POLLIN};
+    while (real_now_ns(l->base.env) < until_ns) {
+        sched_yield();
+        if (loop_has_tasks(l) || atomic_load(&l->stop) || poll(&sockets, 1, 0) > 0) return true;
+    }
+    return false;
+}
+
 static void on_idle(uv_idle_t *handle) {} /* it is only there to keep the loop from blocking */
 
 static void on_prepare(uv_prepare_t *handle)
@@ -110,7 +144,9 @@ static void on_prepare(uv_prepare_t *handle)
     loop_end_turn(l);
     real_timers_arm(l);
     if (stop) uv_stop(&l->uv);
-    bool stay = loop_has_tasks(l) || stop;
+    uint64_t now = real_now_ns(l->base.env);
+    count_turn(l, now);
+    bool stay = loop_has_tasks(l) || stop || (l->busy && l->poll_ns != 0 && loop_poll(l, now + l->poll_ns));
     if (!stay) {
         atomic_store(&l->asleep, true);
         stay = atomic_load(&l->inbox) != NULL || atomic_load(&l->stop);
@@ -122,7 +158,13 @@ static void on_prepare(uv_prepare_t *handle)
     ASSERT(rc == 0);
 }
 
-static void on_wake(uv_async_t *handle) { real_loop_awake(handle->data); }
+static void on_wake(uv_poll_t *handle, int status, int events)
+{
+    struct real_loop *l = handle->data;
+    eventfd_t count;
+    real_loop_awake(l);
+    (void)eventfd_read(l->wake_fd, &count);
+}
 
 struct env_loop *env_real_loop_new(struct env *env)
 {
@@ -137,7 +179,11 @@ struct env_loop *env_real_loop_new(struct env *env)
     ASSERT(rc == 0); /* only without descriptors or memory, at start */
     uv_prepare_init(&l->uv, &l->prepare);
     uv_idle_init(&l->uv, &l->idle);
-    rc = uv_async_init(&l->uv, &l->wake, on_wake);
+    l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    ASSERT(l->wake_fd >= 0);
+    rc = uv_poll_init(&l->uv, &l->wake, l->wake_fd);
+    ASSERT(rc == 0);
+    rc = uv_poll_start(&l->wake, UV_READABLE, on_wake);
     ASSERT(rc == 0);
     l->prepare.data = l->idle.data = l->wake.data = l;
     uv_prepare_start(&l->prepare, on_prepare);
@@ -145,6 +191,8 @@ struct env_loop *env_real_loop_new(struct env *env)
     l->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     return &l->base;
 }
+
+void env_real_loop_poll(struct env_loop *loop, uint64_t ns) { real_loop_of(loop)->poll_ns = ns; }
 
 void env_real_loop_run(struct env_loop *loop)
 {
@@ -165,7 +213,7 @@ void env_real_loop_stop(struct env_loop *loop)
 {
     struct real_loop *l = real_loop_of(loop);
     atomic_store(&l->stop, true);
-    if (running != l) uv_async_send(&l->wake);
+    if (running != l) loop_wake(l);
 }
 
 void env_real_loop_free(struct env_loop *loop)
@@ -186,6 +234,7 @@ void env_real_loop_free(struct env_loop *loop)
     ASSERT(rc == 0);
     ASSERT(list_empty(&l->streams) && list_empty(&l->listeners));
     real_timers_deinit(l);
+    close(l->wake_fd);
     if (l->reserve_fd >= 0) close(l->reserve_fd);
     mem_free(l->read_buffer);
     mem_free(l);

@@ -211,16 +211,50 @@ static void ball_run(struct env_task *task)
     }
 }
 
-static void test_no_wake_up_is_lost(void **state)
+static void play_ball(uint64_t poll_ns)
 {
     struct world w = world_new();
     struct ball b = {.task.run = ball_run, .loops = {w.loop, env_real_loop_new(w.env)}};
+    for (size_t i = 0; i < ARRAY_COUNT(b.loops); i++) env_real_loop_poll(b.loops[i], poll_ns);
     struct env_thread *t = env_real_thread_new("other", loop_main, b.loops[1]);
     env_post(b.loops[0], &b.task);
     env_real_loop_run(w.loop);
     env_real_thread_join(t);
     assert_int_equal(b.hops, 10000);
     env_real_loop_free(b.loops[1]);
+    world_free(&w);
+}
+
+static void test_no_wake_up_is_lost(void **state)
+{
+    play_ball(0);
+    play_ball(5 * NS_PER_US); /* the polling often ends just as the task comes */
+}
+
+struct drudge {
+    struct env_timer timer;
+    struct env_loop *loop;
+    unsigned turns;
+};
+
+static void drudge_fire(struct env_timer *timer)
+{
+    struct drudge *d = CONTAINER_OF(timer, struct drudge, timer);
+    usleep(20000); /* a long turn: the loop is busy */
+    if (++d->turns == 3) env_real_loop_stop(d->loop);
+    else env_timer_start(timer, NS_PER_MS);
+}
+
+/* It would poll for an hour. */
+static void test_a_polling_loop_sees_its_descriptors(void **state)
+{
+    struct world w = world_new();
+    struct drudge d = {.loop = w.loop};
+    env_real_loop_poll(w.loop, 3600 * NS_PER_S);
+    env_timer_init(w.loop, &d.timer, drudge_fire);
+    env_timer_start(&d.timer, 50 * NS_PER_MS);
+    env_real_loop_run(w.loop);
+    assert_int_equal(d.turns, 3);
     world_free(&w);
 }
 
@@ -558,6 +592,7 @@ int main(void)
         cmocka_unit_test(test_stop_runs_what_was_posted_before),
         cmocka_unit_test(test_posts_of_threads_keep_their_order),
         cmocka_unit_test(test_no_wake_up_is_lost),
+        cmocka_unit_test(test_a_polling_loop_sees_its_descriptors),
         cmocka_unit_test(test_timers_fire_in_order),
         cmocka_unit_test(test_timers_stop_and_restart_inside_fire),
         cmocka_unit_test(test_timers_may_be_freed_inside_fire),

@@ -31,6 +31,9 @@ static const struct setting rows[] = {
      SETTING_TEXT, false, OWN(config)},
     {"shards", NULL, "N", "the number of cores", "threads that serve; may change at any start", SETTING_NUMBER, false,
      OWN(shards), 1, 256},
+    {"idle-poll", NULL, "TIME", NULL,
+     "a busy shard looks for work for so long before it sleeps; 0s where CPU time is rationed or measured",
+     SETTING_DURATION, false, OWN(idle_poll_ns), 0, 10 * NS_PER_MS},
     {"stores", NULL, "N", "the number of shards, at most 16", "logs and engines; for a new data directory only",
      SETTING_NUMBER, false, NODE(stores), 1, 256},
     {"partitions", NULL, "N", NULL, "of the default table; for a new cluster only", SETTING_NUMBER, false,
@@ -89,7 +92,7 @@ static const struct setting rows[] = {
     {"engine-cache", NULL, "SIZE", NULL, "blocks read from disk, kept in memory: for each store", SETTING_SIZE, false,
      NODE(limits.engine_cache_bytes), MIB, 1024 * GIB},
     {"engine-write-buffer", NULL, "SIZE", NULL, "rows in memory before they are written to a file: for each store",
-     SETTING_SIZE, false, NODE(limits.engine_write_buffer_bytes), MIB, 4 * GIB},
+     SETTING_SIZE, false, NODE(limits.flush_bytes), MIB, 4 * GIB},
     {"log-max", NULL, "SIZE", NULL, "the log on disk, beyond which its oldest part is reclaimed: for each store",
      SETTING_SIZE, false, NODE(limits.log.bytes_max), 64 * MIB, 1024 * GIB},
     {"log-segment", NULL, "SIZE", NULL, "one file of the log", SETTING_SIZE, false, NODE(limits.log.segment_bytes), MIB,
@@ -279,7 +282,7 @@ enum status settings_set(struct settings *s, const char *name, const char *value
 
 void settings_default(struct settings *s)
 {
-    *s = (struct settings){0};
+    *s = (struct settings){.idle_poll_ns = 300 * NS_PER_US};
     node_options_default(&s->node);
     s->node.stores = 0; /* as many as shards */
     snprintf(s->dir, sizeof s->dir, "%s", s->node.dir);
