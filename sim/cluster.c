@@ -289,7 +289,6 @@ static void shrink_limits(struct sim_cluster *c)
     l->write_bytes = 1 + (uint32_t)rng_below(rng, 64 << 10);
     l->write_ns = rng_below(rng, 100 * NS_PER_MS);
     l->engine_cache_bytes = 1 << 20;
-    l->engine_write_buffer_bytes = 1 << 20;
     l->flush_bytes = 256 << 10;
     l->flush_ns = 2 * NS_PER_S + rng_below(rng, 8 * NS_PER_S);
     l->apply_fetches_max = (uint32_t)rng_below(rng, 4);

@@ -26,4 +26,10 @@ void *mem_copy(const void *p, size_t size); /* a copy the caller owns */
 char *mem_strdup(const char *s);
 void mem_free(void *p); /* p may be NULL */
 
+/* For speed alone: has the processor start to load these bytes, all at once. p may be NULL. */
+static inline void mem_prefetch(const void *p, size_t size)
+{
+    for (size_t at = 0; p != NULL && at < size; at += 64) __builtin_prefetch((const char *)p + at);
+}
+
 #endif

@@ -50,7 +50,6 @@ void host_limits_default(struct host_limits *l)
         .write_bytes = 1 << 20,
         .write_ns = 100 * NS_PER_MS,
         .engine_cache_bytes = 32 << 20,
-        .engine_write_buffer_bytes = 32 << 20,
         .batch_bytes_max = 256 << 10,
         .batch_ops_max = 512,
         .pending_bytes_max = REPLICA_OP_BYTES_MAX,
@@ -64,7 +63,7 @@ void host_limits_default(struct host_limits *l)
         .snapshot_chunk_bytes = 256 << 10,
         .snapshot_window = 4,
         .snapshots_max = 8,
-        .flush_bytes = 48 << 20,
+        .flush_bytes = 32 << 20,
         .flush_ns = 60 * NS_PER_S,
         .split_bytes = 1 << 30,
         .keep_entries_bytes = 64 << 20,
@@ -318,8 +317,10 @@ static void on_turn(struct env_task *task)
     list_init(&now);
     for (unsigned n = 0; n < TURNS_MAX && !list_empty(&h->busy); n++) list_push_back(&now, list_pop_front(&h->busy));
     if (!list_empty(&h->busy)) env_defer(h->loop, &h->turn);
-    prefetch_warm(h, &now);
-    for (struct link *k; (k = list_pop_front(&now)) != NULL;) replica_turn(CONTAINER_OF(k, struct replica, busy));
+    for (size_t warm = 0; !list_empty(&now); warm--) {
+        if (warm == 0) warm = prefetch_warm(h, &now);
+        replica_turn(CONTAINER_OF(list_pop_front(&now), struct replica, busy));
+    }
     admit_turn(h);
     if (h->parked_count != 0) split_unpark(h);
     if (!list_empty(&h->nears)) near_turn(h);
@@ -557,7 +558,7 @@ static enum status open_parts(struct host *h, struct error *err)
     if (st == ST_OK) st = env_dir_sync(h->env, h->options.dir, err);
     if (st == ST_OK) st = log_open(h->loop, log_dir, h->options.store_id, &h->limits.log, &events, h, &h->log, err);
     struct engine_options options = {.cache_bytes = h->limits.engine_cache_bytes,
-                                     .write_buffer_bytes = h->limits.engine_write_buffer_bytes,
+                                     .write_buffer_bytes = host_write_buffer_bytes(&h->limits),
                                      .seed = env_random_u64(h->env)};
     if (st == ST_OK) st = repair_open_engine(h, engine_dir, &options, err);
     return st;

@@ -37,7 +37,7 @@ struct host_limits {
      * rows, windows, hot keys) goes once a batch, and rows that are neighbours go together. Bounds a batch's time. */
     uint32_t write_rows, write_bytes;
     uint64_t write_ns;
-    uint64_t engine_cache_bytes, engine_write_buffer_bytes;
+    uint64_t engine_cache_bytes;
     uint32_t batch_bytes_max; /* ops of one entry */
     uint32_t batch_ops_max;
     uint32_t pending_bytes_max; /* proposals waiting at a replica: ST_OVERLOADED beyond */
@@ -64,6 +64,7 @@ struct host_limits {
     uint32_t elections_max;       /* slots of each admission window (host_admit.c) */
 };
 void host_limits_default(struct host_limits *l);
+uint64_t host_write_buffer_bytes(const struct host_limits *l); /* for engine_options */
 
 #define ACCEPT_LOSS_ALL UINT64_MAX
 

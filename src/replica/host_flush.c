@@ -202,6 +202,10 @@ void host_flush_soon(struct host *h)
     host_tick_soon(h);
 }
 
+/* Above flush_bytes, so that the engine does not flush by itself: the log would want a flush of its own soon after, which would make a
+ * small file, and twice the files mean twice the compactions. */
+uint64_t host_write_buffer_bytes(const struct host_limits *l) { return MAX(l->flush_bytes / 4 * 5, 1u << 20); }
+
 /* Each flush makes a file, and a number of files has the engine merge them with all that it holds: so there are few, and large
  * ones. Where few rows are written again and again the log grows and the engine's memory does not; then it is the log that
  * wants a flush, early enough that no follower loses entries for it. */

@@ -527,7 +527,7 @@ void near_free(struct replica *r); /* forgets what was proved, too */
 void prefetch_entry(struct replica *r, struct entry *e); /* it is appended, in place of any at its index or above */
 bool prefetch_ready(struct replica *r, const struct entry *e); /* false: wait; the replica is woken */
 void prefetch_again(struct replica *r, const struct entry *e); /* the next to be applied, which missed something */
-void prefetch_warm(struct host *h, const struct list *busy);   /* these replicas are about to have their turn */
+size_t prefetch_warm(struct host *h, const struct list *busy); /* about to have their turn; how many were seen to */
 void prefetch_applied(struct replica *r);
 void prefetch_forget_all(struct replica *r);
 void prefetch_pump(struct host *h);       /* now and then */

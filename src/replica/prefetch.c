@@ -10,8 +10,8 @@
  * was written meanwhile; so an entry that is cut from the log later, or a row that changes, does no harm. What was not named,
  * or was evicted again, apply fetches itself (replica_apply.c).
  *
- * By the time an entry is committed its rows have left the processor's caches again. So a turn begins by loading those of all entries that
- * it will apply, together (prefetch_warm), where apply would wait for one after another.
+ * By the time an entry is committed its rows have left the processor's caches again. So a turn loads those of the entries that
+ * the next few replicas will apply, together (prefetch_warm), where apply would wait for one after another.
  *
  * Bounds: NAMED_MAX rows that an entry names are looked at; PREFETCH_READS_MAX reads under way of a store; PLANS_MAX plans and
  * PLANNED_BYTES_MAX bytes of entries held for them; rows fetched for entries that are not applied yet take up to a quarter of the
@@ -22,7 +22,8 @@
 #define PREFETCH_READS_MAX 48 /* of ROWS_FETCHES_MAX: some are left for reads, and for apply */
 #define NAMED_MAX          4096
 #define AT_ONCE            32  /* rows that are looked for in memory together (rows_warm) */
-#define HINTS_MAX          512 /* of a replica; and warmed together: their rows fit a core's own cache */
+#define HINTS_MAX          512 /* of a replica */
+#define WARM_ROWS          48 /* enough to be loaded together; many more would leave the caches again before their use */
 #define PLANS_MAX          1024
 #define PLANNED_BYTES_MAX  (16u << 20)
 #define RANGE_BYTES        (256u << 10)
@@ -298,11 +299,11 @@ bool prefetch_ready(struct replica *r, const struct entry *e)
     return false;
 }
 
-void prefetch_warm(struct host *h, const struct list *busy)
+size_t prefetch_warm(struct host *h, const struct list *busy)
 {
     uint32_t rows[HINTS_MAX];
-    size_t count = 0;
-    for (struct link *k = list_first(busy); k != NULL; k = list_next(busy, k)) {
+    size_t count = 0, replicas = 0;
+    for (struct link *k = list_first(busy); k != NULL && count < WARM_ROWS; k = list_next(busy, k), replicas++) {
         struct replica *r = CONTAINER_OF(k, struct replica, busy);
         if (r->queues == NULL || r->queues->hints.n == 0) continue;
         struct raft_view view;
@@ -315,6 +316,7 @@ void prefetch_warm(struct host *h, const struct list *busy)
         buf_consume(kept, due * sizeof *hints);
     }
     rows_warm(h->rows, rows, count);
+    return replicas;
 }
 
 void prefetch_again(struct replica *r, const struct entry *e)

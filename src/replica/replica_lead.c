@@ -459,6 +459,7 @@ static void answer_flight(struct replica *r, struct flight *f, const struct buf 
     qs->pending_bytes -= f->weak_bytes;
     for (size_t i = 0; i < f->count; start = ends[i++]) {
         struct replica_request *q = f->requests[i];
+        if (i + 1 < f->count) mem_prefetch(f->requests[i + 1], sizeof *q);
         if (q == NULL) {
             r->host->stats.weak_in_doubt += results->p[start] != 'o' && results->p[start] != 'a'; /* it was refused */
             continue;

@@ -168,7 +168,7 @@ enum status restore_engine(struct env *env, const char *engine_dir, struct resto
     struct replica *states = mem_zalloc((count + 1) * sizeof *states);
     host_limits_default(&limits);
     struct engine_options options = {.cache_bytes = limits.engine_cache_bytes,
-                                     .write_buffer_bytes = limits.engine_write_buffer_bytes};
+                                     .write_buffer_bytes = host_write_buffer_bytes(&limits)};
     enum status st = engine_open(env, engine_dir, &options, &e, err);
     for (size_t i = 0; i < count && st == ST_OK; i++) {
         st = old_state(e, giver_of(parts, count, i), &states[i], err);

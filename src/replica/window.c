@@ -47,6 +47,7 @@ void windows_deinit(struct windows *w)
 static size_t lower_bound(const struct window *s, uint64_t sequence)
 {
     size_t lo = 0, hi = s->count;
+    if (hi == 0 || s->outcomes[hi - 1].sequence < sequence) return hi; /* as nearly always */
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;
         if (s->outcomes[mid].sequence < sequence) lo = mid + 1;

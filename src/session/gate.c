@@ -89,6 +89,7 @@ static struct flight *flight_new(struct gate *g)
         g->pool = *(struct flight **)f;
         memcpy(&op, (char *)f + offsetof(struct flight, op), sizeof op);
         g->pool_count--;
+        mem_prefetch(g->pool, sizeof *f);
     } else {
         f = mem_alloc(sizeof *f);
     }

@@ -38,6 +38,7 @@ static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *comm
     if (cmd != NULL) {
         d->cmds = cmd->next;
         d->cmds_free--;
+        mem_prefetch(d->cmds, sizeof *cmd);
     } else {
         cmd = mem_zalloc(sizeof *cmd);
         cmd->door = d;
