@@ -7,7 +7,7 @@
 
 #include "sim/world.h"
 
-enum { CONSOLE_REPLIES_MAX = 2 };
+enum { CONSOLE_REPLIES_MAX = 4 };
 
 struct console {
     struct world *world;

@@ -73,6 +73,8 @@ void control_led(struct control *c, store_addr_t store, bool led, const struct p
 void control_freed(struct control *c, uint64_t partition_id, uint64_t replica_id);
 /* Somebody here has forgotten who leads: meta's leader is asked for all that it knows. */
 void control_ask_leaders(struct control *c);
+/* A store here has turned that node away, for its catalog is of that epoch: it is sent what is newer. */
+void control_hand_out(struct control *c, uint64_t node_id, uint64_t epoch);
 void control_deliver(struct control *c, const struct mesh_frame *f); /* MESH_REPORT, MESH_CATALOG, MESH_SWIM */
 /* A lease of that node ran out: is it still there? */
 void control_doubt(struct control *c, uint64_t node_id);

@@ -14,7 +14,8 @@
 #define REST_TICKS      5 /* who has nothing to do looks for it so much more seldom */
 
 struct peer {
-    struct leads_place told; /* how far it follows our list, by its own last word: if it leads meta */
+    struct leads_place told;          /* how far it follows our list, by its own last word: if it leads meta */
+    uint64_t handed_epoch, handed_ns; /* control_hand_out: the catalog that it was last sent, and when */
     /* Meta's leader: */
     struct leads_place heard;   /* how far the node's list is followed here */
     uint64_t epoch;             /* the catalog that it has … */

@@ -162,6 +162,19 @@ static void tell(struct control *c, uint64_t node)
     }
 }
 
+/* Many requests are refused at once: the same tables are sent again only if they seem to be lost. */
+void control_hand_out(struct control *c, uint64_t node_id, uint64_t epoch)
+{
+    if (c->stopped || node_id == c->options.node_id) return; /* another shard: it is about to get it */
+    struct peer *p = peer_of(c, node_id);
+    uint64_t now = env_now_ns(c->env);
+    if (p->handed_epoch >= c->catalog->tables_epoch && now - p->handed_ns < c->options.report_ns / 2) return;
+    p->handed_epoch = c->catalog->epoch;
+    p->handed_ns = now;
+    p->epoch = epoch;
+    if (!MUTATION("catalog_not_handed_out")) tell(c, node_id);
+}
+
 /* Meta's leader tells whoever lacks something; not those that are down or removed, who ask if they are there. False: that is all for
  * now. True: call it again soon; however much happens, nobody is told more often than that. */
 bool control_tell_all(struct control *c)

@@ -215,7 +215,7 @@ struct catalog {
     uint64_t epoch; /* 0: empty */
     uint64_t next_node, next_replica, next_partition;
     uint32_t next_table;
-    uint64_t tables_epoch; /* when a table was last made, altered or dropped */
+    uint64_t tables_epoch; /* when a table was last made, changed or dropped: no table's epoch is above it */
     uint64_t
         lost_epoch; /* … and when acknowledged writes may have been lost, as a majority of copies was given up; 0: never */
     /* The tables dropped last, oldest first; what was dropped up to `forgotten` is in the list no more, so a copy that is older
@@ -304,6 +304,13 @@ bool catalog_may_split(const struct catalog *c, const struct catalog_table *t);
 bool catalog_all_stay(const struct catalog_partition *p);
 /* A table that was there, and is no more: its id is never given again. */
 bool catalog_table_gone(const struct catalog *c, uint32_t id);
+/* Was the table changed or dropped after that epoch? */
+static inline bool catalog_table_changed(const struct catalog *c, uint32_t id, uint64_t epoch)
+{
+    if (epoch >= c->tables_epoch) return false;
+    const struct catalog_table *t = catalog_table(c, id);
+    return t != NULL ? t->epoch > epoch : catalog_table_gone(c, id);
+}
 /* The members wanted of a partition, as a raft_config (roles 0 for those to be removed). */
 void catalog_wanted(const struct catalog_partition *p, struct raft_config *out);
 /* Its first configuration, if this replica is one of the first members; false if not. */

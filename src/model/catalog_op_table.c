@@ -318,7 +318,7 @@ enum status change_run_table_full(struct change *c, struct reader *r)
     if (t != NULL && t->full != full) {
         struct catalog_table table = *t;
         table.full = full;
-        table.epoch = ++c->head.epoch;
+        table.epoch = c->head.tables_epoch = ++c->head.epoch;
         change_write_table(c, &table);
         change_write_head(c);
     }

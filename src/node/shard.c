@@ -290,6 +290,24 @@ static void on_doubted(void *ctx, uint64_t node_id)
     node_on_shard(s->node, 0, hear_doubt, mem_copy(&node_id, sizeof node_id));
 }
 
+struct outdated {
+    uint64_t node_id, epoch;
+};
+
+static void hear_outdated(struct shard *s, void *arg)
+{
+    const struct outdated *o = arg;
+    if (s->node->control != NULL) control_hand_out(s->node->control, o->node_id, o->epoch);
+    mem_free(arg);
+}
+
+static void on_outdated(void *ctx, uint64_t node_id, uint64_t epoch)
+{
+    struct shard *s = ctx;
+    struct outdated o = {node_id, epoch};
+    node_on_shard(s->node, 0, hear_outdated, mem_copy(&o, sizeof o));
+}
+
 /* It is said once: if that fails, the loss stays open. */
 static void on_term_ended(void *ctx, const struct catalog_term_end *e)
 {
@@ -319,6 +337,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .failed = on_host_failed,
                                    .refused = on_refused,
                                    .doubted = on_doubted,
+                                   .outdated = on_outdated,
                                    .term_ended = on_term_ended,
                                    .wanted = on_wanted,
                                    .replaceable = shard_replaceable,
@@ -330,6 +349,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
     enum status st = env_dir_create(n->env, dir, err);
     if (st == ST_OK) st = env_dir_sync(n->env, n->dir, err);
     if (st == ST_OK) st = host_open(&options, out, err);
+    if (st == ST_OK) host_set_catalog(*out, s->catalog);
     return st;
 }
 
@@ -439,6 +459,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
     s->catalog = c;
+    for (size_t k = 0; k < s->host_count; k++) host_set_catalog(s->hosts[k], c);
     if (s->options.catalog_seen != NULL) s->options.catalog_seen(s->options.ctx, c);
     /* Removed ones too: they have to be told. */
     for (size_t i = 0; i < c->node_count; i++)

@@ -26,6 +26,7 @@
 #include "store/rows.h"
 
 struct host;
+struct catalog;
 struct catalog_term_end;
 
 /* Working values; defaults in host_limits_default. The simulator shrinks them. */
@@ -85,6 +86,8 @@ struct host_options {
     void (*refused)(void *ctx);
     /* A store of that node no longer supports this one: its lease ran out. NULL: nobody asks. */
     void (*doubted)(void *ctx, uint64_t node_id);
+    /* That node was turned away for its catalog, which is of that epoch: it needs this node's. */
+    void (*outdated)(void *ctx, uint64_t node_id, uint64_t epoch);
     /* A replica that led an asynchronous partition has met a later term. NULL: nobody asks. */
     void (*term_ended)(void *ctx, const struct catalog_term_end *e);
     /* A split is applied: may this replica be here, as far as is known? NULL: always. */
@@ -133,6 +136,9 @@ enum status host_open_replica(struct host *h, const struct replica_spec *spec, s
  * as of their end. It has to be durable. With HOST_STRANDED the replica takes only requests that are its `own`. */
 #define HOST_STRANDED UINT64_MAX
 void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generation);
+/* The shard's catalog, borrowed until the next one is set. Requests from elsewhere that were made under an older definition of their table
+ * are refused with ST_STALE, and are not executed. */
+void host_set_catalog(struct host *h, const struct catalog *c);
 size_t host_opening(const struct host *h); /* how many are being opened */
 /* Looks, beside the loop, for rows that a crash left of dropped replicas, and drops them. spec says what a partition's rows are;
  * false: not known, they stay. Call once after the start, when all that is wanted here is open or being opened. */
@@ -171,6 +177,8 @@ struct request_head {
     uint64_t life,
         attempt; /* of the gate, and the how manieth of its attempts there, by that lane: a copy counts once (replay.h) */
     bool bulk;
+    uint32_t table; /* its id */
+    uint64_t epoch; /* of the gate's catalog: it was made under the table's definition in that */
     uint64_t partition_id;
     struct point at;
     bool elsewhere; /* replica_request.elsewhere */

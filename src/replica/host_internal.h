@@ -331,6 +331,7 @@ struct host {
     struct env_loop *loop;
     struct mesh *mesh;
     store_addr_t self;
+    const struct catalog *catalog; /* the shard's; NULL: none yet */
     struct log *log;
     struct engine *engine;
     struct rows *rows;

@@ -3,6 +3,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog.h"
 #include "replica/host_internal.h"
 #include "replica/replay.h"
 
@@ -12,6 +13,8 @@ void request_encode(const struct request_head *q, struct buf *out)
     buf_put_u64(out, q->life);
     buf_put_u64(out, q->attempt);
     buf_put_u8(out, q->bulk);
+    buf_put_u32(out, q->table);
+    buf_put_u64(out, q->epoch);
     buf_put_u64(out, q->partition_id);
     point_put(&q->at, out);
     buf_put_u8(out, q->elsewhere);
@@ -35,6 +38,8 @@ bool request_decode(struct bytes in, struct request_head *out)
     out->life = reader_u64(&r);
     out->attempt = reader_u64(&r);
     out->bulk = reader_u8(&r) != 0;
+    out->table = reader_u32(&r);
+    out->epoch = reader_u64(&r);
     out->partition_id = reader_u64(&r);
     out->at = point_get(&r);
     out->elsewhere = reader_u8(&r) != 0;
@@ -195,12 +200,26 @@ static bool first_time(struct host *h, const struct mesh_frame *f, const struct 
     return replay_first(r, q->life, q->attempt) || MUTATION("copies_are_attempts");
 }
 
+void host_set_catalog(struct host *h, const struct catalog *c) { h->catalog = c; }
+
+/* The gate of this shard has the same catalog, so only requests from elsewhere can be. */
+static bool is_outdated(const struct host *h, const struct request_head *q)
+{
+    return h->catalog != NULL && catalog_table_changed(h->catalog, q->table, q->epoch) && !MUTATION("old_epoch_served");
+}
+
 void request_on_frame(struct host *h, const struct mesh_frame *f)
 {
     struct request_head q;
     if (!request_decode(f->body, &q) || !first_time(h, f, &q)) return;
     struct reply_head p = {.request_id = q.request_id, .partition_id = q.partition_id, .status = ST_NOT_LEADER};
     uint16_t endpoint = (uint16_t)(MESH_SHARD + f->from_shard);
+    if (is_outdated(h, &q)) {
+        h->options.outdated(h->options.ctx, f->from_node, q.epoch);
+        p.status = ST_STALE;
+        answer(h, f->from_node, endpoint, &p, NULL);
+        return;
+    }
     struct replica *r = host_replica_or_heir(h, q.partition_id);
     struct op op;
     struct replica_info info;

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         request_encode(&q, &out);
         bool good = request_decode(buf_view(&out), &q2);
         ASSERT(good && q2.request_id == q.request_id && point_equal(&q2.at, &q.at) && q2.kind == q.kind);
-        ASSERT(bytes_equal(q.op, q2.op));
+        ASSERT(q2.table == q.table && q2.epoch == q.epoch && bytes_equal(q.op, q2.op));
     }
     buf_clear(&out);
     if (reply_decode(bytes_of(data, size), &p)) {

@@ -426,6 +426,10 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         finish(f, ST_INVALID, (struct bytes){0}, "the op is malformed");
         return;
     }
+    if (st == ST_STALE) { /* that store's catalog is on its way here */
+        retry_later(f, now);
+        return;
+    }
     if (st == ST_MOVED) { /* whoever has the point is there now, or in a moment */
         if (p->partition_id != f->asked && f->request->attempts < 8) {
             unqueue(f);
@@ -460,7 +464,7 @@ static void on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
 /* What a near copy could not answer, the leader is asked. False: he is. */
 static bool is_near_answer(struct flight *f, enum status st, struct bytes result)
 {
-    if (st == ST_OK && !is_handed_over(result)) return true;
+    if (st == ST_STALE || (st == ST_OK && !is_handed_over(result))) return true;
     f->gate->stats.near_refused++;
     f->near = false;
     f->near_refused = true;
@@ -604,13 +608,43 @@ static bool end_if_gone(struct flight *f)
     return true;
 }
 
-/* True: a loss has hit the request's session, and it has got its answer. A write that may have been executed goes on to its outcome. */
+/* Such a write can't be refused any more: it goes on to its outcome. */
+static bool may_be_executed(const struct flight *f)
+{
+    return f->request->kind == REQUEST_WRITE && (f->unknown || f->sends != 0);
+}
+
+/* True: a loss has hit the request's session, and it has got its answer. */
 static bool end_if_session_lost(struct flight *f)
 {
-    bool maybe = f->request->kind == REQUEST_WRITE && (f->unknown || f->sends != 0);
-    if (maybe || !gate_saw_lost(f->gate, &f->request->consistency.exposure)) return false;
+    if (may_be_executed(f) || !gate_saw_lost(f->gate, &f->request->consistency.exposure)) return false;
     finish(f, ST_SESSION_LOST, (struct bytes){0}, GATE_LOST_WITH_LEADER);
     return true;
+}
+
+/* Has its table been changed since its door checked it? */
+static bool is_outdated(const struct gate *g, const struct request *r)
+{
+    return r->demands.epoch != 0 && catalog_table_changed(g->catalog, r->table, r->demands.epoch);
+}
+
+/* Checks the request against its table as that is now. True: it is not allowed any more, and has got its answer. */
+static bool end_if_disallowed(struct flight *f)
+{
+    struct request *r = f->request;
+    if (!is_outdated(f->gate, r) || MUTATION("demands_not_checked_again")) return false;
+    const struct catalog_table *t = catalog_table(f->gate->catalog, r->table);
+    struct error err = {0};
+    if (!may_be_executed(f) && demands_check(&r->demands, t, &err) != ST_OK) {
+        body_back(f);
+        finish(f, err.status, (struct bytes){0}, err.text);
+        return true;
+    }
+    if (r->demands.default_level && !level_equal(&r->consistency.level, &t->is.consistency)) {
+        r->consistency.level = (struct level){.kind = LEVEL_STRONG}; /* it gives what any level promises */
+        f->near = false;
+    }
+    return false;
 }
 
 /* By a newer catalog its point may be in another partition. */
@@ -627,7 +661,7 @@ static void dispatch(struct flight *f)
     struct gate *g = f->gate;
     struct request *r = f->request;
     uint64_t now = env_now_ns(g->env);
-    if (end_if_gone(f) || end_if_session_lost(f)) return;
+    if (end_if_gone(f) || end_if_session_lost(f) || end_if_disallowed(f)) return;
     if (f->misfit != FITS) {
         answer_anew(f, f->misfit == KEYS_APART ? put_apart : put_other_replication);
         return;
@@ -656,6 +690,8 @@ static void dispatch(struct flight *f)
                              .life = g->life,
                              .attempt = next_attempt(g, f->target, bulk),
                              .bulk = bulk,
+                             .table = r->table,
+                             .epoch = g->catalog->epoch,
                              .partition_id = f->place->partition_id,
                              .at = r->at,
                              .elsewhere = named_elsewhere(f),
@@ -833,7 +869,7 @@ void gate_submit(struct gate *g, struct request *r)
               r->consistency.level.kind != LEVEL_AVAILABLE;
     /* What refuses at once would answer inside this call: such flights are dispatched from a task. */
     if (f->misfit != FITS || f->near || wants_any_copy(f) || f->op.n > BULK_BYTES ||
-        gate_saw_lost(g, &r->consistency.exposure)) {
+        gate_saw_lost(g, &r->consistency.exposure) || is_outdated(g, r)) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;

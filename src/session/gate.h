@@ -6,7 +6,9 @@
  *             that a write is applied once. It never reports "failed" for what may have happened.
  * Outcomes:   ST_OK: result is the op's (which may be an error result). ST_UNAVAILABLE, ST_OVERLOADED, ST_TIMEOUT with
  *             executed == false: not executed. ST_OUTCOME_UNKNOWN: it may have been. ST_NOT_FOUND: not executed, for the table was
- *             dropped.
+ *             dropped. The errors of demands_check: not executed, for a newer definition of the table does not allow it.
+ * Epochs:     each attempt names the epoch of this node's catalog. A store that knows a newer definition of the table refuses it and
+ *             hands its catalog out; the request is checked against that, and sent again.
  * Levels:     a read that asks for less than strong goes to a near copy: one of this node, else one of this zone, else any, whichever
  *             answers soonest; evenly, among equals. If that can't prove what is asked for, the leader is asked.
  * Ownership:  the request is the caller's until gate_submit, the gate's until done has run.
@@ -22,6 +24,7 @@
 #include "base/status.h"
 #include "env/clock_guard.h"
 #include "env/env.h"
+#include "session/demands.h"
 #include "table/level.h"
 #include "table/place.h"
 
@@ -44,7 +47,7 @@ struct request {
     uint16_t opcode;
     uint8_t op_flags; /* OP_READ, OP_EVALUATE, OP_PLACED (then its keys are in `slot`); the gate adds OP_HAS_ID */
     struct buf
-        body; /* owned by the request; the caller deinits it after done. A large one is empty then, unless the result is an error */
+        body; /* owned by the request; the caller deinits it after done. A large one is empty then, unless it was refused */
     uint64_t timeout_ns; /* 0: the gate's default */
     unsigned wait_count; /* REQUEST_AWAIT: the line it stands in (replica/await.c), 0 for none */
     uint64_t since_ns;   /* REQUEST_AWAIT: when its client began to wait, which is its place in the line */
@@ -52,6 +55,7 @@ struct request {
     struct consistency
         consistency; /* asked for; with ST_OK: what it got. Of a REQUEST_AWAIT and REQUEST_WAIT: not looked at */
     uint64_t epoch;  /* it waits until this node has a catalog of that epoch, or a later one; 0: any */
+    struct demands demands;
     void (*done)(struct request *r);
 
     /* set by the gate, before done */

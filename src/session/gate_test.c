@@ -564,6 +564,55 @@ static void submit_to(struct test *t, enum request_kind kind, uint32_t table)
     gate_submit(t->gate, &t->request);
 }
 
+/* A store refuses the epoch, and its catalog comes: the table takes smaller values than the write has. */
+static void refuse_epoch(struct test *t, bool lost_first)
+{
+    own(t, HERE, 4);
+    hear_tables(t, 2, 0);
+    t->silent = true;
+    t->request = (struct request){.kind = REQUEST_WRITE,
+                                  .table = TABLE_DEFAULT,
+                                  .opcode = 300,
+                                  .demands = {.epoch = t->catalog->epoch, .argument_bytes = 9},
+                                  .done = on_done};
+    gate_submit(t->gate, &t->request);
+    fake_run(t->env);
+    assert_int_equal(t->last.epoch, t->catalog->epoch);
+    for (int i = 0; lost_first && t->asked == 1 && i < 4000; i++) fake_advance(t->env, NS_PER_MS);
+    reply(t, ST_STALE, 0);
+    fake_run(t->env);
+    struct catalog *c = catalog_copy(t->catalog);
+    c->tables[0].epoch = c->tables_epoch = ++c->epoch;
+    c->tables[0].is.value_max = 8;
+    catalog_unref(t->catalog);
+    t->catalog = c;
+    gate_set_catalog(t->gate, c);
+    t->silent = false;
+}
+
+static void test_old_epoch(void **state)
+{
+    struct test *t = *state;
+    refuse_epoch(t, false);
+    fake_advance(t->env, 10 * NS_PER_MS);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_DENIED);
+    assert_int_equal(t->asked, 1);
+}
+
+/* An earlier attempt may have been executed: nobody may say that it was not, and it keeps its op id. */
+static void test_old_epoch_after_silence(void **state)
+{
+    struct test *t = *state;
+    refuse_epoch(t, true);
+    uint64_t session = t->session, sequence = t->sequence;
+    fake_advance(t->env, NS_PER_S);
+    assert_int_equal(t->done, 1);
+    assert_int_equal(t->request.status, ST_OK);
+    assert_int_equal(t->last.epoch, t->catalog->epoch);
+    assert_true(t->session == session && t->sequence == sequence);
+}
+
 /* A request waits for a table that this node has not heard of yet, and ends with one that is dropped. */
 static void test_tables(void **state)
 {
@@ -630,6 +679,8 @@ int main(void)
                                        TEST(test_split),
                                        TEST(test_merge),
                                        TEST(test_tables),
+                                       TEST(test_old_epoch),
+                                       TEST(test_old_epoch_after_silence),
                                        TEST(test_await_without_a_partition)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

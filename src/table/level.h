@@ -38,6 +38,10 @@ struct level {
 /* "strong", "strong:near", "available", "bounded:500ms", "bounded:10entries", "session", "monotonic", "eventual", "weak". */
 enum status level_parse(struct bytes text, struct level *out, struct error *err);
 void level_show(const struct level *l, char out[LEVEL_TEXT_MAX]);
+static inline bool level_equal(const struct level *a, const struct level *b)
+{
+    return a->kind == b->kind && a->within_ns == b->within_ns && a->entries == b->entries;
+}
 struct level level_of_quorum(struct quorum q);
 struct quorum level_quorum(const struct level *l); /* of another level: one */
 /* The replicas of a merging table that a read or write at this level needs (docs/decisions/0056-session-levels-on-multi.md).

@@ -260,7 +260,9 @@ static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
     struct buf body = {0};
     buf_reserve(&body, bytes + 16 * count);
     kv_build_multi(&body, NULL, 0, count);
+    first->demands = first->request.demands;
     for (struct resp_cmd *c = first; c != NULL; c = c->group) {
+        demands_add(&first->request.demands, &c->request.demands);
         kv_build_multi_op(&body, c->request.opcode, c->request.op_flags & (uint8_t)~OP_PLACED,
                           buf_view(&c->request.body));
         buf_recycle(&c->request.body);
@@ -393,20 +395,24 @@ static bool no_room(const struct resp_conn *c, const struct resp_cmd *cmd, const
     return bytes > cfg->output_max || (bytes > cfg->output_pause && bytes > budget_limit(cfg->budget) / 4);
 }
 
-/* While a table is repartitioned, keys that lie together may be about to part: then they can't be in one op, and nothing was
- * executed. Nobody asked for one: they go one after another. False: that is not what happened. */
+/* A group may be refused for the sake of some of its commands: a repartition is about to part their keys, or a newer definition of the
+ * table does not allow them. Nothing was executed, and nobody asked for one op: they go one after another. False: that is not what
+ * happened. */
 static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct result *refused)
 {
     static const char reason[] = "CROSSSLOT";
     struct reader body = reader_of(buf_view(&first->request.body));
     bool parted = refused->tag == 'e' && refused->bytes.n >= sizeof reason - 1 &&
                   memcmp(refused->bytes.p, reason, sizeof reason - 1) == 0;
-    if (first->group == NULL || !parted || reader_left(&body) == 0 || reader_varint(&body) != 0) return false;
+    bool disallowed = first->request.status == ST_NO_MEMORY || first->request.status == ST_DENIED;
+    if (first->group == NULL || !(parted || disallowed) || reader_left(&body) == 0 || reader_varint(&body) != 0)
+        return false;
     struct slot_bucket *b = &c->slots->buckets[first->bucket];
     struct resp_cmd *waiting = b->head, **end = &b->head, *next;
     struct buf bodies = first->request.body;
     uint8_t placed = first->request.op_flags;
     first->request.body = (struct buf){0};
+    first->request.demands = first->demands;
     reader_varint(&body);
     for (struct resp_cmd *cmd = first; cmd != NULL; cmd = next) {
         struct op op;
@@ -741,23 +747,10 @@ static bool paused(const struct resp_conn *c, const struct command *command)
     return d->pause_all || writes;
 }
 
-static void refuse_full(struct resp_conn *c)
-{
-    const struct catalog_table *t = gate_table(c->door->gate, c->table);
-    enum table_option o = c->full & FULL_KEYS ? TABLE_OPTION_KEYS_MAX : TABLE_OPTION_BYTES_MAX;
-    char max[80];
-    if (c->txn != NULL) resp_txn_spoil(c);
-    definition_show(&t->is, o, max, sizeof max);
-    resp_put_errorf(
-        resp_conn_out(c),
-        "OOM not executed: table '%s' has reached its %s of %s: delete some, or raise it with cairn table alter",
-        t->is.name, definition_option(o), max);
-}
-
 /* May it add to its table? IF is what stands behind its THEN. */
 static bool may_grow(const struct command *command, const struct bytes *argv, size_t argc)
 {
-    if (command->flags & COMMAND_GROWS || strcmp(command->name, "if") != 0)
+    if (command->flags & COMMAND_GROWS || !(command->flags & COMMAND_WRITE) || strcmp(command->name, "if") != 0)
         return (command->flags & COMMAND_GROWS) != 0;
     size_t then = argc > 5 && command_word(argv[4], "then") ? 4 : 3;
     if (argc < then + 2) return false;
@@ -780,6 +773,17 @@ bool resp_conn_look(struct resp_conn *c)
     return resp_level_check(c);
 }
 
+/* True: the error is written. */
+static bool beyond_limits(struct resp_conn *c, const struct demands *d)
+{
+    struct error err;
+    enum status st = demands_check(d, gate_table(c->door->gate, c->table), &err);
+    if (st == ST_OK) return false;
+    if (c->txn != NULL) resp_txn_spoil(c);
+    resp_put_status(resp_conn_out(c), true, st, err.text);
+    return true;
+}
+
 /* Does the table say no: is it full, are there too many arguments, is one larger than it allows, or what the session has seen lost? Then
  * the error is written. */
 static bool refused(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
@@ -795,19 +799,12 @@ static bool refused(struct resp_conn *c, const struct command *command, const st
         if (c->txn != NULL) resp_txn_spoil(c);
         return true;
     }
-    if (c->full != 0 && may_grow(command, argv, argc) && !MUTATION("full_table_ignored")) {
-        refuse_full(c);
-        return true;
-    }
-    for (size_t i = 1; c->value_max != 0 && i < argc; i++) {
-        if (argv[i].n <= c->value_max) continue;
-        if (c->txn != NULL) resp_txn_spoil(c);
-        resp_put_errorf(resp_conn_out(c),
-                        "ERR not executed: an argument has %zu bytes, and the table's value-max is %llu", argv[i].n,
-                        (unsigned long long)c->value_max);
-        return true;
-    }
-    return false;
+    struct demands d = {.epoch = MAX(c->table_epoch, 1),
+                        .grows = may_grow(command, argv, argc),
+                        .default_level = !c->session.own && c->session.once == NULL};
+    for (size_t i = 1; i < argc; i++) d.argument_bytes = MAX(d.argument_bytes, argv[i].n);
+    demands_add(&c->demands, &d);
+    return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
 }
 
 /* false: it must wait until nothing is pending, or until a pause ends, and comes again. */
@@ -829,6 +826,7 @@ static bool execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
     c->held = paused(c, command);
     if (c->held) return false;
+    if (c->txn == NULL) c->demands = (struct demands){0};
     if ((command->scope != SCOPE_DOOR || command->key_first == 1) && refused(c, command, argv, argc)) return true;
     if (c->txn != NULL && resp_txn_queues(command)) {
         resp_txn_queue(c, command, argv, argc);

@@ -49,7 +49,8 @@ struct resp_cmd {
     uint8_t proto;
     uint8_t bucket;
     bool write, silent, in_slot;
-    bool alone; /* it is not to be sent with others */
+    bool alone;             /* it is not to be sent with others */
+    struct demands demands; /* of the first of a group: its own, while its request has those of all */
     struct resp_receipt receipt;
     struct request request;
 };
@@ -110,24 +111,25 @@ struct resp_conn {
     struct env_stream *stream;
     uint64_t id, since_ns, active_ns;
     uint8_t proto;
-    uint8_t database;      /* the table's number for SELECT; TABLE_NO_DATABASE: it was chosen by its name */
-    uint32_t table;        /* the one that its commands are about */
-    struct partitioner by; /* the table's, as of table_epoch */
-    struct kv_id added;    /* in a round-robin table: the highest id that its XADDs were answered */
-    uint64_t value_max;    /* the table's, as of table_epoch */
-    uint8_t full;          /* likewise: enum catalog_full */
-    uint64_t table_epoch;  /* the catalog's; 0: look again */
-    bool paused;           /* the stream is */
-    bool stalled;          /* the command at the front of the input waits until nothing is pending */
-    bool stuffed;          /* too much output is unsent to execute more */
-    bool held;             /* by CLIENT PAUSE */
-    bool again;            /* AT: its command must wait, and comes again */
-    bool barrier;          /* one command is under way, and nothing may pass it */
-    bool starved;          /* the input holds no complete command */
-    bool hang_up;          /* nothing more is executed; close when all replies have left */
-    bool eof;              /* the client sends no more */
-    bool kill;             /* close at once */
-    bool dead;             /* closed; its last turn frees it */
+    uint8_t database;       /* the table's number for SELECT; TABLE_NO_DATABASE: it was chosen by its name */
+    uint32_t table;         /* the one that its commands are about */
+    struct partitioner by;  /* the table's, as of table_epoch */
+    struct kv_id added;     /* in a round-robin table: the highest id that its XADDs were answered */
+    uint64_t value_max;     /* the table's, as of table_epoch */
+    uint8_t full;           /* likewise: enum catalog_full */
+    uint64_t table_epoch;   /* the catalog's; 0: look again */
+    struct demands demands; /* of the command that is being executed; after MULTI, of all that were queued */
+    bool paused;            /* the stream is */
+    bool stalled;           /* the command at the front of the input waits until nothing is pending */
+    bool stuffed;           /* too much output is unsent to execute more */
+    bool held;              /* by CLIENT PAUSE */
+    bool again;             /* AT: its command must wait, and comes again */
+    bool barrier;           /* one command is under way, and nothing may pass it */
+    bool starved;           /* the input holds no complete command */
+    bool hang_up;           /* nothing more is executed; close when all replies have left */
+    bool eof;               /* the client sends no more */
+    bool kill;              /* close at once */
+    bool dead;              /* closed; its last turn frees it */
     bool turn_queued;
     bool reply_off, reply_skip, reply_skip_next;
     bool readonly, capa_redirect;

@@ -127,6 +127,7 @@ static void job_pump(struct resp_job *j)
         }
         j->next++;
         resp_level_ask(j->cmd->conn, &j->level, r);
+        if (j->executed != 0) r->demands = (struct demands){0}; /* a write that has begun is not cut short */
         resp_door_clear_scratch(d);
         if (r->kind == REQUEST_READ && j->at_once < JOB_READS_AT_ONCE && gate_read_now(d->gate, r, &d->scratch)) {
             j->at_once++;

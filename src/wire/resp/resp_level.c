@@ -36,6 +36,7 @@ void resp_level_expose(const struct resp_conn *c, struct request *r)
 void resp_level_ask(const struct resp_conn *c, const struct level *l, struct request *r)
 {
     const struct resp_session *s = &c->session;
+    r->demands = r->table == c->table ? c->demands : (struct demands){0};
     r->consistency = (struct consistency){0};
     bool read = r->kind == REQUEST_READ && r->opcode != KV_LOCK_RENEW; /* that is for the leader alone */
     if (read || (r->kind == REQUEST_WRITE && l->kind == LEVEL_WEAK)) r->consistency.level = *l;
