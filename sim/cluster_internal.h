@@ -64,6 +64,7 @@ struct sim_cluster {
     struct raft_watch *watch;
     uint64_t held_node;    /* of this node's appends those with entries of its own term are lost; 0: none */
     uint64_t unheard_node; /* its reports are lost, so it can't ask for a newer catalog; 0: none */
+    uint64_t untold_node;  /* newer catalogs that are sent to it are lost; 0: none */
     bool disturbing, planned;
     uint64_t frames; /* between nodes */
     struct rng frame_rng;

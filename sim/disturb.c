@@ -143,6 +143,8 @@ enum mesh_fate sim_frame_fate(void *server, const struct mesh_frame *f, uint64_t
     struct sim_cluster *c = ((struct sim_server *)server)->cluster;
     c->frames++;
     if (f->kind == MESH_REPORT && f->from_node == c->unheard_node) return MESH_DROP;
+    if (f->kind == MESH_CATALOG && c->untold_node != 0 && ((struct sim_server *)server)->node_id == c->untold_node)
+        return MESH_DROP;
     if (!c->disturbing) return MESH_PASS;
     if (c->held_node != 0 && f->from_node == c->held_node && brings_own_term(server, f)) {
         c->counters.faults[FAULT_FRAME_DROP]++;

@@ -129,8 +129,55 @@ static void test_requests(void **state)
 #endif
 }
 
+/* ---- what is confirmed ---- */
+
+/* A quiet leader holds its lease by the heartbeats of stores, which go on when the other replicas are dropped. Nothing is lost but
+ * frames of the catalog, so the node does not learn of the drop. */
+static bool loses_its_lease(uint64_t seed)
+{
+    struct bed b;
+    begin(&b, seed, "TABLE CREATE t PARTITIONS 6");
+    b.d.g.c->untold_node = server(&b, b.stale)->node_id;
+    assert_true(says(&b, "SET @ v", b.own, "OK") && says(&b, "GET @", b.own, "v"));
+    desk_expect(&b.d, b.meta, "TABLE DROP t FORCE", "OK, but not confirmed");
+    assert_true(epoch_at(&b, b.stale) != UINT64_MAX);
+    bool good = says(&b, "GET @", b.own, "UNAVAILABLE") && says(&b, "SET @ w", b.own, "UN");
+
+    /* It is told as soon as it can be, and serves other tables again. */
+    b.d.g.c->untold_node = 0;
+    desk_run(&b.d, 1);
+    good = good && says(&b, "GET @", b.own, "dropped");
+    net_heal_all(b.d.g.w);
+    b.d.g.c->unheard_node = 0;
+    good = good && says(&b, "SELECT 0", "", "OK") && says(&b, "SET k v", "", "OK");
+    world_free(b.d.g.w);
+    return good;
+}
+
+/* When an alter is answered, a node that is cut off from meta acts by it, if it reaches any other; else it is named. */
+static bool alter_is_confirmed(uint64_t seed)
+{
+    struct bed b;
+    begin(&b, seed, "TABLE CREATE t PARTITIONS 6");
+    desk_expect(&b.d, b.store, "TABLE ALTER t VALUE-MAX 8", "OK");
+    bool good = strcmp(b.d.at[b.store].replies[0], "OK") == 0 && says(&b, "SET @ 123456789", b.own, "value-max");
+    net_cut_both(server(&b, b.store)->machine, server(&b, b.stale)->machine);
+    desk_expect(&b.d, b.store, "TABLE ALTER t VALUE-MAX none", "OK, but not confirmed by node");
+    world_free(b.d.g.w);
+    return good;
+}
+
+static void test_confirmations(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(loses_its_lease(seed) && alter_is_confirmed(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("old_epoch_supported", loses_its_lease, 1));
+    assert_true(caught("drop_confirmed_unseen", alter_is_confirmed, 1));
+#endif
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_requests)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_requests), cmocka_unit_test(test_confirmations)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,6 +227,7 @@ static int change(const char *name, bool create)
         printf("table '%s' is %s\n", name, create ? "there" : "altered");
         print_table(answer);
     }
+    if (text(answer, "warning")[0] != 0) printf("%s\n", text(answer, "warning"));
     json_decref(answer);
     return moves && !options.leave ? follow(name) : EXIT_OK;
 }

@@ -258,7 +258,7 @@ uint64_t liveness_silent_until(const struct liveness *l)
 
 /* version u8 = 1 | flags u8 (1 reply, 2 asks, 4 clock off) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
  * u64 */
-enum { BEAT_VERSION = 1, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4 };
+enum { BEAT_VERSION = 2, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4 };
 
 void liveness_encode(const struct liveness_beat *b, struct buf *out)
 {
@@ -271,6 +271,7 @@ void liveness_encode(const struct liveness_beat *b, struct buf *out)
     buf_put_u64(out, b->asker_boot);
     buf_put_u64(out, b->epoch);
     buf_put_u64(out, b->limit);
+    buf_put_u64(out, b->catalog_epoch);
 }
 
 bool liveness_decode(struct bytes in, struct liveness_beat *out)
@@ -286,6 +287,7 @@ bool liveness_decode(struct bytes in, struct liveness_beat *out)
     b.asker_boot = reader_u64(&r);
     b.epoch = reader_u64(&r);
     b.limit = reader_u64(&r);
+    b.catalog_epoch = reader_u64(&r);
     if (!reader_done(&r) || version != BEAT_VERSION || (flags & ~(BEAT_REPLY | BEAT_ASKS | BEAT_CLOCK_OFF)) != 0)
         return false;
     *out = b;

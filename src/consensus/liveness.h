@@ -52,12 +52,13 @@ struct liveness_options {
 struct liveness_beat {
     bool reply;
     store_addr_t from, to;
-    uint64_t sent_ns;    /* the asker's monotonic clock; echoed unchanged in the reply */
-    uint64_t asker_boot; /* the asker's boot count: support for an older one is not support for this one */
-    uint64_t epoch;      /* reply: the epoch of the support given; 0: none given */
-    hlc_t limit;         /* request: the limit asked for; reply: the limit acknowledged */
-    bool asks;           /* request: false says "I am here, but my disk is stalled: give me no support" */
-    bool clock_off;      /* request: "my clock is fenced: hand me no leadership" */
+    uint64_t sent_ns;       /* the asker's monotonic clock; echoed unchanged in the reply */
+    uint64_t asker_boot;    /* the asker's boot count: support for an older one is not support for this one */
+    uint64_t epoch;         /* reply: the epoch of the support given; 0: none given */
+    hlc_t limit;            /* request: the limit asked for; reply: the limit acknowledged */
+    uint64_t catalog_epoch; /* of the sender's node; the driver's, not looked at here */
+    bool asks;              /* request: false says "I am here, but my disk is stalled: give me no support" */
+    bool clock_off;         /* request: "my clock is fenced: hand me no leadership" */
 };
 
 struct liveness_peer {

@@ -10,7 +10,7 @@
 #include "consensus/liveness.h"
 #include "consensus/raft.h"
 
-enum { NEWEST_CONFIG = 3, NEWEST_BEAT = 1 };
+enum { NEWEST_CONFIG = 3, NEWEST_BEAT = 2 };
 
 /* One of each version: with a floor it is the second, with a rule for acknowledgements the third. */
 static struct raft_config config_of(unsigned version)

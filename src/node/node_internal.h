@@ -139,8 +139,6 @@ void shard_catalog_saved(struct shard *s, void *arg); /* likewise */
 /* A catalog op whose outcome is learned from the catalog. */
 void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns);
 void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitions of the cluster copy rows */
-/* Takes a round to the Redis doors of all shards, and back; ctx is the shard that asks. */
-void shard_go_round(void *ctx, struct resp_round *round);
 void shard_close(struct shard *s);
 void shard_free(struct shard *s);
 struct replica *shard_replica(struct shard *s, uint64_t partition_id);

@@ -30,11 +30,10 @@ uint32_t table_id(const struct shard *s, uint32_t rows)
     return t != NULL ? t->id : rows;
 }
 
-void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t)
+static void put_members(struct json *j, const struct catalog *c, const struct catalog_table *t)
 {
     const struct catalog_table *next = catalog_successor(c, t);
     unsigned each = t->is.by.kind == EVERYWHERE ? t->is.replicas : 1; /* to users a replica set is one partition */
-    json_begin_object(j, NULL);
     json_put_text(j, "name", t->is.name);
     json_put_u64(j, "id", t->id);
     json_put_u64(j, "epoch", t->epoch);
@@ -60,13 +59,30 @@ void put_table(struct json *j, const struct catalog *c, const struct catalog_tab
         json_put_bool(j, "given-up", next->repartition == REPARTITION_GIVEN_UP);
         if (next->refused[0] != 0) json_put_text(j, "waits", next->refused); /* why the cutover is put off */
     }
+}
+
+void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t)
+{
+    json_begin_object(j, NULL);
+    put_members(j, c, t);
     json_end_object(j);
 }
 
-static void answer_table(struct shard *s, struct http_exchange *x, const struct catalog_table *t)
+static void put_warning(struct json *j, const struct table_change *change)
+{
+    char warning[300];
+    if (table_change_warning(change, warning, sizeof warning)) json_put_text(j, "warning", warning);
+}
+
+static void answer_table(struct shard *s, struct http_exchange *x, const struct catalog_table *t,
+                         const struct table_change *change)
 {
     struct buf body = {0};
-    put_table(&(struct json){&body, false}, s->catalog, t);
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    put_members(&j, s->catalog, t);
+    put_warning(&j, change);
+    json_end_object(&j);
     buf_put_u8(&body, '\n');
     http_answer(x, 200, JSON_TYPE, buf_view(&body));
     buf_deinit(&body);
@@ -146,17 +162,16 @@ static void done(struct table_change *t)
     } else if (t->verb == TABLE_DROP) {
         struct buf body = {0};
         struct json j = {&body, false};
-        char warning[300];
         json_begin_object(&j, NULL);
         json_put_text(&j, "dropped", c->name);
-        if (table_drop_warning(t, warning, sizeof warning)) json_put_text(&j, "warning", warning);
+        put_warning(&j, t);
         json_end_object(&j);
         buf_put_u8(&body, '\n');
         http_answer(c->exchange, 200, JSON_TYPE, buf_view(&body));
         buf_deinit(&body);
     } else if (c->name[0] == 0) answer_tables(c->shard, c->exchange);
     else if (table != NULL && c->tenants) answer_tenants(c->shard, c->exchange, table);
-    else if (table != NULL) answer_table(c->shard, c->exchange, table);
+    else if (table != NULL) answer_table(c->shard, c->exchange, table, t);
     else answer_no_table(c->exchange, c->name);
     mem_free(c);
 }
@@ -292,6 +307,7 @@ static void change(struct shard *s, struct http_exchange *x, const struct http_r
     struct table_change c = {.verb = (uint8_t)verb};
     struct error err = {0};
     definition_init(&c.definition);
+    if (verb == TABLE_ALTER) c.guard = (struct table_guard){.count_users = users_count, .ctx = s};
     if (read_body(&c, r->body, &err) == ST_OK) submit(s, x, &c, false);
     else answer_error(x, 400, err.text);
 }

@@ -1,19 +1,24 @@
 /* node_users.c - counts the connections of the whole cluster that have chosen a table, before it is dropped; and asks the same
- * afterwards, to learn which nodes know of the drop.
+ * after a drop or an alter, to learn which nodes know of it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * MESH_USERS:       question u64 | table u32 | epoch u64
+ * MESH_USERS:       question u64 | table u32 | epoch u64 | fence u8
  * MESH_USERS_REPLY: question u64 | connections u64
  *
  * A node that has not answered after two seconds counts for none: one that is down must not prevent every drop. Each question belongs
- * to a waiting client, so the doors bound their number. */
+ * to a waiting client, so the doors bound their number.
+ *
+ * If a change is not confirmed by all after one second, the question is put anew with `fence`: who answers that has dropped its replicas
+ * of what is gone, and supports no store that does not know of the change. One lease after the last such answer, the silent nodes
+ * have no lease that counts on the others (docs/decisions/0061-epochs-of-requests.md). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "node/node_internal.h"
 #include "session/table_change.h"
 
-#define TRY_NS    (50 * NS_PER_MS)
-#define TRIES_MAX 40
+#define TRY_NS      (50 * NS_PER_MS)
+#define TRIES_FENCE 20
+#define TRIES_MAX   40
 
 /* ---- the node that asks ---- */
 
@@ -25,6 +30,8 @@ struct census {
     struct map answered; /* ids of nodes */
     struct env_timer timer;
     unsigned tries;
+    bool fence;
+    uint64_t leases_until_ns; /* those who answered have supported the silent nodes up to then, at most */
 };
 
 /* By the catalog as it is now: the one that the question began with may lack a node that joined before the drop. */
@@ -61,13 +68,20 @@ static void ask_missing(struct env_timer *timer)
     struct census *c = CONTAINER_OF(timer, struct census, timer);
     struct buf body = {0};
     const struct catalog *catalog = c->shard->catalog;
-    if (c->tries++ == TRIES_MAX || c->shard->port == NULL) {
+    bool over = c->tries >= TRIES_MAX && env_now_ns(c->shard->node->env) >= c->leases_until_ns;
+    if (over || c->shard->port == NULL) {
         end(c);
         return;
+    }
+    if (c->tries++ == TRIES_FENCE && c->users->epoch != 0) {
+        c->fence = true;
+        c->question++;
+        map_deinit(&c->answered);
     }
     buf_put_u64(&body, c->question);
     buf_put_u32(&body, c->users->table);
     buf_put_u64(&body, c->users->epoch);
+    buf_put_u8(&body, c->fence);
     for (const struct catalog_node *n = catalog->nodes; n < catalog->nodes + catalog->node_count; n++)
         if (is_missing(c, n)) mesh_send(c->shard->mesh, n->id, MESH_NODE, MESH_URGENT, MESH_USERS, buf_view(&body));
     buf_deinit(&body);
@@ -93,6 +107,7 @@ void users_on_answer(struct shard *s, const struct mesh_frame *f)
         struct census *c = CONTAINER_OF(k, struct census, link);
         if (c->question != question || map_set(&c->answered, f->from_node, c) != NULL) continue;
         c->users->count += count;
+        if (c->fence) c->leases_until_ns = env_now_ns(s->node->env) + s->options.limits.lease_ns;
         note_silent(c);
         if (c->users->silent == 0 || MUTATION("drop_asks_one_node")) end(c);
         return;
@@ -110,45 +125,55 @@ void users_stop(struct shard *s)
 
 /* ---- each node that is asked ---- */
 
+/* It goes from shard to shard, so that one thread has it at a time. */
 struct tally {
-    struct resp_round round;
-    struct mesh *mesh;
     uint64_t question, from_node, epoch, count;
-    bool behind; /* the disk or a shard has an older catalog than that: it is asked again */
+    bool fence;
     uint32_t table;
     uint16_t from_shard;
 };
 
-static void tally_door(struct resp_round *round, struct resp_door *d)
+/* False: not yet, it is asked again. */
+static bool confirm(struct shard *s, const struct tally *t)
 {
-    struct tally *t = CONTAINER_OF(round, struct tally, round);
-    t->count += resp_door_users(d, t->table);
-    t->behind = t->behind || resp_door_epoch(d) < t->epoch;
+    if (t->epoch == 0) return true;
+    if (s->saved == NULL || s->saved->epoch < t->epoch) return false;
+    if (!t->fence) return true;
+    for (size_t k = 0; k < s->host_count; k++) host_require_catalog(s->hosts[k], t->epoch);
+    return s->gone_dropped == catalog_gone(s->saved);
 }
 
-static void answer(struct resp_round *round)
+static void answer(struct shard *s, const struct tally *t)
 {
-    struct tally *t = CONTAINER_OF(round, struct tally, round);
     struct buf body = {0};
     buf_put_u64(&body, t->question);
     buf_put_u64(&body, t->count);
-    if (!t->behind)
-        mesh_send(t->mesh, t->from_node, (uint16_t)(MESH_SHARD + t->from_shard), MESH_URGENT, MESH_USERS_REPLY,
-                  buf_view(&body));
+    mesh_send(s->mesh, t->from_node, (uint16_t)(MESH_SHARD + t->from_shard), MESH_URGENT, MESH_USERS_REPLY,
+              buf_view(&body));
     buf_deinit(&body);
+}
+
+static void tally_here(struct shard *s, void *arg)
+{
+    struct tally *t = arg;
+    bool confirmed = confirm(s, t);
+    if (s->resp != NULL) t->count += resp_door_users(s->resp, t->table);
+    if (confirmed && s->index + 1 < s->node->shard_count) {
+        node_on_shard(s->node, s->index + 1, tally_here, t);
+        return;
+    }
+    if (confirmed) answer(s, t);
     mem_free(t);
+    node_leave(s->node);
 }
 
 void users_on_question(struct shard *s, const struct mesh_frame *f)
 {
     struct reader in = reader_of(f->body);
-    struct tally t = {
-        .round = {tally_door, answer}, .mesh = s->mesh, .from_node = f->from_node, .from_shard = f->from_shard};
+    struct tally t = {.from_node = f->from_node, .from_shard = f->from_shard};
     t.question = reader_u64(&in);
     t.table = reader_u32(&in);
     t.epoch = reader_u64(&in);
-    if (!reader_done(&in) || s->resp == NULL) return;
-    t.behind = (s->saved != NULL ? s->saved->epoch : 0) < t.epoch;
-    struct tally *kept = mem_copy(&t, sizeof t);
-    shard_go_round(s, &kept->round);
+    t.fence = reader_u8(&in) != 0;
+    if (reader_done(&in) && node_enter(s->node)) node_on_shard(s->node, 0, tally_here, mem_copy(&t, sizeof t));
 }

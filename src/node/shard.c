@@ -104,7 +104,7 @@ static void round_here(struct shard *s, void *arg)
     else node_on_shard(s->node, t->asker, round_back, t);
 }
 
-void shard_go_round(void *ctx, struct resp_round *round)
+static void go_round(void *ctx, struct resp_round *round)
 {
     struct shard *s = ctx;
     struct round_trip t = {round, s->index};
@@ -546,7 +546,7 @@ void shard_open_doors(struct shard *s)
     resp.client_id_first = s->index + 1u;
     resp.client_id_step = n->shard_count;
     resp.left = resp_left;
-    resp.go_round = shard_go_round;
+    resp.go_round = go_round;
     resp.count_users = users_count;
     resp.ctx = s;
     resp_door_config_value_max(&resp, n->options.value_bytes_max);

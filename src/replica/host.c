@@ -7,6 +7,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog.h"
 #include "replica/host_internal.h"
 #include "replica/takeover.h"
 #include "store/log_format.h"
@@ -367,8 +368,10 @@ void host_ask_limit(struct host *h)
 
 static void send_beat(struct host *h, const struct liveness_beat *b)
 {
+    struct liveness_beat beat = *b;
+    beat.catalog_epoch = h->catalog != NULL ? h->catalog->epoch : 0;
     buf_clear_keep(&h->message, HOST_BUFFER_KEEP);
-    liveness_encode(b, &h->message);
+    liveness_encode(&beat, &h->message);
     mesh_send(h->mesh, store_addr_node(b->to), store_addr_store(b->to), MESH_URGENT, MESH_BEAT, buf_view(&h->message));
 }
 
@@ -397,6 +400,8 @@ static void check_support(struct host *h, uint64_t now)
 
 static void tick(struct host *h);
 
+void host_require_catalog(struct host *h, uint64_t epoch) { h->required_epoch = MAX(h->required_epoch, epoch); }
+
 static void on_beat(struct host *h, const struct mesh_frame *f)
 {
     struct liveness_beat in, reply;
@@ -411,6 +416,10 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
         return;
     }
     if (store_addr_node(in.from) != f->from_node || in.to != h->self) return;
+    if (!in.reply && in.catalog_epoch < h->required_epoch && !MUTATION("old_epoch_supported")) {
+        h->options.outdated(h->options.ctx, f->from_node, in.catalog_epoch);
+        return;
+    }
     if (liveness_peer(&h->liveness, in.from) == NULL) {
         /* A leader there waits for this store's support before it sends anything, so it is given also when no replica
          * here knows of that store yet. */

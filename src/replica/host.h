@@ -139,6 +139,8 @@ void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generatio
 /* The shard's catalog, borrowed until the next one is set. Requests from elsewhere that were made under an older definition of their table
  * are refused with ST_STALE, and are not executed. */
 void host_set_catalog(struct host *h, const struct catalog *c);
+/* From now on a store whose catalog is older than that gets no support from this one: a lease that counts on it runs out. */
+void host_require_catalog(struct host *h, uint64_t epoch);
 size_t host_opening(const struct host *h); /* how many are being opened */
 /* Looks, beside the loop, for rows that a crash left of dropped replicas, and drops them. spec says what a partition's rows are;
  * false: not known, they stay. Call once after the start, when all that is wanted here is open or being opened. */

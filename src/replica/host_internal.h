@@ -332,6 +332,7 @@ struct host {
     struct mesh *mesh;
     store_addr_t self;
     const struct catalog *catalog; /* the shard's; NULL: none yet */
+    uint64_t required_epoch;       /* host_require_catalog */
     struct log *log;
     struct engine *engine;
     struct rows *rows;

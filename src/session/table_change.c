@@ -4,8 +4,8 @@
  * propose ──► CREATE: ask the new partitions of which no leader is known yet, one after another ──► done
  *        └──► else:   ask the catalog, once this node has it as of the change ──► done
  *
- * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. Each DROP ends by asking all nodes
- * until they have the catalog without the table. */
+ * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. Each DROP and ALTER ends by asking all
+ * nodes until they have the catalog with the change. */
 #include "session/table_change.h"
 
 #include <stdio.h>
@@ -29,22 +29,24 @@ static void end(struct table_change *t)
     t->done(t);
 }
 
-static bool guarded(const struct table_change *t) { return t->guard.count_users != NULL && !t->guard.forced; }
+static bool guarded(const struct table_change *t)
+{
+    return t->verb == TABLE_DROP && t->guard.count_users != NULL && !t->guard.forced;
+}
 static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || guarded(t); }
 
 static void confirmed(struct table_users *u) { end(CONTAINER_OF(u, struct table_change, users)); }
 
-bool table_drop_warning(const struct table_change *t, char *out, size_t max)
+bool table_change_warning(const struct table_change *t, char *out, size_t max)
 {
     const struct table_users *u = &t->users;
     char ids[TABLE_SILENT_MAX * 22 + 1] = "";
     for (size_t i = 0, n = 0; i < MIN(u->silent, TABLE_SILENT_MAX); i++)
         n += (size_t)snprintf(ids + n, sizeof ids - n, "%s%llu", i != 0 ? ", " : "",
                               (unsigned long long)u->silent_ids[i]);
-    snprintf(
-        out, max,
-        "not confirmed by node%s %s%s: clients there may still read and write the table, and what they write is lost",
-        u->silent > 1 ? "s" : "", ids, u->silent > TABLE_SILENT_MAX ? " and more" : "");
+    snprintf(out, max, "not confirmed by node%s %s%s: what needs no other node may still be served there%s",
+             u->silent > 1 ? "s" : "", ids, u->silent > TABLE_SILENT_MAX ? " and more" : "",
+             t->verb == TABLE_DROP ? ", and what is written so is lost" : " under the former options");
     return u->silent != 0;
 }
 
@@ -185,7 +187,7 @@ static void proposed(struct request *r)
 void table_change_submit(struct gate *g, struct table_change *t)
 {
     struct bytes name = bytes_str(t->definition.name);
-    ASSERT(t->guard.count_users == NULL || t->verb == TABLE_DROP);
+    ASSERT(t->guard.count_users == NULL || t->verb == TABLE_DROP || t->verb == TABLE_ALTER);
     t->gate = g;
     t->partition = 0;
     t->request = (struct request){.kind = REQUEST_WRITE, .table = TABLE_CATALOG};

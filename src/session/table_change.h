@@ -3,7 +3,7 @@
  *
  * Purpose:   takes a change to the catalog and comes back when this node acts by it: a new table's partitions have answered, an
  *            altered one shows what it is now, a dropped one is refused. Other nodes hear of it within some 0.2 s; whoever has to
- *            know for sure looks first (TABLE_LOOK). A drop also waits for the other nodes, and names those that it has not reached.
+ *            know for sure looks first (TABLE_LOOK). A drop or an alter also waits for the other nodes, and names those that it has not reached.
  * Errors:    ST_EXISTS, ST_NOT_FOUND, ST_STALE (the table was changed meanwhile), ST_DENIED: refused, nothing was changed.
  *            ST_UNAVAILABLE, ST_OVERLOADED: not executed. ST_OUTCOME_UNKNOWN. The text is for people.
  * Ownership: the struct is the caller's until table_change_submit, the module's until done has run.
@@ -58,14 +58,14 @@ struct table_change {
     uint32_t tenant_count;
     char on[TENANT_ON_MAX + 1]; /* ASSIGN: where (catalog_op_assign) */
     uint64_t if_epoch;          /* all but CREATE: only if the table is at this epoch still; 0: whatever it is */
-    struct table_guard guard;   /* DROP */
+    struct table_guard guard;   /* DROP; ALTER: who asks the other nodes */
     void (*done)(struct table_change *t);
 
     /* set before done */
     enum status status;
     struct error err;
     uint32_t id;              /* CREATE: the table's */
-    struct table_users users; /* DROP: its silent nodes may still serve the table */
+    struct table_users users; /* DROP, ALTER: its silent nodes may not know of it */
 
     /* its own */
     struct gate *gate;
@@ -74,7 +74,7 @@ struct table_change {
 };
 
 void table_change_submit(struct gate *g, struct table_change *t);
-/* Of a drop that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
-bool table_drop_warning(const struct table_change *t, char *out, size_t max);
+/* Of a change that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
+bool table_change_warning(const struct table_change *t, char *out, size_t max);
 
 #endif

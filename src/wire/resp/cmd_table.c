@@ -228,8 +228,10 @@ static bool read_arguments(struct resp_conn *c, const struct bytes *argv, size_t
 
 static void changed(struct table_job *j, struct buf *out)
 {
-    if (j->change.status == ST_OK) resp_put_ok(out);
-    else put_failure(&j->change, out);
+    char warning[300];
+    if (j->change.status != ST_OK) put_failure(&j->change, out);
+    else if (table_change_warning(&j->change, warning, sizeof warning)) buf_printf(out, "+OK, but %s\r\n", warning);
+    else resp_put_ok(out);
 }
 
 static void change(struct resp_conn *c, const struct bytes *argv, size_t argc, enum table_verb verb)
@@ -243,14 +245,10 @@ void cmd_table_create(struct resp_conn *c, const struct bytes *argv, size_t argc
     change(c, argv, argc, TABLE_CREATE);
 }
 
-void cmd_table_alter(struct resp_conn *c, const struct bytes *argv, size_t argc) { change(c, argv, argc, TABLE_ALTER); }
-
-static void dropped(struct table_job *j, struct buf *out)
+void cmd_table_alter(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    char warning[300];
-    if (j->change.status == ST_OK && table_drop_warning(&j->change, warning, sizeof warning))
-        buf_printf(out, "+OK, but %s\r\n", warning);
-    else changed(j, out);
+    struct table_job j = {.change.guard = {.count_users = c->door->config.count_users, .ctx = c->door->config.ctx}};
+    if (read_arguments(c, argv, argc, TABLE_ALTER, &j.change)) begin(c, &j, TABLE_ALTER, changed);
 }
 
 /* name [IF-EPOCH n] [FORCE] */
@@ -260,7 +258,7 @@ void cmd_table_drop(struct resp_conn *c, const struct bytes *argv, size_t argc)
     struct table_job j = {0};
     bool forced = argc > 3 && bytes_equal_nocase(argv[argc - 1], "force");
     j.change.guard = (struct table_guard){door->count_users, door->ctx, forced, c->table};
-    if (read_arguments(c, argv, argc - forced, TABLE_DROP, &j.change)) begin(c, &j, TABLE_DROP, dropped);
+    if (read_arguments(c, argv, argc - forced, TABLE_DROP, &j.change)) begin(c, &j, TABLE_DROP, changed);
 }
 
 void cmd_table_repartition(struct resp_conn *c, const struct bytes *argv, size_t argc)

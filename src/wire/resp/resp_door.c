@@ -170,8 +170,6 @@ void resp_door_clear_scratch(struct resp_door *d)
 
 size_t resp_door_clients(const struct resp_door *d) { return d->conn_count; }
 
-uint64_t resp_door_epoch(const struct resp_door *d) { return gate_epoch(d->gate); }
-
 size_t resp_door_users(const struct resp_door *d, uint32_t table)
 {
     size_t n = 0;

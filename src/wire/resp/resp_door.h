@@ -83,7 +83,6 @@ void resp_door_tick(struct resp_door *d);
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects);
 size_t resp_door_clients(const struct resp_door *d);
 size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */
-uint64_t resp_door_epoch(const struct resp_door *d);               /* of the catalog by which its commands are routed */
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */
 void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out);
 
