@@ -370,7 +370,7 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
 
     says 'partitioning *directory.*tenant *until:/' table create shops --partitioning directory --tenant until:/ --address "$at"
     says '2 tenants with partitions apart' table assign shops acme initech --address "$at"
-    says 'acme  *1.*initech  *1' table tenants shops --address "$at"
+    says 'acme  *1  done.*initech  *1  done' table tenants shops --address "$at"
     expect 1 'tenant "acme" has partitions of its own already: nothing was changed' table assign shops new acme --address "$at"
     expect 1 "'moon' is no place: say zone:NAME" table assign shops new --on moon --address "$at"
     expect 1 'nodes:7: there is no such node' table assign shops new --on nodes:7 --address "$at"
@@ -384,7 +384,7 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 "4 parts of a key can't lie in 8 partitions" table create likes --partitioning salted-sets:4 --partitions 8 --address "$at"
     expect 1 "'shops' was changed: it is at epoch .*, not 1" table assign shops new --if-epoch 1 --address "$at"
     expect 1 'tenants with partitions of their own: take them away first' table repartition shops --partitioning hash --address "$at"
-    says '1 tenant may share partitions again' table unassign shops acme --address "$at"
+    says '1 tenant will share partitions again' table unassign shops acme --address "$at"
 
     says "table 'goods' is there" table create goods --partitions 2 --address "$at"
     "$cairn" bench --address "$at" --table goods --fill --keys 300 --requests 1 --clients 2 --quiet >/dev/null
@@ -400,7 +400,7 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     says 40000 query --address "$at" DBSIZE
     expect 1 "no table 'goods' is being repartitioned" table repartition goods --cancel --address "$at"
     body='{"name":"shops","tenants":["acme"]}' answers ' 200 .*"name":"shops"' POST /api/tenants
-    answers ' 200 .*"tenant":"acme","partitions":[01],"on":"any"}.*"tenant":"initech","partitions":1' GET '/api/tenants?name=shops'
+    answers ' 200 .*"tenant":"acme","partitions":[01],"on":"any","state":"[a-z]*"}.*"tenant":"initech","partitions":1,"on":"any","state":"done"' GET '/api/tenants?name=shops'
     body='{"name":"shops","tenants":["nobody"]}' answers ' 404 .*has no partitions of its own' DELETE /api/tenants
     body='{"name":"shops","tenants":[]}' answers ' 400 .*list of 1 to 1000 names' POST /api/tenants
     stop

@@ -346,12 +346,10 @@ static int tenants(const char *name)
     if (options.json) {
         print_json(answer);
     } else {
-        printf("%-30s %-14s  on\n", "tenant", "partitions");
+        printf("%-30s %10s  %-11s  on\n", "tenant", "partitions", "state");
         json_array_foreach(json_object_get(answer, "tenants"), i, t)
         {
-            char partitions[32];
-            value_text(t, "partitions", partitions, sizeof partitions);
-            printf("%-30s %-14s  %s\n", text(t, "tenant"), num(t, "partitions") != 0 ? partitions : "being split off",
+            printf("%-30s %10" PRIu64 "  %-11s  %s\n", text(t, "tenant"), num(t, "partitions"), text(t, "state"),
                    text(t, "on"));
         }
     }
@@ -359,19 +357,33 @@ static int tenants(const char *name)
     return EXIT_OK;
 }
 
-/* Of those named, how many share partitions still? */
-static size_t waiting(const json_t *answer, char **names, int count)
+/* Of those named, how many are in that state? */
+static size_t in_state(const json_t *answer, char **names, int count, const char *state)
 {
     size_t i, n = 0;
     json_t *t;
     json_array_foreach(json_object_get(answer, "tenants"), i, t)
     {
-        bool named = false;
-        for (int k = 0; k < count && num(t, "partitions") == 0; k++)
-            named = named || strcmp(names[k], text(t, "tenant")) == 0;
-        n += named;
+        if (strcmp(text(t, "state"), state) != 0) continue;
+        for (int k = 0; k < count; k++) n += strcmp(names[k], text(t, "tenant")) == 0;
     }
     return n;
+}
+
+/* Until they are split off and have moved. False: the error is printed. */
+static bool follow_tenants(const char *name, char **names, int count)
+{
+    for (;; usleep(LOOK_MS * 1000)) {
+        json_t *answer = ask_tenants(name);
+        if (answer == NULL) return false;
+        size_t stuck = in_state(answer, names, count, "lacks-nodes");
+        size_t left = in_state(answer, names, count, "splitting") + in_state(answer, names, count, "moving");
+        json_decref(answer);
+        if (left != 0) continue;
+        if (stuck != 0)
+            cli_error("they are assigned, but their place has too few nodes now: they move when it has enough");
+        return stuck == 0;
+    }
 }
 
 static int assign(const char *name, char **names, int count, bool assigned)
@@ -385,14 +397,9 @@ static int assign(const char *name, char **names, int count, bool assigned)
     json_decref(request);
     if (answer == NULL) return EXIT_FAILED;
     json_decref(answer);
-    for (size_t left = (size_t)count; assigned && !options.leave && left != 0;) {
-        if ((answer = ask_tenants(name)) == NULL) return EXIT_FAILED;
-        left = waiting(answer, names, count);
-        json_decref(answer);
-        if (left != 0) usleep(LOOK_MS * 1000);
-    }
+    if (assigned && !options.leave && !follow_tenants(name, names, count)) return EXIT_FAILED;
     printf("table '%s': %d tenant%s %s\n", name, count, count == 1 ? "" : "s",
-           !assigned       ? "may share partitions again"
+           !assigned       ? "will share partitions again, as far as these are small enough"
            : options.leave ? "will have partitions apart from all others"
                            : "with partitions apart from all others");
     return EXIT_OK;

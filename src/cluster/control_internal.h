@@ -62,7 +62,7 @@ struct control {
     struct busy busy;
     uint64_t spread_ns;        /* leaders are not spread again before */
     uint64_t pairs_ns;         /* when they are looked at next */
-    uint64_t follow_merges_ns; /* colocated tables begin no merge before */
+    uint64_t follow_merges_ns; /* follow_merges begins none before */
     uint64_t full_ns;          /* … and tables with limits */
     struct map merges_seen;    /* epoch of a merge that has begun → when it was seen first */
     bool resting;              /* the next tick is far */

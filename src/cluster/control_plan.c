@@ -17,7 +17,7 @@
 #define USE_REST_NS    (300 * NS_PER_US) /* per partition, if only sizes and load changed: about 1 % of a core */
 #define SLOW_HOLD_NS   (10 * NS_PER_S)   /* a node that was slow counts as slow for so much longer */
 #define MERGE_LATE_NS  (5 * NS_PER_S)    /* one that has not happened by then won't: somebody waits for its keys */
-#define MERGE_REST_NS  (10 * NS_PER_S)   /* after one was withdrawn: colocated tables try again no sooner */
+#define MERGE_REST_NS  (10 * NS_PER_S)   /* after one was withdrawn: follow_merges tries again no sooner */
 
 /* A new leader first listens: what it has not heard of yet is not dead. */
 bool control_may_plan(const struct control *c)
@@ -158,12 +158,13 @@ static size_t step_merges(struct control *c)
     return n;
 }
 
-/* Colocated tables follow their base's merges. Returns how many pairs are due, also while they wait. */
+/* Colocated tables follow their base's merges, and tenants that were unassigned join their neighbours. Returns how many pairs are due, also while they wait. */
 static size_t follow_merges(struct control *c)
 {
     struct plan_pair pairs[PAIRS_MAX];
     struct plan_input in = control_planning(c);
     size_t n = plan_colocated_merges(&in, pairs, ARRAY_COUNT(pairs));
+    n += plan_tenant_merges(&in, &c->options.split, pairs + n, ARRAY_COUNT(pairs) - n);
     for (size_t i = 0; i < n && env_now_ns(c->env) >= c->follow_merges_ns; i++)
         propose_merge(c, pairs[i].epoch, pairs[i].left_id, MERGE_WANT);
     return n;

@@ -148,15 +148,31 @@ static bool all_are_small(const struct plan_input *in, const struct plan_followe
     return true;
 }
 
-size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
+static bool has_former_tenants(const struct catalog *c, const struct catalog_table *t)
+{
+    size_t i, end;
+    catalog_tenants_of(c, t->id, &i, &end);
+    while (i < end && c->tenants->items[i].assigned) i++;
+    return i < end && is_directory(t->is.by);
+}
+
+static bool may_rejoin(const struct plan_input *in, const struct catalog_table *t, const struct catalog_partition *left,
+                       const struct catalog_partition *right)
+{
+    return catalog_former_border(in->catalog, t, &right->lo) && plan_all_there(in, left) && plan_all_there(in, right);
+}
+
+static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *split, bool of_tenants,
+                         struct plan_pair *out, size_t max)
 {
     const struct catalog *c = in->catalog;
     struct catalog_partition p, next;
     struct plan_followers followers = {0};
     size_t n = 0;
-    if (c->map.merged >= 2 * MERGES_AT_ONCE || (split->keys == 0 && split->bytes == 0) || moves_held(c)) return 0;
+    if (c->map.merged >= 2 * MERGES_AT_ONCE || moves_held(c)) return 0;
     for (size_t t = 0; t < c->table_count; t++) {
         const struct catalog_table *table = &c->tables[t];
+        if (of_tenants && !has_former_tenants(c, table)) continue;
         size_t count = catalog_count_of(c, table->rows);
         if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table) || catalog_base(c, table) != NULL)
             continue;
@@ -167,8 +183,8 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
         struct catalog_at at = {0};
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
-            if (next.by_hand || !all_are_small(in, &followers, &p, &next, split) ||
-                catalog_tenant_border(c, table, &next.lo)) {
+            if (next.by_hand || (of_tenants && !may_rejoin(in, table, &p, &next)) ||
+                !all_are_small(in, &followers, &p, &next, split) || catalog_tenant_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;
             }
@@ -179,4 +195,15 @@ size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split,
     }
     plan_followers_deinit(&followers);
     return n;
+}
+
+size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
+{
+    return split->keys != 0 || split->bytes != 0 ? find_pairs(in, split, false, out, max) : 0;
+}
+
+size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
+                          size_t max)
+{
+    return MUTATION("unassigned_not_merged") ? 0 : find_pairs(in, split, true, out, max);
 }

@@ -24,6 +24,9 @@ struct plan_pair {
     uint64_t left_id, right_id, epoch; /* of the left one */
 };
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max);
+/* Those of them that only a tenant kept apart which has been unassigned: people have asked for that, so nobody waits. */
+size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
+                          size_t max);
 /* Is it at rest, led, not held, and on no slow node? r may be NULL. */
 bool plan_may_merge(const struct plan_input *in, const struct catalog_partition *p, const struct plan_report *r);
 

@@ -339,21 +339,34 @@ bool catalog_may_have_replica(const struct catalog *c, uint64_t partition_id, ui
 void catalog_tenants_of(const struct catalog *c, uint32_t table, size_t *out_first, size_t *out_end);
 /* Do the keys of an assigned tenant begin or end there? Then the partitions on both sides stay apart. */
 bool catalog_tenant_border(const struct catalog *c, const struct catalog_table *t, const struct point *at);
-/* Such a border within the partition, of several one in the middle. False: there is none. */
+/* … or those of one that was unassigned, and of no assigned one? Then they are merged as soon as they are small enough. */
+bool catalog_former_border(const struct catalog *c, const struct catalog_table *t, const struct point *at);
+/* A border of an assigned tenant within the partition, of several one in the middle. False: there is none. */
 bool catalog_tenant_within(const struct catalog *c, const struct catalog_table *t, const struct catalog_partition *p,
                            struct point *out);
 /* Is the node one of those? */
 bool catalog_is_on(const char *on, const struct catalog_node *n);
+unsigned catalog_nodes_on(const struct catalog *c, const char *on); /* how many that are not leaving */
 /* Where the partition should be, whose keys are all of one assigned tenant; "": anywhere. */
 const char *catalog_tenant_on(const struct catalog *c, const struct catalog_table *t,
                               const struct catalog_partition *p);
-/* How many partitions have the keys of the tenant, and no others; 0: it shares one still. */
+/* How many partitions have the keys of the tenant, and no others; 0: it shares one still, or a merge is about to make it. */
 size_t catalog_tenant_partitions(const struct catalog *c, const struct catalog_tenant *t);
-/* The assigned tenants of a table, in their order: *at begins with 0. */
+/* How far an assignment has come. It follows from the map, so any node can tell, and nothing is lost with a leader. */
+enum tenant_state {
+    TENANT_SPLITTING,
+    TENANT_MOVING,      /* a replica of its partitions is not yet where it should be … */
+    TENANT_LACKS_NODES, /* … and can't go there: that place has fewer nodes than the table has replicas */
+    TENANT_DONE,
+    TENANT_MERGING, /* it was unassigned, and a border of it is still there */
+};
+const char *tenant_state_name(enum tenant_state s);
+/* The tenants of a table that are assigned or merging, in their order: *at begins with 0. */
 struct catalog_own {
     struct bytes name; /* in c */
-    size_t partitions; /* 0: it is being split off still */
+    size_t partitions; /* catalog_tenant_partitions */
     const char *on;    /* borrowed, as catalog_tenant has it */
+    enum tenant_state state;
 };
 bool catalog_each_tenant(const struct catalog *c, const struct catalog_table *t, size_t *at, struct catalog_own *out);
 

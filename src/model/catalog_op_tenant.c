@@ -9,9 +9,7 @@
 /* True: there is no such place, or it can't have all copies, and why is the result. */
 static bool refuse_on(struct change *c, const struct catalog *maps, const struct catalog_table *t, const char *on)
 {
-    unsigned nodes = 0, named = 0;
-    for (size_t i = 0; i < maps->node_count; i++)
-        nodes += maps->nodes[i].state == NODE_UP && catalog_is_on(on, &maps->nodes[i]);
+    unsigned nodes = catalog_nodes_on(maps, on), named = 0;
     for (const char *at = on; strncmp(on, "nodes:", 6) == 0 && at != NULL; at = strchr(at + 1, ',')) named++;
     if (strncmp(on, "zone:", 5) != 0 && strncmp(on, "region:", 7) != 0 && named == 0)
         result_error(c->out, "INVALID '%s' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any", on);

@@ -167,14 +167,25 @@ void catalog_forget_tenants(struct catalog *c)
 }
 
 /* No two tenants overlap: the last one that begins at or before the point is the only one that can end there. */
-bool catalog_tenant_border(const struct catalog *c, const struct catalog_table *t, const struct point *at)
+static bool is_border(const struct catalog *c, const struct catalog_table *t, const struct point *at, bool assigned)
 {
     size_t i = place_of_tenant(c, t->id, at);
     const struct catalog_tenant *there = catalog_tenant(c, t->id, at);
-    if (there != NULL && there->assigned) return true;
-    if (i == 0 || c->tenants->items[i - 1].table != t->id || !c->tenants->items[i - 1].assigned) return false;
+    if (there != NULL && there->assigned == assigned) return true;
+    if (i == 0 || c->tenants->items[i - 1].table != t->id || c->tenants->items[i - 1].assigned != assigned)
+        return false;
     struct point end = tenant_end(&c->tenants->items[i - 1].lo);
     return point_equal(&end, at);
+}
+
+bool catalog_tenant_border(const struct catalog *c, const struct catalog_table *t, const struct point *at)
+{
+    return is_border(c, t, at, true);
+}
+
+bool catalog_former_border(const struct catalog *c, const struct catalog_table *t, const struct point *at)
+{
+    return is_border(c, t, at, false) && !is_border(c, t, at, true);
 }
 
 static bool inside(const struct catalog_partition *p, const struct point *at)
@@ -219,6 +230,13 @@ bool catalog_is_on(const char *on, const struct catalog_node *n)
     return on[0] == 0;
 }
 
+unsigned catalog_nodes_on(const struct catalog *c, const char *on)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < c->node_count; i++) n += c->nodes[i].state == NODE_UP && catalog_is_on(on, &c->nodes[i]);
+    return n;
+}
+
 const char *catalog_tenant_on(const struct catalog *c, const struct catalog_table *t, const struct catalog_partition *p)
 {
     if (t == NULL || !is_directory(t->is.by) || c->tenants->count == 0) return "";
@@ -236,21 +254,65 @@ size_t catalog_tenant_partitions(const struct catalog *c, const struct catalog_t
     struct catalog_partition p;
     struct point end = tenant_end(&t->lo);
     if (table == NULL || !catalog_partition_of(c, table->rows, &t->lo, &p) || !point_equal(&p.lo, &t->lo)) return 0;
+    if (p.merge.with != 0 && !p.merge.takes) return 0;
     size_t n = 1;
     while (point_compare(&p.hi, &end) < 0 && catalog_next_partition(c, &p, &p)) n++;
-    return point_equal(&p.hi, &end) ? n : 0;
+    return point_equal(&p.hi, &end) && !(p.merge.with != 0 && p.merge.takes) ? n : 0;
+}
+
+/* Are all members of its group there? One that is being removed still is a member. */
+static bool all_on(const struct catalog *c, const struct catalog_partition *p, const char *on)
+{
+    for (const struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++) {
+        const struct catalog_node *n = catalog_node(c, store_addr_node(m->store));
+        if (!m->left && (n == NULL || !catalog_is_on(on, n))) return false;
+    }
+    return true;
+}
+
+static enum tenant_state state_of(const struct catalog *c, const struct catalog_table *table,
+                                  const struct catalog_tenant *t, size_t partitions)
+{
+    struct catalog_partition p;
+    struct point at = t->lo;
+    if (!t->assigned) return TENANT_MERGING;
+    if (partitions == 0) return TENANT_SPLITTING;
+    for (size_t i = 0; t->on[0] != 0 && i < partitions && !MUTATION("tenant_done_when_split"); i++) {
+        bool found = catalog_partition_of(c, table->rows, &at, &p);
+        ASSERT(found);
+        at = p.hi;
+        if (!all_on(c, &p, t->on))
+            return catalog_nodes_on(c, t->on) < table->is.replicas ? TENANT_LACKS_NODES : TENANT_MOVING;
+    }
+    return TENANT_DONE;
+}
+
+const char *tenant_state_name(enum tenant_state s)
+{
+    static const char *const names[] = {"splitting", "moving", "lacks-nodes", "done", "merging"};
+    return names[s];
+}
+
+/* Does a partition begin there, and no assigned tenant need that? */
+static bool is_left_over(const struct catalog *c, const struct catalog_table *t, struct point at)
+{
+    struct catalog_partition p;
+    return catalog_partition_of(c, t->rows, &at, &p) && point_equal(&p.lo, &at) && !p.by_hand &&
+           catalog_former_border(c, t, &at);
 }
 
 bool catalog_each_tenant(const struct catalog *c, const struct catalog_table *t, size_t *at, struct catalog_own *out)
 {
     size_t first, end;
     catalog_tenants_of(c, t->id, &first, &end);
-    while (first + *at < end) {
+    while (is_directory(t->is.by) && first + *at < end) { /* one that was repartitioned may have former tenants */
         const struct catalog_tenant *tenant = &c->tenants->items[first + (*at)++];
-        if (!tenant->assigned) continue;
+        if (!tenant->assigned && !is_left_over(c, t, tenant->lo) && !is_left_over(c, t, tenant_end(&tenant->lo)))
+            continue;
         out->name = tenant_name(t->is.by, &tenant->lo);
         out->partitions = catalog_tenant_partitions(c, tenant);
         out->on = tenant->on;
+        out->state = state_of(c, t, tenant, out->partitions);
         return true;
     }
     return false;

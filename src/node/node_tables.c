@@ -122,6 +122,7 @@ static void answer_tenants(struct shard *s, struct http_exchange *x, const struc
         json_put_bytes(&j, "tenant", tenant.name);
         json_put_u64(&j, "partitions", tenant.partitions);
         json_put_text(&j, "on", tenant.on[0] != 0 ? tenant.on : "any");
+        json_put_text(&j, "state", tenant_state_name(tenant.state));
         json_end_object(&j);
     }
     json_end_array(&j);

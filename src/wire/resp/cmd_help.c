@@ -184,7 +184,7 @@ static const char *const table_help[] = {
     "UNASSIGN <name> [IF-EPOCH <epoch>] <tenant> [<tenant> ...]",
     "    Let them share partitions again.",
     "TENANTS <name>",
-    "    Return the tenants that have partitions of their own, and how many.",
+    "    Return the tenants that have partitions of their own: how many, where, and whether the assignment is done.",
     "DROP <name> [FORCE]",
     "    Drop a table and all that is in it.",
     "USE <name>",

@@ -327,7 +327,13 @@ static void tenants(struct table_job *j, struct buf *out)
     resp_put_map(out, j->cmd->proto, n);
     for (size_t i = 0; gate_each_tenant(g, t, &i, &tenant);) {
         resp_put_bulk(out, tenant.name);
+        resp_put_map(out, j->cmd->proto, 3);
+        resp_put_bulk_str(out, "partitions");
         resp_put_int(out, (int64_t)tenant.partitions);
+        resp_put_bulk_str(out, "on");
+        resp_put_bulk_str(out, tenant.on[0] != 0 ? tenant.on : "any");
+        resp_put_bulk_str(out, "state");
+        resp_put_bulk_str(out, tenant_state_name(tenant.state));
     }
 }
 
