@@ -14,7 +14,8 @@
 #define REST_TICKS      5 /* who has nothing to do looks for it so much more seldom */
 
 struct peer {
-    struct leads_place told; /* how far it follows our list, by its own last word: if it leads meta */
+    struct leads_place told;          /* how far it follows our list, by its own last word: if it leads meta */
+    uint64_t handed_epoch, handed_ns; /* control_hand_out: the catalog that it was last sent, and when */
     /* Meta's leader: */
     struct leads_place heard;   /* how far the node's list is followed here */
     uint64_t epoch;             /* the catalog that it has … */
@@ -61,7 +62,7 @@ struct control {
     struct busy busy;
     uint64_t spread_ns;        /* leaders are not spread again before */
     uint64_t pairs_ns;         /* when they are looked at next */
-    uint64_t follow_merges_ns; /* colocated tables begin no merge before */
+    uint64_t follow_merges_ns; /* follow_merges begins none before */
     uint64_t full_ns;          /* … and tables with limits */
     struct map merges_seen;    /* epoch of a merge that has begun → when it was seen first */
     bool resting;              /* the next tick is far */
