@@ -43,7 +43,7 @@
 #include "mesh/mesh.h"
 
 enum {
-    MESH_FORMAT = 5, /* also raised when what frames carry is no longer understood by older nodes */
+    MESH_FORMAT = 6, /* also raised when what frames carry is no longer understood by older nodes */
     MESH_MAGIC_BYTES = 8,
     MESH_HEADER_BYTES = 12,
     MESH_HELLO_BYTES = 44,               /* without the lineage */

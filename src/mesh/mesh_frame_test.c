@@ -171,7 +171,7 @@ static void test_hello_of_another_format(void **state)
     struct error err = {0};
     assert_int_equal(mesh_hello_decode(bytes_of(body, sizeof body), &out, &err), ST_VERSION);
     assert_int_equal(out.format, 9);
-    assert_string_equal(err.text, "frame format 5 here, 9 there");
+    assert_string_equal(err.text, "frame format 6 here, 9 there");
 }
 
 static void test_hello_check(void **state)

@@ -708,8 +708,8 @@ static void test_another_format(void **state)
     assert_int_equal(mesh_refuse_decode(f.body, &why, text, sizeof text), ST_OK);
     assert_int_equal(why, MESH_REFUSED_MISMATCH);
     assert_non_null(strstr(text, "127.0.0.1:"));
-    assert_non_null(strstr(text, "frame format 5 here, 9 there"));
-    assert_true(logged(w, "frame format 5 here, 9 there"));
+    assert_non_null(strstr(text, "frame format 6 here, 9 there"));
+    assert_true(logged(w, "frame format 6 here, 9 there"));
     fake_client_free(&c);
     buf_deinit(&b);
     world_free(w);

@@ -388,6 +388,8 @@ static bool key_fits(void *ctx, struct bytes key) { return key.n <= KV_KEY_MAX; 
 
 _Static_assert(KV_ANSWER_MAX == 576 << 20 && KV_ANSWER_MAX > KV_STRING_MAX, "as the error says");
 
+#define UNCOUNTED_MAX 128 /* bytes of a sub-op's result: about those of an error in its place */
+
 /* Runs the op of `run`. */
 static enum status dispatch(struct kv_run *run)
 {
@@ -400,11 +402,25 @@ static enum status dispatch(struct kv_run *run)
         if (keys.stopped) return kv_error(run, "ERR a key is longer than 65535 bytes");
     }
     size_t before = run->out->n;
+    uint64_t answered = run->made->answered;
     enum status st = row->run(run);
+    /* A read that gives no values (XPENDING, XINFO) does not ask, but a MULTI may repeat it any number of times. */
+    bool uncounted = st == ST_OK && run->nested && row->read && run->made->answered == answered;
+    if (uncounted && run->out->n - before > UNCOUNTED_MAX) st = kv_answers(run, run->out->n - before);
     if (st != ST_NO_MEMORY) return st;
     run->out->n = before;
+    if (run->made->answer_max < KV_ANSWER_MAX)
+        return kv_error(run, "ERR the reply would be larger than client-memory: ask for less at a time");
     return kv_error(
         run, "ERR the reply would be larger than 576 MiB: ask for less at a time (GETRANGE, HSCAN, SCAN, COUNT)");
+}
+
+void kv_limit_answer(struct op *op, uint64_t bytes)
+{
+    bool many = op->opcode == KV_MULTI || op->opcode == KV_ONCE || op->opcode == KV_IF_THEN || op->opcode == KV_SPOP;
+    if (!many || bytes >= KV_ANSWER_MAX) return;
+    op->flags |= OP_LIMITED;
+    op->answer_mib = (uint16_t)MAX(bytes >> 20, 1);
 }
 
 enum status kv_run_nested(struct kv_run *outer, const struct op *op, struct buf *out)
@@ -657,7 +673,7 @@ static bool is_cleaning(uint16_t opcode)
 
 static enum status run_on(const struct op *op, struct op_view *view, struct buf *out)
 {
-    struct kv_made made = {0};
+    struct kv_made made = kv_made_for(op);
     struct kv_run run;
     kv_run_init(&run, op, view, &made, out);
     enum status st = dispatch(&run);

@@ -32,6 +32,9 @@
 
 /* See kv_build.h for the builders of bodies; the list of opcodes is there too. */
 
+/* Lowers KV_ANSWER_MAX to about so many bytes for a write that can answer with more than one value. */
+void kv_limit_answer(struct op *op, uint64_t bytes);
+
 /* Redis's glob: * ? [a-z] [^a] and \ (util.c's stringmatch of Redis 7 decides the odd cases). */
 bool kv_glob(struct bytes pattern, struct bytes text);
 

@@ -22,7 +22,13 @@ struct kv_made {
     uint64_t incarnations;
     uint64_t copied;   /* bytes, by COPY and BITOP, and held in memory all at once */
     uint64_t answered; /* bytes of values in the result */
+    uint64_t answer_max;
 };
+static inline struct kv_made kv_made_for(const struct op *op)
+{
+    uint64_t limit = (uint64_t)op->answer_mib << 20;
+    return (struct kv_made){.answer_max = limit != 0 ? MIN(limit, KV_ANSWER_MAX) : KV_ANSWER_MAX};
+}
 
 /* One op being run. */
 struct kv_run {
@@ -58,7 +64,7 @@ static inline enum status kv_through_rows(const struct kv_run *run, uint64_t row
 static inline enum status kv_answers(const struct kv_run *run, uint64_t bytes)
 {
     run->made->answered += bytes;
-    if (run->made->answered > KV_ANSWER_MAX) return ST_NO_MEMORY;
+    if (run->made->answered > run->made->answer_max) return ST_NO_MEMORY;
     return run->view->answers != NULL ? run->view->answers(run->view->answers_ctx, run->made->answered) : ST_OK;
 }
 /* An op that writes while it answers can't end so. It asks before it begins, and notes what it gave: a bounded number of bytes. */

@@ -286,7 +286,7 @@ static void refuse_when_applied(struct buf *out_op)
 
 enum status kv_evaluate(const struct op *op, struct op_view *view, struct buf *out_op, struct buf *out_result)
 {
-    struct kv_made made = {0};
+    struct kv_made made = kv_made_for(op);
     struct kv_run run;
     if (!handover_serves(&view->counters->handover)) {
         refuse_when_applied(out_op);

@@ -219,6 +219,28 @@ static void test_giving_is_bounded(void **state)
 }
 
 /* A transaction's answer is bounded, too: what no longer fits is not given, and so not pending. */
+/* XINFO gives no values and does not ask before it answers. */
+static void test_descriptions_in_a_transaction_are_bounded(void **state)
+{
+    struct kv_bench b;
+    struct buf ops = {0};
+    bench_init(&b, 0, SLOTS);
+    add_large(&b, 1, 10);
+    for (char name[] = "a"; name[0] < 'f'; name[0]++) {
+        kv_build_xgroup(&b.body, BYTES_LIT("s"), bytes_str(name), 0, (struct kv_id){0}, -1);
+        bench_run(&b, KV_XGROUP_CREATE, 0);
+    }
+    unsigned n = bench_fill_answer(&b, &ops, 1000);
+    for (unsigned i = 0; i < 10; i++) kv_build_multi_op(&ops, KV_XINFO_GROUPS, OP_READ, BYTES_LIT("s"));
+    kv_build_multi(&b.body, NULL, 0, n + 10);
+    buf_put_bytes(&b.body, buf_view(&ops));
+    const char *answer = strstr(bench_run(&b, KV_MULTI, 0), "last-delivered-id");
+    assert_non_null(answer);
+    assert_non_null(strstr(answer, "the reply would be larger than 576 MiB"));
+    buf_deinit(&ops);
+    bench_deinit(&b);
+}
+
 static void test_giving_in_a_transaction_is_bounded(void **state)
 {
     struct kv_bench b;
@@ -284,6 +306,7 @@ int main(void)
                                        cmocka_unit_test(test_pending),
                                        cmocka_unit_test(test_reading_is_bounded),
                                        cmocka_unit_test(test_giving_is_bounded),
+                                       cmocka_unit_test(test_descriptions_in_a_transaction_are_bounded),
                                        cmocka_unit_test(test_giving_in_a_transaction_is_bounded),
                                        cmocka_unit_test(test_long_ones_ask)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,10 +39,12 @@ bool op_decode(struct bytes in, struct op *out)
     }
     if (op.flags & OP_SINCE) op.since = reader_u64(&r);
     if (op.flags & OP_PLACED) op.slot = reader_u16(&r);
+    if (op.flags & OP_LIMITED) op.answer_mib = reader_u16(&r);
     op.body = reader_bytes(&r, reader_left(&r));
     if (r.failed || op.semantics == 0 || op.slot >= SLOTS ||
-        (op.flags & ~(OP_HAS_ID | OP_READ | OP_EVALUATE | OP_SINCE | OP_PLACED)) != 0)
+        (op.flags & ~(OP_HAS_ID | OP_READ | OP_EVALUATE | OP_SINCE | OP_PLACED | OP_LIMITED)) != 0)
         return false;
+    if ((op.flags & OP_LIMITED) && op.answer_mib == 0) return false;
     if ((op.flags & OP_SINCE) && !(op.flags & OP_HAS_ID)) return false;
     if ((op.flags & OP_READ) && (op.flags & OP_EVALUATE)) return false;
     *out = op;
@@ -61,6 +63,7 @@ static void put_header(const struct op *op, struct buf *out)
     }
     if (op->flags & OP_SINCE) buf_put_u64(out, op->since);
     if (op->flags & OP_PLACED) buf_put_u16(out, op->slot);
+    if (op->flags & OP_LIMITED) buf_put_u16(out, op->answer_mib);
 }
 
 void op_encode(const struct op *op, struct buf *out)
@@ -128,6 +131,7 @@ static enum status write_set_run(const struct op *op, struct op_view *view, stru
             return ST_OK;
         }
     }
+    inner.answer_mib = op->answer_mib;
     return model->run(&inner, view, out);
 }
 
@@ -210,7 +214,7 @@ enum status op_evaluate(const struct op *op, struct op_view *view, struct buf *o
         ASSERT(out_result->n == before);
         struct op head = *op;
         head.opcode = OPCODE_WRITE_SET;
-        head.flags = op->flags & (OP_HAS_ID | OP_SINCE | OP_PLACED);
+        head.flags = op->flags & (OP_HAS_ID | OP_SINCE | OP_PLACED | OP_LIMITED);
         put_header(&head, out_op);
         buf_put_varint(out_op, overlay.reads.count);
         for (const struct row_node *n = row_tree_first(&overlay.reads); n != NULL; n = row_tree_next(n)) {

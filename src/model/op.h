@@ -6,7 +6,7 @@
  *             memory. Time is the entry's. The same rows and op give the same rows and result on every machine.
  * Format:     (docs/formats.md, "Ops")
  *               semantics u8 | opcode u16 | flags u8 | [session u64, sequence u64, resolved u64 if OP_HAS_ID]
- *               | [since u64 if OP_SINCE] | [slot u16 if OP_PLACED] | body
+ *               | [since u64 if OP_SINCE] | [slot u16 if OP_PLACED] | [answer_mib u16 if OP_LIMITED] | body
  *             An unknown semantics version or opcode stops the replica (ST_VERSION); it never skips.
  * Op ids:     session and sequence are chosen by the gateway. `resolved`: every sequence of that session below it has got its
  *             answer, so the partition's outcome window forgets those. `since`: a timestamp of the partition that the gateway
@@ -32,6 +32,7 @@ enum op_flags {
     OP_SINCE = 8,    /* with OP_HAS_ID: `since` is there; else it is 0 */
     OP_PLACED =
         16, /* its keys lie in `slot`, not where the table's partitioner puts them: keys with parts in several slots */
+    OP_LIMITED = 32, /* the values in its result may come to `answer_mib` at most */
 };
 
 /* Opcodes: the high byte is the model. */
@@ -47,7 +48,9 @@ struct op {
     uint8_t flags;
     uint64_t session, sequence, resolved;
     hlc_t since;
-    uint16_t slot;     /* with OP_PLACED */
+    uint16_t slot; /* with OP_PLACED */
+    uint16_t
+        answer_mib; /* with OP_LIMITED; else 0. A setting of the gateway: in the op, it is the same for every replica */
     struct bytes body; /* borrowed */
 };
 /* Where the op's keys lie, in a table that is partitioned so. */
@@ -142,8 +145,8 @@ struct op_view {
      * nothing that is replicated. */
     bool (*held)(void *held_ctx, struct bytes key, uint64_t token, uint64_t ttl_ms, enum op_held what);
     void *held_ctx;
-    /* NULL in writes, and where nobody counts. Asked before the values in the result come to so many bytes; the op ends with any
-     * other status than ST_OK. */
+    /* NULL where nobody counts. Asked before the values in the result come to so many bytes. After any other status than ST_OK
+     * nothing that the op did may be used, however it ends. */
     enum status (*answers)(void *answers_ctx, uint64_t bytes);
     void *answers_ctx;
 };

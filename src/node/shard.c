@@ -576,6 +576,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .info = info_of,
                                 .config_get = config_get_of,
                                 .config_set = config_set_of,
+                                .results = &n->results,
                                 .ctx = s};
     s->gate = gate_new(&gate);
     s->salvage = salvage_new(s);

@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh.h"
 #include "model/catalog.h"
+#include "model/kv.h"
 #include "model/kv_build.h"
 #include "model/op.h"
 #include "model/result.h"
@@ -745,6 +746,7 @@ static void encode_op(struct flight *f)
         }
         op.sequence = r->sequence;
         op.resolved = CONTAINER_OF(list_first(&p->writes), struct flight, order)->request->sequence;
+        if (f->gate->options.results != NULL) kv_limit_answer(&op, f->gate->options.results->limit);
     }
     if (r->body.n > BULK_BYTES) { /* moved a little, instead of copied: memory that is new costs more than the move */
         encode_large(f, &op);

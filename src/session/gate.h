@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 #include "base/hlc.h"
 #include "base/list.h"
+#include "base/quota.h"
 #include "base/status.h"
 #include "env/clock_guard.h"
 #include "env/env.h"
@@ -175,8 +176,9 @@ struct gate_options {
     struct mesh *mesh;
     uint16_t shard;
     size_t requests_max;
-    uint64_t timeout_ns; /* of a request that names none */
-    uint64_t attempt_ns; /* without an answer: ask again (by the same op id), perhaps elsewhere */
+    uint64_t timeout_ns;         /* of a request that names none */
+    uint64_t attempt_ns;         /* without an answer: ask again (by the same op id), perhaps elsewhere */
+    const struct quota *results; /* the node's: no write asks for a result above its limit. NULL: no bound */
     /* The replica of the partition if its store runs on this shard; else NULL. */
     struct replica *(*local)(void *ctx, uint64_t partition_id);
     void (*info)(void *ctx, const char *section, struct buf *out);
