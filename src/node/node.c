@@ -317,7 +317,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
     n->shards = mem_zalloc(loop_count * sizeof *n->shards);
     n->shard_count = loop_count;
     n->budget = budget_new(node_client_bytes(options), loop_count, ask_to_shed, n);
-    n->results.limit = node_client_bytes(options);
+    n->results.limit = n->building.limit = node_client_bytes(options);
     enum status st = open_directory(n, err);
     struct mesh **all = mem_zalloc(loop_count * sizeof *all);
     uint16_t made = 0;

@@ -249,7 +249,7 @@ static void take_over(struct shard *s, const struct change *c)
     if (s->resp != NULL) resp_door_configure(s->resp, share, s->options.value_bytes_max, s->options.redirects);
     if (s->port != NULL) port_set_clients_max(s->port, share);
     budget_set_limit(s->node->budget, node_client_bytes(&s->options));
-    s->node->results.limit = node_client_bytes(&s->options);
+    s->node->results.limit = s->node->building.limit = node_client_bytes(&s->options);
     if (s->gate != NULL) gate_set_timeout(s->gate, s->options.request_timeout_ns);
     if (s->index == 0) diag_set_lowest(s->options.log_level);
 }

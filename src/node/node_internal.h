@@ -87,6 +87,7 @@ struct node {
     uint16_t shard_count;
     struct budget *budget;               /* of the memory that clients hold, on all shards */
     struct quota results;                /* of large results between the stores and the doors */
+    struct quota building;               /* of large results of writes, while their ops run */
     struct shard_stats *heard;           /* shard 0's: the latest of each shard */
     unsigned heard_count;                /* … reports since they were last passed on */
     struct control *control;             /* shard 0's */

@@ -314,6 +314,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .store = store,
                                    .limits = &n->options.limits,
                                    .results = &n->results,
+                                   .building = &n->building,
                                    .accept_loss = n->options.accept_loss,
                                    .changed = on_replica_changed,
                                    .failed = on_host_failed,

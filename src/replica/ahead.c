@@ -87,7 +87,8 @@ static void begin(struct replica *r, uint64_t term)
 }
 
 /* The ops of one entry, on an overlay of its own: all of them or none. */
-static bool run_entry(struct replica *r, const struct entry *e, struct buf *results, uint32_t **out_ends, hlc_t *out_ts)
+static bool run_entry(struct replica *r, const struct entry *e, struct write_results *room, struct buf *results,
+                      uint32_t **out_ends, hlc_t *out_ts)
 {
     struct ahead *a = r->ahead;
     struct op_overlay one;
@@ -109,7 +110,7 @@ static bool run_entry(struct replica *r, const struct entry *e, struct buf *resu
         view.ts = ts;
         view.keep_history = one.counters.retention_ms != 0;
         view.budget = &budget;
-        if (op_run(op, &view, results) != ST_OK || results->p[at] == 'V') break;
+        if (write_results_run(room, op, &view, results) != ST_OK || results->p[at] == 'V') break;
         if (has_id) windows_add(&a->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
         ts += op_timestamps(op);
         (*out_ends)[done] = (uint32_t)results->n;
@@ -142,7 +143,8 @@ static bool step(struct replica *r, const struct entry *e)
     if (e->kind != ENTRY_OPS || e->size > r->host->limits.put_bytes_per_turn || a->over.writes.count >= ROWS_MAX ||
         a->bytes >= BYTES_MAX)
         return false;
-    bool done = run_entry(r, e, &results, &ends, &ts);
+    struct write_results room = replica_results_for(r, e);
+    bool done = run_entry(r, e, &room, &results, &ends, &ts);
     if (done) {
         a->ts = ts;
         a->bytes += e->size;
@@ -150,6 +152,7 @@ static bool step(struct replica *r, const struct entry *e)
         mem_free(ends);
     }
     buf_deinit(&results);
+    write_results_deinit(&room);
     return done;
 }
 

@@ -76,8 +76,9 @@ struct host_options {
     uint64_t node_id;
     uint16_t store;
     const struct host_limits *limits;
-    struct quota *results; /* of the node, for large results on their way to a door; the mesh's, too. NULL: no bound */
-    uint64_t accept_loss;  /* the partition whose damaged log is to be taken as it is; 0: none; ACCEPT_LOSS_ALL: any */
+    struct quota *results;  /* of the node, for large results on their way to a door; the mesh's, too. NULL: no bound */
+    struct quota *building; /* of the node, for large results of writes while their ops run. NULL: no bound */
+    uint64_t accept_loss;   /* the partition whose damaged log is to be taken as it is; 0: none; ACCEPT_LOSS_ALL: any */
     /* A replica changed its role, leader or configuration, or (partition 1) applied something. */
     void (*changed)(void *ctx, struct replica *r);
     void (*failed)(void *ctx, enum status st, const char *text);

@@ -14,6 +14,7 @@
 #include "replica/pace.h"
 #include "replica/stage.h"
 #include "replica/window.h"
+#include "replica/write_results.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
@@ -36,9 +37,11 @@ struct flight {
     size_t count;
     size_t weak_count, weak_bytes; /* of those; their bytes are pending until the entry is applied */
     uint64_t begun_ns;
-    hlc_t ts;           /* once applied: of its last op */
-    struct buf results; /* once applied, if they have to wait; … */
-    uint32_t *ends;     /* … where each request's ends */
+    hlc_t ts;            /* once applied: of its last op */
+    struct buf results;  /* once applied, if they have to wait; … */
+    uint32_t *ends;      /* … where each request's ends */
+    struct quota *quota; /* … and what counts them */
+    size_t held;
 };
 
 struct snapshot_send;
@@ -545,6 +548,7 @@ enum status replica_run_read(const struct op *op, struct op_view *view, hlc_t re
 struct op_counters replica_served_counters(const struct replica *r);               /* of what is served, for reads */
 bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out); /* replica_read_now, not counted */
 void replica_close_batch(struct replica *r);
+struct write_results replica_results_for(struct replica *r, const struct entry *e);
 void replica_answer_entry(struct replica *r, const struct entry *e, const struct buf *results, const uint32_t *ends,
                           size_t n);
 void replica_working_at(struct replica *r, const struct entry *e); /* a worker runs it: its requests take longer */

@@ -19,6 +19,7 @@ struct applying {
     struct replica *r;
     struct stage *stage;
     struct buf *results;
+    struct write_results room;   /* for those */
     struct op_counters counters; /* as they will be */
     struct op *ops;              /* those already run: ids to undo or settle */
     size_t ran;
@@ -40,6 +41,7 @@ static void applying_deinit(struct applying *a)
 {
     mem_free(a->ops);
     mem_free(a->ends);
+    write_results_deinit(&a->room);
 }
 
 void replica_forgot_session(void *ctx, uint64_t session)
@@ -109,7 +111,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     view.budget = a->budget;
     view.parts = a->parts;
     if (a->budget != NULL) hold_watch(r, &view); /* else a worker runs it */
-    enum status st = op_run(op, &view, results);
+    enum status st = write_results_run(&a->room, op, &view, results);
     if (st == ST_STALE) {
         /* A key of another partition: there was a split between proposal and this. Every replica sees the same, and it is no
          * outcome: the op goes to the other partition under the same id. */
@@ -130,8 +132,7 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     return ST_OK;
 }
 
-/* Runs an entry's ops; what they did is in `a`, to be committed or undone. */
-static enum status run_ops(struct applying *a, const struct entry *e)
+static enum status run_each_op(struct applying *a, const struct entry *e)
 {
     struct reader in = reader_of(entry_data(e));
     uint64_t count = reader_varint(&in);
@@ -143,7 +144,7 @@ static enum status run_ops(struct applying *a, const struct entry *e)
     a->ops = mem_alloc(count * sizeof *a->ops);
     a->ends = mem_alloc(count * sizeof *a->ends);
     hlc_t ts = e->ts;
-    buf_clear_keep(a->results, HOST_BUFFER_KEEP);
+    buf_clear(a->results);
     for (uint64_t i = 0; i < count; i++) {
         struct bytes encoded = reader_lp(&in);
         if (in.failed || !op_decode(encoded, &a->ops[i])) return ST_CORRUPT;
@@ -155,6 +156,14 @@ static enum status run_ops(struct applying *a, const struct entry *e)
     }
     a->last_ts = ts - 1;
     return reader_done(&in) ? ST_OK : ST_CORRUPT;
+}
+
+/* Runs an entry's ops; what they did is in `a`, to be committed or undone. */
+static enum status run_ops(struct applying *a, const struct entry *e)
+{
+    enum status st = run_each_op(a, e);
+    write_results_built(&a->room, a->results);
+    return st;
 }
 
 static void commit_ops(struct applying *a, const struct entry *e)
@@ -179,11 +188,16 @@ static void commit_ops(struct applying *a, const struct entry *e)
 static enum status apply_ops(struct replica *r, const struct entry *e)
 {
     uint64_t budget = r->host->limits.turn_budget;
-    struct applying a = {.r = r, .stage = &r->host->stage, .results = &r->host->results, .budget = &budget};
+    struct applying a = {.r = r,
+                         .stage = &r->host->stage,
+                         .results = &r->host->results,
+                         .room = replica_results_for(r, e),
+                         .budget = &budget};
     enum status st = run_ops(&a, e);
     if (st == ST_OK) commit_ops(&a, e);
     else undo(&a);
     applying_deinit(&a);
+    buf_clear_keep(a.results, HOST_BUFFER_KEEP);
     return st;
 }
 
@@ -229,7 +243,7 @@ struct long_run {
     struct stage stage;
     struct buf results;
     struct op_parts parts;
-    enum status status; /* ST_BUSY: one more part was run */
+    enum status status; /* ST_BUSY: one more part was run; ST_OVERLOADED: it waits for memory for its results */
     size_t at;          /* rows of the stage seen to */
     bool early;         /* rows were written before the rest, or are about to be: counted in host.long_runs */
 };
@@ -241,7 +255,7 @@ static struct long_run *long_new(struct replica *r, const struct entry *e)
     struct long_run *o = mem_zalloc(sizeof *o);
     o->e = entry_ref((struct entry *)e);
     stage_init(&o->stage, r->host->rows);
-    o->a = (struct applying){.r = r, .stage = &o->stage, .results = &o->results};
+    o->a = (struct applying){.r = r, .stage = &o->stage, .results = &o->results, .room = replica_results_for(r, e)};
     r->fetching = r->running_off = true;
     r->jobs++;
     return o;
@@ -284,6 +298,16 @@ static void long_end(struct long_run *o)
     entry_unref(e);
 }
 
+/* Drops what was run, to run the entry again, or its next part. */
+static void long_rewind(struct long_run *o)
+{
+    struct applying *a = &o->a;
+    undo(a);
+    applying_deinit(a);
+    *a = (struct applying){.r = a->r, .stage = a->stage, .results = a->results, .room = a->room, .parts = a->parts};
+    o->at = 0;
+}
+
 static void long_work(struct env_job *job)
 {
     struct long_run *o = CONTAINER_OF(job, struct long_run, job);
@@ -298,6 +322,9 @@ static void long_worked(struct env_job *job)
     if (r->dropped || r->stopped || h->closing) {
         undo(&o->a);
         long_free(o);
+    } else if (o->status == ST_OVERLOADED) {
+        long_rewind(o);
+        r->long_run = o;
     } else if (o->status == ST_BUSY || (o->status == ST_OK && stage_bytes(&o->stage) > h->limits.put_bytes_per_turn)) {
         r->long_run = o; /* its rows are put some at a time */
     } else {
@@ -311,6 +338,7 @@ static void long_submit(struct long_run *o)
     struct host *h = o->a.r->host;
     o->job = (struct env_job){.run = long_work, .done = long_worked};
     o->status = ST_STOPPED; /* unless it runs */
+    o->a.r->long_run = NULL;
     env_worker_submit(h->readers, h->loop, &o->job);
 }
 
@@ -370,6 +398,10 @@ static void long_step(struct replica *r)
         replica_long_abandon(r);
         return;
     }
+    if (o->status == ST_OVERLOADED) {
+        if (write_results_reserve(&o->a.room)) long_submit(o); /* else the tick wakes */
+        return;
+    }
     if (!o->early) {
         if (h->checkpoints != 0) return; /* the tick wakes */
         o->early = true;
@@ -387,11 +419,7 @@ static void long_step(struct replica *r)
         long_end(o);
         return;
     }
-    undo(&o->a);
-    applying_deinit(&o->a);
-    o->a = (struct applying){.r = r, .stage = &o->stage, .results = &o->results, .parts = &o->parts};
-    o->at = 0;
-    r->long_run = NULL;
+    long_rewind(o);
     long_submit(o);
 }
 
@@ -457,7 +485,7 @@ static bool apply_entry(struct replica *r, const struct entry *e)
     default: st = ST_VERSION; break;
     }
     if (st == ST_BUSY) return false;
-    if (st == ST_TOO_LARGE) { /* for one turn */
+    if (st == ST_TOO_LARGE || st == ST_OVERLOADED) { /* for one turn; or it has to wait for memory */
         run_off(r, e);
         return false;
     }

@@ -1,6 +1,7 @@
 /* replica_lead.c - the leader's side: gathers writes into entries, answers them, serves reads and waits.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/diag.h"
+#include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv_build.h"
@@ -227,7 +228,8 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
     *out_wait = false;
     buf_clear(&q->evaluated);
     applied_view(r, ahead_ts(r), &counters, &view);
-    enum status st = op_evaluate(op, &view, &q->evaluated, &result);
+    struct write_results room = {.building = h->options.building};
+    enum status st = write_results_evaluate(&room, op, &view, &q->evaluated, &result);
     stage_clear(&h->stage);
     if (q->evaluated.n > h->limits.pending_bytes_max) { /* it names the keys once more, so it can outgrow the op */
         buf_deinit(&q->evaluated);
@@ -237,6 +239,8 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
     if (st == ST_NOT_READY) {
         host_fetch(r, buf_view(&h->stage.missing), buf_view(&h->stage.missing_hi));
         *out_wait = true;
+    } else if (st == ST_OVERLOADED) {
+        *out_wait = true; /* the tick wakes */
     } else if (st != ST_OK) {
         qs->pending_bytes -= q->op.n;
         finish(q, st == ST_STALE ? ST_MOVED : ST_IO, false, (struct bytes){0});
@@ -416,6 +420,12 @@ static struct flight *flight_of(struct replica *r, const struct entry *e)
     return NULL;
 }
 
+struct write_results replica_results_for(struct replica *r, const struct entry *e)
+{
+    const struct host_options *o = &r->host->options;
+    return (struct write_results){.building = o->building, .results = o->results, .awaited = flight_of(r, e) != NULL};
+}
+
 void replica_working_at(struct replica *r, const struct entry *e)
 {
     struct flight *f = flight_of(r, e);
@@ -439,6 +449,7 @@ static unsigned holders(const struct replica *r, uint64_t index)
 
 void flight_free(struct flight *f)
 {
+    quota_release(f->quota, &f->held);
     mem_free(f->requests);
     buf_deinit(&f->results);
     mem_free(f->ends);
@@ -495,6 +506,8 @@ void replica_answer_entry(struct replica *r, const struct entry *e, const struct
     buf_put(&f->results, results->p, results->n);
     f->ends = mem_copy(ends, n * sizeof *ends);
     qs->pending_bytes += f->results.n; /* so they are bounded */
+    f->quota = r->host->options.results;
+    if (f->results.n > LARGE_MIN) quota_add(f->quota, &f->held, f->results.n);
     list_push_back(&qs->answers, &f->link);
 }
 

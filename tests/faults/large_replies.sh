@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# large_replies.sh - short requests for large replies, from many clients that read nothing, at the leader and through other nodes:
-# the memory of each stays within a few times client-memory, and a reply that fits is still given.
+# large_replies.sh - short requests for large replies, from many clients that read nothing, at the leader and through other nodes,
+# as reads and as writes: the memory of each stays within a few times client-memory, and a reply that fits is still given.
 # SPDX-License-Identifier: Apache-2.0
 source "$(dirname "$0")/lib.sh"
 begin large_replies
@@ -45,4 +45,33 @@ for i in 0 1 2; do
     ((most[i] <= 4 * limit + slack)) || fail "node $i took ${most[i]} MiB more, with a client-memory of $limit MiB"
 done
 wait_until 30 answers 0 "$(mget 100)" '-ERR the reply would be larger than client-memory' || fail "no error for a reply that can't fit"
-pass "with a client-memory of $limit MiB the nodes took at most ${most[0]}, ${most[1]} and ${most[2]} MiB more"
+
+# Every replica runs a write, whatever its reply.
+transaction() { printf 'MULTI\r\nINCR {big}n\r\n%s\nEXEC\r\n' "$(mget "$1")"; }
+ends() { # NODE GETS: the transaction's own reply begins, or the connection ends
+    local fd
+    dial "$1"
+    printf '%s\n' "$(transaction "$2")" >&"$fd"
+    timeout 60 head -n 4 <&"$fd" >/dev/null
+}
+writers() { # CLIENTS GETS: on each node
+    local i all=()
+    for ((i = 0; i < 3 * $1; i++)); do
+        ends $((i % 3)) "$2" &
+        all+=($!)
+    done
+    wait "${all[@]}"
+}
+writers 2 100
+writers 8 10
+crowd 8 "GETEX big EX 1000"$'\r'
+swaps() { # NODE: a value of the largest size
+    answers "$1" "SETRANGE old $(((16 << 20) - 1)) x"$'\r' ":$((16 << 20))" &&
+        answers "$1" "GETSET old new"$'\r' "\$$((16 << 20))" $((16 << 20))
+}
+for i in 0 1 2; do wait_until 60 swaps "$i" || fail "node $i does not give the reply of a write that fits"; done
+for i in 0 1 2; do
+    all[i]=$((($(memory "$i" VmHWM) - before[i]) >> 10))
+    ((all[i] <= 6 * limit + slack)) || fail "with writes node $i took ${all[i]} MiB more, with a client-memory of $limit MiB"
+done
+pass "with a client-memory of $limit MiB the nodes took at most ${most[*]} MiB more for reads, ${all[*]} MiB with writes"

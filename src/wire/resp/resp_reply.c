@@ -150,7 +150,7 @@ static void put_one(struct buf *out, int proto, const struct result *r)
     case 'V': resp_put_errorf(out, "UNAVAILABLE not executed: the keys changed while it was evaluated"); break;
     case 'Z':
         resp_put_errorf(out,
-                        "EXECUTED the command was executed, once, but what it answered was not kept for a retry: read "
+                        "EXECUTED the command was executed, once, but what it answered was too large to be kept: read "
                         "the key to learn it");
         break;
     default: ASSERT(!"result_next returns no other tag");

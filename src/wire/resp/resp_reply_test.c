@@ -11,7 +11,7 @@
 #include "wire/resp/resp_reply.h"
 
 #define EXECUTED                                                                                                      \
-    "-EXECUTED the command was executed, once, but what it answered was not kept for a retry: read the key to learn " \
+    "-EXECUTED the command was executed, once, but what it answered was too large to be kept: read the key to learn " \
     "it\r\n"
 
 /* Every kind of result, as an encoding and in both protocols. */
