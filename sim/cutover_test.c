@@ -117,18 +117,23 @@ static void test_cancelled_while_closed(void **state)
     assert_true(end(&b, PAUSE_NS));
 }
 
+/* The advice is three times the last rehearsal, rounded up by doubling. That is a commit, and a pass of 2 to about 20 round trips,
+ * depending on what clients write meanwhile. No limit below eight commits can be met. */
 static void test_too_slow_waits_for_a_higher_limit(void **state)
 {
-    struct bed b;
-    begin(&b, 1);
-    net_options(b.g.w)->latency_ns = 15 * NS_PER_MS;
-    run_until(&b, says_why);
-    assert_false(was_closed(&b));
-    uint64_t advised_ns = strtoull(strrchr(successor(&b)->refused, ' '), NULL, 10) * NS_PER_MS;
-    assert_in_range(advised_ns, 2 * PAUSE_NS, NS_PER_S);
-    b.driver->node->shards[0].options.repartition_pause_ns = advised_ns;
-    run_until(&b, is_done);
-    assert_true(end(&b, advised_ns));
+    const uint64_t round_trip_ns = 30 * NS_PER_MS;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct bed b;
+        begin(&b, seed);
+        net_options(b.g.w)->latency_ns = round_trip_ns / 2;
+        run_until(&b, says_why);
+        assert_false(was_closed(&b));
+        uint64_t advised_ns = strtoull(strrchr(successor(&b)->refused, ' '), NULL, 10) * NS_PER_MS;
+        assert_in_range(advised_ns, 8 * round_trip_ns, round_trip_ns * (1 + 20) * 3 * 2);
+        b.driver->node->shards[0].options.repartition_pause_ns = advised_ns;
+        run_until(&b, is_done);
+        assert_true(end(&b, advised_ns));
+    }
 }
 
 static bool is_split(struct bed *b) { return catalog_count_of(cluster_catalog(b->g.c), table(b)->rows) > TAKERS; }
