@@ -1,4 +1,5 @@
-/* drop_test.c - a table that a client of any node has chosen is dropped only by force; a drop names the nodes that it has not reached.
+/* drop_test.c - a table that a client of any node has chosen is dropped only by force; a drop names the nodes that it has not reached, and
+ * leaves no rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/console.h"
 #include "sim/rig_test_util.h"
@@ -96,8 +97,75 @@ static void test_is_final(void **state)
 #endif
 }
 
+static bool has_rows(struct host *h, uint32_t rows)
+{
+    struct buf lo = {0}, hi = {0};
+    buf_put_be32(&lo, rows);
+    buf_put_be32(&hi, rows + 1);
+    struct engine_iter *it = engine_iter_new(h->engine, NULL, buf_view(&lo), buf_view(&hi), ENGINE_DISK);
+    engine_iter_first(it);
+    bool found = engine_iter_valid(it);
+    engine_iter_free(it);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return found;
+}
+
+/* A node has applied a split that its catalog does not record, and is down when the table is dropped. It starts by the catalog that
+ * it had, and hears of the drop before it has opened the split's child: so no replica has the child's rows. */
+static bool leaves_no_rows(uint64_t seed)
+{
+    struct rig g;
+    struct console admin;
+    struct catalog_partition parent;
+    rig_init(&g, seed, NS_PER_S, 100);
+    unsigned meta = leader_of(&g, PARTITION_META);
+    console_init(&admin, g.w, "dropper", g.c->addresses[meta]);
+    world_run(g.w, NS_PER_S);
+    assert_true(says(&admin, "TABLE CREATE a PARTITIONS 1", "OK") && says(&admin, "TABLE USE a", "OK"));
+    assert_true(key_slot(BYTES_LIT("a")) >= SLOTS / 2 && says(&admin, "SET a v", "OK"));
+    uint32_t rows = catalog_table_named(cluster_catalog(g.c), BYTES_LIT("a"))->rows;
+    assert_true(catalog_partition_of(cluster_catalog(g.c), rows, &(struct point){0}, &parent));
+    world_run(g.w, 2 * NS_PER_S);
+    unsigned node = (meta + 1) % 3 != leader_of(&g, parent.id) ? (meta + 1) % 3 : (meta + 2) % 3;
+    struct sim_server *s = &g.c->servers[node];
+
+    assert_true(admin_split_at(g.c, parent.id, SLOTS / 2));
+    for (unsigned i = 0; i < 100000 && replica_on(s, parent.id + 1) == NULL; i++) world_run(g.w, NS_PER_MS / 10);
+    cut_off(&g, node, true);
+    host_of(&g, node)->flush_wanted = true;
+    world_run(g.w, NS_PER_S);
+    assert_true(replica_on(s, parent.id + 1) != NULL && !catalog_has(s->node->shards[0].saved, parent.id + 1));
+    server_crash(s, SIM_POWER_LOSS);
+    cut_off(&g, node, false);
+    assert_true(says(&admin, "TABLE DROP a FORCE", "OK"));
+
+    server_restart_later(s, NS_PER_MS);
+    for (unsigned i = 0; i < 100000 && (s->node == NULL || !s->node->shards[0].opened); i++)
+        world_run(g.w, NS_PER_MS / 10);
+    struct shard *shard = &s->node->shards[0];
+    shard->opened = false; /* it asks for no further replica, as if the parent took long to open */
+    for (unsigned i = 0; i < 10000 && catalog_has(shard->saved, parent.id); i++) world_run(g.w, NS_PER_MS);
+    assert_true(!catalog_has(shard->saved, parent.id) && replica_on(s, parent.id + 1) == NULL);
+    assert_true(has_rows(host_of(&g, node), rows));
+    shard->opened = true;
+    world_run(g.w, 5 * NS_PER_S);
+    bool good = !has_rows(host_of(&g, node), rows);
+    rig_deinit(&g);
+    return good;
+}
+
+static void test_leaves_no_rows(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(leaves_no_rows(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("dropped_rows_swept_once", leaves_no_rows, 1));
+#endif
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_guards), cmocka_unit_test(test_is_final)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_guards), cmocka_unit_test(test_is_final),
+                                       cmocka_unit_test(test_leaves_no_rows)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

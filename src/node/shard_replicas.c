@@ -266,7 +266,8 @@ void shard_clean_stores(struct shard *s)
     for (size_t i = 0; i < s->host_count; i++)
         if (host_opening(s->hosts[i]) != 0) return; /* first things first */
     /* A table may have been dropped before the child of one of its splits was opened again: no replica has its rows then. */
-    if (s->saved != NULL && catalog_gone(s->saved) != s->swept_gone) drop_left_over(s, s->saved);
+    if (s->saved != NULL && catalog_gone(s->saved) != s->swept_gone && !MUTATION("dropped_rows_swept_once"))
+        drop_left_over(s, s->saved);
     for (size_t i = 0; i < s->host_count; i++) host_clean(s->hosts[i], spec_of, s);
     s->cleaned = true;
 }
