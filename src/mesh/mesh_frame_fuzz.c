@@ -2,12 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The first byte says how long the pieces are and whether the checksums are made right, so that a fuzzer gets past
- * them. */
+ * them. With them the format of a hello is made the present one, if it is CURRENT: so the corpus need not follow MESH_FORMAT. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "mesh/mesh_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+#define CURRENT 0xffff
 
 struct seen {
     size_t count;
@@ -49,16 +51,23 @@ static enum status feed(struct bytes all, size_t piece, struct seen *seen)
     return st;
 }
 
+static void make_right(uint8_t *frame, size_t n)
+{
+    uint8_t *body = frame + MESH_HEADER_BYTES;
+    if (n >= MESH_HEADER_BYTES + 2 && get_u16(body) == CURRENT) put_u16(body, MESH_FORMAT);
+    put_u32(frame + 4, crc32c(0, frame + 8, n - 8));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 2) return 0;
     uint8_t mode = data[0];
     struct buf b = {0};
     buf_put(&b, data + 1, size - 1);
-    if (mode & 1) /* right checksums */
+    if (mode & 1)
         for (size_t at = 0, n; mesh_frame_size(bytes_of(b.p + at, b.n - at), b.n, &n, NULL) == ST_OK && n <= b.n - at;
              at += n)
-            put_u32(b.p + at + 4, crc32c(0, b.p + at + 8, n - 8));
+            make_right(b.p + at, n);
     struct seen whole = {0}, pieces = {0};
     enum status st_whole = feed(buf_view(&b), b.n + 1, &whole);
     enum status st_pieces = feed(buf_view(&b), (mode >> 1) + 1u, &pieces);

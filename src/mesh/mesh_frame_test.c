@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -164,6 +165,24 @@ static void test_hello_round_trip(void **state)
     buf_deinit(&b);
 }
 
+/* The fuzzer's seeds have to get through all of the decoder. Each is a byte for the fuzz target, then frames; it puts in the format. */
+static void test_hellos_of_the_corpus_are_current(void **state)
+{
+    static const char *const paths[] = {"testdata/mesh_frame_corpus/hello", "testdata/mesh_frame_corpus/two"};
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+        uint8_t seed[BODY_MAX], *body = seed + 1 + MESH_HEADER_BYTES;
+        struct mesh_hello out;
+        FILE *f = fopen(paths[i], "rb");
+        assert_non_null(f);
+        size_t n = fread(seed, 1, sizeof seed, f);
+        fclose(f);
+        assert_true(n > 1 + MESH_HEADER_BYTES && n >= 1 + MESH_HEADER_BYTES + (size_t)get_u32(seed + 1));
+        assert_int_equal(get_u16(body), 0xffff);
+        put_u16(body, MESH_FORMAT);
+        assert_int_equal(mesh_hello_decode(bytes_of(body, get_u32(seed + 1)), &out, NULL), ST_OK);
+    }
+}
+
 static void test_hello_of_another_format(void **state)
 {
     static const uint8_t body[] = {9, 0, 0xff}; /* what follows is not for us to read */
@@ -242,6 +261,7 @@ int main(void)
         cmocka_unit_test(test_stops_when_told),
         cmocka_unit_test(test_lies_about_length),
         cmocka_unit_test(test_hello_round_trip),
+        cmocka_unit_test(test_hellos_of_the_corpus_are_current),
         cmocka_unit_test(test_hello_of_another_format),
         cmocka_unit_test(test_hello_check),
         cmocka_unit_test(test_hello_check_of_calls),
