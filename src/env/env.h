@@ -162,7 +162,8 @@ struct env_job {
     struct link link;                /* internal */
 };
 
-/* Up to so many threads, each started when a job needs it. threads > 1: jobs may run at the same time and finish in any order; with 1 they run in order. */
+/* Up to so many threads, each started when a job needs it. threads > 1: jobs may run at the same time and finish in any order; with 1 they run in order.
+ * If not even one can be started, submit runs the job itself: so a job must not wait for its loop. */
 struct env_worker *env_worker_new(struct env *env, const char *name, unsigned threads);
 void env_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_job *job);
 /* Waits for jobs that run, gives the queued ones back undone (their done runs), ends the threads. NULL is fine. */

@@ -1,5 +1,6 @@
 /* real_test.c - the real environment's clocks, tasks, timers, workers and signals.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -456,6 +457,31 @@ static void test_threads_start_on_demand(void **state)
     world_free(&work.w);
 }
 
+/* No thread can be started while the default stack is larger than the address space. */
+static void test_jobs_run_without_threads(void **state)
+{
+    struct work work = {.w = world_new(), .ordered = true};
+    struct test_job jobs[JOBS];
+    pthread_attr_t usual, huge;
+    jobs_init(jobs, &work);
+    assert_int_equal(pthread_getattr_default_np(&usual), 0);
+    pthread_attr_init(&huge);
+    assert_int_equal(pthread_attr_setstacksize(&huge, (size_t)1 << 60), 0);
+    assert_int_equal(pthread_setattr_default_np(&huge), 0);
+    struct env_worker *w = env_worker_new(work.w.env, "test", 1);
+    for (unsigned i = 0; i < JOBS; i++) {
+        if (i == JOBS / 2) assert_int_equal(pthread_setattr_default_np(&usual), 0);
+        env_worker_submit(w, work.w.loop, &jobs[i].job);
+    }
+    assert_int_equal(work.done, 0);
+    env_real_loop_run(work.w.loop);
+    for (unsigned i = 0; i < JOBS; i++) assert_true(jobs[i].runs == 1 && jobs[i].dones == 1);
+    env_worker_free(w);
+    pthread_attr_destroy(&usual);
+    pthread_attr_destroy(&huge);
+    world_free(&work.w);
+}
+
 static void let_go(void *arg) { sem_post(&((struct work *)arg)->go_on); }
 
 /* The first job is running while the worker is freed; how many of the others still run is the threads' affair, but all
@@ -563,6 +589,7 @@ int main(void)
         cmocka_unit_test(test_timers_may_be_freed_inside_fire),
         cmocka_unit_test(test_workers_run_jobs),
         cmocka_unit_test(test_threads_start_on_demand),
+        cmocka_unit_test(test_jobs_run_without_threads),
         cmocka_unit_test(test_worker_free_gives_jobs_back),
         cmocka_unit_test(test_signal_reaches_the_loop),
         cmocka_unit_test(test_diag_lines),

@@ -1,9 +1,12 @@
 /* real_worker.c - threads that run jobs which may block.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A thread is started when a job finds none free, and stays: most workers of most stores never have anything to do. */
+ * A thread is started when a job finds none free, and stays: most workers of most stores never have anything to do. If the system
+ * gives no more threads, jobs wait for those that the worker has. If it has none, the submitter runs the job, and the next job tries again:
+ * the loop is held up as by a slow disk, but nothing is lost. */
 #include <stdio.h>
 
+#include "base/diag.h"
 #include "base/mem.h"
 #include "env/real_internal.h"
 
@@ -17,6 +20,7 @@ struct real_worker {
     struct list queue;   /* under mutex, as all below */
     unsigned idle;       /* threads that wait */
     bool ending;
+    bool warned; /* that it has no thread */
     unsigned n_threads;
     struct env_thread *threads[];
 };
@@ -70,7 +74,21 @@ static void add_thread(struct real_worker *w)
     snprintf(name, sizeof name, w->threads_max > 1 ? "%s-%u" : "%s", w->name, w->n_threads);
     struct env_thread *t = real_thread_try(name, worker_main, w);
     if (t != NULL) w->threads[w->n_threads++] = t;
-    ASSERT(w->n_threads > 0); /* as with memory; but where there is one, the job waits for that */
+}
+
+/* Under the mutex, so that jobs keep their order. */
+static void run_here(struct real_worker *w, struct env_job *job)
+{
+    if (!w->warned)
+        diag(
+            DIAG_ERROR,
+            "env.no_thread worker=%s why=\"a thread can't be started, so its jobs block the event loop: raise the limit "
+            "on processes (ulimit -u, pids.max) or on memory\"",
+            w->name);
+    w->warned = true;
+    job->run(job);
+    w->jobs--;
+    env_post(job->loop, &job->task);
 }
 
 void real_worker_submit(struct env_worker *worker, struct env_loop *loop, struct env_job *job)
@@ -80,8 +98,9 @@ void real_worker_submit(struct env_worker *worker, struct env_loop *loop, struct
     job->task = (struct env_task){.run = job_back};
     pthread_mutex_lock(&w->mutex);
     ASSERT(!w->ending);
-    list_push_back(&w->queue, &job->link);
     if (++w->jobs > w->n_threads && w->n_threads < w->threads_max) add_thread(w);
+    if (w->n_threads != 0) list_push_back(&w->queue, &job->link);
+    else run_here(w, job);
     bool wake = w->idle > 0;
     pthread_mutex_unlock(&w->mutex);
     if (wake) pthread_cond_signal(&w->more);
