@@ -137,6 +137,55 @@ static bool keeps_files_until_repaired(uint64_t seed)
 
 static void test_files_are_kept_meanwhile(void **state) { assert_true(keeps_files_until_repaired(21)); }
 
+struct obstacle {
+    struct host *host;
+    char dir[600], inner[620];
+};
+
+static void put_obstacle(void *ctx)
+{
+    struct obstacle *o = ctx;
+    const struct repair *p = &o->host->repair;
+    snprintf(o->dir, sizeof o->dir, "%s/engine.damaged-%llu", p->dir, (unsigned long long)p->through);
+    snprintf(o->inner, sizeof o->inner, "%s/inner", o->dir);
+    assert_int_equal(env_dir_create(o->host->env, o->inner, NULL), ST_OK);
+}
+
+static void take_obstacle(void *ctx)
+{
+    struct obstacle *o = ctx;
+    assert_int_equal(env_dir_remove(o->host->env, o->inner, NULL), ST_OK);
+}
+
+static void take_directory(void *ctx)
+{
+    struct obstacle *o = ctx;
+    take_obstacle(o);
+    assert_int_equal(env_dir_remove(o->host->env, o->dir, NULL), ST_OK);
+}
+
+/* A directory among the files can't be unlinked. Later it is gone, or all is: as after an attempt that failed at its last sync. */
+static void test_removal_is_retried(void **state)
+{
+    void (*const mends[])(void *ctx) = {take_obstacle, take_directory};
+    for (size_t i = 0; i < ARRAY_COUNT(mends); i++) {
+        struct rig g;
+        rig_start(&g, 21, &(struct sim_cluster_options){.nodes = 3, .partitions = 1});
+        rot_on(&g, 2);
+        assert_true(run_until_aside(&g, 2));
+        struct obstacle o = {.host = host_of(&g, 2)};
+        world_call(world_loop(g.c->servers[2].machine, 0), put_obstacle, &o);
+        world_run(g.w, 20 * NS_PER_S);
+        assert_true(is_aside(&g, 2));
+        assert_in_range(o.host->repair.retry_ns, 4 * NS_PER_S, 32 * NS_PER_S);
+        world_call(world_loop(g.c->servers[2].machine, 0), mends[i], &o);
+        world_run(g.w, o.host->repair.retry_ns + 2 * NS_PER_S);
+        assert_false(is_aside(&g, 2));
+        assert_true(ends_well(&g) && g.c->counters.node_failures == 1);
+        rig_deinit(&g);
+    }
+}
+
 static void meet_compaction(void *host) { host_fail(host, ST_CORRUPT, "compaction: a bad block"); }
 
 /* One node has the only copy; of two, neither is a majority. The node runs for as long as it can, and is not told to start again. */
@@ -293,6 +342,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_repaired),
                                        cmocka_unit_test(test_files_are_kept_meanwhile),
+                                       cmocka_unit_test(test_removal_is_retried),
                                        cmocka_unit_test(test_needed_rows_are_kept),
                                        cmocka_unit_test(test_multi_replicas_are_kept),
                                        cmocka_unit_test(test_last_rows_are_kept),

@@ -319,12 +319,13 @@ struct next_part {
 
 /* host_repair.c */
 struct repair {
-    char dir[512];    /* the store's */
-    bool aside;       /* a damaged engine was set aside, and is still there … */
-    uint64_t through; /* … with the rows of replicas up to this id */
-    bool told;        /* the engine is damaged and can't be replaced: it was said */
-    uint64_t look_ns; /* of the next repair_tick that does something */
-    size_t at;        /* among the replicas: who asks for rows next */
+    char dir[512];     /* the store's */
+    bool aside;        /* a damaged engine was set aside, and is still there … */
+    uint64_t through;  /* … with the rows of replicas up to this id */
+    bool told;         /* the engine is damaged and can't be replaced: it was said */
+    uint64_t look_ns;  /* of the next repair_tick that does something */
+    uint64_t retry_ns; /* the wait after the last removal that failed; 0: none has */
+    size_t at;         /* among the replicas: who asks for rows next */
 };
 
 struct host {

@@ -22,6 +22,7 @@
 #define ASIDE          "engine.damaged-"
 #define PATH_MAX_BYTES 1024
 #define LOOK_NS        NS_PER_S
+#define RETRY_MAX_NS   (300 * NS_PER_S)
 
 static void aside_path(const struct host *h, char out[PATH_MAX_BYTES])
 {
@@ -225,6 +226,7 @@ static void removal_run(struct env_job *job)
         st = env_unlink(env, path, &m->err);
     }
     if (st == ST_OK) st = env_dir_remove(env, m->dir, &m->err);
+    if (st == ST_NOT_FOUND && m->names.n == 0) st = ST_OK; /* an earlier attempt failed only at the sync */
     m->status = st == ST_OK ? env_dir_sync(env, m->host->repair.dir, &m->err) : st;
 }
 
@@ -235,9 +237,11 @@ static void removal_done(struct env_job *job)
     if (m->status == ST_OK) {
         h->repair.aside = false;
         h->repair.through = 0;
-        h->repair.look_ns = 0;
+        h->repair.look_ns = h->repair.retry_ns = 0;
         diag(DIAG_INFO, "store.repaired node=%llu store=%u", (unsigned long long)h->options.node_id, h->options.store);
-    } else if (m->status != ST_STOPPED) { /* the next start tries again */
+    } else if (m->status != ST_STOPPED) {
+        h->repair.retry_ns = MIN(MAX(2 * h->repair.retry_ns, LOOK_NS), RETRY_MAX_NS);
+        h->repair.look_ns = host_now(h) + h->repair.retry_ns;
         diag(DIAG_WARN, "store.not_cleaned node=%llu store=%u why=\"%s\"", (unsigned long long)h->options.node_id,
              h->options.store, m->err.text);
     }
