@@ -332,6 +332,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .store = store,
                                    .limits = &n->options.limits,
                                    .results = &n->results,
+                                   .building = &n->building,
                                    .accept_loss = n->options.accept_loss,
                                    .changed = on_replica_changed,
                                    .failed = on_host_failed,
@@ -597,6 +598,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .info = info_of,
                                 .config_get = config_get_of,
                                 .config_set = config_set_of,
+                                .results = &n->results,
                                 .ctx = s};
     s->gate = gate_new(&gate);
     s->salvage = salvage_new(s);
