@@ -31,8 +31,8 @@ static void begin(struct desk *d)
     settle(d, 2);
 }
 
-/* Adds 480 entries, keeping 240. Each of the partitions that begin at these slots has to take the same number, and about the newest
- * 240 have to be left. */
+/* Adds 480 entries, keeping 240. Each of the partitions that begin at these slots has to take the same number, and XTRIM has to
+ * leave exactly the newest 240. */
 static void assert_even(struct desk *d, const char *key, const uint32_t *slots, size_t count)
 {
     enum { ENTRIES = 480, KEPT = 240 };
@@ -48,8 +48,8 @@ static void assert_even(struct desk *d, const char *key, const uint32_t *slots, 
             taken[k] += partition_at(d, dealt_slot(the_table(d)->is.by, place)) == partition_at(d, slots[k]);
     }
     for (size_t k = 0; k < count; k++) assert_int_equal(taken[k], ENTRIES / count);
-    snprintf(command, sizeof command, "XTRIM %s MAXLEN %d", key, KEPT);
-    desk_expect(d, 0, command, "0");
+    snprintf(command, sizeof command, "XTRIM %s MAXLEN %d\r\nXLEN %s", key, KEPT, key);
+    desk_expect(d, 0, command, "240");
     snprintf(command, sizeof command, "XTRIM %s MINID %s\r\nXLEN %s", key, oldest, key);
     desk_expect(d, 0, command, "240");
 }
@@ -68,6 +68,42 @@ static void test_even_after_splits_and_merges(void **state)
     assert_true(admin_merge_at(d.g.c, partition_at(&d, 2048), true)); /* 2 and 14 */
     settle(&d, 3);
     assert_even(&d, "d", (uint32_t[]){0, 2048}, 2);
+    rig_deinit(&d.g);
+}
+
+enum { LONG_KEPT = 200, LONG_ENTRIES = 1800 };
+
+/* Three nodes add to a stream with MAXLEN while its partitions are split and merged. Its newest entries are always there, and it stays
+ * short. */
+static void test_maxlen_keeps_the_newest(void **state)
+{
+    static char ids[LONG_ENTRIES][48];
+    struct desk d;
+    char command[100];
+    unsigned long lengths = 0, looks = 0;
+    begin(&d);
+    for (unsigned node = 1; node < NODES; node++) desk_expect(&d, node, "TABLE USE log", "OK");
+    for (unsigned i = 0; i < LONG_ENTRIES; i++) {
+        if (i == 400) {
+            assert_true(admin_split_at(d.g.c, partition_at(&d, 0), 1024)); /* 1, 7 and 8 places */
+            settle(&d, 3);
+        } else if (i == 1100) {
+            assert_true(admin_merge_at(d.g.c, partition_at(&d, 0), true));
+            settle(&d, 2);
+        }
+        world_run(d.g.w, 2 * NS_PER_MS); /* so ids rise in the order of the XADDs */
+        snprintf(command, sizeof command, "XADD s MAXLEN ~ %d * f v", LONG_KEPT);
+        snprintf(ids[i], sizeof ids[i], "%s", console_ask(&d.at[i % NODES], command, 1));
+        if (i < LONG_KEPT) continue;
+        const char *oldest =
+            ids[i + 1 - LONG_KEPT]; /* each entry is looked for at the last moment when it has to be there */
+        snprintf(command, sizeof command, "XRANGE s %.40s + COUNT 1\r\nXLEN s", oldest);
+        lengths += strtoul(console_ask(&d.at[0], command, 2), NULL, 10);
+        looks++;
+        snprintf(command, sizeof command, "%.40s f v", oldest);
+        assert_string_equal(d.at[0].replies[0], command);
+    }
+    assert_in_range(lengths / looks, LONG_KEPT, LONG_KEPT + 300);
     rig_deinit(&d.g);
 }
 
@@ -100,6 +136,7 @@ static void test_scan_across_a_split(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_even_after_splits_and_merges),
+                                       cmocka_unit_test(test_maxlen_keeps_the_newest),
                                        cmocka_unit_test(test_scan_across_a_split)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,6 +115,7 @@ static const struct kv_row_op ops[KV_OPCODE_END - OPCODE_KV] = {
     AT(KV_XLEN) = {kv_op_xlen, true, KEYS_BODY},
     AT(KV_XRANGE) = {kv_op_xrange, true, KEYS_FIRST},
     AT(KV_XPART) = {kv_op_xpart, true, KEYS_FIRST},
+    AT(KV_XOLDEST) = {kv_op_xoldest, true, KEYS_FIRST},
     AT(KV_XSETID) = {kv_op_xsetid, false, KEYS_FIRST},
     AT(KV_XREAD) = {kv_op_xread, true, KEYS_READ},
     AT(KV_XREAD_WAIT) = {kv_op_xread, true, KEYS_READ},

@@ -275,6 +275,7 @@ enum kv_opcode {
     KV_REGISTER_READ = OPCODE_KV + 127,
     KV_LACKS = OPCODE_KV + 128,
     KV_SORT_PART = OPCODE_KV + 129,
+    KV_XOLDEST = OPCODE_KV + 130,
     KV_OPCODE_END,
 };
 

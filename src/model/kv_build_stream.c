@@ -17,6 +17,16 @@ static void put_trim(struct buf *body, const struct kv_trim *trim)
     buf_put_u32(body, trim->rows_max);
 }
 
+bool kv_take_trim(struct reader *r, struct kv_trim *out)
+{
+    *out = (struct kv_trim){.mode = reader_u8(r)};
+    if (out->mode == KV_TRIM_NONE) return !r->failed;
+    out->at = kv_take_id(r);
+    out->rows_max = reader_u32(r);
+    uint8_t mode = out->mode & ~KV_TRIM_ABOUT;
+    return !r->failed && (mode == KV_TRIM_MAXLEN || mode == KV_TRIM_MINID) && out->rows_max != 0;
+}
+
 void kv_build_xadd(struct buf *body, struct bytes key, uint8_t flags, uint8_t how, struct kv_id id,
                    const struct kv_trim *trim, const struct bytes *pairs, size_t n)
 {
@@ -51,6 +61,12 @@ void kv_build_xpart(struct buf *body, struct bytes key, bool reverse, struct kv_
 {
     kv_build_xrange(body, key, reverse, first, last, count);
     buf_put_u64(body, bytes);
+}
+
+void kv_build_xoldest(struct buf *body, struct bytes key, uint64_t count)
+{
+    buf_put_lp(body, key);
+    buf_put_u64(body, count);
 }
 
 void kv_build_xsetid(struct buf *body, struct bytes key, struct kv_id id, uint8_t flags, uint64_t added,

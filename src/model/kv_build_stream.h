@@ -17,6 +17,7 @@
  *   XPART              key lp, reverse u8, first id, last id, count u64, bytes u64    [ms, number, more, array of entries]: what a
  *                                                               part of a stream has of them. No later one of it will have an id up to
  *                                                               KV_DEALT_ID of ms and number. more: it ended with count or bytes
+ *   XOLDEST            key lp, count u64                        array of numbers: the length, then the oldest ids, two numbers each
  *   XSETID             key lp, id, flags u8 (enum kv_setid_flags), added u64, deleted id    ok, error
  *   XREAD              read                                     keyed: entries by key; nil array: there is nothing
  *   XREAD_WAIT         read                                     as XREAD, of one who has been told that there is nothing: a key of
@@ -98,6 +99,9 @@ struct kv_claim {
     struct kv_id last;   /* the group's last delivered id is this one at least */
 };
 
+bool kv_take_trim(struct reader *r, struct kv_trim *out); /* false: malformed */
+static inline bool kv_trims_by_length(const struct kv_trim *t) { return (t->mode & ~KV_TRIM_ABOUT) == KV_TRIM_MAXLEN; }
+
 void kv_build_xadd(struct buf *body, struct bytes key, uint8_t flags, uint8_t how, struct kv_id id,
                    const struct kv_trim *trim, const struct bytes *pairs, size_t n);
 void kv_build_xtrim(struct buf *body, struct bytes key, const struct kv_trim *trim);
@@ -105,6 +109,7 @@ void kv_build_xrange(struct buf *body, struct bytes key, bool reverse, struct kv
                      uint64_t count);
 void kv_build_xpart(struct buf *body, struct bytes key, bool reverse, struct kv_id first, struct kv_id last,
                     uint64_t count, uint64_t bytes);
+void kv_build_xoldest(struct buf *body, struct bytes key, uint64_t count); /* at most KV_STREAM_ROWS_MAX */
 void kv_build_xsetid(struct buf *body, struct bytes key, struct kv_id id, uint8_t flags, uint64_t added,
                      struct kv_id deleted);
 void kv_build_ids(struct buf *body, const struct kv_id *ids, size_t n); /* XDEL, XACK: behind key, and group */

@@ -332,6 +332,7 @@ enum status kv_op_xdel(struct kv_run *run);
 enum status kv_op_xlen(struct kv_run *run);
 enum status kv_op_xrange(struct kv_run *run);
 enum status kv_op_xpart(struct kv_run *run);
+enum status kv_op_xoldest(struct kv_run *run);
 enum status kv_op_xsetid(struct kv_run *run);
 enum status kv_op_xread(struct kv_run *run);
 enum status kv_op_xlast(struct kv_run *run);

@@ -45,22 +45,12 @@ static enum status find_oldest(struct kv_run *run, const struct kv_key *k, struc
     }
 }
 
-static bool take_trim(struct reader *r, struct kv_trim *out)
-{
-    *out = (struct kv_trim){.mode = reader_u8(r)};
-    if (out->mode == KV_TRIM_NONE) return !r->failed;
-    out->at = kv_take_id(r);
-    out->rows_max = reader_u32(r);
-    uint8_t mode = out->mode & ~KV_TRIM_ABOUT;
-    return !r->failed && (mode == KV_TRIM_MAXLEN || mode == KV_TRIM_MINID) && out->rows_max != 0;
-}
-
 /* Deletes the oldest entries, `most` of them at most. *out_more: others should go as well. */
 static enum status trim(struct kv_run *run, struct kv_key *k, const struct kv_trim *t, uint64_t most,
                         uint64_t *out_deleted, bool *out_more)
 {
     struct kv_head *h = &k->head;
-    bool by_length = (t->mode & ~KV_TRIM_ABOUT) == KV_TRIM_MAXLEN;
+    bool by_length = kv_trims_by_length(t);
     uint64_t excess = by_length && h->count > t->at.ms ? h->count - t->at.ms : 0;
     *out_deleted = 0;
     *out_more = false;
@@ -124,7 +114,7 @@ enum status kv_op_xadd(struct kv_run *run)
     struct bytes key = reader_lp(&run->body);
     uint8_t flags = reader_u8(&run->body), how = reader_u8(&run->body);
     struct kv_id id = kv_take_id(&run->body);
-    if (!take_trim(&run->body, &t) || how > KV_ID_DEALT) return kv_malformed(run);
+    if (!kv_take_trim(&run->body, &t) || how > KV_ID_DEALT) return kv_malformed(run);
     struct bytes entry = reader_bytes(&run->body, reader_left(&run->body));
     if (!entry_well_formed(entry) || (how == KV_ID_DEALT && id.seq > KV_PLACE_MASK)) return kv_malformed(run);
     if (!stream_open(run, &k, key, &st)) return st;
@@ -161,7 +151,7 @@ enum status kv_op_xtrim(struct kv_run *run)
     uint64_t deleted;
     bool more;
     struct bytes key = reader_lp(&run->body);
-    if (!take_trim(&run->body, &t) || !reader_done(&run->body) || t.mode == KV_TRIM_NONE) return kv_malformed(run);
+    if (!kv_take_trim(&run->body, &t) || !reader_done(&run->body) || t.mode == KV_TRIM_NONE) return kv_malformed(run);
     if (!stream_open(run, &k, key, &st)) return st;
     if (k.head.type == KV_NONE) return kv_int(run, 0);
     bool exact = !(t.mode & KV_TRIM_ABOUT);
@@ -171,6 +161,25 @@ enum status kv_op_xtrim(struct kv_run *run)
     if (deleted != 0) kv_store(run, &k, &k.head);
     if (more && exact) result_array(run->out, 1);
     return kv_int(run, (int64_t)deleted);
+}
+
+enum status kv_op_xoldest(struct kv_run *run)
+{
+    struct kv_key k;
+    enum status st;
+    struct bytes key = reader_lp(&run->body);
+    struct oldest o = {.ids = kv_temp(run), .count_max = reader_u64(&run->body)};
+    if (!reader_done(&run->body) || o.count_max > KV_STREAM_ROWS_MAX) return kv_malformed(run);
+    if (!stream_open(run, &k, key, &st)) return st;
+    if (k.head.count != 0 && (st = find_oldest(run, &k, &o)) != ST_OK) return st;
+    result_array(run->out, 1 + 2 * o.count);
+    result_int(run->out, (int64_t)k.head.count);
+    for (struct reader ids = reader_of(buf_view(o.ids)); reader_left(&ids) != 0;) {
+        struct kv_id id = kv_take_id(&ids);
+        result_int(run->out, (int64_t)id.ms);
+        result_int(run->out, (int64_t)id.seq);
+    }
+    return ST_OK;
 }
 
 /* ---- deleting ---- */

@@ -108,8 +108,7 @@ struct gate_map {
     size_t node_count;
     const struct gate_partition *partitions; /* of the asked table, by lo */
     size_t partition_count;
-    size_t leaderless;  /* of them: nobody here knows who leads */
-    size_t with_places; /* of them: in a round-robin or salted table, those that have a place */
+    size_t leaderless; /* of them: nobody here knows who leads */
     uint64_t epoch, self_node;
 };
 /* Borrowed until the loop's next turn, or until GATE_MAPS other tables were asked for. */

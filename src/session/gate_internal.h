@@ -57,7 +57,7 @@ struct gate {
         uint32_t table;
         uint64_t version, used; /* version: g->map_version when it was made; 0: never */
         struct gate_partition *partitions;
-        size_t count, leaderless, with_places;
+        size_t count, leaderless;
     } maps[GATE_MAPS];
     uint64_t map_uses;
 };

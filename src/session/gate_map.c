@@ -87,9 +87,7 @@ static void build_map(struct gate *g, struct table_map *t, uint32_t table)
     const struct catalog *c = g->catalog;
     uint32_t rows = catalog_rows_of(c, table);
     t->partitions = mem_realloc(t->partitions, (catalog_count_of(c, rows) + 1) * sizeof *t->partitions);
-    t->count = t->leaderless = t->with_places = 0;
-    const struct catalog_table *of = catalog_table(c, table);
-    bool parts = of != NULL && keys_have_parts(of->is.by);
+    t->count = t->leaderless = 0;
     struct catalog_partition p;
     for (struct catalog_at at = {0}; catalog_each_of(c, rows, &at, &p);) {
         struct place *place = gate_place(g, p.id);
@@ -104,7 +102,6 @@ static void build_map(struct gate *g, struct table_map *t, uint32_t table)
                                      .began = p.recovered.epoch,
                                      .joins = catalog_joins(c, &p)};
         t->leaderless += place->leader == 0;
-        t->with_places += parts && dealt_place(of->is.by, p.lo.slot) < dealt_place(of->is.by, p.hi.slot);
         for (size_t k = 0; k < p.count; k++)
             if (p.replicas[k].roles & RAFT_VOTER)
                 m->replica_nodes[m->replica_count++] = store_addr_node(p.replicas[k].store);
@@ -144,7 +141,6 @@ void gate_map(struct gate *g, uint32_t table, struct gate_map *out)
     out->partitions = t->partitions;
     out->partition_count = t->count;
     out->leaderless = t->leaderless;
-    out->with_places = t->with_places;
     out->epoch = g->catalog->epoch;
 }
 

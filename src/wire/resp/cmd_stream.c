@@ -157,14 +157,14 @@ static enum status take_add(const struct bytes *argv, size_t argc, struct comman
     return ST_OK;
 }
 
-/* In a round-robin table each part of the stream gets its share, and makes its ids. */
+/* In a round-robin table each part of the stream makes its ids. MAXLEN holds for a part as it is: what has that many newer entries
+ * there has them in the whole stream. */
 static enum status deal(struct command_op *out, struct add *a)
 {
     if (a->how != KV_ID_AUTO)
         return command_fail(out, "ERR a round-robin table makes the ids of its entries itself: say *");
     a->how = KV_ID_DEALT;
     a->id.seq = dealt_place(out->by, out->slot);
-    if ((a->trim.mode & ~KV_TRIM_ABOUT) == KV_TRIM_MAXLEN) a->trim.at.ms = command_share(a->trim.at.ms, out->one_in);
     return ST_OK;
 }
 
@@ -188,8 +188,6 @@ BUILD(build_xtrim)
     size_t at;
     struct add a = {0};
     if (take_add(argv, argc, out, false, &a, &at) != ST_OK) return ST_INVALID;
-    if (out->by.kind == DEALT && (a.trim.mode & ~KV_TRIM_ABOUT) == KV_TRIM_MAXLEN)
-        a.trim.at.ms = command_share(a.trim.at.ms, out->one_in);
     kv_build_xtrim(out->body, argv[1], &a.trim);
     return command_is(out, KV_XTRIM, 0);
 }

@@ -56,7 +56,6 @@ struct command_op {
     struct partitioner by; /* set by the door: of the connection's table */
     uint8_t database;      /* … and its number for SELECT */
     uint16_t slot;         /* … and in a round-robin table the slot that it is for */
-    uint32_t one_in;       /* … whose place takes one in so many entries */
     bool cluster;          /* … and whether it answers as Redis Cluster does */
     bool queued;           /* … and whether it is in a MULTI */
     struct command_wait wait;

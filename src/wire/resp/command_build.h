@@ -43,8 +43,6 @@ static inline uint64_t command_value_max(const struct command_op *out)
     return out->value_max != 0 ? MIN(out->value_max, KV_STRING_MAX) : KV_STRING_MAX;
 }
 
-/* Of `length` entries of a whole stream, what one of its parts may have. */
-static inline uint64_t command_share(uint64_t length, uint32_t parts) { return length / parts + (length % parts != 0); }
 /* 'ms' or 'ms-seq'. */
 bool command_stream_id(struct bytes text, struct kv_id *out);
 

@@ -635,7 +635,6 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
                                .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max)
                                                               : cfg->limits.bulk_max,
                                .by = c->by,
-                               .one_in = 1,
                                .database = c->database,
                                .cluster = cfg->redirects};
 }
@@ -658,7 +657,7 @@ static bool execute_slot(struct resp_conn *c, const struct command *command, con
     }
     struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
-    if (c->by.kind == DEALT) dealt_aim(c, at->slot, &op);
+    op.slot = at->slot;
     if (command->build(argv, argc, &op) != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&cmd->reply));
         cmd_give(cmd);

@@ -25,6 +25,14 @@ static bool has_option(const struct bytes *argv, size_t argc, size_t from, const
     return false;
 }
 
+/* Is it this XADD's turn to trim the whole stream? It is drawn: a count would have to be kept for each stream, over all doors. */
+static bool trims(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    if (!has_option(argv, argc, 2, "maxlen")) return false;
+    c->trim_due = c->trim_due || env_random_u64(c->door->env) % ((uint64_t)DEALT_TRIM_ADDS * c->by.argument) == 0;
+    return c->trim_due;
+}
+
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out)
 {
@@ -38,7 +46,7 @@ bool resp_dealt_one(struct resp_conn *c, const struct command *command, const st
         return true;
     }
     if (!one_of(name, c->by.kind == DEALT ? adds : counts)) return false;
-    if (c->by.kind == DEALT && has_option(argv, argc, 2, "nomkstream")) return false;
+    if (c->by.kind == DEALT && (trims(c, argv, argc) || has_option(argv, argc, 2, "nomkstream"))) return false;
     *out = dealt_next(c, argv[1]);
     return true;
 }
@@ -305,7 +313,6 @@ static void build_part(struct spread *s, uint32_t place, size_t argc, struct req
     struct resp_conn *c = s->job.cmd->conn;
     struct buf error = {0};
     struct command_op op = resp_conn_op(c, &r->body, &error);
-    dealt_aim(c, dealt_slot(s->by, place), &op);
     enum status st = s->command->build(s->part, argc, &op);
     ASSERT(st == ST_OK); /* the whole command was built before */
     buf_deinit(&error);
@@ -868,12 +875,20 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
     struct command_op op = resp_conn_op(c, &body, &error);
     enum status st = command->build(args, n, &op); /* errors are found before anything is executed */
     struct kv_id claim = {0};
+    struct kv_trim trim = {0};
+    struct reader built = reader_of(buf_view(&body));
+    if (st == ST_OK && op.opcode == KV_XTRIM) {
+        reader_lp(&built);
+        kv_take_trim(&built, &trim);
+    }
     bool claims = rule->merge == CLAIM;
     size_t ids_end = find_ids_end(c->by, rule, args, n), most = SPREAD_MAX / c->by.argument;
     if (st != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&error));
     } else if (rule->merge == ADD) {
         resp_dealt_add(c, command, args, n);
+    } else if (kv_trims_by_length(&trim)) {
+        resp_dealt_trim(c, command, args[1], &trim);
     } else if (n - (ids_end - rule->ids) > most) {
         resp_put_errorf(
             resp_conn_out(c),

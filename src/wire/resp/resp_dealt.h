@@ -16,11 +16,9 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_job.h"
 
-/* Is the command one op as any, and in which place? XADD without NOMKSTREAM, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
+/* Is the command one op as any, and in which place? Most XADDs, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out);
-/* Before an op for the place at that slot is built. */
-void dealt_aim(const struct resp_conn *c, uint16_t slot, struct command_op *op);
 /* The result of a command of this connection: if it is an id, reads go as far as that. */
 void resp_dealt_added(struct resp_conn *c, struct reader result);
 
@@ -41,10 +39,11 @@ void resp_dealt_group(struct resp_conn *c, const struct command *command, const 
 /* SPOP, SRANDMEMBER, SSCAN: they go from place to place. */
 void resp_dealt_members(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 
-/* XADD with NOMKSTREAM. */
+/* XADD with NOMKSTREAM, or one that trims the whole stream. */
 void resp_dealt_add(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 /* The place whose turn it is. */
 struct point dealt_next(struct resp_conn *c, struct bytes key);
+bool dealt_is_led(const struct resp_conn *c, uint32_t place); /* as far as is known */
 
 /* Does any place have a part of the key? A phase of a job; zeroed to begin. Once one is found, missed answers don't matter. */
 struct dealt_look {
@@ -74,6 +73,30 @@ bool dealt_add_all(struct dealt_list *l, struct reader *r, uint64_t count); /* f
 void dealt_sort(struct dealt_list *l);
 void dealt_put(const struct dealt_list *l, size_t most, struct buf *out); /* an array of the first */
 void dealt_list_deinit(struct dealt_list *l);
+
+/* MAXLEN: deletes the oldest entries of the whole stream, `most` at most, and none of the newest `keep`. A phase of a job. */
+struct dealt_trim {
+    struct partitioner by;
+    struct bytes key; /* the caller's */
+    uint64_t keep, most;
+    bool lenient; /* the caller's to set: places that are down are not waited for */
+    enum { TRIM_COUNT, TRIM_CUT } phase;
+    uint32_t next;            /* place */
+    uint64_t listed;          /* ids that each place is asked for */
+    uint64_t length;          /* of the parts that have answered */
+    struct dealt_list oldest; /* the ids that they have listed … */
+    struct kv_id complete;    /* … which are all that they have up to this one */
+    struct kv_id *cuts;       /* by place: what is below goes; zero: nothing */
+    int64_t deleted;
+};
+void dealt_trim_init(struct dealt_trim *t, struct partitioner by, struct bytes key, uint64_t keep, uint64_t most);
+bool dealt_trim_part(struct dealt_trim *t, struct resp_job *j, struct request *r); /* as resp_job.part */
+void dealt_trim_result(struct dealt_trim *t, struct bytes encoded);
+void dealt_trim_deinit(struct dealt_trim *t); /* all zero is fine */
+/* XTRIM with MAXLEN. */
+void resp_dealt_trim(struct resp_conn *c, const struct command *command, struct bytes key, const struct kv_trim *how);
+/* A trim asks every place, so XADDs with MAXLEN share one: on average so many for each place. */
+#define DEALT_TRIM_ADDS 8u
 
 /* A job that waits: for a while, or until a place has something. It is its connection's resp_block. */
 struct dealt_wait {

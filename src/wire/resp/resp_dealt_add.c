@@ -1,9 +1,10 @@
-/* resp_dealt_add.c - which place takes an addition; XADD with NOMKSTREAM, which one place can't decide.
+/* resp_dealt_add.c - which place takes an addition; XADD with NOMKSTREAM or MAXLEN, which one place can't decide.
  * SPDX-License-Identifier: Apache-2.0
  *
  *   TRY    the place whose turn it is gets the command as it is. If it has a part of the stream, that is all
  *   LOOK   else all places are asked whether they have one. If none has, the answer is nil
- *   ADD    else the first place gets it again, without NOMKSTREAM */
+ *   ADD    else the first place gets it again, without NOMKSTREAM
+ *   TRIM   if it is its turn, the whole stream is trimmed. The entry is added: nothing that fails now changes the answer */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/result.h"
@@ -39,16 +40,11 @@ struct point dealt_next(struct resp_conn *c, struct bytes key)
     return point_of_slot(dealt_slot(c->by, n.first + turn->round % (n.end - n.first)));
 }
 
-void dealt_aim(const struct resp_conn *c, uint16_t slot, struct command_op *op)
-{
-    struct gate_map map;
-    struct neighbours n = neighbours_of(c, dealt_place(c->by, slot));
-    gate_map(c->door->gate, c->table, &map);
-    op->slot = slot;
-    op->one_in = (n.end - n.first) * (uint32_t)MAX(map.with_places, 1);
-}
+bool dealt_is_led(const struct resp_conn *c, uint32_t place) { return neighbours_of(c, place).led; }
 
-enum phase { TRY, LOOK, ADD, DONE };
+#define TRIM_MOST 16u /* entries that a trim deletes at most, for each XADD that shares it */
+
+enum phase { TRY, LOOK, ADD, TRIM, DONE };
 
 struct add {
     struct resp_job job;
@@ -59,12 +55,15 @@ struct add {
     uint8_t *flags;   /* likewise */
     enum phase phase;
     struct dealt_look look;
+    bool trims;
+    struct dealt_trim trim;
     struct buf result;
 };
 
 static bool add_part(struct resp_job *j, struct request *r)
 {
     struct add *a = (struct add *)j;
+    if (a->phase == TRIM) return dealt_trim_part(&a->trim, j, r);
     if (a->phase == LOOK && dealt_look_part(&a->look, a->by, a->key, r)) return true;
     if (j->running != 0) return false;
     if (a->phase == LOOK) a->phase = a->look.found ? ADD : DONE;
@@ -85,17 +84,22 @@ static void add_result(struct resp_job *j, size_t number, struct bytes encoded)
         dealt_look_result(&a->look, encoded);
         return;
     }
+    if (a->phase == TRIM) {
+        dealt_trim_result(&a->trim, encoded);
+        return;
+    }
     buf_clear(&a->result);
     buf_put_bytes(&a->result, encoded);
     bool nil = result_next(&r, &v) && v.tag == 'n';
     if (nil) j->executed = 0; /* nothing has changed: if the rest fails, the command was not executed */
-    a->phase = nil && a->phase == TRY ? LOOK : DONE;
+    a->phase = nil && a->phase == TRY ? LOOK : a->trims ? TRIM : DONE;
+    j->takes_errors = a->phase == TRIM;
 }
 
 static bool add_missed(struct resp_job *j, size_t number)
 {
     const struct add *a = (struct add *)j;
-    return a->phase == LOOK && a->look.found;
+    return a->phase == TRIM || (a->phase == LOOK && a->look.found);
 }
 
 static void add_reply(struct resp_job *j, struct buf *out, int proto)
@@ -108,9 +112,25 @@ static void add_reply(struct resp_job *j, struct buf *out, int proto)
 static void add_free(struct resp_job *j)
 {
     struct add *a = (struct add *)j;
+    dealt_trim_deinit(&a->trim);
     buf_deinit(&a->body);
     buf_deinit(&a->result);
     mem_free(a);
+}
+
+static void take_wanted(struct add *a, struct resp_conn *c)
+{
+    struct reader r = reader_of(buf_view(&a->body));
+    struct kv_trim trim;
+    a->key = reader_lp(&r);
+    a->flags = a->body.p + (r.p - a->body.p);
+    reader_bytes(&r, 2); /* flags, how */
+    kv_take_id(&r);
+    a->trims = kv_take_trim(&r, &trim) && kv_trims_by_length(&trim) && c->trim_due;
+    if (!a->trims) return;
+    c->trim_due = false;
+    dealt_trim_init(&a->trim, a->by, a->key, trim.at.ms, (uint64_t)TRIM_MOST * DEALT_TRIM_ADDS * a->by.argument);
+    a->trim.lenient = true;
 }
 
 void resp_dealt_add(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
@@ -122,13 +142,11 @@ void resp_dealt_add(struct resp_conn *c, const struct command *command, const st
     struct command_op op = resp_conn_op(c, &a->body, &error);
     a->by = c->by;
     a->at = dealt_next(c, argv[1]);
-    dealt_aim(c, a->at.slot, &op);
+    op.slot = a->at.slot;
     enum status st = command->build(argv, argc, &op);
     ASSERT(st == ST_OK);
     buf_deinit(&error);
-    struct reader r = reader_of(buf_view(&a->body));
-    a->key = reader_lp(&r);
-    a->flags = a->body.p + (r.p - a->body.p);
+    take_wanted(a, c);
     a->job.part = add_part;
     a->job.result = add_result;
     a->job.missed = add_missed;

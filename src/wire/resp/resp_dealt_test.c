@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/mutation.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_bed_test_util.h"
 #include "wire/resp/resp_dealt.h"
@@ -358,6 +359,81 @@ static void test_unordered(void **state)
     fake_stream_free(s);
 }
 
+/* Entries lie as unevenly as can be: the oldest all in one place, more than it lists at first. Exactly the newest are left. */
+static bool trims_exactly(void)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b, true);
+    for (unsigned i = 0; i < 100; i++) {
+        memset(b.door->dealt, 0, sizeof b.door->dealt);
+        add(&b, s, 1);
+    }
+    add(&b, s, 60);
+    struct ids all = ids_of(&b, s, "xrange s - +\r\n");
+    ask_all(&b, s, "xtrim s maxlen 160\r\nxtrim s maxlen ~ 0 limit 7\r\n", ":0\r\n:7\r\n");
+    ask_all(&b, s, "xtrim s maxlen 75\r\n", ":78\r\n");
+    struct ids left = ids_of(&b, s, "xrange s - +\r\n");
+    bool exact = left.n == 75 && memcmp(left.at, all.at + 85, 75 * sizeof *all.at) == 0;
+    ask_all(&b, s, "xtrim s maxlen 0\r\nxlen s\r\nxtrim none maxlen 0\r\n", ":75\r\n:0\r\n:0\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+    return exact;
+}
+
+static void test_xtrim_keeps_the_newest(void **state) { assert_true(trims_exactly()); }
+
+/* Each of two trims counts before the other deletes. */
+static void test_trims_overlap(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b, false), *t = client_new(&b);
+    ask_all(&b, t, "table use log\r\n", "+OK\r\n");
+    add(&b, s, 100);
+    say(s, "xtrim s maxlen 30\r\n");
+    say(t, "xtrim s maxlen 30\r\n");
+    fake_settle(&b.env);
+    fake_gate_answer_all(&b.gate);
+    said(s);
+    ask_all(&b, s, "xlen s\r\n", ":30\r\n");
+    bed_close(&b);
+    fake_stream_free(s);
+    fake_stream_free(t);
+}
+
+/* The XADD whose turn it is to trim is answered with its id, though one place does not count and another does not delete. */
+static void test_xadd_outlasts_its_trim(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b, false);
+    add(&b, s, 4 * PLACES);
+    while (b.gate.waiting_count == 0) {
+        said(s);
+        say(s, "xadd s maxlen 3 * f v\r\n");
+        fake_settle(&b.env);
+        fake_gate_answer(&b.gate, 0, ST_OK, true);
+    }
+    assert_int_equal(b.gate.waiting_count, PLACES);
+    fake_gate_answer(&b.gate, 5, ST_UNAVAILABLE, false);
+    for (unsigned i = 1; i < PLACES; i++) fake_gate_answer(&b.gate, 0, ST_OK, true);
+    assert_int_equal(b.gate.waiting_count, PLACES - 1);
+    fake_gate_answer(&b.gate, 0, ST_OUTCOME_UNKNOWN, true);
+    settle_all(&b);
+    assert_int_equal(said(s).n, 1);
+    assert_in_range(ids_of(&b, s, "xrange s - +\r\n").n, 3 + 3, 3 + 4);
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
+#ifdef CAIRN_MUTATIONS
+static void test_planted_bug_is_found(void **state)
+{
+    mutation_set("dealt_trim_beyond_lists");
+    bool exact = trims_exactly();
+    mutation_set(NULL);
+    assert_false(exact);
+}
+#endif
+
 static void test_salted_counters(void **state)
 {
     static const struct {
@@ -571,6 +647,12 @@ int main(void)
         cmocka_unit_test(test_groups),
         cmocka_unit_test(test_whole_and_refused),
         cmocka_unit_test(test_unordered),
+        cmocka_unit_test(test_xtrim_keeps_the_newest),
+        cmocka_unit_test(test_trims_overlap),
+        cmocka_unit_test(test_xadd_outlasts_its_trim),
+#ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_planted_bug_is_found),
+#endif
         cmocka_unit_test(test_salted_counters),
         cmocka_unit_test(test_salted_sets),
         cmocka_unit_test(test_many_members),

@@ -114,6 +114,7 @@ struct resp_conn {
     uint32_t table;        /* the one that its commands are about */
     struct partitioner by; /* the table's, as of table_epoch */
     struct kv_id added;    /* in a round-robin table: the highest id that its XADDs were answered */
+    bool trim_due;         /* … and its next XADD with MAXLEN trims the whole stream */
     uint64_t value_max;    /* the table's, as of table_epoch */
     uint8_t full;          /* likewise: enum catalog_full */
     uint64_t table_epoch;  /* the catalog's; 0: look again */
