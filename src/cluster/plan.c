@@ -21,6 +21,7 @@ struct even_move {
     size_t replica;      /* which of the partition's */
     struct use_node *to; /* NULL: none */
     double gain;
+    bool spent; /* the node has had its turn in this plan; the move stands for its next one */
 };
 
 struct planning {
@@ -505,14 +506,13 @@ static bool add_replica(struct step *s)
 }
 
 /* What speaks against keeping a copy, the gravest first: its node can't be reached, it leaves, the copy should be elsewhere, it stands
- * in a crowd; its node is slow, or has much. */
-static double burden(const struct step *s, const struct catalog_replica *m)
+ * in a crowd (`relief`: by how much that shrinks if it goes); its node is slow, or has much. */
+static double burden(const struct step *s, const struct catalog_replica *m, unsigned relief)
 {
-    const struct catalog_partition *q = &s->to;
     const struct use_node *n = holder_of(s->p, m);
     if (n == NULL) return 1e12;
-    return (plan_answers(n->health) ? 0 : 1e9) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) +
-           1e4 * use_crowd(&s->p->use, q, m, n->zone) + (use_is_slow(n) ? 5e3 : 0) + MIN(use_price(n, s->w, true), 4e3);
+    return (plan_answers(n->health) ? 0 : 1e9) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) + 1e4 * relief +
+           (use_is_slow(n) ? 5e3 : 0) + MIN(use_price(n, s->w, true), 4e3);
 }
 
 /* Of a table that is no longer on all nodes. They go at once, as no majority depends on them. */
@@ -532,6 +532,7 @@ static bool remove_surplus(struct step *s)
 {
     struct catalog_partition *q = &s->to;
     struct catalog_replica *worst = NULL;
+    double most = 0;
     if (wanted_members(q) <= MAX(s->wanted, 1)) return false; /* where all nodes leave, none is wanted */
     s->out->why = PLAN_SURPLUS;
     if (s->wanted < s->p->up_nodes && drop_learners(s)) return true;
@@ -541,7 +542,10 @@ static bool remove_surplus(struct step *s)
         const struct use_node *n = holder_of(s->p, m);
         if (m == last_voter) continue;
         if (m->roles == 0 || (m->replica_id == q->preferred && n != NULL && use_may_get(n))) continue;
-        if (worst == NULL || burden(s, m) > burden(s, worst)) worst = m;
+        double its = burden(s, m, n != NULL ? use_crowd(&s->p->use, q, m, n->zone) : 0);
+        if (worst != NULL && its <= most) continue;
+        worst = m;
+        most = its;
     }
     if (worst == NULL) return false;
     take_replica(s, worst);
@@ -603,13 +607,14 @@ static bool choose_leader(struct step *s)
     return true;
 }
 
-/* Could a copy be in a zone where it shares less? */
-static bool is_less_crowded(const struct planning *p, const struct catalog_partition *q,
-                            const struct catalog_replica *m, unsigned crowd)
+/* By how much less crowded a copy would stand in the best zone that has a node for it. */
+static unsigned relief_of(const struct planning *p, const struct catalog_partition *q, const struct catalog_replica *m)
 {
-    for (uint32_t z = 0; z < p->use.zone_count; z++) {
-        unsigned taken = 0;
-        if (use_crowd(&p->use, q, m, z) >= crowd) continue;
+    const struct use_node *n = m->roles != 0 ? holder_of(p, m) : NULL;
+    unsigned crowd = n != NULL ? use_crowd(&p->use, q, m, n->zone) : 0, least = crowd;
+    for (uint32_t z = 0; z < p->use.zone_count && least != 0; z++) {
+        unsigned taken = 0, there = use_crowd(&p->use, q, m, z);
+        if (there >= least) continue;
         for (size_t k = 0; k < q->count; k++) {
             const struct use_node *has = holder_of(p, &q->replicas[k]);
             taken += has != NULL && has->zone == z && use_may_get(has);
@@ -618,26 +623,27 @@ static bool is_less_crowded(const struct planning *p, const struct catalog_parti
             const struct use_node *has = use_node(&p->use, p->use.taken[k]);
             taken += has != NULL && has->zone == z && use_may_get(has);
         }
-        if (p->use.zones[z].usable > taken) return true;
+        if (p->use.zones[z].usable > taken) least = there;
     }
-    return false;
+    return crowd - least;
 }
 
-/* A copy that shares its zone, or region, with another one goes where it shares less: of those that do, the one whose node is the
- * gladdest to be rid of it. */
+/* A copy that shares its zone, or region, with another one goes where it shares less. What counts is not how crowded it stands, but
+ * how much its move helps: else a second move has to make up for the first. Of equals goes the one whose node is the gladdest to be rid of it. */
 static bool spread(struct step *s)
 {
     struct catalog_partition *q = &s->to;
     struct catalog_replica *goes = NULL;
+    double most = 0;
     bool wait;
     if (s->wanted > TABLE_REPLICAS_MAX) return false;                /* it is on all nodes */
     if (lasting_members(s->p, q) != wanted_members(q)) return false; /* replacing the one that leaves may be enough */
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
-        const struct use_node *n = holder_of(s->p, m);
-        unsigned crowd = m->roles != 0 && n != NULL ? use_crowd(&s->p->use, q, m, n->zone) : 0;
-        if (crowd == 0 || !is_less_crowded(s->p, q, m, crowd)) continue;
-        if (goes == NULL || burden(s, m) > burden(s, goes)) goes = m;
+        unsigned relief = relief_of(s->p, q, m);
+        if (relief == 0 || (goes != NULL && burden(s, m, relief) <= most)) continue;
+        goes = m;
+        most = burden(s, m, relief);
     }
     struct use_node *to = goes != NULL ? next_place(s, goes, &wait) : NULL;
     if (to == NULL) return false;
@@ -721,7 +727,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
             /* Local quorums of a multi table overlap only while its replicas stay in their regions. */
             if (p->multi && (use_is_taken(&p->use, to->id) || to->region != from->region)) continue;
             if (use_crowd(&p->use, q, &q->replicas[i], to->zone) > crowd) continue;
-            *best = (struct even_move){q->id, w, i, to, gain};
+            *best = (struct even_move){q->id, w, i, to, gain, false};
         }
     }
 }
@@ -807,9 +813,18 @@ static struct even_move *best_move(struct planning *p)
         struct even_move *m = &p->moves[i];
         if (m->to == NULL) continue;
         m->gain = use_gain(&p->use.nodes[i], m->to, m->w);
-        if (m->gain > 0 && (best == NULL || m->gain > best->gain)) best = m;
+        if (!m->spent && m->gain > 0 && (best == NULL || m->gain > best->gain)) best = m;
     }
     return best;
+}
+
+/* Has a node that has had its turn more to gain from the same taker? Then that one fills it first, with the next plans. Else the taker
+ * would get replicas from nodes that have none to spare, and hand them back later. */
+static bool is_outbid(const struct planning *p, const struct even_move *m)
+{
+    for (const struct even_move *other = p->moves; other < p->moves + p->use.count; other++)
+        if (other->spent && other->to == m->to && other->gain > m->gain) return true;
+    return false;
 }
 
 /* Are they the same partition, or replicas of one set of a multi table? */
@@ -823,17 +838,19 @@ static bool same_keys(const struct catalog *c, const struct catalog_partition *a
 /* Adds to the n changes of a plan at most one copy from each node, the best first. Returns how many it has then. */
 static size_t move_evenly(struct planning *p, struct plan_change *out, size_t n, size_t max)
 {
-    struct even_move *m;
-    for (; n < max && (m = best_move(p)) != NULL; m->to = NULL) {
+    for (struct even_move *m; n < max && (m = best_move(p)) != NULL; m->spent = true) {
         struct step s;
         struct catalog_partition q;
         struct plan_report report;
         bool twice = false; /* two nodes would give a copy of the same partition */
-        if (!catalog_partition(p->in->catalog, m->partition_id, &q)) continue;
+        if (is_outbid(p, m) || !catalog_partition(p->in->catalog, m->partition_id, &q)) continue;
         for (size_t i = 0; i < n; i++) twice = twice || same_keys(p->in->catalog, out[i].to, &q);
         if (twice) continue;
         init_step(&s, p, &q, leads_get(p->in->reports, q.id, &report), m->w, 0, &out[n]);
-        if (!even_out(&s, m)) continue;
+        if (!even_out(&s, m)) {
+            m->to = NULL; /* it may have to wait long, and holds no other back */
+            continue;
+        }
         p->use.moving++;
         out[n++].to = catalog_partition_keep(&s.to);
     }

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -356,11 +357,11 @@ static void evolve(struct bed *b)
     }
 }
 
-/* What is wrong with the first cluster that something is wrong with; "": nothing. */
-static const char *run(uint64_t clusters)
+/* What is wrong with the first cluster of these seeds that something is wrong with; "": nothing. */
+static const char *run(uint64_t first, uint64_t last)
 {
     static struct bed b;
-    for (uint64_t seed = 1; seed <= clusters; seed++) {
+    for (uint64_t seed = first; seed <= last; seed++) {
         bed_init(&b, seed);
         evolve(&b);
         bed_deinit(&b);
@@ -369,7 +370,22 @@ static const char *run(uint64_t clusters)
     return b.found;
 }
 
-static void test_clusters_evolve(void **state) { assert_string_equal(run(CLUSTERS), ""); }
+/* CAIRN_PLAN_SEEDS=N runs more of them. */
+static void test_clusters_evolve(void **state)
+{
+    const char *seeds = getenv("CAIRN_PLAN_SEEDS");
+    assert_string_equal(run(1, seeds != NULL ? strtoull(seeds, NULL, 10) : CLUSTERS), "");
+}
+
+/* A node joins in a new zone, and replicas of two zones could go there: one move has to do, for zones, regions and use. */
+static void test_one_move_for_a_new_zone(void **state)
+{
+    static const uint64_t seeds[] = {1165, 2254, 2977, 3036, 3800, 4114};
+    for (size_t i = 0; i < ARRAY_COUNT(seeds); i++) assert_string_equal(run(seeds[i], seeds[i]), "");
+}
+
+/* A node joins beside one that has far too much: it gets nothing from the others, to whom it would have to hand it back. */
+static void test_the_fullest_gives_first(void **state) { assert_string_equal(run(1386, 1386), ""); }
 
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
@@ -378,7 +394,7 @@ static void test_planted_bugs_are_found(void **state)
                                        "replicas_share_a_node"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
-        const char *what = run(CLUSTERS);
+        const char *what = run(1, CLUSTERS);
         mutation_set(NULL);
         if (what[0] == 0) fail_msg("%s is not found", bugs[i]);
         print_message("%s: %s\n", bugs[i], what);
@@ -390,6 +406,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_clusters_evolve),
+        cmocka_unit_test(test_one_move_for_a_new_zone),
+        cmocka_unit_test(test_the_fullest_gives_first),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
