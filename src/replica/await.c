@@ -6,8 +6,7 @@
  *
  * Lines: those who want the same things, of which each goes to one of them (a group's entries), stand in a line by when their
  * client began to wait. Only the first is looked at. When there is something it is told, and leaves to fetch it by a write, which
- * changes the key: then the next is looked at. Should it not come (its client or node is gone), the next is looked at after
- * GRACE_NS.
+ * changes the key: then the next is looked at. So it is if its gate says that it will not come, or after GRACE_NS (its node is gone).
  *
  * Who follows a table (model/kv_changes.h) waits for all keys that begin in some way, and is run again when one of them is written.
  *
@@ -15,6 +14,7 @@
  * table is told up to when there was nothing, so that whoever asks next need not look there again. */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/kv_changes.h"
 #include "replica/host_internal.h"
 #include "table/place.h"
@@ -231,6 +231,12 @@ static void end(struct await *a, enum status st, struct bytes result)
 void await_cancel(struct replica_request *q)
 {
     if (q->await != NULL) end(q->await, ST_STOPPED, (struct bytes){0});
+}
+
+void await_pass_on(struct replica *r, uint32_t line_id)
+{
+    struct await_line *line = r->queues != NULL ? map_get(&r->queues->await_lines, line_id) : NULL;
+    if (line != NULL && line->told_ns != 0 && !MUTATION("turn_not_passed_on")) line_look(line);
 }
 
 void await_end_all(struct replica *r)

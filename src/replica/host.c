@@ -664,6 +664,7 @@ void host_free(struct host *h)
     void *replay;
     for (size_t i = 0; map_each(&h->replays, &i, &gate, &replay);) mem_free(replay);
     map_deinit(&h->replays);
+    map_deinit(&h->remote_awaits);
     map_deinit(&h->generations);
     map_deinit(&h->dropping);
     liveness_deinit(&h->liveness);

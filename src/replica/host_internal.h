@@ -352,14 +352,15 @@ struct host {
     uint64_t hurried_ns;            /* when beats were last sent before their time (host_ask_limit) */
     hlc_t bound_wanted;             /* being made durable; 0: none */
     uint64_t bound_position;
-    struct list applied;    /* replicas whose applied row is to be put */
-    struct list nears;      /* replicas that ask their leaders how far they are (near.c) */
-    struct list remotes;    /* requests from gates elsewhere, under way here (request.c) */
-    uint64_t notes_ns;      /* when they were last told of what takes long */
-    struct map generations; /* replica id → its set's generation, as a pointer; absent: 0 */
-    struct map replays;     /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
-    struct map dropping;    /* partition id → its former replica, until its rows are gone */
-    struct map openings;    /* partition id → struct opening (host_open.c) */
+    struct list applied;      /* replicas whose applied row is to be put */
+    struct list nears;        /* replicas that ask their leaders how far they are (near.c) */
+    struct list remotes;      /* requests from gates elsewhere, under way here (request.c) */
+    struct map remote_awaits; /* … those that are awaits, by a hash of the gate and its request id */
+    uint64_t notes_ns;        /* when they were last told of what takes long */
+    struct map generations;   /* replica id → its set's generation, as a pointer; absent: 0 */
+    struct map replays;       /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
+    struct map dropping;      /* partition id → its former replica, until its rows are gone */
+    struct map openings;      /* partition id → struct opening (host_open.c) */
     struct list open_queue;
     unsigned opens_out; /* of them: being read */
     struct map

@@ -28,7 +28,8 @@ enum replica_request_kind {
     REPLICA_WRITE = 1,
     REPLICA_READ,
     REPLICA_WAIT,
-    REPLICA_AWAIT, /* a read that is answered once it is not nil, or after wait_ms (await.c) */
+    REPLICA_AWAIT,    /* a read that is answered once it is not nil, or after wait_ms (await.c) */
+    REPLICA_WITHDRAW, /* in frames only: nobody wants the answer to that await any more. It is not answered */
 };
 /* A read as of a time (read_ts): the partition's table keeps history. done's status: ST_STALE: read_ts is below the watermark,
  * so not all that was there then is kept; ST_UNSUPPORTED: the partition keeps none; ST_NOT_READY: read_ts is not over yet. */
@@ -69,6 +70,8 @@ struct replica_request {
 enum status replica_submit(struct replica *r, struct replica_request *q);
 /* Nobody wants the answer to a REPLICA_AWAIT any more: done runs now, if it has not. */
 void await_cancel(struct replica_request *q);
+/* Who was told last in that line will not come: the next is looked at. */
+void await_pass_on(struct replica *r, uint32_t line_id);
 /* A read served at once from memory, under the lease or as its level allows: appends the result to out, fills in c->got, true. Else
  * false: submit it. */
 bool replica_read_now(struct replica *r, const struct op *op, struct consistency *c, struct buf *out);

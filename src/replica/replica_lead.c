@@ -91,6 +91,12 @@ static enum status submit_near(struct replica *r, struct replica_request *q)
     return st;
 }
 
+/* A request is stamped no lower than what its session has seen, wherever that was. */
+static void follow_session(struct replica *r, const struct consistency *c)
+{
+    if (!MUTATION("seen_time_ignored")) hlc_see(&r->host->clock, c->after);
+}
+
 enum status replica_submit(struct replica *r, struct replica_request *q)
 {
     struct queues *qs = queues(r);
@@ -115,13 +121,14 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
         op_limit_since((uint8_t *)q->op.p, q->op.n, r->split_ts);
     switch (q->kind) {
     case REPLICA_WRITE:
-        hlc_see(&h->clock, q->consistency.after); /* it follows what its session has seen, wherever that was */
+        follow_session(r, &q->consistency);
         if (qs->pending_bytes + q->op.n > h->limits.pending_bytes_max || log_full(h->log)) return ST_OVERLOADED;
         if (MUTATION("store_rests_for_copies") && h->stats.copying != 0) return ST_OVERLOADED;
         qs->pending_bytes += q->op.n;
         list_push_back(&qs->pending, &q->link);
         break;
     case REPLICA_READ:
+        follow_session(r, &q->consistency);
         if (qs->reads_by_id.count + qs->reads_out >= h->limits.raft.reads_max) return ST_OVERLOADED;
         q->index = r->read_id_next++;
         map_set(&qs->reads_by_id, q->index, q);
@@ -637,6 +644,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     c->generation = replica_generation(r);
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
+    follow_session(r, c);
     if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
     strong_receipt(r, c);
     count_read(r, op, ended, ended - began);

@@ -1,5 +1,6 @@
 /* request.c - requests that come from a gate elsewhere: decoded, submitted, answered over the mesh.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -105,6 +106,8 @@ struct remote {
     struct host *host;
     uint64_t request_id, partition_id, node;
     uint16_t endpoint;
+    uint64_t await_key; /* in host.remote_awaits; 0: it is not there */
+    bool withdrawn;
     struct buf op; /* what request.op lies in */
 };
 
@@ -179,7 +182,8 @@ static void remote_done(struct replica_request *q, enum status st, bool maybe, s
                            .result = result};
     if (q->kind == REPLICA_READ && q->result_whole == NULL) drop_if_no_room(m->host, &p);
     if (p.result.n > LARGE_REPLY) note(m, p.result.n);
-    answer(m->host, m->node, m->endpoint, &p, q->result_whole);
+    if (!m->withdrawn) answer(m->host, m->node, m->endpoint, &p, q->result_whole);
+    if (m->await_key != 0) map_remove(&m->host->remote_awaits, m->await_key);
     link_remove(&m->link);
     buf_deinit(&m->op);
     mem_free(m);
@@ -195,6 +199,25 @@ static bool first_time(struct host *h, const struct mesh_frame *f, const struct 
     return replay_first(r, q->life, q->attempt) || MUTATION("copies_are_attempts");
 }
 
+/* Two that share it: the wrong one ends, and its gate asks again when no answer comes. */
+static uint64_t await_key(const struct mesh_frame *f, const struct request_head *q)
+{
+    const uint64_t name[] = {f->from_node, f->from_shard, q->life, q->request_id};
+    return hash64(bytes_of(name, sizeof name), 0) | 1;
+}
+
+/* An await that is not here any more was answered, and the answer has crossed this frame. r may be NULL. */
+static void withdraw(struct host *h, struct replica *r, const struct mesh_frame *f, const struct request_head *q)
+{
+    struct remote *m = map_get(&h->remote_awaits, await_key(f, q));
+    if (m != NULL) {
+        m->withdrawn = true;
+        await_cancel(&m->request);
+    } else if (r != NULL) {
+        await_pass_on(r, q->wait_count);
+    }
+}
+
 void request_on_frame(struct host *h, const struct mesh_frame *f)
 {
     struct request_head q;
@@ -206,6 +229,10 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
     struct replica_info info;
     struct replica *heir = r != NULL && !point_in(&q.at, &r->lo, &r->hi) ? replica_heir(r, &q.at) : NULL;
     if (heir != NULL) r = heir;
+    if (q.kind == REPLICA_WITHDRAW) {
+        withdraw(h, r, f, &q);
+        return;
+    }
     bool elsewhere = r != NULL && r->partition_id != q.partition_id;
     if (elsewhere) { /* the gate's map is from before a split or merge */
         p.partition_id = r->partition_id;
@@ -256,6 +283,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             enum status st = replica_submit(r, &m->request);
             if (st == ST_OK) {
                 list_push_back(&h->remotes, &m->link);
+                if (q.kind == REPLICA_AWAIT) map_set(&h->remote_awaits, m->await_key = await_key(f, &q), m);
                 return;
             }
             buf_deinit(&m->op);

@@ -185,6 +185,8 @@ void gate_cancel(struct gate *g, struct request *r)
     g->waiting_count--;
 }
 
+void gate_pass_on(struct gate *g, const struct request *r) { ASSERT(r->kind == REQUEST_AWAIT); }
+
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     ASSERT(r->kind == REQUEST_READ);

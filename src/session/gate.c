@@ -860,6 +860,36 @@ void gate_submit(struct gate *g, struct request *r)
     env_defer(g->options.loop, &g->answer);
 }
 
+/* If the frame is lost the await ends when its time is over, and its line goes on a moment later than it could. */
+static void withdraw(struct gate *g, const struct request *r, store_addr_t to, uint64_t partition_id,
+                     uint64_t request_id)
+{
+    struct buf head = {0};
+    struct request_head q = {.request_id = request_id,
+                             .life = g->life,
+                             .attempt = next_attempt(g, to, false),
+                             .partition_id = partition_id,
+                             .at = r->at,
+                             .kind = REPLICA_WITHDRAW,
+                             .wait_count = r->wait_count};
+    request_encode(&q, &head);
+    enum status st = mesh_send(g->options.mesh, store_addr_node(to), store_addr_store(to), MESH_URGENT, MESH_REQUEST,
+                               buf_view(&head));
+    (void)st;
+    buf_deinit(&head);
+}
+
+void gate_pass_on(struct gate *g, const struct request *r)
+{
+    uint64_t id, unused;
+    ASSERT(r->kind == REQUEST_AWAIT && r->status == ST_OK);
+    if (r->wait_count == 0 || !catalog_route(g->catalog, r->rows, &r->at, &id, &unused)) return;
+    struct replica *replica = g->options.local(g->options.ctx, id);
+    store_addr_t leader = gate_place(g, id)->leader;
+    if (replica != NULL && replica_leads(replica)) await_pass_on(replica, r->wait_count);
+    else if (leader != 0) withdraw(g, r, leader, id, 0);
+}
+
 void gate_cancel(struct gate *g, struct request *r)
 {
     if (r->owner == g->agreed) {
@@ -868,6 +898,8 @@ void gate_cancel(struct gate *g, struct request *r)
     }
     struct flight *f = r->owner;
     ASSERT(r->kind == REQUEST_AWAIT && f->gate == g && f->request == r);
+    if (f->state == FLIGHT_SENT && f->target != 0 && !g->stopped && !MUTATION("await_not_withdrawn"))
+        withdraw(g, r, f->target, f->asked, f->id << TAG_BITS | f->tag);
     detach(f);
     f->request = NULL;
     f->abandoned = f->state == FLIGHT_HERE;

@@ -77,8 +77,10 @@ void gate_submit(struct gate *g, struct request *r);
 /* What an error begins with that an op gets which is for a multi table, and its table is none any more, or the other way round. */
 #define GATE_OTHER_REPLICATION "TRYAGAIN"
 
-/* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. */
+/* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. Its leader is told. */
 void gate_cancel(struct gate *g, struct request *r);
+/* Of a REQUEST_AWAIT that was answered ST_OK: its client will not fetch what there is, so it is the turn of the next in its line. */
+void gate_pass_on(struct gate *g, const struct request *r);
 
 /* Serves a read at once if this shard leads the partition, its lease holds and the rows are in memory: appends the result to
  * out and returns true. Else false: submit it. */

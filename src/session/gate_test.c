@@ -76,6 +76,7 @@ static void deliver_store(void *ctx, const struct mesh_frame *f)
     struct test *t = ctx;
     if (f->kind != MESH_REQUEST) return;
     assert_true(request_decode(f->body, &t->last));
+    if (t->last.kind == REPLICA_WITHDRAW) return;
     struct op op;
     assert_true(op_decode(t->last.op, &op));
     for (t->last_body = 0; t->last_body < op.body.n; t->last_body++) assert_int_equal(op.body.p[t->last_body], 'b');
@@ -352,8 +353,12 @@ static void test_await(void **state)
     t->silent = true;
     submit(t, REQUEST_AWAIT);
     fake_advance(t->env, NS_PER_S);
+    uint64_t request_id = t->last.request_id;
     gate_cancel(t->gate, &t->request);
     buf_deinit(&t->request.body);
+    fake_advance(t->env, 10 * NS_PER_MS);
+    assert_int_equal(t->last.kind, REPLICA_WITHDRAW);
+    assert_int_equal(t->last.request_id, request_id);
     reply(t, ST_OK, 0);
     fake_advance(t->env, 20 * NS_PER_S);
     assert_int_equal(t->done, 1);

@@ -6,7 +6,8 @@
  *              Additions to salted counters go the same way, members of salted sets to the place of their hash.
  * Reading:     an answer of a part says up to which id there will be no further one (XPART: its read's timestamp). A reader is given
  *              what is at or below the least of these, so who goes on behind the last id that it got misses nothing. That is the closed
- *              timestamp; it costs nothing while nobody reads. A connection's own entries are always among them.
+ *              timestamp; it costs nothing while nobody reads. A read that knows of an entry brings its timestamp along, so
+ *              that places whose clocks are behind close as far as that. A connection's own entries are always among those given.
  * Consistency: parts are asked one by one; there is no moment that an answer is of, but for the order of ids.
  * Threading:   the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_DEALT_H
@@ -112,6 +113,7 @@ struct dealt_wait {
         bool running;
     } * awaits;
     size_t count;
+    size_t woken_by; /* which of the last awaits was answered first; SIZE_MAX: none */
 };
 void dealt_wait_begin(struct dealt_wait *w, struct resp_job *j, struct resp_cmd *cmd, const struct command_wait *asked);
 /* For resp_job.again: the job waits a moment, longer each time, or until one of these reads (`count`, filled by `fill`) says that

@@ -8,6 +8,7 @@
  * lowest ids on, over all places, so that it can be gone through by the last id. */
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "model/result.h"
 #include "wire/resp/resp_dealt.h"
@@ -25,7 +26,7 @@ struct key {
 struct take {
     struct resp_job job;
     struct dealt_wait wait;
-    uint32_t line; /* that it stands in while it waits */
+    uint32_t line; /* what the lines that it stands in while it waits are named after */
     struct partitioner by;
     bool unordered;
     uint8_t flags;
@@ -136,7 +137,9 @@ static void end_phase(struct take *t)
         dealt_list_deinit(&t->list);
         t->phase = TAKE;
         t->job.takes_errors = false;
-        t->turn = (uint32_t)(env_random_u64(t->job.door->env) % t->by.argument);
+        /* The line of the place that has woken it waits until it has come. */
+        uint64_t first = t->wait.woken_by != SIZE_MAX ? t->wait.woken_by : env_random_u64(t->job.door->env);
+        t->turn = (uint32_t)(first % t->by.argument);
         t->next = 0;
     } else if (t->ready != 0 && t->left != 0 && t->list.bytes.n < GIVES_BYTES) {
         t->next = 0; /* some gave less than their share, others may have more */
@@ -211,7 +214,9 @@ static void fill_await(struct resp_job *j, size_t at, struct request *r)
     t->key = at / t->by.argument;
     build_read(t, &r->body, 1);
     dealt_ask(r, t->by, (uint32_t)(at % t->by.argument), KV_XREADY, OP_READ);
-    r->wait_count = t->line;
+    /* Only the first of a line is looked at, so the places of a partition can't share one. */
+    uint64_t line = hash64(name_of(t, &t->keys[t->key]), (uint64_t)t->line << 32 | r->at.slot);
+    r->wait_count = (uint32_t)line | 1;
 }
 
 static bool group_again(struct resp_job *j)

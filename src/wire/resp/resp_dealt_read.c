@@ -59,6 +59,12 @@ static struct bytes name_of(const struct follow *f, const struct wanted *k)
     return bytes_of(f->names.p + k->at, k->n);
 }
 
+/* The next round asks the places to close as far as this id. */
+static void want_closed(struct follow *f, struct kv_id id)
+{
+    f->job.after = MAX(f->job.after, hlc_from_ms(id.ms) + (id.seq >> KV_PLACE_BITS));
+}
+
 static void begin_key(struct follow *f)
 {
     for (uint32_t i = 0; i < f->by.argument; i++) {
@@ -172,7 +178,8 @@ static void merge(struct follow *f)
         if (dry) return; /* follow_part asks */
         if (p == NULL) break;
         bool open = kv_id_compare(p->id, f->closed) > 0 && !MUTATION("dealt_open_entries_read");
-        if (open) f->held = true;
+        if (open) want_closed(f, p->id);
+        f->held = f->held || open;
         if (open && !f->reverse) break;
         if (!open) {
             buf_put_bytes(&f->entries, p->entry);
@@ -355,6 +362,7 @@ void resp_dealt_read(struct resp_conn *c, const struct command *command, const s
     take_wanted(f, reader_of(buf_view(&body)));
     f->places = mem_zalloc(f->by.argument * sizeof *f->places);
     f->asked = mem_alloc(f->by.argument * sizeof *f->asked);
+    want_closed(f, c->added);
     if (f->count != 0) begin_key(f);
     else f->key = f->key_count;
     f->job.part = follow_part;

@@ -51,14 +51,21 @@ static void on_answer(struct request *r)
     struct dealt_await *a = CONTAINER_OF(r, struct dealt_await, request);
     struct dealt_wait *w = a->wait;
     a->running = false;
-    if (r->status != ST_OK) resp_job_fail(w->job, r->status, r->err.text);
+    if (r->status != ST_OK) {
+        resp_job_fail(w->job, r->status, r->err.text);
+    } else if (w->woken_by == SIZE_MAX) {
+        w->woken_by = (size_t)(a - w->awaits);
+        w->job->after = MAX(w->job->after, r->consistency.got.ts);
+    } else {
+        gate_pass_on(w->job->door->gate, r); /* the first may have all that the job wants */
+    }
     env_timer_start(&w->again, 0); /* not from here: the request is the gate's until this has returned */
 }
 
 void dealt_wait_begin(struct dealt_wait *w, struct resp_job *j, struct resp_cmd *cmd, const struct command_wait *asked)
 {
     struct resp_door *d = cmd->door;
-    *w = (struct dealt_wait){.job = j, .since_ns = env_now_ns(d->env), .pause_ns = PAUSE_MIN_NS};
+    *w = (struct dealt_wait){.job = j, .since_ns = env_now_ns(d->env), .pause_ns = PAUSE_MIN_NS, .woken_by = SIZE_MAX};
     w->is = (struct resp_block){.asked = asked->asked, .end = on_end, .abandon = on_abandon};
     env_timer_init(d->loop, &w->again, on_again);
     env_timer_init(d->loop, &w->timeout, on_timeout);
@@ -82,6 +89,7 @@ void dealt_wait_for(struct dealt_wait *w, size_t count, void (*fill)(struct resp
     w->pause_ns = PAUSE_MIN_NS;
     w->awaits = mem_zalloc(count * sizeof *w->awaits);
     w->count = count;
+    w->woken_by = SIZE_MAX;
     for (size_t i = 0; i < count; i++) {
         struct dealt_await *a = &w->awaits[i];
         a->wait = w;

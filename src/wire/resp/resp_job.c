@@ -127,6 +127,7 @@ static void job_pump(struct resp_job *j)
         }
         j->next++;
         resp_level_ask(j->cmd->conn, &j->level, r);
+        r->consistency.after = MAX(r->consistency.after, j->after);
         resp_door_clear_scratch(d);
         if (r->kind == REQUEST_READ && j->at_once < JOB_READS_AT_ONCE && gate_read_now(d->gate, r, &d->scratch)) {
             j->at_once++;

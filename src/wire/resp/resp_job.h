@@ -16,6 +16,7 @@ struct resp_job {
     struct resp_door *door;
     struct level level; /* of its reads */
     uint32_t table;     /* of its parts, unless they name another; 0: the connection's */
+    hlc_t after;        /* its parts follow this timestamp, as they do what the session has seen */
     size_t next;        /* the next part's number */
     size_t running;     /* parts with the gate */
     size_t width;       /* how many may be */
