@@ -188,7 +188,8 @@ static void advance(struct resp_conn *c)
 static unsigned bucket_of(const struct point *at)
 {
     if (at->slot == SLOT_ORDERED) return (unsigned)(hash64(point_unit(at), 0) % SLOT_BUCKETS);
-    return (at->slot * 40503u >> 4) % SLOT_BUCKETS;
+    /* Any bits of a key's slot would do. But places lie evenly spaced, and only the high bits tell them apart. */
+    return at->slot / (SLOTS / SLOT_BUCKETS) % SLOT_BUCKETS;
 }
 
 static bool slot_free(const struct resp_conn *c, const struct point *at, bool write)

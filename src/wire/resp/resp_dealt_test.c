@@ -91,6 +91,22 @@ static void test_dealt_evenly(void **state)
     fake_stream_free(s);
 }
 
+/* A pipeline keeps every place busy, and what waits for a place goes there as one request. */
+static void test_pipeline_uses_all_places(void **state)
+{
+    struct bed b;
+    struct fake_stream *s = begin(&b, true);
+    uint64_t before = b.gate.submitted;
+    for (unsigned i = 0; i < 4 * PLACES; i++) say(s, "xadd s * f v\r\n");
+    fake_settle(&b.env);
+    assert_int_equal(b.gate.waiting_count, PLACES);
+    settle_all(&b);
+    assert_int_equal(said(s).n, 4 * PLACES);
+    assert_int_equal(b.gate.submitted - before, 2 * PLACES);
+    bed_close(&b);
+    fake_stream_free(s);
+}
+
 /* All of it, in parts, forwards and backwards: the same entries in one order. */
 static void test_ranges(void **state)
 {
@@ -641,6 +657,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_dealt_evenly),
+        cmocka_unit_test(test_pipeline_uses_all_places),
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_closed),
         cmocka_unit_test(test_blocks),
