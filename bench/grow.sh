@@ -12,29 +12,6 @@ keys=${1:-200000} seconds=${2:-15} percent=${3:-}
 need python3
 begin grow
 node_options=(--shards 1)
-confine() { # NODE …
-    local i g root=/sys/fs/cgroup period_us=10000
-    [[ -n $percent ]] || return 0
-    need_root "a share of a core"
-    [[ -d $root/cpu ]] && root+=/cpu
-    for i; do
-        g=$root/cairn-grow-$base-$i
-        mkdir "$g" || fail "no control group"
-        cgroups+=("$g")
-        if [[ -e $g/cpu.cfs_quota_us ]]; then
-            echo $period_us >"$g/cpu.cfs_period_us" && echo $((period_us * percent / 100)) >"$g/cpu.cfs_quota_us"
-        else
-            echo "$((period_us * percent / 100)) $period_us" >"$g/cpu.max"
-        fi || fail "the control group takes no share of a core"
-        echo "${pid[i]}" >"$g/cgroup.procs" || fail "node $i can't be confined"
-    done
-}
-rests() { # nothing moves, and nothing will. Asked seldom: each question takes processor time that the nodes need
-    local p
-    sleep 1
-    p=$("$cairn" rebalance --explain --json --address "${address[0]}" 2>/dev/null) &&
-        [[ $p =~ \"moving\":\ ?0 && $p =~ \"leaderless\":\ ?0 && $p =~ \"changes\":\ ?\[\] ]]
-}
 # Each phase has a load of its own, which lasts until the phase is over. There are so many connections that no request has to wait for
 # one, or a moment's delay would stay with all that follow.
 phase_begin() {
@@ -60,7 +37,7 @@ EOF
 }
 
 cluster_start 3
-confine 0 1 2
+confine "$percent" 0 1 2
 load=("$cairn" bench --address "${address[0]},${address[1]},${address[2]}" --keys "$keys" --value-size 256
     --read-percent 50 --json --quiet)
 "${load[@]}" --clients 64 --route map --fill --requests 1 >/dev/null || fail "the keys were not written"
@@ -75,7 +52,7 @@ phase_begin
 sleep "$seconds"
 phase_end "three nodes"
 phase_begin
-for i in 3 4 5; do node_start $i; confine $i; done
+for i in 3 4 5; do node_start $i; confine "$percent" $i; done
 for i in 3 4 5; do
     wait_until 60 grep -q "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
     id[i]=$(sed -nE 's/^cairn .*: node ([0-9]+) is ready on.*/\1/p' "$work/node-$i.log" | head -1)

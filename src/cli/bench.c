@@ -39,7 +39,7 @@
 static struct {
     const char *address, *prefix, *route, *table;
     uint64_t wait, clients, threads, pipeline, duration_ns, requests, rate, value_size, keys, read_percent, seed;
-    bool fill, json, quiet;
+    bool fill, streams, json, quiet;
 } options;
 static const struct cli_option option_table[] = {
     {"address", CLI_TEXT, &options.address, "HOST:PORT,…",
@@ -62,6 +62,7 @@ static const struct cli_option option_table[] = {
     {"wait", CLI_NUMBER, &options.wait, "N", "sends WAIT N after writes; they are answered when N replicas have them",
      1, 64},
     {"fill", CLI_FLAG, &options.fill, NULL, "first writes every key once", 0, 0},
+    {"streams", CLI_FLAG, &options.streams, NULL, "the keys are streams: writes are XADD, reads XLEN", 0, 0},
     {"table", CLI_TEXT, &options.table, "NAME", "where the keys are [default]", 0, 0},
     {"prefix", CLI_TEXT, &options.prefix, "TEXT", "of the keys [bench:]", 0, 0},
     {"seed", CLI_NUMBER, &options.seed, "N", "of the choice of keys [1]", 1, 0},
@@ -192,9 +193,15 @@ static void issue(struct bench_client *client, uint64_t start_ns)
         op = random_u64(t) % 100 < options.read_percent ? READ : WRITE;
     }
     struct bench_conn *c = conn_for(client, key);
-    command_begin(&c->client.out, op == READ ? 2 : 3);
-    command_word(&c->client.out, op == READ ? BYTES_LIT("GET") : BYTES_LIT("SET"));
+    bool adds = op == WRITE && options.streams;
+    command_begin(&c->client.out, op == READ ? 2 : adds ? 5 : 3);
+    if (options.streams) command_word(&c->client.out, adds ? BYTES_LIT("XADD") : BYTES_LIT("XLEN"));
+    else command_word(&c->client.out, op == READ ? BYTES_LIT("GET") : BYTES_LIT("SET"));
     command_word(&c->client.out, key);
+    if (adds) {
+        command_word(&c->client.out, BYTES_LIT("*"));
+        command_word(&c->client.out, BYTES_LIT("v"));
+    }
     if (op == WRITE) command_word(&c->client.out, buf_view(&t->value));
     c->unconfirmed |= op == WRITE && options.wait != 0;
     push(c, start_ns, (uint8_t)op);

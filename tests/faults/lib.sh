@@ -86,6 +86,25 @@ node_start() { # NODE
     started+=("${pid[i]}")
     disown "${pid[i]}" 2>/dev/null # no word from bash when it is killed
 }
+# Each gets so much of a core and no more, by control groups, as if it had a machine of its own. PERCENT "": no bound.
+confine() { # PERCENT NODE …
+    local percent=$1 i g root=/sys/fs/cgroup period_us=10000
+    shift
+    [[ -n $percent ]] || return 0
+    need_root "a share of a core"
+    [[ -d $root/cpu ]] && root+=/cpu
+    for i; do
+        g=$root/cairn-$name-$base-$i
+        mkdir "$g" || fail "no control group"
+        cgroups+=("$g")
+        if [[ -e $g/cpu.cfs_quota_us ]]; then
+            echo $period_us >"$g/cpu.cfs_period_us" && echo $((period_us * percent / 100)) >"$g/cpu.cfs_quota_us"
+        else
+            echo "$((period_us * percent / 100)) $period_us" >"$g/cpu.max"
+        fi || fail "the control group takes no share of a core"
+        echo "${pid[i]}" >"$g/cgroup.procs" || fail "node $i can't be confined"
+    done
+}
 status_of() { "$cairn" status --json --address "${address[$1]}" 2>/dev/null; }
 alive() { kill -0 "${pid[$1]}" 2>/dev/null; }
 gone() { ! alive "$1"; }
@@ -133,6 +152,12 @@ wait_whole() { # SECONDS NODE …
             fail "node $i has not caught up after $seconds s"
         }
     done
+}
+rests() { # nothing moves, and nothing will. Asked seldom: each question takes processor time that the nodes need
+    local p
+    sleep 1
+    p=$("$cairn" rebalance --explain --json --address "${address[0]}" 2>/dev/null) &&
+        [[ $p =~ \"moving\":\ ?0 && $p =~ \"leaderless\":\ ?0 && $p =~ \"changes\":\ ?\[\] ]]
 }
 cluster_start() { # COUNT
     local i
