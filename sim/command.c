@@ -431,7 +431,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     struct sim_clients *clients = sim_clients_new(w, &client_options, &h);
     struct sim_streams *streams = NULL;
     if (profile == PROFILE_STREAMS)
-        streams = sim_streams_new(w, &(struct sim_streams_options){.addresses = client_options.addresses,
+        streams = sim_streams_new(w, &(struct sim_streams_options){.cluster = cluster,
+                                                                   .addresses = client_options.addresses,
                                                                    .address_count = client_options.address_count,
                                                                    .timeout_ns = client_options.timeout_ns,
                                                                    .history = history});

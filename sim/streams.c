@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "model/kv_build_stream.h"
 #include "sim/caller.h"
+#include "sim/cluster_internal.h"
 #include "sim/heap.h"
 #include "sim/set_owner.h"
 
@@ -102,7 +103,8 @@ struct sim_streams {
     int64_t begun, counted, sum; /* INCRs that may have been executed; those answered; the highest sum that was read */
     bool audited, summed;        /* in the end */
     unsigned partitions;
-    unsigned places; /* parts of each key in such a table; 0: as many as it gets by itself */
+    unsigned places;                        /* parts of each key in such a table; 0: as many as it gets by itself */
+    double due[KV_PLACE_MASK + 1], due_all; /* what each place should have got of the entries, and the sum */
     int64_t value;
     struct added *added;
     size_t added_n, added_cap;
@@ -368,6 +370,19 @@ static size_t on_entries(struct worker *w, const struct token *t, size_t n)
     return count;
 }
 
+/* Partitions get equal shares, so a split or a merge changes those of their places. */
+static void count_due(struct sim_streams *all)
+{
+    const struct catalog *c = cluster_catalog(all->options.cluster);
+    const struct catalog_table *t = c != NULL ? catalog_table_named(c, bytes_str(table_names[DEALT_TABLE])) : NULL;
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; t != NULL && catalog_each_of(c, t->rows, &at, &p);) {
+        uint32_t first = dealt_place(t->is.by, p.lo.slot), end = dealt_place(t->is.by, p.hi.slot);
+        for (uint32_t place = first; place < end; place++) all->due[place] += 1.0 / (end - first);
+        all->due_all += first != end;
+    }
+}
+
 static void on_added(struct worker *w, const struct token *t)
 {
     struct sim_streams *all = w->all;
@@ -376,6 +391,7 @@ static void on_added(struct worker *w, const struct token *t)
     a->return_ns = now(w);
     if (!a->answered) found(all, "XADD was answered without an id");
     all->counters.added++;
+    if (all->dealt) count_due(all);
 }
 
 static void on_acked(struct worker *w)
@@ -565,7 +581,7 @@ static void judge_shares(struct sim_streams *all)
     for (size_t i = 0; i < all->all.n; i++) {
         uint64_t place = all->all.at[i].id.seq & KV_PLACE_MASK;
         if (place >= places) found(all, "there is an entry of place %" PRIu64 " of %u", place, places);
-        else if (++n[place] > 3 * all->all.n / places + 16)
+        else if ((double)++n[place] > 3 * (double)all->all.n * all->due[place] / MAX(all->due_all, 1) + 16)
             found(all, "place %" PRIu64 " has %zu entries of %zu", place, n[place], all->all.n);
     }
     mem_free(n);

@@ -21,9 +21,11 @@
 
 #include "sim/world.h"
 
+struct sim_cluster;
 struct sim_streams;
 
 struct sim_streams_options {
+    struct sim_cluster *cluster;
     const char (*addresses)[32]; /* of the nodes; may grow */
     const unsigned *address_count;
     uint64_t timeout_ns; /* of a client, for an answer; more than a node takes to give up */
