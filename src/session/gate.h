@@ -82,8 +82,10 @@ void gate_submit(struct gate *g, struct request *r);
 /* What an error begins with that an op gets which is for a multi table, and its table is none any more, or the other way round. */
 #define GATE_OTHER_REPLICATION "TRYAGAIN"
 
-/* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. */
+/* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. Its leader is told. */
 void gate_cancel(struct gate *g, struct request *r);
+/* Of a REQUEST_AWAIT that was answered ST_OK: its client will not fetch what there is, so it is the turn of the next in its line. */
+void gate_pass_on(struct gate *g, const struct request *r);
 
 /* Serves a read at once if this shard leads the partition, its lease holds and the rows are in memory: appends the result to
  * out and returns true. Else false: submit it. */
@@ -113,8 +115,7 @@ struct gate_map {
     size_t node_count;
     const struct gate_partition *partitions; /* of the asked table, by lo */
     size_t partition_count;
-    size_t leaderless;  /* of them: nobody here knows who leads */
-    size_t with_places; /* of them: in a round-robin or salted table, those that have a place */
+    size_t leaderless; /* of them: nobody here knows who leads */
     uint64_t epoch, self_node;
 };
 /* Borrowed until the loop's next turn, or until GATE_MAPS other tables were asked for. */

@@ -189,7 +189,8 @@ static void advance(struct resp_conn *c)
 static unsigned bucket_of(const struct point *at)
 {
     if (at->slot == SLOT_ORDERED) return (unsigned)(hash64(point_unit(at), 0) % SLOT_BUCKETS);
-    return (at->slot * 40503u >> 4) % SLOT_BUCKETS;
+    /* Any bits of a key's slot would do. But places lie evenly spaced, and only the high bits tell them apart. */
+    return at->slot / (SLOTS / SLOT_BUCKETS) % SLOT_BUCKETS;
 }
 
 static bool slot_free(const struct resp_conn *c, const struct point *at, bool write)
@@ -642,7 +643,6 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
                                .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max)
                                                               : cfg->limits.bulk_max,
                                .by = c->by,
-                               .one_in = 1,
                                .database = c->database,
                                .cluster = cfg->redirects};
 }
@@ -665,7 +665,7 @@ static bool execute_slot(struct resp_conn *c, const struct command *command, con
     }
     struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
-    if (c->by.kind == DEALT) dealt_aim(c, at->slot, &op);
+    op.slot = at->slot;
     if (command->build(argv, argc, &op) != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&cmd->reply));
         cmd_give(cmd);

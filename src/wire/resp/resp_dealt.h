@@ -6,7 +6,8 @@
  *              Additions to salted counters go the same way, members of salted sets to the place of their hash.
  * Reading:     an answer of a part says up to which id there will be no further one (XPART: its read's timestamp). A reader is given
  *              what is at or below the least of these, so who goes on behind the last id that it got misses nothing. That is the closed
- *              timestamp; it costs nothing while nobody reads. A connection's own entries are always among them.
+ *              timestamp; it costs nothing while nobody reads. A read that knows of an entry brings its timestamp along, so
+ *              that places whose clocks are behind close as far as that. A connection's own entries are always among those given.
  * Consistency: parts are asked one by one; there is no moment that an answer is of, but for the order of ids.
  * Threading:   the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_DEALT_H
@@ -16,11 +17,9 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_job.h"
 
-/* Is the command one op as any, and in which place? XADD without NOMKSTREAM, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
+/* Is the command one op as any, and in which place? Most XADDs, INCR and its kin; SADD, SREM and SISMEMBER of one member. */
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out);
-/* Before an op for the place at that slot is built. */
-void dealt_aim(const struct resp_conn *c, uint16_t slot, struct command_op *op);
 /* The result of a command of this connection: if it is an id, reads go as far as that. */
 void resp_dealt_added(struct resp_conn *c, struct reader result);
 
@@ -41,10 +40,11 @@ void resp_dealt_group(struct resp_conn *c, const struct command *command, const 
 /* SPOP, SRANDMEMBER, SSCAN: they go from place to place. */
 void resp_dealt_members(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 
-/* XADD with NOMKSTREAM. */
+/* XADD with NOMKSTREAM, or one that trims the whole stream. */
 void resp_dealt_add(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 /* The place whose turn it is. */
 struct point dealt_next(struct resp_conn *c, struct bytes key);
+bool dealt_is_led(const struct resp_conn *c, uint32_t place); /* as far as is known */
 
 /* Does any place have a part of the key? A phase of a job; zeroed to begin. Once one is found, missed answers don't matter. */
 struct dealt_look {
@@ -75,6 +75,30 @@ void dealt_sort(struct dealt_list *l);
 void dealt_put(const struct dealt_list *l, size_t most, struct buf *out); /* an array of the first */
 void dealt_list_deinit(struct dealt_list *l);
 
+/* MAXLEN: deletes the oldest entries of the whole stream, `most` at most, and none of the newest `keep`. A phase of a job. */
+struct dealt_trim {
+    struct partitioner by;
+    struct bytes key; /* the caller's */
+    uint64_t keep, most;
+    bool lenient; /* the caller's to set: places that are down are not waited for */
+    enum { TRIM_COUNT, TRIM_CUT } phase;
+    uint32_t next;            /* place */
+    uint64_t listed;          /* ids that each place is asked for */
+    uint64_t length;          /* of the parts that have answered */
+    struct dealt_list oldest; /* the ids that they have listed … */
+    struct kv_id complete;    /* … which are all that they have up to this one */
+    struct kv_id *cuts;       /* by place: what is below goes; zero: nothing */
+    int64_t deleted;
+};
+void dealt_trim_init(struct dealt_trim *t, struct partitioner by, struct bytes key, uint64_t keep, uint64_t most);
+bool dealt_trim_part(struct dealt_trim *t, struct resp_job *j, struct request *r); /* as resp_job.part */
+void dealt_trim_result(struct dealt_trim *t, struct bytes encoded);
+void dealt_trim_deinit(struct dealt_trim *t); /* all zero is fine */
+/* XTRIM with MAXLEN. */
+void resp_dealt_trim(struct resp_conn *c, const struct command *command, struct bytes key, const struct kv_trim *how);
+/* A trim asks every place, so XADDs with MAXLEN share one: on average so many for each place. */
+#define DEALT_TRIM_ADDS 8u
+
 /* A job that waits: for a while, or until a place has something. It is its connection's resp_block. */
 struct dealt_wait {
     struct resp_block is;
@@ -89,6 +113,7 @@ struct dealt_wait {
         bool running;
     } * awaits;
     size_t count;
+    size_t woken_by; /* which of the last awaits was answered first; SIZE_MAX: none */
 };
 void dealt_wait_begin(struct dealt_wait *w, struct resp_job *j, struct resp_cmd *cmd, const struct command_wait *asked);
 /* For resp_job.again: the job waits a moment, longer each time, or until one of these reads (`count`, filled by `fill`) says that
