@@ -13,8 +13,8 @@
  *              'Z' nothing more: executed, but its reply was too large to keep;
  *              'M' nothing more: not executed, the key is in another partition. Only replicas meet it;
  *              'H' rows u32, partitioner u8, u16: not executed, the key was handed over to another table's partitions, or will be in
- *              a moment (rows 0): ask there, as a new op (gate.c);
- *              'W' u64: not executed now; its session is not known, and ops of such were forgotten up to that timestamp (gate.c).
+ *              a moment (rows 0): ask there, as a new op (gate_answer.c);
+ *              'W' u64: not executed now; its session is not known, and ops of such were forgotten up to that timestamp (gate_answer.c).
  * Threading: pure. */
 #ifndef CAIRN_MODEL_RESULT_H
 #define CAIRN_MODEL_RESULT_H

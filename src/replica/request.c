@@ -237,7 +237,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
     if (!request_decode(f->body, &q) || !first_time(h, f, &q)) return;
     struct reply_head p = {.request_id = q.request_id, .partition_id = q.partition_id, .status = ST_NOT_LEADER};
     uint16_t endpoint = (uint16_t)(MESH_SHARD + f->from_shard);
-    if (is_outdated(h, &q)) {
+    if (q.kind != REPLICA_WITHDRAW && is_outdated(h, &q)) {
         h->options.outdated(h->options.ctx, f->from_node, q.epoch);
         p.status = ST_STALE;
         answer(h, f->from_node, endpoint, &p, NULL);

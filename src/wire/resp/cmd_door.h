@@ -190,7 +190,7 @@ DOOR_HANDLER(cmd_multi_key);
 DOOR_HANDLER(cmd_consistency);
 DOOR_HANDLER(cmd_session);
 DOOR_HANDLER(cmd_receipt);
-/* resp_conn.c */
+/* resp_execute.c */
 DOOR_HANDLER(cmd_at);
 #undef DOOR_HANDLER
 

@@ -4,7 +4,7 @@
  * A command's life:  FREE -take-> (built) -> WAITING (an earlier command of its slot is unfinished)
  *                                         -> RUNNING (with the gate) -> DONE (its reply waits for earlier ones) -> FREE
  * A read whose reply there is no room for is forgotten, and RUNNING again when its turn has come: RUNNING -> AGAIN -> RUNNING.
- * resp_conn.c makes all these moves. A command that is answered at once while nothing is pending never becomes one. */
+ * resp_pipeline.c makes all these moves. A command that is answered at once while nothing is pending never becomes one. */
 #ifndef CAIRN_WIRE_RESP_RESP_INTERNAL_H
 #define CAIRN_WIRE_RESP_RESP_INTERNAL_H
 
@@ -178,6 +178,31 @@ struct resp_conn {
 
 /* ---- resp_conn.c ---- */
 
+/* Looks whether the client still takes what waits for it. */
+void resp_conn_late(struct resp_conn *c);
+/* Runs the connection at the end of the loop's turn. Counts its memory now (resp_memory_count). */
+void resp_conn_wake(struct resp_conn *c);
+void resp_conn_close(struct resp_conn *c); /* frees it; not from inside its own execution */
+void resp_conn_set_text(char **field, struct bytes text);
+void resp_conn_wrote(struct resp_conn *c, const struct point *at); /* for WAIT */
+void resp_conn_wrote_table(struct resp_conn *c, uint32_t table);
+/* From now on its commands are about another table; call only when nothing is pending. */
+void resp_conn_use(struct resp_conn *c, const struct catalog_table *t);
+void resp_conn_use_default(struct resp_conn *c);
+
+static inline void resp_buf_recycle(struct buf *b)
+{
+    if (b->cap > BUF_KEEP) buf_deinit(b);
+    b->n = 0;
+}
+
+static inline size_t resp_conn_unsent(const struct resp_conn *c)
+{
+    return c->out.n - c->out_at + env_stream_queued(c->stream);
+}
+
+/* ---- resp_pipeline.c ---- */
+
 /* Where the reply to the command that is being executed goes. Valid until the next reply begins. */
 struct buf *resp_conn_out(struct resp_conn *c);
 /* Begins a command that nothing of its connection passes; call only when nothing is pending. NULL: no room, the error
@@ -186,19 +211,23 @@ struct resp_cmd *resp_conn_barrier(struct resp_conn *c, const struct command *co
 void resp_cmd_done(struct resp_cmd *cmd);
 /* Where the reply of a command goes that ends now, all of it: if it is its turn that is the output, without a copy. Its client is there. */
 struct buf *resp_cmd_out(struct resp_cmd *cmd);
-/* Looks whether the client still takes what waits for it. */
-void resp_conn_late(struct resp_conn *c);
-/* Runs the connection at the end of the loop's turn. Counts its memory now (resp_memory_count). */
-void resp_conn_wake(struct resp_conn *c);
 /* true: execution may begin. false: it must wait until nothing is pending; the command comes again. */
 bool resp_conn_quiet(const struct resp_conn *c);
-void resp_conn_close(struct resp_conn *c); /* frees it; not from inside its own execution */
-void resp_conn_set_text(char **field, struct bytes text);
-void resp_conn_wrote(struct resp_conn *c, const struct point *at); /* for WAIT */
-void resp_conn_wrote_table(struct resp_conn *c, uint32_t table);
-/* From now on its commands are about another table; call only when nothing is pending. */
-void resp_conn_use(struct resp_conn *c, const struct catalog_table *t);
-void resp_conn_use_default(struct resp_conn *c);
+/* false: it must wait until nothing is pending, and comes again. */
+bool resp_execute_slot(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                       const struct point *at);
+/* The reply of a DONE command has grown. */
+void resp_pending_grow(struct resp_conn *c, struct resp_cmd *cmd);
+/* Sends the replies that are next. */
+void resp_pending_advance(struct resp_conn *c);
+/* Submits the read whose turn it is, if there was no room for its reply and now there is. */
+void resp_pending_read_again(struct resp_conn *c);
+void resp_cmd_give(struct resp_cmd *cmd);
+
+/* ---- resp_execute.c ---- */
+
+/* false: it must wait until nothing is pending, or until a pause ends, and comes again. */
+bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc);
 /* Before a command of its table: takes over how the table is now. False: what the session has seen is lost, and the error is written. */
 bool resp_conn_look(struct resp_conn *c);
 /* Executes a door command's handler outside of the pipeline's order: inside EXEC. */

@@ -1,0 +1,317 @@
+/* resp_execute.c - a parsed command is looked up, checked against its table, and handed to what runs it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutation.h"
+#include "table/place.h"
+#include "wire/resp/cmd_door.h"
+#include "wire/resp/command_build.h"
+#include "wire/resp/resp_dealt.h"
+#include "wire/resp/resp_internal.h"
+#include "wire/resp/resp_job.h"
+#include "wire/resp/resp_multi.h"
+#include "wire/resp/resp_txn.h"
+
+bool resp_command_keys(const struct command *command, const struct bytes *argv, size_t argc, size_t *out_first,
+                       size_t *out_last, size_t *out_step)
+{
+    if (command->flags & COMMAND_STREAM_KEYS) {
+        *out_step = 1;
+        return command_stream_keys(argv, argc, out_first, out_last);
+    }
+    if (command->flags & COMMAND_KEY_COUNT) {
+        uint64_t count;
+        *out_first = 2;
+        *out_step = 1;
+        if (!bytes_to_u64(argv[1], &count) || count == 0 || count > argc - 2) return false;
+        *out_last = (size_t)count + 1;
+        return true;
+    }
+    if (command->key_first <= 0 || (size_t)command->key_first >= argc) return false;
+    int64_t last = command->key_last < 0 ? (int64_t)argc + command->key_last : command->key_last;
+    if (last >= (int64_t)argc) last = (int64_t)argc - 1;
+    if (last < command->key_first) return false;
+    *out_first = (size_t)command->key_first;
+    *out_last = (size_t)last;
+    *out_step = (size_t)MAX(command->key_step, 1);
+    return true;
+}
+
+static void unknown_command(const struct bytes *argv, size_t argc, struct buf *out)
+{
+    struct buf text = {0};
+    buf_put_bytes(&text, BYTES_LIT("ERR unknown command '"));
+    buf_put(&text, argv[0].p, MIN(argv[0].n, 128));
+    buf_put_bytes(&text, BYTES_LIT("', with args beginning with: "));
+    size_t from = text.n;
+    for (size_t i = 1; i < argc && text.n - from < 128; i++) {
+        size_t room = 128 - (text.n - from);
+        buf_put_u8(&text, '\'');
+        buf_put(&text, argv[i].p, MIN(argv[i].n, room));
+        buf_put_bytes(&text, BYTES_LIT("' "));
+    }
+    resp_put_error(out, buf_view(&text));
+    buf_deinit(&text);
+}
+
+static void unknown_subcommand(const struct command *command, struct bytes sub, struct buf *out)
+{
+    char upper[40];
+    size_t n = strlen(command->name);
+    for (size_t i = 0; i <= n; i++) {
+        char ch = command->name[i];
+        upper[i] = (char)(ch >= 'a' && ch <= 'z' ? ch - 32 : ch);
+    }
+    resp_put_errorf(out, "ERR unknown subcommand '%.*s'. Try %s HELP.", (int)MIN(sub.n, 128), (const char *)sub.p,
+                    upper);
+}
+
+/* Its second argument names a sub-command. COMMAND also runs alone. */
+static bool is_container(const struct command *command)
+{
+    if (command->scope != SCOPE_DOOR) return false;
+    const struct door_handler *h = resp_door_handler(command);
+    return h->run == NULL || h->run == cmd_command;
+}
+
+const struct command *resp_command_lookup(const struct bytes *argv, size_t argc, struct buf *out)
+{
+    const struct command *command = command_find(argv[0]);
+    if (command == NULL || memchr(argv[0].p, '|', argv[0].n) != NULL) {
+        unknown_command(argv, argc, out);
+        return NULL;
+    }
+    if (argc >= 2 && is_container(command)) {
+        char name[64];
+        size_t n = strlen(command->name);
+        const struct command *sub = NULL;
+        if (n + 1 + argv[1].n < sizeof name) {
+            memcpy(name, command->name, n);
+            name[n] = '|';
+            memcpy(name + n + 1, argv[1].p, argv[1].n);
+            sub = command_find(bytes_of(name, n + 1 + argv[1].n));
+        }
+        if (sub == NULL) {
+            unknown_subcommand(command, argv[1], out);
+            return NULL;
+        }
+        command = sub;
+    }
+    if (command->arity > 0 ? argc == (size_t)command->arity : argc >= (size_t)-command->arity) return command;
+    bool exec = strcmp(command->name, "exec") == 0;
+    resp_put_errorf(out, "%s wrong number of arguments for '%s' command",
+                    exec ? "EXECABORT Transaction discarded because of:" : "ERR", command->name);
+    return NULL;
+}
+
+bool resp_conn_moved(struct resp_conn *c, const struct point *at, bool read, struct buf *out)
+{
+    struct resp_door *d = c->door;
+    if ((!d->config.redirects && !c->capa_redirect) || c->table != d->config.table) return false;
+    if (gate_leads(d->gate, d->config.table, at)) return false;
+    const struct gate_partition *p = gate_partition_of(d->gate, d->config.table, at);
+    if (p == NULL || p->leader_node == 0) return false; /* the gate finds it, or says that there is none */
+    struct gate_map map;
+    gate_map(d->gate, d->config.table, &map);
+    if (p->leader_node == map.self_node) return false; /* on another shard of this node */
+    if (read && c->readonly)
+        for (size_t i = 0; i < p->replica_count; i++)
+            if (p->replica_nodes[i] == map.self_node) return false;
+    for (size_t i = 0; i < map.node_count; i++) {
+        if (map.nodes[i].node_id != p->leader_node) continue;
+        resp_put_errorf(out, "MOVED %u %s:%u", at->slot, map.nodes[i].host, map.nodes[i].port);
+        return true;
+    }
+    return false;
+}
+
+struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, struct buf *error)
+{
+    const struct resp_door_config *cfg = &c->door->config;
+    return (struct command_op){.body = body,
+                               .error = error,
+                               .value_max = c->value_max != 0 ? MIN(c->value_max, cfg->limits.bulk_max)
+                                                              : cfg->limits.bulk_max,
+                               .by = c->by,
+                               .database = c->database,
+                               .cluster = cfg->redirects};
+}
+
+/* True: all keys lie together, there. Where replicas agree on each write that takes the same part in {}, not only the same slot. */
+static bool one_slot(const struct resp_conn *c, const struct bytes *argv, size_t first, size_t last, size_t step,
+                     struct point *out)
+{
+    struct point at;
+    bool by_tag = c->session.replication == REPLICATION_PAXOS;
+    place_of(c->by, argv[first], out);
+    for (size_t i = first + step; i <= last; i += step) {
+        place_of(c->by, argv[i], &at);
+        if (!point_equal(&at, out) || (by_tag && !bytes_equal(key_tag(argv[i]), key_tag(argv[first])))) return false;
+    }
+    return true;
+}
+
+void resp_conn_run_door(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    resp_door_handler(command)->run(c, argv, argc);
+}
+
+/* Does CLIENT PAUSE hold it back? What ends the pause goes through. */
+static bool paused(const struct resp_conn *c, const struct command *command)
+{
+    const struct resp_door *d = c->door;
+    if (d->pause_ns == 0 || env_now_ns(d->env) >= d->pause_ns || strcmp(command->name, "client|unpause") == 0)
+        return false;
+    bool writes = command->flags & COMMAND_WRITE ||
+                  (c->txn != NULL && strcmp(command->name, "exec") == 0 && resp_txn_writes(c));
+    return d->pause_all || writes;
+}
+
+/* May it add to its table? IF is what stands behind its THEN. */
+static bool may_grow(const struct command *command, const struct bytes *argv, size_t argc)
+{
+    if (command->flags & COMMAND_GROWS || !(command->flags & COMMAND_WRITE) || strcmp(command->name, "if") != 0)
+        return (command->flags & COMMAND_GROWS) != 0;
+    size_t then = argc > 5 && command_word(argv[4], "then") ? 4 : 3;
+    if (argc < then + 2) return false;
+    struct buf refusal = {0};
+    const struct command *inner = resp_command_lookup(argv + then + 1, argc - then - 1, &refusal);
+    buf_deinit(&refusal);
+    return inner != NULL && (inner->flags & COMMAND_GROWS) != 0;
+}
+
+bool resp_conn_look(struct resp_conn *c)
+{
+    struct gate *g = c->door->gate;
+    if (c->table_epoch == gate_epoch(g)) return resp_level_check(c);
+    const struct catalog_table *t = gate_table(g, c->table);
+    c->table_epoch = gate_epoch(g);
+    c->value_max = t != NULL ? t->is.value_max : 0;
+    c->full = t != NULL ? t->full : 0;
+    if (t != NULL) c->by = definition_keys_by(&t->is);
+    resp_level_refresh(c, t);
+    return resp_level_check(c);
+}
+
+/* True: the error is written. */
+static bool beyond_limits(struct resp_conn *c, const struct demands *d)
+{
+    struct error err;
+    enum status st = demands_check(d, gate_table(c->door->gate, c->table), &err);
+    if (st == ST_OK) return false;
+    if (c->txn != NULL) resp_txn_spoil(c);
+    resp_put_status(resp_conn_out(c), true, st, err.text);
+    return true;
+}
+
+/* Does the table say no: is it full, are there too many arguments, is one larger than it allows, or what the session has seen lost? Then
+ * the error is written. */
+static bool refused(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    if (argc - 1 > c->door->config.data_args_max) {
+        if (c->txn != NULL) resp_txn_spoil(c);
+        resp_put_errorf(resp_conn_out(c),
+                        "ERR not executed: %zu arguments, and a command takes at most %zu: send it in parts", argc - 1,
+                        c->door->config.data_args_max);
+        return true;
+    }
+    if (!resp_conn_look(c)) {
+        if (c->txn != NULL) resp_txn_spoil(c);
+        return true;
+    }
+    struct demands d = {.epoch = MAX(c->table_epoch, 1),
+                        .grows = may_grow(command, argv, argc),
+                        .default_level = !c->session.own && c->session.once == NULL};
+    for (size_t i = 1; i < argc; i++) d.argument_bytes = MAX(d.argument_bytes, argv[i].n);
+    demands_add(&c->demands, &d);
+    return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
+}
+
+bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct resp_door *d = c->door;
+    resp_door_clear_scratch(d);
+    const struct command *command = resp_command_lookup(argv, argc, &d->scratch);
+    if (command == NULL) {
+        d->stats.errors++;
+        if (bytes_equal_nocase(argv[0], "exec")) { /* malformed, it ends the transaction nevertheless */
+            resp_txn_drop(c);
+            resp_watch_drop(c);
+        } else if (c->txn != NULL) {
+            resp_txn_spoil(c);
+        }
+        buf_put_bytes(resp_conn_out(c), buf_view(&d->scratch));
+        return true;
+    }
+    c->held = paused(c, command);
+    if (c->held) return false;
+    if (c->txn == NULL) c->demands = (struct demands){0};
+    if ((command->scope != SCOPE_DOOR || command->key_first == 1) && refused(c, command, argv, argc)) return true;
+    if (c->txn != NULL && resp_txn_queues(command)) {
+        resp_txn_queue(c, command, argv, argc);
+        return true;
+    }
+    if (command->scope == SCOPE_DOOR) {
+        const struct door_handler *handler = resp_door_handler(command);
+        if (handler->barrier && !resp_conn_quiet(c)) return false;
+        c->last_command = command;
+        c->again = false;
+        handler->run(c, argv, argc);
+        return !c->again;
+    }
+    size_t first, last, step;
+    struct point at = {0};
+    c->last_command = command;
+    const struct level level = resp_level(c);
+    bool multi = c->by.kind == EVERYWHERE;
+    /* There reads alone have a level, but for quorums, which say something about writes. */
+    if ((multi || level.kind == LEVEL_QUORUM) && resp_level_refused(c, &level, resp_conn_out(c))) return true;
+    if (multi) {
+        if (!resp_conn_quiet(c)) return false;
+        resp_multi(c, command, argv, argc);
+        return true;
+    }
+    if (is_dealt(c->by) && command->scope != SCOPE_ALL) {
+        if (resp_dealt_one(c, command, argv, argc, &at)) return resp_execute_slot(c, command, argv, argc, &at);
+        if (!resp_conn_quiet(c)) return false;
+        resp_dealt(c, command, argv, argc);
+        return true;
+    }
+    if (command->scope != SCOPE_ALL && resp_command_keys(command, argv, argc, &first, &last, &step)) {
+        if (one_slot(c, argv, first, last, step, &at)) {
+            if (!(command->flags & COMMAND_IN_PARTS)) return resp_execute_slot(c, command, argv, argc, &at);
+            if (!resp_conn_quiet(c)) return false;
+            resp_job_parts(c, command, argv, argc, &at);
+            return true;
+        }
+        if (command->scope == SCOPE_SLOT) {
+            resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
+            return true;
+        }
+    }
+    if (command->scope == SCOPE_SLOT)
+        return resp_execute_slot(c, command, argv, argc, &at); /* building it says what is wrong */
+    if (!resp_conn_quiet(c)) return false;
+    if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
+    if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
+    else resp_job_fanout(c, command, argv, argc);
+    return true;
+}
+
+/* AT level command …: one command at another level. It is a prefix, so nothing comes between, in a pipeline or in a client that
+ * spreads commands over connections. */
+void cmd_at(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct level level;
+    struct error err = {0};
+    const struct command *command = command_find(argv[2]);
+    if (level_parse(argv[1], &level, &err) != ST_OK) {
+        resp_put_errorf(resp_conn_out(c), "ERR %s", err.text);
+    } else if (command != NULL && command->scope != SCOPE_SLOT && command->scope != SCOPE_FANOUT &&
+               (command->scope != SCOPE_DOOR || resp_door_handler(command)->run != cmd_multi_key)) {
+        resp_put_errorf(resp_conn_out(c), "ERR AT is for commands with keys, not for '%s'", command->name);
+    } else {
+        c->session.once = &level;
+        c->session.used = c->session.used || level.kind != LEVEL_STRONG;
+        c->again = !resp_execute(c, argv + 2, argc - 2);
+        c->session.once = NULL;
+    }
+}

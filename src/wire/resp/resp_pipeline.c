@@ -1,0 +1,520 @@
+/* resp_pipeline.c - the commands of a connection that are under way: which may begin, and the order of their replies.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/large.h"
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "model/kv_build.h"
+#include "model/result.h"
+#include "table/place.h"
+#include "wire/resp/command_build.h"
+#include "wire/resp/resp_block.h"
+#include "wire/resp/resp_dealt.h"
+#include "wire/resp/resp_internal.h"
+#include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_txn.h"
+
+#define MALFORMED "ERR internal error: malformed result"
+
+static void on_done(struct request *r);
+
+/* ---- the pool of commands ---- */
+
+static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *command)
+{
+    struct resp_door *d = c->door;
+    struct resp_cmd *cmd = d->cmds;
+    if (d->cmds_out >= d->config.commands_max) return NULL;
+    if (cmd != NULL) {
+        d->cmds = cmd->next;
+        d->cmds_free--;
+        mem_prefetch(d->cmds, sizeof *cmd);
+    } else {
+        cmd = mem_zalloc(sizeof *cmd);
+        cmd->door = d;
+    }
+    d->cmds_out++;
+    ASSERT(cmd->state == CMD_FREE && cmd->request.body.n == 0 && cmd->reply.n == 0);
+    cmd->next = cmd->group = NULL;
+    cmd->steps = NULL;
+    cmd->conn = c;
+    cmd->command = command;
+    cmd->bytes = 0;
+    cmd->proto = c->proto;
+    cmd->write = cmd->in_slot = cmd->alone = false;
+    cmd->receipt.number = 0;
+    cmd->silent = c->reply_off || c->reply_skip;
+    return cmd;
+}
+
+void resp_cmd_give(struct resp_cmd *cmd)
+{
+    struct resp_door *d = cmd->door;
+    ASSERT(!link_linked(&cmd->link) && d->cmds_out > 0);
+    d->cmds_out--;
+    cmd->state = CMD_FREE;
+    cmd->conn = NULL;
+    if (d->cmds_free >= CMD_KEEP) {
+        buf_deinit(&cmd->request.body);
+        buf_deinit(&cmd->reply);
+        mem_free(cmd);
+        return;
+    }
+    resp_buf_recycle(&cmd->request.body);
+    resp_buf_recycle(&cmd->reply);
+    cmd->next = d->cmds;
+    d->cmds = cmd;
+    d->cmds_free++;
+}
+
+/* ---- pending commands ---- */
+
+static void pending_push(struct resp_conn *c, struct resp_cmd *cmd, size_t bytes)
+{
+    list_push_back(&c->pending, &cmd->link);
+    cmd->bytes = bytes;
+    c->pending_count++;
+    c->pending_bytes += bytes;
+}
+
+static void pending_remove(struct resp_conn *c, struct resp_cmd *cmd)
+{
+    ASSERT(c->pending_count > 0 && c->pending_bytes >= cmd->bytes);
+    link_remove(&cmd->link);
+    c->pending_count--;
+    c->pending_bytes -= cmd->bytes;
+    cmd->bytes = 0;
+    if (c->pending_count != 0 || c->slots == NULL) return;
+    c->slots->next = c->door->slot_tables;
+    c->door->slot_tables = c->slots;
+    c->slots = NULL;
+}
+
+void resp_pending_grow(struct resp_conn *c, struct resp_cmd *cmd)
+{
+    size_t bytes = sizeof *cmd + cmd->reply.n;
+    if (bytes <= cmd->bytes) return;
+    c->pending_bytes += bytes - cmd->bytes;
+    cmd->bytes = bytes;
+}
+
+bool resp_conn_quiet(const struct resp_conn *c) { return c->pending_count == 0; }
+
+static void out_prepare(struct resp_conn *c)
+{
+    struct resp_door *d = c->door;
+    if (c->out.p == NULL && d->spare_count != 0) c->out = d->spares[--d->spare_count];
+}
+
+static bool silent(const struct resp_conn *c) { return c->reply_off || c->reply_skip; }
+
+struct buf *resp_conn_out(struct resp_conn *c)
+{
+    if (c->out_elsewhere != NULL) return c->out_elsewhere;
+    if (silent(c)) {
+        resp_buf_recycle(&c->door->nowhere);
+        return &c->door->nowhere;
+    }
+    if (c->pending_count == 0) {
+        out_prepare(c);
+        return &c->out;
+    }
+    struct resp_cmd *last = CONTAINER_OF(list_last(&c->pending), struct resp_cmd, link);
+    /* A run of immediate replies shares one command; the pool's bound can't be in the way of a reply. */
+    if (last->state == CMD_DONE && !last->silent && last->command == NULL) return &last->reply;
+    struct resp_cmd *cmd = cmd_take(c, NULL);
+    if (cmd == NULL) { /* all of the door's commands are under way: a node beyond the pool, for this reply only */
+        cmd = mem_zalloc(sizeof *cmd);
+        cmd->door = c->door;
+        cmd->conn = c;
+        c->door->cmds_out++;
+    }
+    cmd->state = CMD_DONE;
+    pending_push(c, cmd, sizeof *cmd);
+    return &cmd->reply;
+}
+
+static void submit(struct resp_cmd *cmd)
+{
+    cmd->state = CMD_RUNNING;
+    gate_submit(cmd->door->gate, &cmd->request);
+}
+
+void resp_pending_read_again(struct resp_conn *c)
+{
+    struct link *k = list_first(&c->pending);
+    if (k == NULL) return;
+    struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
+    if (cmd->state == CMD_AGAIN && resp_conn_unsent(c) < c->door->config.output_pause) submit(cmd);
+}
+
+void resp_pending_advance(struct resp_conn *c)
+{
+    for (struct link *k; (k = list_first(&c->pending)) != NULL;) {
+        struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
+        if (cmd->state != CMD_DONE) break;
+        if (!cmd->silent) {
+            out_prepare(c);
+            large_put(&c->out, buf_view(&cmd->reply), &cmd->reply);
+        }
+        pending_remove(c, cmd);
+        resp_cmd_give(cmd);
+    }
+    resp_pending_read_again(c);
+}
+
+/* ---- slots ---- */
+
+static unsigned bucket_of(const struct point *at)
+{
+    if (at->slot == SLOT_ORDERED) return (unsigned)(hash64(point_unit(at), 0) % SLOT_BUCKETS);
+    /* Any bits of a key's slot would do. But places lie evenly spaced, and only the high bits tell them apart. */
+    return at->slot / (SLOTS / SLOT_BUCKETS) % SLOT_BUCKETS;
+}
+
+static bool slot_free(const struct resp_conn *c, const struct point *at, bool write)
+{
+    if (c->slots == NULL) return true;
+    const struct slot_bucket *b = &c->slots->buckets[bucket_of(at)];
+    return b->head == NULL && b->writes == 0 && (!write || b->reads == 0);
+}
+
+static void slot_enter(struct resp_conn *c, struct resp_cmd *cmd)
+{
+    struct resp_door *d = c->door;
+    bool may_start = slot_free(c, &cmd->request.at, cmd->write);
+    if (c->slots == NULL) {
+        if (d->slot_tables == NULL) d->slot_tables = mem_zalloc(sizeof *d->slot_tables);
+        c->slots = d->slot_tables;
+        d->slot_tables = c->slots->next;
+        c->slots->next = NULL;
+    }
+    cmd->in_slot = true;
+    cmd->bucket = (uint8_t)bucket_of(&cmd->request.at);
+    struct slot_bucket *b = &c->slots->buckets[cmd->bucket];
+    if (!may_start) {
+        cmd->state = CMD_WAITING;
+        if (b->tail != NULL) b->tail->next = cmd;
+        else b->head = cmd;
+        b->tail = cmd;
+        return;
+    }
+    *(cmd->write ? &b->writes : &b->reads) += 1;
+    submit(cmd);
+}
+
+static struct resp_cmd *bucket_pop(struct slot_bucket *b)
+{
+    struct resp_cmd *cmd = b->head;
+    b->head = cmd->next;
+    if (b->head == NULL) b->tail = NULL;
+    cmd->next = NULL;
+    return cmd;
+}
+
+static bool may_group(const struct resp_cmd *cmd)
+{
+    const struct request *r = &cmd->request;
+    return cmd->write && !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body));
+}
+
+/* Writes of one slot that wait behind one another go as one MULTI op: executing a connection's consecutive commands at
+ * one place of the log is one of the orders it allows, and a pipeline on one key costs two rounds, not one a command.
+ */
+static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
+{
+    struct resp_cmd **end = &first->group;
+    size_t count = 1, bytes = first->request.body.n;
+    if (!may_group(first)) return;
+    uint8_t placed = first->request.op_flags & OP_PLACED; /* all, or none */
+    for (struct resp_cmd *c; (c = b->head) != NULL && may_group(c) && point_equal(&c->request.at, &first->request.at);
+         count++) {
+        if ((c->request.op_flags & OP_PLACED) != placed) break;
+        if (c->request.consistency.level.kind != first->request.consistency.level.kind) break;
+        bytes += c->request.body.n;
+        if (count >= GROUP_MAX || bytes > GROUP_BYTES_MAX) break;
+        *end = bucket_pop(b);
+        end = &c->group;
+        c->state = CMD_RUNNING;
+    }
+    if (count == 1) return;
+    struct buf body = {0};
+    buf_reserve(&body, bytes + 16 * count);
+    kv_build_multi(&body, NULL, 0, count);
+    first->demands = first->request.demands;
+    for (struct resp_cmd *c = first; c != NULL; c = c->group) {
+        demands_add(&first->request.demands, &c->request.demands);
+        kv_build_multi_op(&body, c->request.opcode, c->request.op_flags & (uint8_t)~OP_PLACED,
+                          buf_view(&c->request.body));
+        resp_buf_recycle(&c->request.body);
+    }
+    buf_deinit(&first->request.body);
+    first->request.body = body;
+    first->request.opcode = KV_MULTI;
+    first->request.op_flags = placed;
+}
+
+/* The command has ended: those that waited for it start. */
+static void slot_leave(struct resp_conn *c, struct resp_cmd *cmd)
+{
+    struct slot_bucket *b = &c->slots->buckets[cmd->bucket];
+    uint16_t *count = cmd->write ? &b->writes : &b->reads;
+    ASSERT(cmd->in_slot && *count > 0);
+    *count -= 1;
+    cmd->in_slot = false;
+    while (b->head != NULL && b->writes == 0 && (!b->head->write || b->reads == 0)) {
+        struct resp_cmd *next = bucket_pop(b);
+        *(next->write ? &b->writes : &b->reads) += 1;
+        if (next->write) group_gather(b, next);
+        resp_level_expose(c, &next->request);
+        submit(next);
+    }
+}
+
+/* ---- ends ---- */
+
+struct buf *resp_cmd_out(struct resp_cmd *cmd)
+{
+    struct resp_conn *c = cmd->conn;
+    if (cmd->steps != NULL || list_first(&c->pending) != &cmd->link) return &cmd->reply;
+    if (cmd->silent) {
+        resp_buf_recycle(&c->door->nowhere);
+        return &c->door->nowhere;
+    }
+    out_prepare(c);
+    return &c->out;
+}
+
+static void put_result(struct buf *out, int proto, const struct request *r)
+{
+    struct reader in = reader_of(r->result);
+    struct result string;
+    if (r->result_whole != NULL && result_next(&in, &string)) resp_put_bulk_taking(out, string.bytes, r->result_whole);
+    else resp_put_result(out, proto, r->result);
+}
+
+/* The reply of a command, or of one of its group: `results` then stands at it, else it is NULL. */
+static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
+{
+    if (c->by.kind == DEALT) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
+    struct buf *out = resp_cmd_out(cmd);
+    if (cmd->receipt.number != 0) {
+        if (r->status == ST_OK) resp_receipt_add(&cmd->receipt, r);
+        resp_receipt_end(c, &cmd->receipt, cmd->proto, out);
+    }
+    if (results != NULL) {
+        if (!resp_put_result_from(out, cmd->proto, results)) resp_put_errorf(out, MALFORMED);
+    } else if (r->status == ST_OK) {
+        put_result(out, cmd->proto, r);
+    } else {
+        c->door->stats.errors++;
+        resp_put_status(out, cmd->write, r->status, r->err.text);
+    }
+    cmd->state = CMD_DONE;
+    resp_pending_grow(c, cmd);
+}
+
+/* Is there no room for this reply now? A read changes nothing: it is done again when the replies before it have left. */
+static bool no_room(const struct resp_conn *c, const struct resp_cmd *cmd, const struct request *r)
+{
+    bool next = list_first(&c->pending) == &cmd->link && resp_conn_unsent(c) < c->door->config.output_pause;
+    if (next || cmd->write || cmd->group != NULL || r->status != ST_OK || r->body.n == 0) return false;
+    const struct resp_door_config *cfg = &c->door->config;
+    size_t bytes = r->result.n + c->pending_bytes + resp_conn_unsent(c);
+    /* A client that reads its replies is not to be evicted for the depth of its pipeline. */
+    return bytes > cfg->output_max || (bytes > cfg->output_pause && bytes > budget_limit(cfg->budget) / 4);
+}
+
+/* A group may be refused for the sake of some of its commands: a repartition is about to part their keys, or a newer definition of the
+ * table does not allow them. Nothing was executed, and nobody asked for one op: they go one after another. False: that is not what
+ * happened. */
+static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct result *refused)
+{
+    static const char reason[] = "CROSSSLOT";
+    struct reader body = reader_of(buf_view(&first->request.body));
+    bool parted = refused->tag == 'e' && refused->bytes.n >= sizeof reason - 1 &&
+                  memcmp(refused->bytes.p, reason, sizeof reason - 1) == 0;
+    bool disallowed = first->request.status == ST_NO_MEMORY || first->request.status == ST_DENIED;
+    if (first->group == NULL || !(parted || disallowed) || reader_left(&body) == 0 || reader_varint(&body) != 0)
+        return false;
+    struct slot_bucket *b = &c->slots->buckets[first->bucket];
+    struct resp_cmd *waiting = b->head, **end = &b->head, *next;
+    struct buf bodies = first->request.body;
+    uint8_t placed = first->request.op_flags;
+    first->request.body = (struct buf){0};
+    first->request.demands = first->demands;
+    reader_varint(&body);
+    for (struct resp_cmd *cmd = first; cmd != NULL; cmd = next) {
+        struct op op;
+        bool ok = op_decode(reader_lp(&body), &op);
+        ASSERT(ok);
+        next = cmd->group;
+        cmd->group = NULL;
+        cmd->alone = true;
+        cmd->request.opcode = op.opcode;
+        cmd->request.op_flags = op.flags | placed;
+        buf_clear(&cmd->request.body);
+        buf_put_bytes(&cmd->request.body, op.body);
+        if (cmd == first) continue;
+        cmd->state = CMD_WAITING;
+        *end = cmd;
+        end = &cmd->next;
+        if (waiting == NULL) b->tail = cmd;
+    }
+    *end = waiting;
+    buf_deinit(&bodies);
+    submit(first);
+    return true;
+}
+
+static void on_done(struct request *r)
+{
+    struct resp_cmd *cmd = CONTAINER_OF(r, struct resp_cmd, request), *next;
+    struct resp_conn *c = cmd->conn;
+    ASSERT(cmd->state == CMD_RUNNING);
+    if (c == NULL) {
+        for (; cmd != NULL; cmd = next) {
+            next = cmd->group;
+            resp_cmd_give(cmd);
+        }
+        return;
+    }
+    if (c->evicted && cmd->group == NULL) { /* nothing counts its replies any more, and none is sent */
+        cmd->state = CMD_DONE;
+        return;
+    }
+    if (no_room(c, cmd, r)) {
+        cmd->state = CMD_AGAIN;
+        resp_conn_wake(c);
+        return;
+    }
+    resp_level_ended(c, r);
+    struct result head = {0};
+    struct reader results = reader_of(r->result);
+    /* Anything but an array answers the whole group. */
+    bool each = cmd->group != NULL && r->status == ST_OK && result_next(&results, &head) && head.tag == 'a';
+    if (!each && part_group(c, cmd, &head)) return;
+    for (struct resp_cmd *member = cmd; member != NULL; member = next) {
+        next = member->group;
+        member->group = NULL;
+        cmd_end(c, member, r, each ? &results : NULL);
+    }
+    slot_leave(c, cmd); /* after the result has been used: it is only borrowed */
+    resp_pending_advance(c);
+    resp_conn_wake(c);
+}
+
+struct resp_cmd *resp_conn_barrier(struct resp_conn *c, const struct command *command, bool write)
+{
+    ASSERT(c->steps != NULL || (c->pending_count == 0 && !c->barrier && c->out_elsewhere == NULL));
+    struct resp_cmd *cmd = cmd_take(c, command);
+    if (cmd == NULL) {
+        resp_put_status(resp_conn_out(c), write, ST_OVERLOADED, "too many commands under way");
+        return NULL;
+    }
+    cmd->state = CMD_RUNNING;
+    cmd->write = write;
+    if (c->steps != NULL) {
+        resp_steps_begin(c->steps, cmd);
+        return cmd;
+    }
+    c->barrier = true;
+    pending_push(c, cmd, sizeof *cmd + resp_memory_of_command(c));
+    return cmd;
+}
+
+void resp_cmd_done(struct resp_cmd *cmd)
+{
+    struct resp_conn *c = cmd->conn;
+    ASSERT(cmd->state == CMD_RUNNING);
+    cmd->state = CMD_DONE;
+    if (cmd->steps != NULL) {
+        struct steps *s = cmd->steps;
+        struct buf reply = cmd->reply;
+        cmd->reply = (struct buf){0};
+        resp_cmd_give(cmd);
+        resp_steps_end(s, buf_view(&reply));
+        buf_deinit(&reply);
+        return;
+    }
+    if (c == NULL) {
+        resp_cmd_give(cmd);
+        return;
+    }
+    ASSERT(c->barrier && c->pending_count == 1);
+    c->barrier = false;
+    c->barrier_bytes = 0;
+    resp_pending_advance(c);
+    resp_conn_wake(c);
+}
+
+/* ---- beginnings ---- */
+
+bool resp_execute_slot(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                       const struct point *at)
+{
+    struct resp_door *d = c->door;
+    struct resp_cmd *cmd = cmd_take(c, command);
+    if (cmd == NULL) {
+        resp_put_status(resp_conn_out(c), true, ST_OVERLOADED, "too many commands under way");
+        return true;
+    }
+    if (c->room.p != NULL) {
+        buf_deinit(&cmd->request.body);
+        buf_clear(&c->room);
+        cmd->request.body = c->room;
+        c->room = (struct buf){0};
+    }
+    struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
+    if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
+    op.slot = at->slot;
+    if (command->build(argv, argc, &op) != ST_OK) {
+        resp_put_error(resp_conn_out(c), buf_view(&cmd->reply));
+        resp_cmd_give(cmd);
+        return true;
+    }
+    if (op.wait.asked) {
+        resp_cmd_give(cmd);
+        if (!resp_conn_quiet(c)) return false;
+        resp_block_start(c, command, argv, argc, at);
+        return true;
+    }
+    struct request *r = &cmd->request;
+    cmd->write = !(op.flags & OP_READ);
+    r->kind = cmd->write ? REQUEST_WRITE : REQUEST_READ;
+    r->table = c->table;
+    r->at = *at;
+    r->opcode = op.opcode;
+    r->op_flags = (uint8_t)(op.flags | (is_dealt(c->by) ? OP_PLACED : 0));
+    r->timeout_ns = 0;
+    r->done = on_done;
+    struct level level = is_dealt(c->by) ? (struct level){0} : resp_level(c);
+    if (!cmd->write && resp_level_refused(c, &level, &cmd->reply)) {
+        buf_put_bytes(resp_conn_out(c), buf_view(&cmd->reply));
+        resp_cmd_give(cmd);
+        return true;
+    }
+    resp_level_ask(c, &level, r);
+    /* At a lower level each node serves reads: clients that don't know where the keys of AT are need not follow. */
+    bool anywhere = !cmd->write && level.kind != LEVEL_STRONG;
+    if (!anywhere && (d->config.redirects || c->capa_redirect) && resp_conn_moved(c, at, !cmd->write, &cmd->reply)) {
+        buf_put_bytes(resp_conn_out(c), buf_view(&cmd->reply));
+        resp_cmd_give(cmd);
+        return true;
+    }
+    if (!cmd->write && slot_free(c, at, false)) {
+        resp_door_clear_scratch(d);
+        if (gate_read_now(d->gate, r, &d->scratch)) {
+            struct buf *out = resp_conn_out(c);
+            resp_level_got(c, r);
+            if (c->session.receipts) resp_receipt_now(c, r, out);
+            resp_put_result(out, c->proto, buf_view(&d->scratch));
+            resp_cmd_give(cmd);
+            return true;
+        }
+    }
+    if (c->session.receipts) cmd->receipt = resp_receipt_begin(c);
+    if (cmd->write) resp_conn_wrote(c, at);
+    pending_push(c, cmd, sizeof *cmd + r->body.n);
+    slot_enter(c, cmd);
+    return true;
+}
