@@ -11,7 +11,7 @@ source "$(dirname "$0")/../tests/faults/lib.sh"
 keys=${1:-200000} seconds=${2:-15} percent=${3:-}
 need python3
 begin grow
-node_options=(--shards 1)
+node_options=(--shards 1 ${percent:+--idle-poll 0s})
 # Each phase has a load of its own, which lasts until the phase is over. There are so many connections that no request has to wait for
 # one, or a moment's delay would stay with all that follow.
 phase_begin() {

@@ -13,7 +13,7 @@ seconds=${1:-5} percent=${2:-20} replicas=${3:-1}
 need python3
 need redis-cli
 begin ingest
-node_options=(--shards 1 --partitions 5 --split-load 0)
+node_options=(--shards 1 --partitions 5 --split-load 0 --idle-poll 0s)
 nodes=(0 1 2 3 4)
 for i in "${nodes[@]}"; do
     node_start "$i"
