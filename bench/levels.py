@@ -12,6 +12,7 @@ import statistics
 import sys
 
 KEYS, READS = 1000, 960  # short rounds, and many: kinds that are compared meet the same machine
+RECEIPT_BYTES = 118  # of one in RESP3. The kind "with padding" has values that are so much longer instead: what the bytes alone cost
 LEVELS = ("strong", "strong:near", "bounded:1s", "bounded:100entries", "session", "monotonic", "eventual", "weak")
 
 
@@ -33,10 +34,10 @@ def connect(port, first):
     return s
 
 
-def read_keys(s, start, count, depth):
-    value = b"\r\n" + b"v" * 64 + b"\r\n"
+def read_keys(s, prefix, start, count, depth):
+    value = b"v" * 64 + b"\r\n"
     for at in range(start, start + count, depth):
-        s.sendall(b"".join(b"GET key:%d\r\n" % ((at + i) * 7919 % KEYS) for i in range(depth)))
+        s.sendall(b"".join(b"GET %s:%d\r\n" % (prefix, (at + i) * 7919 % KEYS) for i in range(depth)))
         got, rest = 0, b""
         while got < depth:
             rest += s.recv(1 << 20)
@@ -50,12 +51,14 @@ def main():
     rounds, depth = int(sys.argv[3]), int(sys.argv[4])
     s = connect(ports[0], ())
     for i in range(KEYS):
-        s.sendall(b"SET key:%d %s\r\n" % (i, b"v" * 64))
-        s.recv(100)
+        for prefix, pad in (b"key", 0), (b"pad", RECEIPT_BYTES):
+            s.sendall(b"SET %s:%d %s\r\n" % (prefix, i, b"p" * pad + b"v" * 64))
+            s.recv(100)
     kinds = {level: (f"CONSISTENCY {level}",) for level in LEVELS}
     kinds["eventual, with receipts"] = ("CONSISTENCY eventual", "RECEIPT ON")
     kinds["eventual, RESP3"] = ("HELLO 3", "CONSISTENCY eventual")
     kinds["eventual, RESP3, with receipts"] = ("HELLO 3", "CONSISTENCY eventual", "RECEIPT ON")
+    kinds["eventual, RESP3, with padding"] = ("HELLO 3", "CONSISTENCY eventual")
     kinds["strong, RESP3"] = ("HELLO 3",)
     kinds["strong, RESP3, with receipts"] = ("HELLO 3", "RECEIPT ON")
     kinds = {kind: first for kind, first in kinds.items() if sys.argv[5:] == [] or sys.argv[5] in kind}
@@ -66,12 +69,12 @@ def main():
             count = READS // len(ports)
             before = cpu_ns(pids)
             for s in sockets[kind]:
-                read_keys(s, n * count, count, depth)
+                read_keys(s, b"pad" if kind.endswith("padding") else b"key", n * count, count, depth)
             if n != 0:  # the first one warms up
                 took[kind].append((cpu_ns(pids) - before) / count / len(ports) / 1000)
-    print("| read: CPU us | lower quartile | median | rounds | receipts add |\n| --- | --- | --- | --- | --- |")
+    print("| read: CPU us | lower quartile | median | rounds | added |\n| --- | --- | --- | --- | --- |")
     for kind, each in took.items():
-        t, plain = sorted(each), kind.removesuffix(", with receipts")
+        t, plain = sorted(each), kind.partition(", with ")[0]
         added = f"{statistics.median(a / b - 1 for a, b in zip(each, took[plain])):+.1%}" if plain != kind and plain in took else ""
         print(f"| {kind} | {t[len(t) // 4]:.2f} | {statistics.median(t):.2f} | {t[0]:.2f} to {t[-1]:.2f} | {added} |")
 

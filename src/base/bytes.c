@@ -57,16 +57,24 @@ bool bytes_to_i64(struct bytes b, int64_t *out)
     return true;
 }
 
+/* Four digits a step: only one division in four waits for the one before. */
 size_t u64_to_text(uint64_t v, char *out)
 {
-    char tmp[20];
-    size_t n = 0;
-    do {
-        tmp[n++] = (char)('0' + v % 10);
-        v /= 10;
-    } while (v != 0);
-    for (size_t i = 0; i < n; i++) out[i] = tmp[n - 1 - i];
-    return n;
+    char digits[20], *end = digits + sizeof digits, *p = end;
+    if (v < 10) {
+        *out = (char)('0' + v);
+        return 1;
+    }
+    for (; v != 0; v /= 10000) {
+        unsigned four = (unsigned)(v % 10000), high = four / 100, low = four % 100;
+        *--p = (char)('0' + low % 10);
+        *--p = (char)('0' + low / 10);
+        *--p = (char)('0' + high % 10);
+        *--p = (char)('0' + high / 10);
+    }
+    while (*p == '0') p++;
+    memcpy(out, p, (size_t)(end - p));
+    return (size_t)(end - p);
 }
 
 size_t i64_to_text(int64_t v, char *out)

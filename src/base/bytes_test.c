@@ -4,10 +4,12 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "base/bytes.h"
+#include "base/status.h"
 
 /* Small ones double; of large ones at most an eighth is unused; the bytes stay. */
 static void test_growth(void **state)
@@ -80,9 +82,23 @@ static void test_varint(void **state)
     }
 }
 
+static void test_decimal(void **state)
+{
+    char ours[21], theirs[21];
+    for (uint64_t power = 1; power != 0; power = power <= UINT64_MAX / 10 ? power * 10 : 0) {
+        const uint64_t values[] = {power - 1, power, power + 1, UINT64_MAX / power};
+        for (size_t i = 0; i < ARRAY_COUNT(values); i++) {
+            ours[u64_to_text(values[i], ours)] = '\0';
+            snprintf(theirs, sizeof theirs, "%llu", (unsigned long long)values[i]);
+            assert_string_equal(ours, theirs);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_growth), cmocka_unit_test(test_clear_keep),
-                                       cmocka_unit_test(test_printf), cmocka_unit_test(test_varint)};
+                                       cmocka_unit_test(test_printf), cmocka_unit_test(test_varint),
+                                       cmocka_unit_test(test_decimal)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

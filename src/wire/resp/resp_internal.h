@@ -87,7 +87,7 @@ struct resp_door {
     struct multi_forget *forget;   /* … that, too */
     struct multi_renew *renew;     /* … and that */
     struct buf nowhere;            /* replies nobody wants (CLIENT REPLY OFF) */
-    struct resp_receipt_text receipt_texts[RECEIPT_WHO_WAYS * RECEIPT_TIME_WAYS];
+    struct resp_receipt_text receipt_texts[RECEIPT_TEXTS];
     struct resp_door_stats stats;
     uint64_t started_ns;
     uint64_t swept_ns; /* when it last looked for commands that stay unfinished */

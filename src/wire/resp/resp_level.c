@@ -215,7 +215,8 @@ static int64_t amount_of(const struct resp_receipt *is)
 static void put_how_new(const struct resp_receipt *is, struct buf *out)
 {
     resp_put_int(out, (int64_t)is->got.ts);
-    resp_put_simple(out, is->write ? "copies" : "stale-ms");
+    if (is->write) buf_put_bytes(out, BYTES_LIT("+copies\r\n"));
+    else buf_put_bytes(out, BYTES_LIT("+stale-ms\r\n"));
     resp_put_int(out, amount_of(is));
 }
 
@@ -228,26 +229,20 @@ static bool same_who(const struct resp_receipt *a, const struct resp_receipt *b)
            a->asked.within_ns == b->asked.within_ns && a->asked.entries == b->asked.entries;
 }
 
-/* Reads of a partition have the same receipt until its next write, or the next millisecond; then only its end changes. */
-static struct bytes attribute_of(struct resp_door *d, const struct resp_receipt *is)
+/* All but the two numbers is the same for whatever one node answers in one role, so that is kept. Whole receipts are not: looking
+ * among so many costs more than the digits do. */
+static void put_attribute(struct resp_door *d, const struct resp_receipt *is, struct buf *out)
 {
-    size_t who = (3 * is->got.node_id + (is->write ? 2u : is->got.follower)) % RECEIPT_WHO_WAYS;
-    size_t time = (is->got.ts + hlc_ms(is->got.ts)) % RECEIPT_TIME_WAYS;
-    struct resp_receipt_text *t = &d->receipt_texts[who * RECEIPT_TIME_WAYS + time];
-    int64_t amount = amount_of(is);
+    size_t way = (3 * is->got.node_id + (is->write ? 2u : is->got.follower)) % ARRAY_COUNT(d->receipt_texts);
+    struct resp_receipt_text *t = &d->receipt_texts[way];
     if (!same_who(is, &t->is)) {
+        t->is = *is;
         buf_clear(&t->text);
         buf_printf(&t->text, "|%u\r\n", RECEIPT_PAIRS);
         put_who(is, &t->text);
-        t->who_bytes = t->text.n;
-    } else if (is->got.ts == t->is.got.ts && amount == t->amount) {
-        return buf_view(&t->text);
     }
-    t->text.n = t->who_bytes;
-    put_how_new(is, &t->text);
-    t->is = *is;
-    t->amount = amount;
-    return buf_view(&t->text);
+    buf_put_bytes(out, buf_view(&t->text));
+    put_how_new(is, out);
 }
 
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out)
@@ -255,7 +250,7 @@ void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int pr
     if (is->number == 0) return;
     if (is->number >= c->session.last.number) c->session.last = *is; /* commands on other slots may have ended before */
     if (proto < 3 || is->got.node_id == 0) return;
-    buf_put_bytes(out, attribute_of(c->door, is));
+    put_attribute(c->door, is, out);
 }
 
 void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *out)
@@ -265,7 +260,7 @@ void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *
     is->write = false;
     is->asked = r->consistency.level;
     is->got = r->consistency.got;
-    if (c->proto >= 3 && is->got.node_id != 0) buf_put_bytes(out, attribute_of(c->door, is));
+    if (c->proto >= 3 && is->got.node_id != 0) put_attribute(c->door, is, out);
 }
 
 void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)

@@ -24,17 +24,12 @@ struct resp_receipt {
     struct receipt got;
 };
 
-/* A receipt that a door wrote lately, in RESP3. Formatting one anew would add a tenth to the cost of a near read. */
+/* A receipt that a door wrote lately, in RESP3, up to its timestamp. Formatting that anew would add a tenth to the cost of a near read. */
 struct resp_receipt_text {
     struct resp_receipt is;
-    int64_t amount;   /* its last number */
-    struct buf text;  /* empty: there was none */
-    size_t who_bytes; /* of the text up to the timestamp */
+    struct buf text; /* empty: there was none */
 };
-enum {
-    RECEIPT_WHO_WAYS = 9,
-    RECEIPT_TIME_WAYS = 64
-}; /* a door keeps one for each hash of who answered, and of the timestamp */
+#define RECEIPT_TEXTS 32u /* a door keeps one for each hash of who answered */
 
 /* What a connection keeps. Zero: strong, and a session that has seen nothing. */
 struct resp_session {
