@@ -120,7 +120,7 @@ static void test_consumers(void **state)
 }
 
 struct cost {
-    uint64_t requests, awaits;
+    uint64_t requests, awaits, retries;
 };
 
 static struct cost cost_so_far(struct scene *s)
@@ -130,6 +130,9 @@ static struct cost cost_so_far(struct scene *s)
         const struct host *h = host_of(&s->d.g, i);
         c.requests += h->stats.reads_lease + h->stats.reads_index + h->stats.proposals;
         c.awaits += h->awaits;
+        struct gate_stats gate;
+        gate_stats(s->d.g.c->servers[i].node->shards[0].gate, &gate);
+        c.retries += gate.retries;
     }
     return c;
 }
@@ -151,6 +154,7 @@ static void test_cost_of_waiting(void **state)
     uint64_t with = cost_so_far(&s).requests - waiting.requests;
     print_message("%.1f reads a second for each reader\n", (double)(with - without) / SECONDS / READERS);
     assert_in_range(with, without, without + READERS * PLACES * SECONDS / 5);
+    assert_int_equal(cost_so_far(&s).retries, waiting.retries); /* leaders end awaits before gates give them up */
     console_ask(&s.d.at[0], "XADD s * f v", 1);
     wait_until_served(&s, READERS);
     world_run(s.d.g.w, SOON_NS);

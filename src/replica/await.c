@@ -20,7 +20,9 @@
 #include "table/place.h"
 
 #define GRACE_NS (100 * NS_PER_MS)
-#define CHECK_NS NS_PER_S /* between looks for those whose time is over */
+#define CHECK_NS NS_PER_S /* between looks for those whose time is over, at most */
+#define LATE_NS \
+    (250 * NS_PER_MS) /* an await ends so much after its time: with others, and well before its gate gives it up */
 
 struct await_line {
     struct list waiting; /* struct await, the longest waiting first */
@@ -335,6 +337,7 @@ static void check(struct replica *r, uint64_t now)
         struct await *a = CONTAINER_OF(k, struct await, all);
         a->over = a->until_ns <= now;
         if (a->over || a->changed) queue(a);
+        if (!a->over) next_ns = MIN(next_ns, a->until_ns + LATE_NS);
     }
     uint64_t id;
     void *value;

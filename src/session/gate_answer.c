@@ -274,6 +274,8 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
     /* A refusal ends the attempt that it is of, and no other. What was done was done, however often it is said. */
     bool refused = p.status != ST_OK || is_forgotten(f, p.result) || is_handed_over(p.result);
     if (!first_answer(f, (unsigned)(p.request_id % TAGS)) && refused) return;
+    /* An await is renewed by the end of its last attempt only: else one that was sent twice would stay two for ever. */
+    if (f->state == FLIGHT_SENT && p.request_id % TAGS != f->tag && p.status == ST_OK && waits_on(f, p.result)) return;
     if (f->place->partition_id != p.partition_id && !flight_follow(f, p.partition_id, p.gained)) {
         /* Of the partition that had the point before: what was asked of it since then has gone elsewhere. */
         if (refused && !p.maybe_executed && f->sends > 0) f->sends--;

@@ -364,6 +364,29 @@ static void test_await(void **state)
     assert_int_equal(t->done, 1);
 }
 
+/* The late answer to an attempt that was given up starts no further one: there would be two from then on. */
+static void test_await_is_not_doubled(void **state)
+{
+    struct test *t = *state;
+    own(t, HERE, 4);
+    buf_put_u8(&t->result, 'N');
+    t->silent = true;
+    submit(t, REQUEST_AWAIT);
+    fake_advance(t->env, NS_PER_S);
+    struct request_head first = t->last;
+    fake_advance(t->env, 6 * NS_PER_S);
+    assert_int_equal(t->asked, 2);
+    struct request_head second = t->last;
+    t->last = first;
+    reply(t, ST_OK, 0);
+    fake_advance(t->env, 100 * NS_PER_MS);
+    assert_int_equal(t->asked, 2);
+    t->last = second;
+    reply(t, ST_OK, 0);
+    fake_advance(t->env, 100 * NS_PER_MS);
+    assert_int_equal(t->asked, 3);
+}
+
 /* While the replica says that it works at a request it is neither asked again nor given up, past any deadline. */
 static void test_work_takes_its_time(void **state)
 {
@@ -677,6 +700,7 @@ int main(void)
                                        TEST(test_old_hint),
                                        TEST(test_deadlines),
                                        TEST(test_await),
+                                       TEST(test_await_is_not_doubled),
                                        TEST(test_work_takes_its_time),
                                        TEST(test_lost_partition),
                                        TEST(test_forgotten_session),
