@@ -256,8 +256,8 @@ uint64_t liveness_silent_until(const struct liveness *l)
     return l->options.start_ns + l->options.lease_ns;
 }
 
-/* version u8 = 1 | flags u8 (1 reply, 2 asks, 4 clock off) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
- * u64 */
+/* version u8 = 2 | flags u8 (1 reply, 2 asks, 4 clock off) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
+ * u64 | catalog_epoch u64 */
 enum { BEAT_VERSION = 2, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4 };
 
 void liveness_encode(const struct liveness_beat *b, struct buf *out)
