@@ -218,7 +218,6 @@ static void test_giving_is_bounded(void **state)
     bench_deinit(&b);
 }
 
-/* A transaction's answer is bounded, too: what no longer fits is not given, and so not pending. */
 /* XINFO gives no values and does not ask before it answers. */
 static void test_descriptions_in_a_transaction_are_bounded(void **state)
 {
@@ -241,6 +240,7 @@ static void test_descriptions_in_a_transaction_are_bounded(void **state)
     bench_deinit(&b);
 }
 
+/* A transaction's answer is bounded, too: what no longer fits is not given, and so not pending. */
 static void test_giving_in_a_transaction_is_bounded(void **state)
 {
     struct kv_bench b;

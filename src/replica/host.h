@@ -35,7 +35,7 @@ struct host_limits {
     struct log_limits log;
     uint64_t rows_bytes_max, rows_dirty_bytes_max;
     /* Dirty rows are written to the engine once they are so many, or after so long. Few large batches: what is written often (applied
-     * rows, windows, hot keys) goes once a batch, and rows that are neighbours go together. Bounds a batch's time. */
+     * rows, windows, hot keys) goes once a batch. Bounds a batch's time. */
     uint32_t write_rows, write_bytes;
     uint64_t write_ns;
     uint64_t engine_cache_bytes;
