@@ -211,7 +211,7 @@ int serve_main(int argc, char **argv)
     s.loops = mem_zalloc(count * sizeof(struct env_loop *));
     for (uint16_t i = 0; i < count; i++) {
         s.loops[i] = env_real_loop_new(s.env);
-        env_real_loop_poll(s.loops[i], s.settings.idle_poll_ns);
+        env_real_loop_poll(s.loops[i], s.settings.node.idle_poll_ns);
     }
     env_timer_init(s.loops[0], &s.stop_timer, on_stop_timer);
     s.settings.node.ready = on_ready;

@@ -31,6 +31,7 @@ void node_options_default(struct node_options *o)
                                .client_bytes_max = 512 << 20,
                                .value_bytes_max = 16 << 20,
                                .request_timeout_ns = 5 * NS_PER_S,
+                               .idle_poll_ns = 300 * NS_PER_US,
                                .log_level = DIAG_INFO};
     host_limits_default(&o->limits);
 }

@@ -33,7 +33,7 @@ static const struct setting rows[] = {
      OWN(shards), 1, 256},
     {"idle-poll", NULL, "TIME", NULL,
      "a busy shard looks for work for so long before it sleeps; 0s where CPU time is rationed or measured",
-     SETTING_DURATION, false, OWN(idle_poll_ns), 0, 10 * NS_PER_MS},
+     SETTING_DURATION, false, NODE(idle_poll_ns), 0, 10 * NS_PER_MS},
     {"stores", NULL, "N", "the number of shards, at most 16", "logs and engines; for a new data directory only",
      SETTING_NUMBER, false, NODE(stores), 1, 256},
     {"partitions", NULL, "N", NULL, "of the default table; for a new cluster only", SETTING_NUMBER, false,
@@ -168,7 +168,9 @@ static enum status parse(const struct setting *row, const char *text, const stru
     switch (row->type) {
     case SETTING_NUMBER: good = parse_number(text, &v), like = "a number"; break;
     case SETTING_SIZE: good = parse_units(text, sizes, &v), like = "a size such as 64MiB"; break;
-    case SETTING_DURATION: good = parse_duration_ns(text, &v), like = "a time such as 500ms or 5s"; break;
+    case SETTING_DURATION:
+        good = parse_duration_ns(text, &v), like = "a whole number with a unit (us, ms, s, m, h)";
+        break;
     case SETTING_FLAG: good = parse_word(text, row->type, &v), like = "yes or no"; break;
     case SETTING_LEVEL: good = parse_word(text, row->type, &v), like = "debug, info, warn or error"; break;
     default: return error_set(err, ST_INVALID, "it can't be set to a number");
@@ -282,7 +284,7 @@ enum status settings_set(struct settings *s, const char *name, const char *value
 
 void settings_default(struct settings *s)
 {
-    *s = (struct settings){.idle_poll_ns = 300 * NS_PER_US};
+    *s = (struct settings){0};
     node_options_default(&s->node);
     s->node.stores = 0; /* as many as shards */
     snprintf(s->dir, sizeof s->dir, "%s", s->node.dir);
