@@ -625,7 +625,7 @@ static unsigned relief_of(const struct planning *p, const struct catalog_partiti
         }
         if (p->use.zones[z].usable > taken) least = there;
     }
-    return crowd - least;
+    return least < crowd && MUTATION("most_crowded_moves") ? crowd : crowd - least;
 }
 
 /* A copy that shares its zone, or region, with another one goes where it shares less. What counts is not how crowded it stands, but

@@ -7,17 +7,18 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "cluster/explain.h"
 #include "cluster/plan_test_util.h"
 #include "cluster/use.h"
 
 enum { TABLE = 2, NODES_MAX = 24, PARTITIONS_MAX = 160, STEPS = 32, CLUSTERS = 300, EVENTS = 8 };
+enum { ZONES_MAX = 5, REGIONS_MAX = 3 };
 
 struct bed {
     struct rng rng;
@@ -31,7 +32,7 @@ struct bed {
     struct plan_report reports[PARTITIONS_MAX];
     enum plan_health health[NODES_MAX + 1];
     unsigned zones;
-    uint64_t moved;
+    uint64_t moved, grown; /* bytes, since the last event */
     bool loaded;
     bool changing[PARTITIONS_MAX]; /* the catalog wants other members than the group has */
     char found[200];               /* what is wrong; "": nothing */
@@ -51,14 +52,17 @@ static struct plan_input input(struct bed *b)
     return (struct plan_input){.catalog = b->catalog, .reports = &b->heard, .health = health, .ctx = b};
 }
 
+static unsigned zone_of(const struct catalog_node *n) { return (unsigned)(n->site.zone[0] - '0'); }
+static unsigned region_of(unsigned zone) { return zone / 2; }
+
 static void join(struct bed *b)
 {
     struct catalog *c = b->catalog;
     struct catalog_node *n = &c->nodes[c->node_count++];
     *n = (struct catalog_node){.id = c->node_count, .state = NODE_UP, .stores = 2};
-    uint64_t zone = rng_below(&b->rng, b->zones);
-    snprintf(n->site.zone, sizeof n->site.zone, "%u", (unsigned)zone);
-    snprintf(n->site.region, sizeof n->site.region, "%u", (unsigned)(zone / 2));
+    unsigned zone = (unsigned)rng_below(&b->rng, b->zones);
+    snprintf(n->site.zone, sizeof n->site.zone, "%u", zone);
+    snprintf(n->site.region, sizeof n->site.region, "%u", region_of(zone));
     n->site.capacity = rng_chance(&b->rng, 4) ? 200 : 100;
     b->health[n->id] = PLAN_ALIVE;
 }
@@ -68,7 +72,7 @@ static void bed_init(struct bed *b, uint64_t seed)
     *b = (struct bed){.seed = seed, .catalog = catalog_new()};
     struct catalog *c = b->catalog;
     rng_init(&b->rng, seed);
-    b->zones = rng_chance(&b->rng, 2) ? 1 : 2 + (unsigned)rng_below(&b->rng, 4);
+    b->zones = rng_chance(&b->rng, 2) ? 1 : 2 + (unsigned)rng_below(&b->rng, ZONES_MAX - 1);
     b->loaded = rng_chance(&b->rng, 3);
     c->nodes = mem_zalloc(NODES_MAX * sizeof *c->nodes);
     c->tables = mem_zalloc(sizeof *c->tables);
@@ -173,14 +177,14 @@ static bool usable(const struct bed *b, const struct catalog_node *n)
     return n->state == NODE_UP && b->health[n->id] == PLAN_ALIVE;
 }
 
-/* Zones and regions, a bit each: their names are digits (join). */
+/* Zones and regions, a bit each. */
 struct sites {
     unsigned zones, regions;
 };
 static void add_site(struct sites *s, const struct catalog_node *n)
 {
-    s->zones |= 1u << (n->site.zone[0] - '0');
-    s->regions |= 1u << (n->site.region[0] - '0');
+    s->zones |= 1u << zone_of(n);
+    s->regions |= 1u << region_of(zone_of(n));
 }
 static bool shares(unsigned copies, unsigned in, unsigned all)
 {
@@ -220,61 +224,138 @@ static void check_places(struct bed *b)
     }
 }
 
-/* If a replica that the partition had before the event is gone from a node that is unusable: the nodes, a bit each, that could have
- * taken its place without sharing more zones or regions than it does now. Else 0. */
-static uint32_t takers_of(const struct bed *b, size_t at)
+/* ---- the least that has to be moved ----
+ *
+ * A placement is a flow of bytes: from each partition to regions, on to their zones, on to their nodes. A byte costs 1 on a node that
+ * did not have its partition before the event. The plan's outcome is one such flow. Sending bytes round a cycle of its residual graph
+ * leaves each node and each partition with as much as it has; once no cycle has a negative cost, the flow is the cheapest (Klein, 1967).
+ * Replicas may be divided in it, so no plan moves less. */
+
+enum {
+    VERTICES = NODES_MAX + PARTITIONS_MAX * (1 + REGIONS_MAX + ZONES_MAX),
+    ARCS = 2 * PARTITIONS_MAX * (REGIONS_MAX + ZONES_MAX + NODES_MAX),
+    NO_ARC = ARCS,
+};
+
+struct flow {
+    struct arc {
+        unsigned from, to;
+        int cost;
+        uint64_t room; /* bytes */
+    } arcs[ARCS];      /* i ^ 1 is the reverse of i */
+    unsigned count;
+    int64_t cost;
+};
+
+/* Replicas of a partition: on an arc, and how many there may be. */
+struct share {
+    unsigned has, least, most;
+};
+
+static void flow_add(struct flow *f, unsigned from, unsigned to, int cost, struct share s, uint64_t bytes)
 {
-    const struct catalog_partition *was = &b->before[at], *is = &b->partitions[at];
-    struct sites stay = {0}, now = {0};
-    uint32_t holders = 0, takers = 0;
-    for (size_t i = 0; i < is->count; i++) {
-        if (!usable(b, node_of(b, &is->replicas[i]))) return 0;
-        add_site(&now, node_of(b, &is->replicas[i]));
-    }
-    for (size_t i = 0; i < was->count; i++) {
-        const struct catalog_node *n = node_of(b, &was->replicas[i]);
-        if (!usable(b, n)) continue;
-        add_site(&stay, n);
-        holders |= 1u << n->id;
-    }
-    if (was->count != is->count || __builtin_popcount(holders) + 1 != is->count) return 0;
-    for (size_t i = 0; i < b->catalog->node_count; i++) {
-        const struct catalog_node *n = &b->catalog->nodes[i];
-        struct sites with = stay;
-        add_site(&with, n);
-        if (usable(b, n) && __builtin_popcount(with.zones) >= __builtin_popcount(now.zones) &&
-            __builtin_popcount(with.regions) >= __builtin_popcount(now.regions))
-            takers |= 1u << n->id;
-    }
-    return takers & ~holders;
+    assert_in_range(s.has, s.least, s.most);
+    f->arcs[f->count++] = (struct arc){from, to, cost, (s.most - s.has) * bytes};
+    f->arcs[f->count++] = (struct arc){to, from, -cost, (s.has - s.least) * bytes};
+    f->cost += cost * (int64_t)(s.has * bytes);
 }
 
-/* A lower bound on the bytes that any plan moves to give each node what it has now. Take any set of nodes: what they have gained was
- * moved, and so were, besides, the replicas that had to go and that none of them could take. */
-static uint64_t least_moved(struct bed *b, const struct explain_node *before, size_t count)
+/* Of a zone or a region, if the partition is to be in as many of them as it is. */
+static struct share site_share(unsigned has, unsigned copies, unsigned in, unsigned all)
 {
-    struct explain_node after[NODES_MAX];
-    struct plan_input in = input(b);
-    uint64_t least = 0, gained[NODES_MAX + 1] = {0};
-    uint32_t gainers = 0, takers[PARTITIONS_MAX];
-    size_t n = explain_nodes(&in, after);
-    for (size_t i = 0, k = 0; i < n; i++) {
-        while (k < count && before[k].id < after[i].id) k++;
-        uint64_t had = k < count && before[k].id == after[i].id ? before[k].bytes : 0;
-        if (after[i].bytes <= had) continue;
-        gained[after[i].id] = after[i].bytes - had;
-        gainers |= 1u << after[i].id;
-    }
-    for (size_t i = 0; i < b->partition_count; i++) takers[i] = takers_of(b, i);
-    for (uint32_t set = gainers; set != 0; set = (set - 1) & gainers) {
-        uint64_t bytes = 0;
-        for (unsigned id = 1; id <= NODES_MAX; id++) bytes += set >> id & 1 ? gained[id] : 0;
-        for (size_t i = 0; i < b->partition_count; i++)
-            if (takers[i] != 0 && (takers[i] & set) == 0) bytes += b->reports[i].bytes;
-        least = MAX(least, bytes);
-    }
-    return least;
+    return (struct share){has, in == all, copies - (unsigned)__builtin_popcount(in) + 1};
 }
+
+static bool is_on(const struct bed *b, const struct catalog_partition *p, const struct catalog_node *n)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (node_of(b, &p->replicas[i]) == n) return true;
+    return false;
+}
+
+/* all: the sites that have any replica. */
+static void flow_add_partition(struct flow *f, const struct bed *b, unsigned at, struct sites all)
+{
+    const struct catalog_partition *p = &b->partitions[at];
+    unsigned source = NODES_MAX + at * (1 + REGIONS_MAX + ZONES_MAX), regions = source + 1,
+             zones = regions + REGIONS_MAX, in_zone[ZONES_MAX] = {0}, in_region[REGIONS_MAX] = {0};
+    uint64_t bytes = b->reports[at].bytes;
+    struct sites in = {0};
+    for (unsigned i = 0; i < b->catalog->node_count; i++) {
+        const struct catalog_node *n = &b->catalog->nodes[i];
+        bool has = is_on(b, p, n);
+        flow_add(f, zones + zone_of(n), i, !is_on(b, &b->before[at], n), (struct share){has, 0, 1}, bytes);
+        if (!has) continue;
+        in_zone[zone_of(n)]++;
+        in_region[region_of(zone_of(n))]++;
+        add_site(&in, n);
+    }
+    for (unsigned z = 0; z < ZONES_MAX; z++)
+        if (all.zones >> z & 1)
+            flow_add(f, regions + region_of(z), zones + z, 0, site_share(in_zone[z], p->count, in.zones, all.zones),
+                     bytes);
+    for (unsigned r = 0; r < REGIONS_MAX; r++)
+        if (all.regions >> r & 1)
+            flow_add(f, source, regions + r, 0, site_share(in_region[r], p->count, in.regions, all.regions), bytes);
+}
+
+/* A vertex on a cycle of the arcs `via`, which lead to each vertex; VERTICES: there is none. */
+static unsigned on_cycle(const struct flow *f, const unsigned *via)
+{
+    unsigned walk[VERTICES] = {0};
+    for (unsigned start = 0; start < NODES_MAX; start++) { /* each cycle passes a node */
+        unsigned v = start;
+        for (; walk[v] == 0 && via[v] != NO_ARC; v = f->arcs[via[v]].from) walk[v] = start + 1;
+        if (walk[v] == start + 1) return v;
+    }
+    return VERTICES;
+}
+
+/* Finds a cycle of negative cost (Bellman-Ford) and sends round it what fits. False: there is none. */
+static bool flow_improve(struct flow *f)
+{
+    int distance[VERTICES] = {0};
+    unsigned via[VERTICES], first;
+    for (unsigned v = 0; v < VERTICES; v++) via[v] = NO_ARC;
+    while ((first = on_cycle(f, via)) == VERTICES) {
+        bool shorter = false;
+        for (unsigned i = 0; i < f->count; i++) {
+            const struct arc *a = &f->arcs[i];
+            if (a->room == 0 || distance[a->from] + a->cost >= distance[a->to]) continue;
+            distance[a->to] = distance[a->from] + a->cost;
+            via[a->to] = i;
+            shorter = true;
+        }
+        if (!shorter) return false;
+    }
+    uint64_t bytes = UINT64_MAX;
+    unsigned v = first;
+    do bytes = MIN(bytes, f->arcs[via[v]].room);
+    while ((v = f->arcs[via[v]].from) != first);
+    do {
+        f->arcs[via[v]].room -= bytes;
+        f->arcs[via[v] ^ 1].room += bytes;
+        f->cost += f->arcs[via[v]].cost * (int64_t)bytes;
+    } while ((v = f->arcs[via[v]].from) != first);
+    return true;
+}
+
+/* The least bytes that give each node as much as it has now, with each partition in as many zones and regions as it is now. */
+static uint64_t least_moved(const struct bed *b)
+{
+    static struct flow f;
+    struct sites all = {0};
+    for (size_t i = 0; i < b->partition_count; i++)
+        for (size_t k = 0; k < b->partitions[i].count; k++) add_site(&all, node_of(b, &b->partitions[i].replicas[k]));
+    f.count = 0;
+    f.cost = 0;
+    for (unsigned i = 0; i < b->partition_count; i++) flow_add_partition(&f, b, i, all);
+    while (flow_improve(&f)) continue;
+    assert_in_range(f.cost, 0, b->moved);
+    return (uint64_t)f.cost;
+}
+
+/* ---- events ---- */
 
 static bool may_leave(struct bed *b, uint64_t id, enum node_state to)
 {
@@ -320,17 +401,22 @@ static bool happens(struct bed *b, enum event e)
         b->health[n->id] = PLAN_ALIVE;
         return true;
     default: /* some partitions grow by a tenth or so */
-        for (size_t i = 0; i < b->partition_count; i++)
-            b->reports[i].bytes += b->reports[i].bytes / 100 * rng_below(&b->rng, 20);
+        for (size_t i = 0; i < b->partition_count; i++) {
+            uint64_t more = b->reports[i].bytes / 100 * rng_below(&b->rng, 20);
+            b->reports[i].bytes += more;
+            b->grown += more * b->partitions[i].count;
+        }
         return true;
     }
 }
 
 /* 1.2 times the least, and a partition more: they are moved as a whole. */
-static void check_moved(struct bed *b, const struct explain_node *before, size_t count, const char *event)
+static void check_moved(struct bed *b, const char *event)
 {
-    uint64_t least = least_moved(b, before, count), largest = 0;
+    uint64_t least = least_moved(b), largest = 0;
     for (size_t i = 0; i < b->partition_count; i++) largest = MAX(largest, b->reports[i].bytes);
+    /* Growth may make room to exchange a busy replica for an idle one (seed 2644). That evens out load, of which the flow knows nothing. */
+    if (b->loaded) least = MAX(least, b->grown);
     if ((double)b->moved <= 1.2 * (double)least + (double)largest) return;
     char text[120];
     snprintf(text, sizeof text, "%s: %llu MiB were moved, at least %llu had to be", event,
@@ -340,19 +426,16 @@ static void check_moved(struct bed *b, const struct explain_node *before, size_t
 
 static void evolve(struct bed *b)
 {
-    struct explain_node before[NODES_MAX];
     settle(b);
     check_places(b);
     for (unsigned i = 0; i < EVENTS && b->found[0] == 0; i++) {
         enum event e = (enum event)rng_below(&b->rng, EVENT_COUNT);
-        struct plan_input in = input(b);
-        size_t count = explain_nodes(&in, before);
-        b->moved = 0;
+        b->moved = b->grown = 0;
         for (size_t k = 0; k < b->partition_count; k++) catalog_partition_copy(&b->before[k], &b->partitions[k]);
         if (!happens(b, e)) continue;
         settle(b);
         check_places(b);
-        check_moved(b, before, count, event_names[e]);
+        check_moved(b, event_names[e]);
         if (e == SILENCE && b->moved != 0) found(b, "something was moved because a node is silent for a moment");
     }
 }
@@ -387,6 +470,15 @@ static void test_one_move_for_a_new_zone(void **state)
 /* A node joins beside one that has far too much: it gets nothing from the others, to whom it would have to hand it back. */
 static void test_the_fullest_gives_first(void **state) { assert_string_equal(run(1386, 1386), ""); }
 
+/* Zones keep a full node from giving to the one that joins: it gives to a third one, which gives to the new one. Both moves are needed. */
+static void test_moves_through_a_third_node(void **state)
+{
+    assert_string_equal(run(4639, 4639), "");
+    assert_string_equal(run(8732, 8732), "");
+}
+
+static void test_exchange_for_load(void **state) { assert_string_equal(run(2644, 2644), ""); }
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
@@ -399,15 +491,20 @@ static void test_planted_bugs_are_found(void **state)
         if (what[0] == 0) fail_msg("%s is not found", bugs[i]);
         print_message("%s: %s\n", bugs[i], what);
     }
+    /* This one breaks no rule and comes to rest: only the bound on what is moved finds it. */
+    mutation_set("most_crowded_moves");
+    const char *what = run(1165, 1165);
+    mutation_set(NULL);
+    assert_non_null(strstr(what, "were moved"));
 }
 #endif
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_clusters_evolve),
-        cmocka_unit_test(test_one_move_for_a_new_zone),
-        cmocka_unit_test(test_the_fullest_gives_first),
+        cmocka_unit_test(test_clusters_evolve),         cmocka_unit_test(test_one_move_for_a_new_zone),
+        cmocka_unit_test(test_the_fullest_gives_first), cmocka_unit_test(test_moves_through_a_third_node),
+        cmocka_unit_test(test_exchange_for_load),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
