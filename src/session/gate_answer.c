@@ -289,6 +289,10 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
         f->target = 0; /* who answered is not who was asked last: it says nothing about that one */
     }
     if (p.status == ST_OK) {
+        if (f->request->kind == REQUEST_WRITE) {
+            f->place->written_ns = env_now_ns(g->env);
+            f->place->written_sent_ns = f->sent_ns;
+        }
         if (is_large_string(p.result)) f->request->result_whole = frame->whole;
         f->request->seen_hi = p.seen_hi;
         f->request->seen_before = p.seen_before;

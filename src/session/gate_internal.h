@@ -20,6 +20,7 @@ struct place {
     bool own;                                   /* that news was of a replica on this node */
     bool doubted;                               /* the leader did not answer: requests go to the members in turn */
     uint64_t registered_term, registered_epoch; /* catalog_registered_term, as of that catalog; 0: not looked up */
+    uint64_t written_ns, written_sent_ns;       /* when a write by the mesh was last answered, and when that was sent */
     unsigned rotate;                            /* which member to ask when nobody knows */
 };
 

@@ -90,6 +90,14 @@ static bool is_patient(const struct flight *f, uint64_t now)
     return f->state == FLIGHT_HERE ? f->here.working : f->state == FLIGHT_SENT && f->patient_ns > now;
 }
 
+/* Are writes that were sent before it still being answered? Then it is queued, not lost, and a second copy would make the queue longer.
+ * Reads tell nothing: they pass the queue. */
+static bool is_queued(const struct flight *f, uint64_t now)
+{
+    const struct place *p = f->place;
+    return p->written_sent_ns <= f->sent_ns && now < p->written_ns + f->gate->options.attempt_ns;
+}
+
 void gate_on_tick(struct env_timer *timer)
 {
     struct gate *g = CONTAINER_OF(timer, struct gate, tick);
@@ -112,7 +120,9 @@ void gate_on_tick(struct env_timer *timer)
         next = list_next(&g->sent, k);
         if (!is_due(g, now, f->sent_ns + g->options.attempt_ns)) break; /* sent in order */
         /* A large one takes its time on the way and on the disks: a second copy of it would only make it later. */
-        if (f->sent_ns + g->options.attempt_ns + f->op.n * SLOW_NS_PER_BYTE > now || is_patient(f, now)) continue;
+        if (f->sent_ns + g->options.attempt_ns + f->op.n * SLOW_NS_PER_BYTE > now || is_patient(f, now) ||
+            is_queued(f, now))
+            continue;
         f->unknown = f->unknown || f->request->kind == REQUEST_WRITE;
         if (f->place->leader == f->target) f->place->doubted = true;
         flight_retry_later(f, now);

@@ -238,6 +238,39 @@ static void test_news_of_a_moved_replica(void **state)
     assert_int_equal(leader_by_map(t), ELSEWHERE);
 }
 
+static void on_queued_done(struct request *r) { buf_deinit(&r->body); }
+
+/* A write is not sent again while those before it are being answered; but at once when a later one is, or when answers have stopped. */
+static void test_a_queued_write_is_not_sent_again(void **state)
+{
+    struct test *t = *state;
+    static struct request writes[6];
+    struct request_head heads[ARRAY_COUNT(writes)];
+    own(t, HERE, 4);
+    t->silent = true;
+    for (size_t i = 0; i < ARRAY_COUNT(writes); i++) {
+        writes[i] = (struct request){
+            .kind = REQUEST_WRITE, .table = TABLE_DEFAULT, .at.slot = 5, .opcode = 300, .done = on_queued_done};
+        gate_submit(t->gate, &writes[i]);
+        fake_advance(t->env, NS_PER_MS);
+        heads[i] = t->last;
+    }
+    for (size_t i = 0; i < 3; i++) {
+        fake_advance(t->env, 700 * NS_PER_MS);
+        t->last = heads[i];
+        reply(t, ST_OK, 0);
+    }
+    fake_advance(t->env, 200 * NS_PER_MS);
+    assert_int_equal(t->asked, 6);
+    t->last = heads[4];
+    reply(t, ST_OK, 0);
+    fake_advance(t->env, 500 * NS_PER_MS);
+    assert_true(writes[3].attempts > 1);
+    assert_int_equal(writes[5].attempts, 1);
+    fake_advance(t->env, 700 * NS_PER_MS);
+    assert_true(writes[5].attempts > 1);
+}
+
 /* A node that was stopped for long finds all its attempts late when it goes on. Its replica still leads (or leads again), and
  * says so only once: the gate must not forget it because nobody answered. */
 static void test_silence_is_no_news(void **state)
@@ -695,6 +728,7 @@ int main(void)
                                        TEST(test_not_leader_twice),
                                        TEST(test_news_order),
                                        TEST(test_news_of_a_moved_replica),
+                                       TEST(test_a_queued_write_is_not_sent_again),
                                        TEST(test_silence_is_no_news),
                                        TEST(test_late_refusal),
                                        TEST(test_old_hint),
