@@ -296,6 +296,7 @@ static void shrink_limits(struct sim_cluster *c)
     l->snapshot_chunk_bytes = 512 + (uint32_t)rng_below(rng, 8192);
     l->raft.tail_bytes_max = 4096 + (uint32_t)rng_below(rng, 65536);
     l->raft.append_bytes_max = 512 + (uint32_t)rng_below(rng, 16384);
+    l->raft.urgent_bytes_max = l->raft.append_bytes_max / 8;
     l->raft.inflight_bytes_max = 4 * l->raft.append_bytes_max;
     if (rng_chance(rng, 2)) l->window_sessions_max = 2 + (uint32_t)rng_below(rng, 8);
     l->batch_ops_max = 1 + (uint32_t)rng_below(rng, 64);

@@ -445,8 +445,7 @@ void raft_support_changed(struct raft *r, uint64_t now_ns, store_addr_t store)
         /* A quiet group's last answer is long ago: check-quorum must leave time for the next one. */
         if (supports) p->last_active_ns = now_ns;
         p->backoff_ns = r->limits->resend_ns;
-        if (p->state == PEER_PROBE) raft_append_probe(r, p);
-        else raft_beat_send(r, p);
+        raft_append_ask(r, p);
     }
     raft_check(r);
 }

@@ -100,6 +100,7 @@ enum raft_message_type {
 struct raft_message {
     uint8_t type;
     uint8_t flags;     /* RAFT_FLAG_* */
+    bool bulk;         /* for the driver, not on the wire: it goes by the bulk lane, behind others that do */
     uint64_t from, to; /* replica ids */
     store_addr_t from_store, to_store;
     uint64_t term;
@@ -144,6 +145,7 @@ enum { RAFT_TAKE_BYTES = 64 * 1024 };
 
 struct raft_limits {
     uint32_t append_bytes_max;   /* of entries in one append message */
+    uint32_t urgent_bytes_max;   /* a larger append takes the bulk lane, so that it delays no vote or heartbeat */
     uint32_t inflight_bytes_max; /* sent to one peer and not acknowledged */
     uint32_t inflight_count_max;
     uint32_t uncommitted_bytes_max; /* proposals at the leader beyond: ST_OVERLOADED */
@@ -151,7 +153,7 @@ struct raft_limits {
     uint32_t reads_max;             /* waiting read-index rounds' reads */
     uint64_t election_ns; /* a follower without leader support waits this (more while its log syncs slowly), plus up
                                      * to as much by chance */
-    uint64_t resend_ns;   /* an unanswered append or probe is sent again */
+    uint64_t resend_ns;   /* without an answer for so long, a peer is probed */
     uint64_t transfer_ns; /* a transfer not done by then is given up (the leader resumes) */
     uint64_t notice_ns;   /* a commit that no append carries is told to followers after this; 0: at once */
 };

@@ -2,12 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Per peer (etcd's progress):
- *   PROBE --(an append matched)--> REPLICATE --(one was refused, or nothing came back in time)--> PROBE
+ *   PROBE --(an append matched)--> REPLICATE --(one was refused, or its store is silent)--> PROBE
  *   PROBE or REPLICATE --(what it needs is compacted)--> SNAPSHOT --(installed or given up)--> PROBE
  * Messages are made when the driver takes them (raft_ready), so all that was proposed in one turn goes in one append.
  *
- * An answer's index is up to where the follower's log is known to match this term's leader's, not only what the one
- * append brought; so after a loss an empty probe finds out how far the follower is, and nothing is sent twice. */
+ * Only a refusal has entries sent again, never a timer: no timeout tells a loss from a long queue, and second copies make the queue
+ * longer. When nothing comes back in time, an empty probe follows the appends under way. If they arrive, it is acknowledged
+ * like them; if they were lost, it is refused. For that, appends must not overtake one another: see bulk_under_way. */
 #include "consensus/raft_internal.h"
 
 /* ---- budgets: appends under way ---- */
@@ -93,12 +94,9 @@ bool raft_stable(const struct raft *r)
     return raft_lease_holds(r);
 }
 
-/* Large entries take their time: a probe would overtake them, and its answer have them sent once more. 10 MB/s. */
-static uint64_t on_the_way_ns(uint64_t bytes) { return (bytes >> 20) * 100 * NS_PER_MS; }
-
 void raft_peer_arm(struct raft *r, struct raft_peer *p)
 {
-    p->timer_ns = raft_peer_settled(r, p) ? NEVER : r->now_ns + p->backoff_ns + on_the_way_ns(p->inflight_bytes);
+    p->timer_ns = raft_peer_settled(r, p) ? NEVER : r->now_ns + p->backoff_ns;
 }
 
 /* ---- the leader sends ---- */
@@ -110,8 +108,20 @@ bool raft_peer_confirmable(const struct raft *r, const struct raft_peer *p)
     return r->commit >= r->own_first && r->commit >= p->confirm_index;
 }
 
+/* Order holds within a lane only, and an append that passes another is refused: all that is under way would be sent again. So the
+ * appends under way to a peer are in one lane. Small ones follow large ones into the bulk lane (send_append), and a large one waits
+ * until those in the urgent lane are acknowledged (send_next). */
+static bool bulk_under_way(const struct raft_peer *p)
+{
+    return p->bulk_last > p->match && !MUTATION("appends_overtake");
+}
+static bool urgent_under_way(const struct raft_peer *p)
+{
+    return p->inflight_count != 0 && p->bulk_last <= p->match && !MUTATION("appends_overtake");
+}
+
 static void send_append(struct raft *r, struct raft_peer *p, struct entry *const *entries, uint32_t count,
-                        uint64_t bytes)
+                        uint64_t bytes, bool bulk)
 {
     struct outbox *b = raft_outbox(r);
     struct raft_message m = raft_message_to(r, RAFT_APPEND, p->id, p->store);
@@ -119,6 +129,7 @@ static void send_append(struct raft *r, struct raft_peer *p, struct entry *const
     m.log_term = raft_log_term(&r->log, m.index);
     m.commit = r->commit;
     m.entry_count = count;
+    m.bulk = bulk || bulk_under_way(p);
     if (raft_peer_confirmable(r, p)) {
         m.flags |= RAFT_FLAG_CONFIRM;
         m.read_seq = p->suspect_boot;
@@ -132,16 +143,16 @@ static void send_append(struct raft *r, struct raft_peer *p, struct entry *const
     for (uint32_t i = 0; i < count; i++) b->entries[b->entry_count++] = entry_ref(entries[i]);
     raft_send_before(r, &m);
     uint64_t last = m.index + count;
+    if (m.bulk) p->bulk_last = MAX(p->bulk_last, last);
     p->sent_commit = MAX(p->sent_commit, MIN(r->commit, last));
     p->notice_ns = NEVER;
     if (p->state == PEER_PROBE) {
         p->probe_sent = true;
         raft_peer_arm(r, p);
-        if (p->timer_ns != NEVER) p->timer_ns += on_the_way_ns(bytes);
     } else if (count != 0) {
         inflight_push(p, last, bytes);
         p->next = last + 1;
-        if (p->timer_ns == NEVER || on_the_way_ns(bytes) != 0) raft_peer_arm(r, p);
+        if (p->timer_ns == NEVER) raft_peer_arm(r, p);
     }
 }
 
@@ -168,8 +179,8 @@ void raft_snapshot_want(struct raft *r, struct raft_peer *p)
     p->fetching = false;
 }
 
-/* Sends one append from p->next; with entries, or empty. False: nothing was sent (they must be fetched, or a snapshot
- * is needed). */
+/* Sends one append from p->next; with entries, or empty. False: nothing was sent (they must be fetched, or wait for
+ * their lane, or a snapshot is needed). */
 static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
 {
     struct entry *entries[256]; /* more go in the next append */
@@ -180,7 +191,7 @@ static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
         return false;
     }
     if (!empty && p->next < r->log.tail_first && p->next <= r->log.last_index) {
-        fetch(r, p, RAFT_FETCH_ENTRIES);
+        if (!urgent_under_way(p)) fetch(r, p, RAFT_FETCH_ENTRIES); /* old entries take the bulk lane */
         return false;
     }
     for (uint64_t i = p->next; !empty && i <= r->log.last_index && count < ARRAY_COUNT(entries); i++) {
@@ -190,20 +201,26 @@ static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
         entries[count++] = e;
         bytes += n;
     }
-    send_append(r, p, entries, count, bytes);
+    bool bulk = bytes > r->limits->urgent_bytes_max;
+    if (bulk && urgent_under_way(p)) return false;
+    send_append(r, p, entries, count, bytes, bulk);
     return true;
 }
 
-/* An empty append at what is known to match (or at the next guess), to hear how far the peer is. */
-void raft_append_probe(struct raft *r, struct raft_peer *p)
+/* An empty append after what was sent (or at the next guess), to hear how far the peer is. */
+static void append_probe(struct raft *r, struct raft_peer *p)
 {
     ASSERT(p->state != PEER_SNAPSHOT);
-    if (p->state == PEER_REPLICATE && p->match + 1 != p->next) {
-        p->state = PEER_PROBE;
-        p->next = p->match + 1;
-        raft_inflight_clear(p);
-    }
     send_next(r, p, true);
+}
+
+/* Asks a peer that may have missed something how far it is, and for its promise. A probe in the bulk lane may take long: promises and
+ * check-quorum do not wait for it. */
+void raft_append_ask(struct raft *r, struct raft_peer *p)
+{
+    bool probes = p->state == PEER_PROBE || p->inflight_count != 0;
+    if (probes) append_probe(r, p);
+    if (!probes || bulk_under_way(p)) raft_beat_send(r, p);
 }
 
 static void flush_notice(struct raft *r, struct raft_peer *p)
@@ -247,17 +264,29 @@ void raft_append_flush(struct raft *r)
         if (r->peers[i].id != r->id) flush_peer(r, &r->peers[i]);
 }
 
+/* What is under way is given up, and no entries follow before it has answered a probe. */
+static void peer_pause(struct raft_peer *p)
+{
+    if (p->state == PEER_REPLICATE) {
+        p->state = PEER_PROBE;
+        p->next = p->match + 1;
+        raft_inflight_clear(p);
+    }
+    p->probe_sent = true;
+}
+
 static void timer_fired(struct raft *r, struct raft_peer *p)
 {
     if (raft_peer_settled(r, p) || raft_peer_unreachable(r, p)) {
+        if (p->inflight_count != 0) peer_pause(p);
         p->timer_ns = NEVER;
         return;
     }
     p->backoff_ns = MIN(p->backoff_ns * 2, MAX(r->limits->election_ns, r->limits->resend_ns));
     p->confirmed = false;
     p->timer_ns = r->now_ns + p->backoff_ns;
-    if (p->state != PEER_SNAPSHOT && !p->fetching) raft_append_probe(r, p);
-    if (p->state == PEER_SNAPSHOT || r->read_count > 0) raft_beat_send(r, p);
+    if (p->state != PEER_SNAPSHOT && !p->fetching) append_probe(r, p);
+    if (p->state == PEER_SNAPSHOT || r->read_count > 0 || bulk_under_way(p)) raft_beat_send(r, p);
 }
 
 void raft_append_tick(struct raft *r)
@@ -286,7 +315,7 @@ void raft_fetched(struct raft *r, uint64_t now_ns, uint64_t to, struct entry *co
         bytes += entry_bytes(entries[i]);
     }
     if (raft_log_term(&r->log, p->next - 1) == 0 && p->next != 1) return;
-    if (p->state == PEER_REPLICATE || !p->probe_sent) send_append(r, p, entries, (uint32_t)count, bytes);
+    if (p->state == PEER_REPLICATE || !p->probe_sent) send_append(r, p, entries, (uint32_t)count, bytes, true);
     raft_check(r);
 }
 
@@ -362,12 +391,7 @@ void raft_append_on_reply(struct raft *r, const struct raft_message *m)
     p->busy = (m->flags & RAFT_FLAG_BUSY) != 0;
     if (p->busy) {
         raft_append_advance(r, p, rejected ? m->hint : m->index);
-        if (p->state == PEER_REPLICATE) { /* wait; the timer asks again */
-            p->state = PEER_PROBE;
-            p->next = p->match + 1;
-            raft_inflight_clear(p);
-        }
-        p->probe_sent = true;
+        peer_pause(p); /* the timer asks again */
         raft_peer_arm(r, p);
     } else if (rejected) {
         on_refused(r, p, m);
@@ -451,7 +475,7 @@ void raft_become_leader(struct raft *r)
         struct raft_peer *p = &r->peers[i];
         p->state = PEER_PROBE;
         p->probe_sent = p->busy = p->fetching = p->confirmed = false;
-        p->match = p->sent_commit = p->known_commit = p->snapshot_index = 0;
+        p->match = p->sent_commit = p->known_commit = p->snapshot_index = p->bulk_last = 0;
         p->next = r->log.last_index + 1;
         p->epoch = p->read_seq = 0;
         p->suspect = (p->vote_flags & RAFT_FLAG_SUSPECT) != 0 && p->id != r->id;

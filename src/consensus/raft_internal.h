@@ -79,6 +79,7 @@ struct raft_peer {
     struct inflight *inflights;
     uint64_t inflight_bytes;
     uint64_t match, next;
+    uint64_t bulk_last;      /* the last entry that was sent by the bulk lane */
     uint64_t snapshot_index; /* SNAPSHOT: being streamed; 0: asked for, not begun */
     uint64_t sent_commit, known_commit;
     uint64_t notice_ns;  /* when to tell it of the commit; NEVER: nothing to tell */
@@ -241,7 +242,7 @@ void raft_become_leader(struct raft *r);
 struct entry *raft_leader_append(struct raft *r, uint8_t kind, hlc_t ts, struct bytes data);
 void raft_leader_append_entry(struct raft *r, struct entry *e); /* takes the reference */
 void raft_append_flush(struct raft *r);                         /* sends what the budgets allow; by raft_ready */
-void raft_append_probe(struct raft *r, struct raft_peer *p);
+void raft_append_ask(struct raft *r, struct raft_peer *p);
 void raft_append_heard(struct raft *r, struct raft_peer *p, const struct raft_message *m);
 void raft_append_advance(struct raft *r, struct raft_peer *p, uint64_t match);
 void raft_append_tick(struct raft *r);

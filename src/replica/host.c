@@ -31,6 +31,7 @@ void host_limits_default(struct host_limits *l)
 {
     *l = (struct host_limits){
         .raft = {.append_bytes_max = 256 << 10,
+                 .urgent_bytes_max = 64 << 10,
                  .inflight_bytes_max = 4 << 20,
                  .inflight_count_max = 256,
                  .uncommitted_bytes_max = 64 << 20,
@@ -221,29 +222,23 @@ void host_fail(struct host *h, enum status st, const char *text)
 
 static void release_entry(void *entry) { entry_unref(entry); }
 
-static void send_frame(struct host *h, uint64_t node, uint16_t endpoint, struct bytes frame)
-{
-    /* Appends with much in them go by the bulk lane, so that they delay no vote or heartbeat. */
-    enum mesh_lane lane = frame.n > LARGE_FRAME ? MESH_BULK : MESH_URGENT;
-    mesh_send(h->mesh, node, endpoint, lane, MESH_RAFT, frame);
-}
-
 void host_send_raft(struct host *h, struct replica *r, const struct raft_message *m, bool after_sync)
 {
     struct buf *b = &h->message;
     uint64_t node = store_addr_node(m->to_store);
     uint16_t endpoint = store_addr_store(m->to_store);
+    enum mesh_lane lane = m->bulk ? MESH_BULK : MESH_URGENT;
     buf_clear_keep(b, HOST_BUFFER_KEEP);
     buf_put_u64(b, r->partition_id);
     if (!after_sync && m->entry_count != 0 && m->entries[m->entry_count - 1]->size > LARGE_FRAME) {
         struct entry *e = raft_message_encode_head(m, b); /* it goes from where it lies */
-        mesh_send_ref(h->mesh, node, endpoint, MESH_BULK, MESH_RAFT, buf_view(b), entry_data(e), release_entry,
+        mesh_send_ref(h->mesh, node, endpoint, lane, MESH_RAFT, buf_view(b), entry_data(e), release_entry,
                       entry_ref(e));
         return;
     }
     raft_message_encode(m, b);
     if (!after_sync || log_synced(h->log) >= log_position(h->log)) {
-        send_frame(h, node, endpoint, buf_view(b));
+        mesh_send(h->mesh, node, endpoint, lane, MESH_RAFT, buf_view(b));
         return;
     }
     struct after *a = mem_zalloc(sizeof *a);
@@ -275,7 +270,7 @@ static void on_synced(void *ctx, uint64_t position)
             raft_persisted(a->replica->raft, host_now(h), a->persisted_index, a->persisted_term);
             host_wake(a->replica);
         } else if (a->replica != NULL) {
-            send_frame(h, a->node, a->endpoint, buf_view(&a->frame));
+            mesh_send(h->mesh, a->node, a->endpoint, MESH_URGENT, MESH_RAFT, buf_view(&a->frame));
         }
         after_free(a);
     }
@@ -697,7 +692,8 @@ static void release_removed(struct host *h, uint64_t partition_id, const struct 
     buf_clear_keep(&h->message, HOST_BUFFER_KEEP);
     buf_put_u64(&h->message, partition_id);
     raft_message_encode(&release, &h->message);
-    send_frame(h, store_addr_node(release.to_store), store_addr_store(release.to_store), buf_view(&h->message));
+    mesh_send(h->mesh, store_addr_node(release.to_store), store_addr_store(release.to_store), MESH_URGENT, MESH_RAFT,
+              buf_view(&h->message));
     h->stats.releases++;
 }
 

@@ -46,6 +46,7 @@ static void setup(struct cluster *c, uint64_t seed, struct plan *p)
     o.urgent_one_in = 3;
     o.voters = p->changes ? (unsigned)rng_between(&r, 1, o.nodes) : o.nodes;
     o.limits = (struct raft_limits){.append_bytes_max = 512,
+                                    .urgent_bytes_max = 256,
                                     .inflight_bytes_max = 2048,
                                     .inflight_count_max = 4,
                                     .uncommitted_bytes_max = 4096,

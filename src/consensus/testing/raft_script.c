@@ -76,6 +76,7 @@ static void cmd_cluster(struct script *s, struct world *w)
                                 .keep_log = true};
     o.voters = (unsigned)script_u64(s, "voters", o.nodes);
     o.limits = (struct raft_limits){.append_bytes_max = (uint32_t)script_u64(s, "append", 400),
+                                    .urgent_bytes_max = (uint32_t)script_u64(s, "urgent", 2000),
                                     .inflight_bytes_max = 2000,
                                     .inflight_count_max = (uint32_t)script_u64(s, "inflight", 4),
                                     .uncommitted_bytes_max = 2000,
