@@ -132,7 +132,7 @@ expect 2 "--listen: 'localhost' is not an address" serve --listen localhost
 expect 2 '--listen: .* stands in brackets' serve --listen ::1:7000
 expect 2 "--value-max: 1TiB is too large.*1KiB to 512MiB" serve --value-max 1TiB
 expect 2 "--value-max: '12 bananas' is not a value.*such as 64MiB" serve --value-max '12 bananas'
-expect 2 '--request-timeout: .*such as 500ms' serve --request-timeout 5
+expect 2 '--request-timeout: .*a whole number with a unit' serve --request-timeout 5
 expect 2 '--shards: 0 is too small.*1 to 256' serve --shards 0
 expect 2 '--log-level: .*debug, info, warn or error' serve --log-level loud
 expect 2 "--listen: '127.0.0.1:99999' is not an address: its port is a number up to 65535" serve --listen 127.0.0.1:99999
