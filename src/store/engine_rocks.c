@@ -187,6 +187,14 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     return ST_OK;
 }
 
+static void size_pools(int threads)
+{
+    rocksdb_env_t *pools = rocksdb_create_default_env();
+    rocksdb_env_set_high_priority_background_threads(pools, threads);
+    rocksdb_env_set_low_priority_background_threads(pools, threads);
+    rocksdb_env_destroy(pools);
+}
+
 /* RocksDB has one pool of threads for the flushes of a process and one for its compactions, of one thread each however many engines there
  * are. Here each has a thread for every engine that is open. */
 static void count_engines(int change)
@@ -195,13 +203,7 @@ static void count_engines(int change)
     static int engines, threads;
     pthread_mutex_lock(&lock);
     engines += change;
-    if (engines > threads) {
-        rocksdb_env_t *pools = rocksdb_create_default_env();
-        threads = engines;
-        rocksdb_env_set_high_priority_background_threads(pools, threads);
-        rocksdb_env_set_low_priority_background_threads(pools, threads);
-        rocksdb_env_destroy(pools);
-    }
+    if (engines > threads) size_pools(++threads);
     pthread_mutex_unlock(&lock);
 }
 
