@@ -130,6 +130,7 @@ static void test_too_slow_waits_for_a_higher_limit(void **state)
         assert_false(was_closed(&b));
         uint64_t advised_ns = strtoull(strrchr(successor(&b)->refused, ' '), NULL, 10) * NS_PER_MS;
         assert_in_range(advised_ns, 8 * round_trip_ns, round_trip_ns * (1 + 20) * 3 * 2);
+        if (seed == 1) assert_true(advised_ns <= NS_PER_S); /* its rehearsal is a short one */
         b.driver->node->shards[0].options.repartition_pause_ns = advised_ns;
         run_until(&b, is_done);
         assert_true(end(&b, advised_ns));
