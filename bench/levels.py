@@ -12,7 +12,7 @@ import statistics
 import sys
 
 KEYS, READS = 1000, 960  # short rounds, and many: kinds that are compared meet the same machine
-RECEIPT_BYTES = 118  # of one in RESP3. The kind "with padding" has values that are so much longer instead: what the bytes alone cost
+RECEIPT_BYTES = 64  # of one in RESP3. The kind "with padding" has values that are so much longer instead: what the bytes alone cost
 LEVELS = ("strong", "strong:near", "bounded:1s", "bounded:100entries", "session", "monotonic", "eventual", "weak")
 
 

@@ -184,24 +184,18 @@ void resp_receipt_add(struct resp_receipt *is, const struct request *r)
     all->ts = is->write ? MAX(all->ts, got->ts) : MIN(all->ts, got->ts);
 }
 
-/* A receipt up to its timestamp. Simple strings are a quarter shorter than bulk strings, and bytes are most of its cost. */
-static void put_who(const struct resp_receipt *is, struct buf *out)
+/* Those fields of a receipt that are not shown as they are kept. */
+struct receipt_fields {
+    char asked[LEVEL_TEXT_MAX], got[LEVEL_TEXT_MAX];
+    int64_t node; /* -1: several */
+};
+
+static struct receipt_fields fields_of(const struct resp_receipt *is)
 {
-    const struct receipt *got = &is->got;
-    struct level level = is->asked;
-    char text[LEVEL_TEXT_MAX];
-    resp_put_simple(out, "asked");
-    level_show(&level, text);
-    resp_put_simple(out, text);
-    resp_put_simple(out, "got");
-    if (level.kind != got->level) level = (struct level){.kind = got->level};
-    level_show(&level, text);
-    resp_put_simple(out, text);
-    resp_put_simple(out, "node");
-    resp_put_int(out, got->node_id != UINT64_MAX ? (int64_t)got->node_id : -1);
-    resp_put_simple(out, "role");
-    resp_put_simple(out, receipt_role(got));
-    resp_put_simple(out, "timestamp");
+    struct receipt_fields f = {.node = is->got.node_id != UINT64_MAX ? (int64_t)is->got.node_id : -1};
+    level_show(&is->asked, f.asked);
+    level_show(is->asked.kind == is->got.level ? &is->asked : &(struct level){.kind = is->got.level}, f.got);
+    return f;
 }
 
 /* Its last number: copies, or stale-ms. */
@@ -211,16 +205,24 @@ static int64_t amount_of(const struct resp_receipt *is)
     return is->got.stale_ns != UINT64_MAX ? (int64_t)((is->got.stale_ns + NS_PER_MS - 1) / NS_PER_MS) : -1;
 }
 
-/* A receipt from its timestamp on. */
-static void put_how_new(const struct resp_receipt *is, struct buf *out)
+/* The reply to RECEIPT. */
+static void put_map(const struct resp_receipt *is, int proto, struct buf *out)
 {
+    struct receipt_fields f = fields_of(is);
+    resp_put_map(out, proto, 6);
+    resp_put_simple(out, "asked");
+    resp_put_simple(out, f.asked);
+    resp_put_simple(out, "got");
+    resp_put_simple(out, f.got);
+    resp_put_simple(out, "node");
+    resp_put_int(out, f.node);
+    resp_put_simple(out, "role");
+    resp_put_simple(out, receipt_role(&is->got));
+    resp_put_simple(out, "timestamp");
     resp_put_int(out, (int64_t)is->got.ts);
-    if (is->write) buf_put_bytes(out, BYTES_LIT("+copies\r\n"));
-    else buf_put_bytes(out, BYTES_LIT("+stale-ms\r\n"));
+    resp_put_simple(out, is->write ? "copies" : "stale-ms");
     resp_put_int(out, amount_of(is));
 }
-
-enum { RECEIPT_PAIRS = 6 };
 
 static bool same_who(const struct resp_receipt *a, const struct resp_receipt *b)
 {
@@ -229,20 +231,29 @@ static bool same_who(const struct resp_receipt *a, const struct resp_receipt *b)
            a->asked.within_ns == b->asked.within_ns && a->asked.entries == b->asked.entries;
 }
 
-/* All but the two numbers is the same for whatever one node answers in one role, so that is kept. Whole receipts are not: looking
- * among so many costs more than the digits do. */
+/* The attribute before a reply: "read" or "write", and the values of put_map in one line. What a receipt costs is its bytes, and
+ * names would double them. All but the two last numbers is the same for whatever one node answers in one role, so that is kept. */
 static void put_attribute(struct resp_door *d, const struct resp_receipt *is, struct buf *out)
 {
     size_t way = (3 * is->got.node_id + (is->write ? 2u : is->got.follower)) % ARRAY_COUNT(d->receipt_texts);
     struct resp_receipt_text *t = &d->receipt_texts[way];
     if (!same_who(is, &t->is)) {
+        struct receipt_fields f = fields_of(is);
         t->is = *is;
         buf_clear(&t->text);
-        buf_printf(&t->text, "|%u\r\n", RECEIPT_PAIRS);
-        put_who(is, &t->text);
+        buf_printf(&t->text, "|1\r\n+%s\r\n+%s %s %lld %s ", is->write ? "write" : "read", f.asked, f.got,
+                   (long long)f.node, receipt_role(&is->got));
     }
-    buf_put_bytes(out, buf_view(&t->text));
-    put_how_new(is, out);
+    buf_reserve(out, t->text.n + 2 * 20 + 3); /* two numbers, a space, the line's end */
+    char *p = (char *)out->p + out->n;
+    memcpy(p, t->text.p, t->text.n);
+    p += t->text.n;
+    p += u64_to_text(is->got.ts, p);
+    *p++ = ' ';
+    p += i64_to_text(amount_of(is), p);
+    *p++ = '\r';
+    *p++ = '\n';
+    out->n = (size_t)(p - (char *)out->p);
 }
 
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out)
@@ -280,9 +291,7 @@ void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(out, "ERR there is no receipt: %s",
                         s->receipts ? "no command on keys was answered since RECEIPT ON" : "say RECEIPT ON first");
     } else {
-        resp_put_map(out, c->proto, RECEIPT_PAIRS);
-        put_who(&s->last, out);
-        put_how_new(&s->last, out);
+        put_map(&s->last, c->proto, out);
     }
 }
 

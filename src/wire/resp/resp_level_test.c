@@ -265,18 +265,17 @@ static void test_receipts(void **state)
     give(&b, (struct receipt){.node_id = 1, .level = LEVEL_STRONG, .ts = 8});
     give(&b,
          (struct receipt){.node_id = 3, .level = LEVEL_EVENTUAL, .follower = true, .ts = 5, .stale_ns = UINT64_MAX});
-    assert_said(s, "|6\r\n" RECEIPT("+eventual", "+eventual", "-1", "+follower", "5", "+stale-ms",
-                                    "-1") "*2\r\n$1\r\n1\r\n_\r\n");
+    assert_said(s, "|1\r\n+read\r\n+eventual eventual -1 follower 5 -1\r\n*2\r\n$1\r\n1\r\n_\r\n");
+    ask(s, "RECEIPT\r\n", "%6\r\n" RECEIPT("+eventual", "+eventual", "-1", "+follower", "5", "+stale-ms", "-1"));
     /* Of a write that may be lost: no copy, and no time. Who answered, or how, may change from one reply to the next, or only when. */
     for (unsigned i = 0; i < 4; i++) {
         say(s, i < 2 ? "AT weak SET a 1\r\n" : "SET a 1\r\n");
         give(&b, i < 2 ? (struct receipt){.node_id = 1 + i, .level = LEVEL_WEAK}
                        : (struct receipt){.node_id = 2, .copies = 2, .ts = 8 + i});
-        static const char *const said[] = {
-            "|6\r\n" RECEIPT("+weak", "+weak", "1", "+leader", "0", "+copies", "0") "+OK\r\n",
-            "|6\r\n" RECEIPT("+weak", "+weak", "2", "+leader", "0", "+copies", "0") "+OK\r\n",
-            "|6\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "10", "+copies", "2") "+OK\r\n",
-            "|6\r\n" RECEIPT("+strong", "+strong", "2", "+leader", "11", "+copies", "2") "+OK\r\n"};
+        static const char *const said[] = {"|1\r\n+write\r\n+weak weak 1 leader 0 0\r\n+OK\r\n",
+                                           "|1\r\n+write\r\n+weak weak 2 leader 0 0\r\n+OK\r\n",
+                                           "|1\r\n+write\r\n+strong strong 2 leader 10 2\r\n+OK\r\n",
+                                           "|1\r\n+write\r\n+strong strong 2 leader 11 2\r\n+OK\r\n"};
         assert_said(s, said[i]);
     }
     ask(s, "PING\r\n", "+PONG\r\n");
