@@ -480,6 +480,119 @@ static size_t print_losses(const struct cluster *c, size_t n)
     return n;
 }
 
+/* What becomes of a partition without a leader. Only the last needs people. */
+enum prospect { ELECTS, TAKES_OVER, OTHERS_SERVE, NO_MAJORITY, PROSPECTS };
+
+struct turnout {
+    size_t voters, live;
+};
+
+static void count_voter(const struct cluster *c, uint64_t partition, uint64_t node_id, struct turnout *q)
+{
+    const struct asked *a = asked_of(c, node_id);
+    q->voters++;
+    if (a == NULL || a->status == NULL) return;
+    const json_t *r = find(json_object_get(a->status, "replicas"), "partition", partition);
+    q->live += !json_is_true(json_object_get(r, "barred")) && !json_is_string(json_object_get(r, "damaged"));
+}
+
+static void count_wanted(const struct cluster *c, const json_t *p, struct turnout *q)
+{
+    size_t i;
+    json_t *r;
+    json_array_foreach(json_object_get(p, "replicas"), i, r)
+    {
+        if (strcmp(text(r, "role"), "voter") == 0) count_voter(c, num(p, "id"), num(r, "node"), q);
+    }
+}
+
+/* Of a multi table, where each replica is a partition: the whole set. */
+static struct turnout turnout_of_set(const struct cluster *c, const json_t *p)
+{
+    struct turnout q = {0};
+    size_t i;
+    json_t *o;
+    json_array_foreach(json_object_get(c->seen, "partitions"), i, o)
+    {
+        if (num(o, "table") == num(p, "table") &&
+            num(json_object_get(o, "replica_set"), "number") == num(json_object_get(p, "replica_set"), "number"))
+            count_wanted(c, o, &q);
+    }
+    return q;
+}
+
+/* The catalog says who is to vote; who does is in the longest log. NULL: no replica that answers has a configuration. */
+static const json_t *most_advanced(const struct cluster *c, uint64_t partition)
+{
+    const json_t *best = NULL;
+    for (size_t i = 0; i < c->count; i++) {
+        const json_t *r = find(json_object_get(c->nodes[i].status, "replicas"), "partition", partition);
+        if (json_array_size(json_object_get(r, "voters")) == 0) continue;
+        if (best == NULL || num(r, "last_term") > num(best, "last_term") ||
+            (num(r, "last_term") == num(best, "last_term") && num(r, "last_index") > num(best, "last_index")))
+            best = r;
+    }
+    return best;
+}
+
+static struct turnout turnout_of(const struct cluster *c, const json_t *replica, const char *voters)
+{
+    struct turnout q = {0};
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(replica, voters), i, node)
+    {
+        count_voter(c, num(replica, "partition"), (uint64_t)json_integer_value(node), &q);
+    }
+    return q;
+}
+
+static bool is_majority(struct turnout q) { return 2 * q.live > q.voters; }
+
+static enum prospect prospect_of(const struct cluster *c, const json_t *p)
+{
+    const json_t *r = most_advanced(c, num(p, "id"));
+    struct turnout in = turnout_of(c, r, "voters"), out = turnout_of(c, r, "voters_out");
+    if (r == NULL) count_wanted(c, p, &in);
+    if (is_majority(in) && (out.voters == 0 || is_majority(out))) return ELECTS;
+    if (json_object_get(p, "replica_set") != NULL)
+        return is_majority(turnout_of_set(c, p)) ? OTHERS_SERVE : NO_MAJORITY;
+    /* docs/replication.md, "Without a majority" */
+    const char *how = text(find(json_object_get(c->seen, "tables"), "id", num(p, "table")), "replication");
+    bool alone = strstr(how, in.voters == 2 ? "primary:" : "primary:sync") == how;
+    return alone && in.live != 0 ? TAKES_OVER : NO_MAJORITY;
+}
+
+static size_t print_leaderless(const struct cluster *c, size_t n)
+{
+    static const struct {
+        const char *one, *more;
+    } texts[PROSPECTS] = {
+        [ELECTS] = {"is electing a leader: a majority of its voters answers", "partitions are electing a leader"},
+        [TAKES_OVER] = {"has no leader: a replica that answers takes over, if it is in sync",
+                        "partitions wait for a replica to take over"},
+        [OTHERS_SERVE] = {"is a replica of a multi table that is away: the others of its set are a majority",
+                          "replicas of multi tables are away"},
+        [NO_MAJORITY] = {"has no leader and no majority among the nodes that answer: it takes no requests",
+                         "partitions have no leader and no majority"}};
+    uint64_t counts[PROSPECTS] = {0};
+    size_t i;
+    json_t *p;
+    json_array_foreach(json_object_get(c->seen, "partitions"), i, p)
+    {
+        if (leading(c, num(p, "id")) != NULL) continue;
+        enum prospect is = prospect_of(c, p);
+        if (++counts[is] > SAME_MAX) continue;
+        n = problem(n);
+        printf("partition %" PRIu64 " %s\n", num(p, "id"), texts[is].one);
+    }
+    for (i = 0; i < PROSPECTS; i++) n = and_more(n, counts[i], texts[i].more);
+    if (counts[NO_MAJORITY] == 0) return n;
+    n = problem(n);
+    printf("for those without a majority, start the nodes that are down; if they are lost for good: cairn recover\n");
+    return n;
+}
+
 static size_t print_problems(const struct cluster *c)
 {
     json_t *p, *partitions = json_object_get(c->seen, "partitions"), *o;
@@ -522,17 +635,12 @@ static size_t print_problems(const struct cluster *c)
                    num(o, "store"), a->id, num(o, "scrub_mismatches"));
         }
     }
-    uint64_t leaderless = 0, behind = 0, few = 0;
+    n = print_leaderless(c, n);
+    uint64_t behind = 0, few = 0;
     json_array_foreach(partitions, i, p)
     {
         const json_t *lead = leading(c, num(p, "id"));
-        if (lead == NULL) {
-            if (++leaderless > SAME_MAX) continue;
-            n = problem(n);
-            printf("partition %" PRIu64 " has no leader among the nodes that answer: it takes no requests\n",
-                   num(p, "id"));
-            continue;
-        }
+        if (lead == NULL) continue;
         uint64_t voters = 1;
         json_array_foreach(json_object_get(lead, "followers"), k, o)
         {
@@ -547,8 +655,6 @@ static size_t print_problems(const struct cluster *c)
         printf("partition %" PRIu64 " has %" PRIu64 " of %" PRIu64 " copies\n", num(p, "id"), voters,
                num(p, "voters_wanted"));
     }
-    n = and_more(n, leaderless,
-                 "partitions have no leader: start the nodes that are down; if they are lost for good: cairn recover");
     n = print_stranded(partitions, n);
     n = and_more(n, behind, "copies are not in sync");
     return and_more(n, few, "partitions have too few copies");

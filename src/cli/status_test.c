@@ -12,26 +12,32 @@
 
 #include "cli/status.h"
 
-/* Node 1 serves; node 2 is removed, and the catalog names so many copies on it. */
-static const char *status_with(int copies)
+static const char *printed_of(const struct cluster *c)
 {
     static char printed[4096];
-    struct asked nodes[] = {{.id = 1}, {.id = 2}};
-    struct cluster c = {.nodes = nodes, .count = 2};
-    c.seen = nodes[0].status = json_pack("{s:{s:b}, s:[{s:i, s:s}, {s:i, s:s, s:i}]}", "health", "ready", 1, "nodes",
-                                         "id", 1, "state", "up", "id", 2, "state", "removed", "copies", copies);
     FILE *file = tmpfile();
     int out = dup(STDOUT_FILENO);
     assert_true(file != NULL && out >= 0);
     fflush(stdout);
     dup2(fileno(file), STDOUT_FILENO);
-    print_status(&c);
+    print_status(c);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     close(out);
     ssize_t n = pread(fileno(file), printed, sizeof printed - 1, 0);
     printed[n > 0 ? n : 0] = 0;
     fclose(file);
+    return printed;
+}
+
+/* Node 1 serves; node 2 is removed, and the catalog names so many copies on it. */
+static const char *status_with(int copies)
+{
+    struct asked nodes[] = {{.id = 1}, {.id = 2}};
+    struct cluster c = {.nodes = nodes, .count = 2};
+    c.seen = nodes[0].status = json_pack("{s:{s:b}, s:[{s:i, s:s}, {s:i, s:s, s:i}]}", "health", "ready", 1, "nodes",
+                                         "id", 1, "state", "up", "id", 2, "state", "removed", "copies", copies);
+    const char *printed = printed_of(&c);
     json_decref(c.seen);
     return printed;
 }
@@ -45,8 +51,56 @@ static void test_a_removed_node(void **state)
     assert_non_null(strstr(status_with(0), "Healthy."));
 }
 
+#define VOTER(node)     "{'node':" #node ",'role':'voter'}"
+#define ON(id, voters)  "{'id':" #id ",'table':1,'replicas':[" voters "]}"
+#define ON_ALL(id)      ON(id, VOTER(1) "," VOTER(2) "," VOTER(3))
+#define FIVE            ON_ALL(2) "," ON_ALL(3) "," ON_ALL(4) "," ON_ALL(5) "," ON_ALL(6)
+#define ON_TWO          ON(2, VOTER(1) "," VOTER(3))
+#define OF_SET(id, n)   "{'id':" #id ",'table':1,'replica_set':{'number':0},'replicas':[" VOTER(n) "]}"
+#define SET             OF_SET(2, 3) "," OF_SET(3, 2) "," OF_SET(4, 1)
+#define FOLLOWS(fields) "{'partition':2,'role':'follower'," fields "}"
+
+/* Nobody leads. Of three nodes the first few answer, all with the same page. */
+static void test_partitions_without_a_leader(void **state)
+{
+    static const struct {
+        size_t answer;
+        const char *replication, *partitions, *replicas, *says;
+        bool recover;
+    } cases[] = {
+        {2, "raft", FIVE, "", "2 more partitions are electing a leader", false},
+        {1, "raft", FIVE, "", "2 more partitions have no leader and no majority", true},
+        {1, "raft", ON_ALL(2), "", "partition 2 has no leader and no majority", true},
+        {2, "raft", ON(2, VOTER(1) "," VOTER(3) ",{'node':2,'role':'learner'}"), "", "no majority", true},
+        /* During a move the replicas know who votes; the catalog says who is to. */
+        {2, "raft", ON_TWO, FOLLOWS("'voters':[1,2,3]"), "partition 2 is electing a leader", false},
+        {2, "raft", ON_ALL(2), FOLLOWS("'voters':[1,2,3],'voters_out':[1,3]"), "no majority", true},
+        {2, "raft", ON_ALL(2), FOLLOWS("'voters':[1,2,3],'barred':true"), "no majority", true},
+        {2, "primary:async", ON_TWO, "", "takes over", false},
+        {1, "primary:async", ON_ALL(2), "", "no majority", true},
+        {1, "primary:sync", ON_ALL(2), "", "takes over", false},
+        {2, "multi", SET, "", "others of its set", false},
+        {1, "multi", SET, "", "no majority", true},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        char page[2000];
+        struct asked nodes[] = {{.id = 1}, {.id = 2}, {.id = 3}};
+        snprintf(page, sizeof page, "{'tables':[{'id':1,'replication':'%s'}],'partitions':[%s],'replicas':[%s]}",
+                 cases[i].replication, cases[i].partitions, cases[i].replicas);
+        for (char *at = page; (at = strchr(at, '\'')) != NULL;) *at = '"';
+        struct cluster c = {.seen = json_loads(page, 0, NULL), .nodes = nodes, .count = ARRAY_COUNT(nodes)};
+        assert_non_null(c.seen);
+        for (size_t k = 0; k < cases[i].answer; k++) nodes[k].status = c.seen;
+        const char *printed = printed_of(&c);
+        json_decref(c.seen);
+        if (strstr(printed, cases[i].says) == NULL || (strstr(printed, "cairn recover") != NULL) != cases[i].recover)
+            fail_msg("case %zu: %s", i, printed);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node),
+                                       cmocka_unit_test(test_partitions_without_a_leader)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
