@@ -259,6 +259,48 @@ static void test_in_a_quiet_partition(void **state)
     rig_deinit(&g);
 }
 
+struct sending {
+    struct replica *leader;
+    uint64_t to;
+};
+
+static void start_snapshot(void *ctx)
+{
+    struct sending *s = ctx;
+    snapshot_start(s->leader, s->to, true);
+}
+
+/* A snapshot that was taken before the fence is too old when it arrives. The leader must go on knowing that the replica is fenced. */
+static void test_a_declined_snapshot(void **state)
+{
+    struct rig g;
+    unsigned node = 0, leader = 0;
+    rig_init(&g, 61);
+    struct damage d = {.replica = find(&g, false, &node)};
+    while (!replica_leads(host_replica(host_of(&g, leader), d.replica->partition_id))) leader++;
+    struct host *h = host_of(&g, leader);
+    struct sending s = {host_replica(h, d.replica->partition_id), d.replica->replica_id};
+    uint32_t window = h->limits.snapshot_window;
+    h->limits.snapshot_window = 0; /* holds its first chunk back */
+    for (unsigned i = 0; i < 100 && !snapshot_sends(s.leader); i++) {
+        world_call(world_loop(g.c->servers[leader].machine, 0), start_snapshot, &s);
+        world_run(g.w, NS_PER_MS);
+    }
+    uint64_t index = s.leader->applied;
+    for (unsigned i = 0; i < 600 && d.replica->applied <= index; i++) world_run(g.w, NS_PER_MS);
+    world_call(world_loop(g.c->servers[node].machine, 0), damage_fence, &d);
+    for (unsigned i = 0; i < 300 && !rebuild_unfit(s.leader, s.to, host_now(h)); i++) world_run(g.w, NS_PER_MS);
+    assert_true(d.replica->applied > index && snapshot_sends(s.leader) && rebuild_unfit(s.leader, s.to, host_now(h)));
+
+    h->limits.snapshot_window = window;
+    for (unsigned i = 0; i < 1000 && snapshot_sends(s.leader); i++) world_run(g.w, NS_PER_MS);
+    assert_true(d.replica->fenced && !snapshot_sends(s.leader));
+    assert_true(rebuild_unfit(s.leader, s.to, host_now(h)));
+    world_run(g.w, 10 * NS_PER_S);
+    assert_false(d.replica->fenced || rebuild_unfit(s.leader, s.to, host_now(h)));
+    rig_deinit(&g);
+}
+
 static void stop(void *ctx) { ((struct replica *)ctx)->stopped = true; }
 
 /* A copy that does not answer, though its node does, takes no place from those that wait for a snapshot: few are sent at a time. */
@@ -314,6 +356,6 @@ int main(void)
         cmocka_unit_test(test_its_log_is_bounded),   cmocka_unit_test(test_a_follower),
         cmocka_unit_test(test_the_leader),           cmocka_unit_test(test_power_lost_meanwhile),
         cmocka_unit_test(test_in_a_quiet_partition), cmocka_unit_test(test_scrubs_with_every_tick),
-        cmocka_unit_test(test_none_for_the_silent)};
+        cmocka_unit_test(test_none_for_the_silent),  cmocka_unit_test(test_a_declined_snapshot)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -609,6 +609,14 @@ static bool wanted(const struct snapshot_receive *s)
     return r->fenced && s->index >= r->applied && raft_term_at(r->raft, s->index) == s->term;
 }
 
+/* A replica that has come so far another way is as well off as if it had installed it. A fenced one is not: the leader would take it
+ * for rebuilt. */
+static void decline(struct snapshot_receive *s, uint32_t sequence)
+{
+    ack(s, sequence, s->replica->fenced ? ACK_FAILED : ACK_INSTALLED);
+    receive_free(s);
+}
+
 static void receive_next(struct snapshot_receive *s);
 
 static void receive_done(struct env_job *job)
@@ -652,8 +660,7 @@ static void receive_next(struct snapshot_receive *s)
         /* No dirty row of the old state may reach the engine after the new one. */
         struct error err = {0};
         if (!wanted(s)) {
-            ack(s, c->sequence, ACK_INSTALLED);
-            receive_free(s);
+            decline(s, c->sequence);
             return;
         }
         /* From before a split, of which the rest is here already: the sender has yet to apply it. From behind a merge: the copy
@@ -737,9 +744,8 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
             return;
         }
         encode_new_applied(s);
-        if ((s->index <= r->applied && !r->fenced) || !wanted(s)) { /* it has come here another way */
-            ack(s, sequence, ACK_INSTALLED);
-            receive_free(s);
+        if ((s->index <= r->applied && !r->fenced) || !wanted(s)) {
+            decline(s, sequence);
             return;
         }
     }
