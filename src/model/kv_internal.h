@@ -70,6 +70,12 @@ static inline enum status kv_answers(const struct kv_run *run, uint64_t bytes)
 /* An op that writes while it answers can't end so. It asks before it begins, and notes what it gave: a bounded number of bytes. */
 static inline enum status kv_may_give(const struct kv_run *run) { return kv_answers(run, 0); }
 static inline void kv_gave(const struct kv_run *run, uint64_t bytes) { run->made->answered += bytes; }
+/* As kv_gave, before the bytes become part of the result. Never ST_NO_MEMORY, but what op_view.answers says: all is dropped then. */
+static inline enum status kv_gives(const struct kv_run *run, uint64_t bytes)
+{
+    kv_gave(run, bytes);
+    return run->view->answers != NULL ? run->view->answers(run->view->answers_ctx, run->made->answered) : ST_OK;
+}
 /* Where the op goes on in parts; NULL: it is done at once, and what it makes is held in memory. */
 static inline struct op_parts *kv_parts(const struct kv_run *run) { return run->nested ? NULL : run->view->parts; }
 /* A sub-op is about to make so many bytes. False: that is too much for one transaction, and the error is the answer. */

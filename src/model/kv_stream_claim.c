@@ -256,6 +256,7 @@ static enum status claim_one(struct kv_run *run, struct claim *q, struct kv_id i
     stream_row(run, &q->k, STREAM_ENTRY, &run->row);
     stream_put_row_id(&run->row, id);
     st = run->view->get(run->view->ctx, buf_view(&run->row), &entry);
+    if (st == ST_OK) st = kv_gives(run, entry.n);
     if (st != ST_OK) return st;
     q->bytes += entry.n;
     return stream_result_entry(q->out, id, entry) ? ST_OK : ST_CORRUPT;
@@ -264,7 +265,6 @@ static enum status claim_one(struct kv_run *run, struct claim *q, struct kv_id i
 static void claim_store(struct kv_run *run, struct claim *q)
 {
     if (!q->changed) return;
-    kv_gave(run, q->bytes);
     if (q->c_read) stream_consumer_put(run, &q->k, &q->g, &q->c);
     stream_group_put(run, &q->k, &q->g);
     kv_store(run, &q->k, &q->k.head);

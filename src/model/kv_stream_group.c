@@ -282,6 +282,7 @@ static enum status deliver_again(struct kv_run *run, struct kv_key *k, struct st
             result_nil_array(a->out);
             continue;
         }
+        if (st == ST_OK) st = kv_gives(run, entry.n);
         if (st == ST_OK && !stream_result_entry(a->out, id, entry)) st = ST_CORRUPT;
         a->bytes += st == ST_OK ? entry.n : 0;
         if (st == ST_OK) st = stream_pending_get(run, k, g, id, &p);
@@ -315,7 +316,6 @@ static enum status read_one(struct kv_run *run, const struct kv_read *read, cons
                : deliver_again(run, &k, &g, &c, one->id, &a);
     if (st == ST_OK) st = a.status;
     if (st != ST_OK || (fresh && a.count == 0)) return st;
-    kv_gave(run, a.bytes);
     c.seen_ms = run->now_ms;
     stream_consumer_put(run, &k, &g, &c);
     stream_group_put(run, &k, &g);

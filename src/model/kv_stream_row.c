@@ -161,6 +161,8 @@ bool stream_answer_each(void *ctx, struct kv_id id, struct bytes entry)
     if (a->bytes_max == 0) {
         a->status = kv_through(a->run, MAX(entry.n, OP_ROW_COST));
         if (a->status == ST_OK) a->status = kv_answers(a->run, entry.n);
+    } else {
+        a->status = kv_gives(a->run, entry.n);
     }
     if (a->status == ST_OK && !stream_result_entry(a->out, id, entry)) a->status = ST_CORRUPT;
     if (a->status != ST_OK) return false;
