@@ -111,6 +111,23 @@ static void test_by_hand_and_detached(void **state)
     rig_deinit(&d.g);
 }
 
+/* A table gets the borders of its base when it is made, and by splits. Once it is detached, only those drawn by size may go. */
+static void test_detached_keeps_borders_drawn_by_hand(void **state)
+{
+    struct desk d;
+    begin(&d, 5, "", (struct sim_cluster_options){.split_keys = SPLIT_KEYS, .merge_after_ns = 2 * NS_PER_S});
+    assert_true(admin_split_at(d.g.c, first_of(&d, "base"), 5000));
+    for_keys(&d, "base", "SET", "v", "OK");
+    assert_true(all_have(&d, 3, KEYS));
+    desk_expect(&d, 0, "TABLE CREATE c COLOCATE-WITH base", "OK");
+    desk_expect(&d, 0, "TABLE ALTER b COLOCATE-WITH none", "OK");
+    desk_expect(&d, 0, "TABLE ALTER c COLOCATE-WITH none", "OK");
+    assert_true(comes_to_rest(&d));
+    assert_int_equal(desk_partitions(&d, "b"), 2);
+    assert_int_equal(desk_partitions(&d, "c"), 2);
+    rig_deinit(&d.g);
+}
+
 #define F(name) (1u << FAULT_##name)
 
 /* Borders of any of the tables come and go, among crashes, cuts and nodes that join or are drained. */
@@ -152,8 +169,8 @@ static void test_under_faults(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_by_size), cmocka_unit_test(test_by_load),
-                                       cmocka_unit_test(test_by_hand_and_detached),
-                                       cmocka_unit_test(test_under_faults)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_by_size), cmocka_unit_test(test_by_load), cmocka_unit_test(test_by_hand_and_detached),
+        cmocka_unit_test(test_detached_keeps_borders_drawn_by_hand), cmocka_unit_test(test_under_faults)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

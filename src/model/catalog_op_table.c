@@ -250,6 +250,26 @@ static bool needs_new_sets(const struct table_definition *d, const struct table_
            (next.replicas != d->replicas || memcmp(&next.quorums, &d->quorums, sizeof d->quorums) != 0);
 }
 
+static bool is_drawn_by_hand(const struct catalog *maps, const struct catalog_table *t, const struct point *border)
+{
+    struct catalog_partition p;
+    return catalog_partition_of(maps, t->rows, border, &p) && p.by_hand && point_equal(&p.lo, border);
+}
+
+/* So far the base has kept the borders that people drew. The table takes those with it that it has, or is being split at. */
+static void keep_drawn_borders(struct change *c, const struct catalog *maps, const struct catalog_table *t)
+{
+    const struct catalog_table *base = catalog_base(maps, t);
+    struct catalog_partition p;
+    for (struct catalog_at at = {0}; base != NULL && catalog_each_of(maps, t->rows, &at, &p);) {
+        p.by_hand = is_drawn_by_hand(maps, base, &p.lo);
+        p.split.by_hand = p.split.at.slot != 0 && is_drawn_by_hand(maps, base, &p.split.at);
+        if (!p.by_hand && !p.split.by_hand) continue;
+        p.epoch = c->head.epoch;
+        change_write_partition(c, &p);
+    }
+}
+
 enum status change_run_table_alter(struct change *c, struct reader *r)
 {
     struct bytes name = reader_lp(r);
@@ -292,6 +312,7 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
         }
         table.epoch = c->head.tables_epoch = ++c->head.epoch;
         change_write_table(c, &table);
+        if (detaches) keep_drawn_borders(c, maps, old);
         for (size_t i = 0; i < maps->table_count; i++) { /* those colocated with it have as many copies */
             struct catalog_table *other = &maps->tables[i];
             if (catalog_base(maps, other) != old || other->is.replicas == table.is.replicas) continue;
