@@ -167,10 +167,48 @@ static bool alter_is_confirmed(uint64_t seed)
     return good;
 }
 
+/* After an alter the other replicas are still there, and could elect it again. The node has no replica of meta to learn from. */
+static bool fence_outlives_restart(uint64_t seed)
+{
+    struct bed b = {0};
+    struct console client;
+    char set[40];
+    desk_init_with(&b.d, seed, (struct sim_cluster_options){.nodes = NODES + 1, .partitions = 1});
+    desk_expect(&b.d, 0, "TABLE CREATE t PARTITIONS 8", "OK");
+    desk_run(&b.d, 20);
+    while (host_replica(host_of(&b.d.g, b.stale), PARTITION_META) != NULL) b.stale++;
+    find_key(&b, b.stale, b.own);
+    console_init(&client, b.d.g.w, "client", server(&b, b.stale)->address);
+    desk_run(&b.d, 1);
+    assert_string_equal(console_ask(&client, "TABLE USE t", 1), "OK");
+    b.d.g.c->untold_node = server(&b, b.stale)->node_id;
+    desk_expect(&b.d, b.stale == 0, "TABLE ALTER t VALUE-MAX 8", "OK, but not confirmed");
+
+    for (unsigned i = 0; i <= NODES; i++) {
+        if (i == b.stale) continue;
+        server_crash(server(&b, i), SIM_POWER_LOSS);
+        server_restart_later(server(&b, i), NS_PER_S);
+    }
+    desk_run(&b.d, 20);
+    assert_true(epoch_at(&b, b.stale) < epoch_at(&b, b.stale == 0));
+    snprintf(set, sizeof set, "SET %s 123456789", b.own);
+    bool good = strcmp(console_ask(&client, set, 1), "OK") != 0;
+
+    /* It is told as soon as it can be, and leads again. */
+    b.d.g.c->untold_node = 0;
+    desk_run(&b.d, 20);
+    good = good && strstr(console_ask(&client, set, 1), "value-max") != NULL;
+    find_key(&b, b.stale, b.own);
+    world_free(b.d.g.w);
+    return good;
+}
+
 static void test_confirmations(void **state)
 {
-    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(loses_its_lease(seed) && alter_is_confirmed(seed));
+    for (uint64_t seed = 1; seed <= 3; seed++)
+        assert_true(loses_its_lease(seed) && alter_is_confirmed(seed) && fence_outlives_restart(seed));
 #ifdef CAIRN_MUTATIONS
+    assert_true(caught("fence_forgotten_at_restart", fence_outlives_restart, 1));
     assert_true(caught("old_epoch_supported", loses_its_lease, 1));
     assert_true(caught("drop_confirmed_unseen", alter_is_confirmed, 1));
 #endif

@@ -139,7 +139,7 @@ enum status host_open_replica(struct host *h, const struct replica_spec *spec, s
 #define HOST_STRANDED UINT64_MAX
 void host_set_generation(struct host *h, uint64_t replica_id, uint64_t generation);
 /* The shard's catalog, borrowed until the next one is set. Requests from elsewhere that were made under an older definition of their table
- * are refused with ST_STALE, and are not executed. */
+ * are refused with ST_STALE, and are not executed. The tables of the first one are required of other stores (below). */
 void host_set_catalog(struct host *h, const struct catalog *c);
 /* From now on a store whose catalog is older than that gets no support from this one: a lease that counts on it runs out. */
 void host_require_catalog(struct host *h, uint64_t epoch);

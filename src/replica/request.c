@@ -204,7 +204,13 @@ static bool first_time(struct host *h, const struct mesh_frame *f, const struct 
     return replay_first(r, q->life, q->attempt) || MUTATION("copies_are_attempts");
 }
 
-void host_set_catalog(struct host *h, const struct catalog *c) { h->catalog = c; }
+void host_set_catalog(struct host *h, const struct catalog *c)
+{
+    /* Before a restart it may have been required to fence others; never by more than the catalog that it had saved. */
+    if (h->catalog == NULL && c != NULL && !MUTATION("fence_forgotten_at_restart"))
+        host_require_catalog(h, c->tables_epoch);
+    h->catalog = c;
+}
 
 /* The gate of this shard has the same catalog, so only requests from elsewhere can be. */
 static bool is_outdated(const struct host *h, const struct request_head *q)
