@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <ftw.h>
+#include <glob.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -817,6 +818,37 @@ static void readers_run_beside_the_writer(void **state)
     if (r.wrong != NULL) fail_msg("%s", r.wrong);
 }
 
+static size_t threads_named(const char *name)
+{
+    glob_t found;
+    size_t n = 0;
+    assert_int_equal(glob("/proc/self/task/*/comm", 0, NULL, &found), 0);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        char line[32];
+        FILE *file = fopen(found.gl_pathv[i], "r");
+        if (file == NULL) continue; /* it has ended meanwhile */
+        n += fgets(line, sizeof line, file) != NULL && strncmp(line, name, strlen(name)) == 0;
+        fclose(file);
+    }
+    globfree(&found);
+    return n;
+}
+
+/* RocksDB's pools belong to the process. They grow with the engines that are open at once, not with each opening. */
+static void each_engine_has_a_flush_and_a_compaction_thread(void **state)
+{
+    struct fixture *f = *state, more[3];
+    for (size_t i = 0; i < ARRAY_COUNT(more); i++) {
+        more[i] = *f;
+        snprintf(more[i].engine_dir, sizeof more[i].engine_dir, "%s/more-%zu", f->dir, i);
+        open_engine(&more[i]);
+        reopen(&more[i]);
+    }
+    assert_int_equal(threads_named("rocksdb:high"), ARRAY_COUNT(more) + 1);
+    assert_int_equal(threads_named("rocksdb:low"), ARRAY_COUNT(more) + 1);
+    for (size_t i = 0; i < ARRAY_COUNT(more); i++) close_engine(&more[i]);
+}
+
 #define BOTH(test) \
     {"rocks: " #test, test, set_up, tear_down, NULL}, { "twin: " #test, test, set_up, tear_down, (void *)"twin" }
 
@@ -844,6 +876,8 @@ int main(void)
         BOTH(stats_say_something),
         BOTH(a_damaged_file_is_found),
         {"rocks: readers_run_beside_the_writer", readers_run_beside_the_writer, set_up, tear_down, NULL},
+        {"rocks: each_engine_has_a_flush_and_a_compaction_thread", each_engine_has_a_flush_and_a_compaction_thread,
+         set_up, tear_down, NULL},
         {"twin: the_twin_survives_a_power_cut_at_every_operation", the_twin_survives_a_power_cut_at_every_operation,
          set_up, tear_down, (void *)"twin"},
     };
