@@ -508,6 +508,9 @@ enum status definition_check(struct table_definition *d, struct error *err)
 enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err)
 {
     enum status st = definition_conflicts_fit(d, given, err);
+    /* A table that merges gets quorum in place of the default level, but not in place of one that was asked for. */
+    if (st == ST_OK && given & 1u << TABLE_OPTION_CONSISTENCY)
+        st = level_given(definition_replication(d), &d->consistency, err);
     return st == ST_OK ? definition_check(d, err) : st;
 }
 

@@ -250,6 +250,8 @@ static void test_multi(void **state)
         {{"consistency", "quorum"}, NULL},
         {{"replication", "multi", "consistency", "session"}, "hash lww session"},
         {{"replication", "multi", "consistency", "available"}, NULL},
+        {{"replication", "multi", "consistency", "strong"}, NULL},
+        {{"replication", "multi", "conflicts", "paxos", "consistency", "strong"}, "hash paxos strong"},
         {{"replication", "multi", "conflicts", "paxos", "consistency", "one"}, NULL},
         {{"replication", "multi", "replicas", "2", "consistency", "two"}, "hash lww two"},
         {{"replication", "multi", "replicas", "2", "consistency", "any:3"}, NULL},
@@ -272,7 +274,7 @@ static void test_multi(void **state)
         assert_int_equal(definition_name(&d, BYTES_LIT("t"), NULL), ST_OK);
         for (size_t k = 0; k < 6 && rows[i].options[k] != NULL && st == ST_OK; k += 2)
             st = set(&d, &given, rows[i].options[k], rows[i].options[k + 1], NULL);
-        if (st == ST_OK) st = definition_check(&d, NULL);
+        if (st == ST_OK) st = definition_may_create(&d, given, NULL);
         definition_show(&d, TABLE_OPTION_PARTITIONING, shown[0], sizeof shown[0]);
         definition_show(&d, TABLE_OPTION_CONFLICTS, shown[1], sizeof shown[1]);
         definition_show(&d, TABLE_OPTION_CONSISTENCY, shown[2], sizeof shown[2]);
