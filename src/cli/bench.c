@@ -122,6 +122,7 @@ struct thread {
     struct histogram *latency[OPS];
     char first_error[200], failure[300];
     _Atomic uint64_t answered, failed_answers; /* for the main thread's line each second */
+    _Atomic uint64_t longest_ns;               /* … since the last one */
 };
 
 struct pass {
@@ -329,6 +330,8 @@ static void succeed(struct bench_client *client, enum bench_op op, uint64_t star
 {
     struct thread *t = client->thread;
     histogram_add(t->latency[op], now - start_ns);
+    if (now - start_ns > atomic_load_explicit(&t->longest_ns, memory_order_relaxed))
+        atomic_store_explicit(&t->longest_ns, now - start_ns, memory_order_relaxed);
     t->in_time[op] += t->fill || now <= t->end_ns;
     done(client);
 }
@@ -513,16 +516,18 @@ struct watch {
 static void on_watch(struct env_timer *timer)
 {
     struct watch *w = CONTAINER_OF(timer, struct watch, timer);
-    uint64_t now = env_now_ns(w->pass->env), answered = 0, errors = 0;
+    uint64_t now = env_now_ns(w->pass->env), answered = 0, errors = 0, longest_ns = 0;
     char rate[32];
     for (uint64_t i = 0; i < options.threads; i++) {
         answered += atomic_load_explicit(&w->pass->threads[i].answered, memory_order_relaxed);
         errors += atomic_load_explicit(&w->pass->threads[i].failed_answers, memory_order_relaxed);
+        uint64_t ns = atomic_exchange_explicit(&w->pass->threads[i].longest_ns, 0, memory_order_relaxed);
+        longest_ns = MAX(longest_ns, ns);
     }
     cli_thousands((uint64_t)((double)(answered - w->last_answered) * 1e9 / (double)(now - w->last_ns)), rate);
     if (!w->quiet)
-        fprintf(stderr, "%4.0f s  %12s requests/s  %" PRIu64 " errors\n", (double)(now - w->started_ns) / 1e9, rate,
-                errors);
+        fprintf(stderr, "%4.0f s  %12s requests/s  %" PRIu64 " errors  longest %.1f ms\n",
+                (double)(now - w->started_ns) / 1e9, rate, errors, (double)longest_ns / 1e6);
     w->last_answered = answered;
     w->last_ns = now;
     env_timer_start(timer, NS_PER_S);
