@@ -122,7 +122,8 @@ void history_writer_end(struct history_writer *w)
             return;
         }
         uint8_t what = n->number == WAS_EXPIRED ? KV_CHANGE_EXPIRED : KV_CHANGE_DELETED;
-        if (st == ST_OK) what = value.p[0] == KV_LONG ? KV_STRING : value.p[0];
+        if (st == ST_OK)
+            what = kv_head_sealed(value) ? KV_CHANGE_SALTED : value.p[0] == KV_LONG ? KV_STRING : value.p[0];
         if (!MUTATION("change_not_noted") || n->number != WAS_ABSENT)
             kv_change_put(w->base, number++, what, row_key_of(&p, &w->key));
     }

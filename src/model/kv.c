@@ -143,6 +143,10 @@ static const struct kv_row_op ops[KV_OPCODE_END - OPCODE_KV] = {
     AT(KV_FORGET) = {kv_op_forget, false, KEYS_NONE},
     AT(KV_TAKE) = {kv_op_take, false, KEYS_RECORDS},
     AT(KV_LACKS) = {kv_op_lacks, true, KEYS_RECORDS},
+    AT(KV_SEAL) = {kv_op_seal, false, KEYS_FIRST},
+    AT(KV_SEALED_GIVE) = {kv_op_sealed_give, true, KEYS_FIRST},
+    AT(KV_SEALED_TAKE) = {kv_op_sealed_take, false, KEYS_FIRST},
+    AT(KV_UNSEAL) = {kv_op_unseal, false, KEYS_FIRST},
     AT(KV_CHANGES) = {kv_op_changes, true, KEYS_NONE},
     AT(KV_KEY_CHANGES) = {kv_op_key_changes, true, KEYS_FIRST},
     AT(KV_MERGE_WRITE) = {kv_op_merge_write, false, KEYS_TWO},
@@ -290,6 +294,7 @@ static uint64_t timestamps(const struct op *op, unsigned depth)
         uint64_t records = reader_varint(&r);
         return (records <= reader_left(&r) ? records : 0) + 1; /* one for what a replica knows of itself */
     }
+    case KV_SEALED_TAKE: return kv_sealed_take_timestamps(op);
     case KV_XGROUP_CREATE: /* the stream's, and the group's number */
     case KV_MERGE_WRITE:   /* a long string's, and that of what a replica knows of itself */
     case KV_REGISTER:
@@ -308,6 +313,12 @@ static uint64_t timestamps(const struct op *op, unsigned depth)
 }
 
 static uint64_t kv_timestamps(const struct op *op) { return timestamps(op, 0); }
+
+static hlc_t kv_above(const struct op *op)
+{
+    bool has = (op->opcode == KV_HANDOVER || op->opcode == KV_UNSEAL) && op->body.n > 8;
+    return has ? get_u64(op->body.p + op->body.n - 8) : 0;
+}
 
 static bool kv_grows(const struct op *op)
 {
@@ -666,6 +677,37 @@ static bool key_here(void *ctx, struct bytes key)
     return op_here(view, &at);
 }
 
+struct sealed_ctx {
+    struct kv_run run;
+    enum status status;
+    bool sealed;
+};
+
+static bool key_unsealed(void *ctx, struct bytes key)
+{
+    struct sealed_ctx *c = ctx;
+    struct kv_key k;
+    if (!key_fits(NULL, key)) return true;
+    c->status = kv_open_stored(&c->run, &k, key);
+    c->sealed = c->status == ST_OK && k.head.seal != 0;
+    return c->status == ST_OK && !c->sealed;
+}
+
+/* Reads of the past have the counters of now. */
+static bool may_have_sealed(const struct op_view *view) { return view->counters->sealed != 0 || view->as_of; }
+
+enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out)
+{
+    *out = false;
+    if (!may_have_sealed(view) || (op->opcode >= KV_SEAL && op->opcode <= KV_UNSEAL)) return ST_OK;
+    struct sealed_ctx c = {.status = ST_OK};
+    kv_run_init(&c.run, op, view, NULL, NULL);
+    keys_of(&(struct keys_ctx){.each = key_unsealed, .ctx = &c}, op);
+    kv_run_deinit(&c.run);
+    *out = c.sealed && !MUTATION(view->by.kind == PLACED ? "sealed_part_served" : "sealed_key_served");
+    return c.status;
+}
+
 /* What it removes is not visible any more, at any time that may be asked for. */
 static bool is_cleaning(uint16_t opcode)
 {
@@ -757,6 +799,12 @@ static enum status kv_model_run(const struct op *op, struct op_view *view, struc
         keys_of(&keys, op);
         if (keys.stopped) return ST_STALE;
     }
+    if (may_have_sealed(view)) {
+        bool sealed;
+        enum status st = kv_names_sealed(op, view, &sealed);
+        if (sealed) result_sealed(out);
+        if (sealed || st != ST_OK) return st;
+    }
     uint8_t state = view->counters->handover.state;
     /* The givers of one that is open may be opened again, and change when a key ends. */
     bool expires = op->opcode == KV_EXPIRED_FIND || op->opcode == KV_EXPIRE_SWEEP;
@@ -770,7 +818,7 @@ const struct op_model kv_model = {
     .reads = kv_reads,
     .keys = kv_keys,
     .timestamps = kv_timestamps,
-    .above = handover_above,
+    .above = kv_above,
     .grows = kv_grows,
     .evaluate = kv_evaluate,
     .version = kv_head_version,

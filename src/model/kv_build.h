@@ -135,6 +135,7 @@
  *
  *   X…              streams: kv_build_stream.h
  *   HANDOVER, GIVE, FORGET, TAKE   kv_handover.h
+ *   SEAL, SEALED_GIVE, SEALED_TAKE, UNSEAL   kv_seal.h
  *   CHANGES, KEY_CHANGES           kv_changes.h
  *
  * Cursors:   SCAN's is slot << 48 | hash48 of the next key: 62 bits, 0 to begin and at the end. The partition that holds the
@@ -276,6 +277,10 @@ enum kv_opcode {
     KV_LACKS = OPCODE_KV + 128,
     KV_SORT_PART = OPCODE_KV + 129,
     KV_XOLDEST = OPCODE_KV + 130,
+    KV_SEAL = OPCODE_KV + 131,
+    KV_SEALED_GIVE = OPCODE_KV + 132,
+    KV_SEALED_TAKE = OPCODE_KV + 133,
+    KV_UNSEAL = OPCODE_KV + 134,
     KV_OPCODE_END,
 };
 

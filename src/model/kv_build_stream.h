@@ -59,6 +59,12 @@
 #define KV_DEALT_ID(ms, counter, place) ((struct kv_id){(ms), (uint64_t)(counter) << KV_PLACE_BITS | (place)})
 #define KV_STREAM_NAME_MAX              4096u /* bytes of a group's or a consumer's name: they are in row keys */
 
+/* The place that has the entry. Ids that a stream had before it was salted name none, and are spread by the same bits. */
+static inline uint32_t kv_id_place(struct partitioner by, struct kv_id id)
+{
+    return (uint32_t)(id.seq & KV_PLACE_MASK) % by.argument;
+}
+
 #define KV_GROUP_NEEDS_KEY                                                                                        \
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " \
     "option to create an empty stream automatically."

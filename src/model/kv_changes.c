@@ -14,6 +14,7 @@
 const char *kv_change_name(uint8_t what)
 {
     if (what == KV_CHANGE_DELETED) return "deleted";
+    if (what == KV_CHANGE_SALTED) return "salted";
     return what == KV_CHANGE_EXPIRED ? "expired" : kv_type_name(what);
 }
 
@@ -291,7 +292,7 @@ static bool pass_head(struct key_pass *s, const struct kv_head *h)
     hlc_t gone = s->gone;
     s->gone = 0;
     if (gone != 0 && gone != h->version && !happened(s, gone, s->how)) return false;
-    return happened(s, h->version, h->type == KV_LONG ? KV_STRING : h->type);
+    return happened(s, h->version, h->seal != 0 ? KV_CHANGE_SALTED : h->type == KV_LONG ? KV_STRING : h->type);
 }
 
 static bool key_each(void *ctx, struct bytes row, struct bytes value)

@@ -23,8 +23,8 @@
 #include "model/op.h"
 
 /* What a key is after a change, if it is there: its enum kv_type, a string's always KV_STRING. */
-enum kv_change { KV_CHANGE_DELETED = 0, KV_CHANGE_EXPIRED = 255 };
-const char *kv_change_name(uint8_t what); /* as TYPE names it, "deleted", "expired" */
+enum kv_change { KV_CHANGE_DELETED = 0, KV_CHANGE_SALTED = 254, KV_CHANGE_EXPIRED = 255 };
+const char *kv_change_name(uint8_t what); /* as TYPE names it, "deleted", "salted", "expired" */
 
 enum kv_changes_how {
     KV_CHANGES_NOW,

@@ -19,6 +19,7 @@ struct check {
     struct op_view *view;
     struct map owners; /* by place and incarnation: owner_key */
     struct op_counters counted;
+    uint64_t sealed;
     uint64_t expiry_rows;
     struct buf heads;   /* lp: the expiry rows that must be there */
     struct buf streams; /* point, lp head */
@@ -77,6 +78,8 @@ static bool check_head(struct check *c, const struct row_parts *p, struct bytes 
     if (h.version > c->view->ts) return bad(c, "kv invariant 1: a version of the future", row);
     c->counted.keys++;
     c->counted.expires += h.has_expiry;
+    if (h.seal != 0 && ++c->sealed > c->view->counters->sealed)
+        return bad(c, "kv invariant 16: more sealed keys than counted", row);
     if ((h.type == KV_HASH || h.type == KV_TYPE_SET) && h.count == 0)
         return bad(c, "kv invariant 3: an empty hash or set", row);
     if (h.type == KV_LONG && (h.count <= KV_INLINE_MAX || h.count > KV_STRING_MAX))

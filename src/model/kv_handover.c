@@ -103,11 +103,6 @@ static bool is_stale(struct kv_run *run, uint64_t driver)
     return true;
 }
 
-hlc_t handover_above(const struct op *op)
-{
-    return op->opcode == KV_HANDOVER && op->body.n > 8 ? get_u64(op->body.p + op->body.n - 8) : 0;
-}
-
 enum status kv_op_handover(struct kv_run *run)
 {
     struct op_view *v = run->view;
@@ -758,7 +753,7 @@ static bool record_fits(struct bytes record, bool multi)
         return crdt_read(value, &c) && (multi || names_fit(value)) && reader_done(&r);
     }
     if (multi && !absent) return false;
-    if (!absent && !kv_head_decode(reader_lp(&r), &h)) return false;
+    if (!absent && (!kv_head_decode(reader_lp(&r), &h) || h.seal != 0)) return false;
     if ((flags & HANDOVER_WHOLE) && h.incarnation == 0) return false;
     if (kv_is_inline(h.type) && h.text.n > KV_INLINE_MAX) return false;
     if (h.incarnation == 0) return reader_done(&r);

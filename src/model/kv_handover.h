@@ -67,7 +67,6 @@ static inline bool handover_serves(const struct handover *h)
 }
 /* The notes of the elements of a key that had this incarnation: [lo, hi). */
 void handover_notes_of(const struct op_view *v, uint64_t incarnation, struct buf *lo, struct buf *hi);
-hlc_t handover_above(const struct op *op); /* op_model.above */
 void handover_refuse(const struct handover *h, struct buf *out);
 
 /* Of the replicated state of a partition. */

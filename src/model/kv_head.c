@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Head row value:
- *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form) | version u64 | [expiry_ms u64] |
+ *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking) | version u64 | [expiry_ms u64, or seal u32] |
  *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
@@ -12,6 +12,8 @@
 
 #define HEAD_HAS_EXPIRY 1
 #define HEAD_FORM       (KV_FORM_RAW | KV_FORM_TEXT)
+#define HEAD_SEALED     8 /* never with an expiry */
+#define HEAD_TAKING     16
 #define HEAD_FIXED_MAX  90 /* all but a string's bytes */
 #define HEAD_STRING_MAX 18 /* of these, before a string's bytes */
 _Static_assert(HEAD_STRING_MAX <= OP_FRONT_BYTES && HEAD_FIXED_MAX <= OP_WHOLE_BYTES, "kv_open_front needs them");
@@ -25,6 +27,8 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
     h.has_expiry = flags & HEAD_HAS_EXPIRY;
     h.form = flags & HEAD_FORM;
     if (h.has_expiry) h.expiry_ms = reader_u64(&r);
+    else if (flags & HEAD_SEALED) h.seal = reader_u32(&r);
+    h.taking = flags & HEAD_TAKING;
     switch (h.type) {
     case KV_STRING:
     case KV_TYPE_LOCK: h.text = reader_bytes(&r, reader_left(&r)); break;
@@ -44,10 +48,13 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
         break;
     default: return false;
     }
-    if (!reader_done(&r) || (flags & ~(HEAD_HAS_EXPIRY | HEAD_FORM)) != 0) return false;
+    uint8_t known = HEAD_FORM | (h.seal != 0 ? HEAD_SEALED | HEAD_TAKING : HEAD_HAS_EXPIRY);
+    if (!reader_done(&r) || (flags & ~known) != 0) return false;
     *out = h;
     return true;
 }
+
+bool kv_head_sealed(struct bytes value) { return value.n > 1 && value.p[1] & HEAD_SEALED; }
 
 bool kv_head_plain(struct bytes value, struct bytes *out_text)
 {
@@ -60,9 +67,11 @@ bool kv_head_plain(struct bytes value, struct bytes *out_text)
 static void head_encode(const struct kv_head *h, struct buf *out)
 {
     buf_put_u8(out, h->type);
-    buf_put_u8(out, (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : 0) | h->form));
+    uint8_t sealed = h->seal != 0 ? HEAD_SEALED | (h->taking ? HEAD_TAKING : 0) : 0;
+    buf_put_u8(out, (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | h->form));
     buf_put_u64(out, h->version);
     if (h->has_expiry) buf_put_u64(out, h->expiry_ms);
+    else if (h->seal != 0) buf_put_u32(out, h->seal);
     if (kv_is_inline(h->type)) {
         buf_put_bytes(out, h->text);
     } else {

@@ -95,6 +95,8 @@ struct kv_head {
     uint8_t type; /* enum kv_type; KV_NONE: absent */
     uint8_t form; /* enum kv_form, of a string; of a set KV_FORM_RAW: Redis has a hash table for it */
     bool has_expiry;
+    bool taking;   /* with a seal: its value is what it has taken so far, not what was sealed */
+    uint32_t seal; /* kv_seal.h; 0: it is not sealed */
     uint64_t version;
     uint64_t expiry_ms;       /* if has_expiry */
     uint64_t incarnation;     /* of all but KV_STRING and KV_TYPE_LOCK */
@@ -114,6 +116,7 @@ static inline bool kv_is_inline(uint8_t type)
 /* A lock ends by ops alone, never by the log's clock. Its expiry row is how locks are found, and lies behind all others. */
 #define KV_LOCK_EXPIRY_MS UINT64_MAX
 bool kv_head_decode(struct bytes value, struct kv_head *out);
+bool kv_head_sealed(struct bytes value); /* its front is enough */
 bool kv_head_plain(struct bytes value,
                    struct bytes *out_text); /* a shortcut for scans: is it a KV_STRING that never expires? */
 const char *kv_type_name(uint8_t type);     /* as TYPE answers it */
@@ -257,6 +260,10 @@ enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct r
 /* Writes a member that the set has not. h: the set's head as it will be. */
 void kv_set_put(struct kv_run *run, const struct kv_key *k, struct kv_head *h, struct bytes member);
 
+/* Does the op name a sealed key? Then it is not executed. It is asked before the op runs, which may write one key before it opens the next. */
+enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out);
+uint64_t kv_sealed_take_timestamps(const struct op *op);
+
 /* Of kv_check: the rows of one stream. */
 enum status kv_check_stream(struct op_view *view, const struct point *at, const struct kv_head *head,
                             struct error *err);
@@ -319,6 +326,10 @@ enum status kv_op_give(struct kv_run *run);
 enum status kv_op_forget(struct kv_run *run);
 enum status kv_op_take(struct kv_run *run);
 enum status kv_op_lacks(struct kv_run *run);
+enum status kv_op_seal(struct kv_run *run);
+enum status kv_op_sealed_give(struct kv_run *run);
+enum status kv_op_sealed_take(struct kv_run *run);
+enum status kv_op_unseal(struct kv_run *run);
 enum status kv_op_dbsize(struct kv_run *run);
 enum status kv_op_randomkey(struct kv_run *run);
 enum status kv_op_flush(struct kv_run *run);

@@ -273,12 +273,14 @@ enum status kv_evaluate_nested(struct kv_run *run, const struct op *sub, struct 
     return st;
 }
 
-/* Whether it was applied before is known where the log is applied, and so is whether the partition serves again by then: if it does, the
- * op is evaluated once more. */
-static void refuse_when_applied(struct buf *out_op)
+/* Whether it was applied before is known where the log is applied, and so is whether the partition serves again by then: if it does, 'V'
+ * has the op evaluated once more. */
+static void refuse_when_applied(struct buf *out_op, void (*put)(struct buf *out))
 {
-    struct buf body = {0};
-    buf_put_lp(&body, BYTES_LIT("V"));
+    struct buf body = {0}, result = {0};
+    put(&result);
+    buf_put_lp(&body, buf_view(&result));
+    buf_deinit(&result);
     buf_put_varint(&body, 0);
     op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = KV_EFFECT, .body = buf_view(&body)}, out_op);
     buf_deinit(&body);
@@ -288,12 +290,15 @@ enum status kv_evaluate(const struct op *op, struct op_view *view, struct buf *o
 {
     struct kv_made made = kv_made_for(op);
     struct kv_run run;
-    if (!handover_serves(&view->counters->handover)) {
-        refuse_when_applied(out_op);
+    bool serves = handover_serves(&view->counters->handover), sealed = false;
+    enum status st = serves ? kv_names_sealed(op, view, &sealed) : ST_OK;
+    if (st != ST_OK) return st;
+    if (!serves || sealed) {
+        refuse_when_applied(out_op, sealed ? result_sealed : result_conflict);
         return ST_OK;
     }
     kv_run_init(&run, op, view, &made, out_result);
-    enum status st = evaluate(&run, out_op);
+    st = evaluate(&run, out_op);
     kv_run_deinit(&run);
     if (st != ST_OK) buf_clear(out_op);
     return st;

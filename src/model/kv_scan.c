@@ -287,12 +287,14 @@ enum status kv_op_randomkey(struct kv_run *run)
 struct flush {
     struct buf *keys; /* slot u16, lp */
     uint64_t count, count_max;
+    bool sealed; /* it has met such a key, whose value is elsewhere */
 };
 
 static bool flush_each(void *ctx, uint64_t position, struct bytes key, const struct kv_head *h)
 {
     struct flush *f = ctx;
-    if (f->count == f->count_max) return false;
+    f->sealed = h->seal != 0;
+    if (f->count == f->count_max || f->sealed) return false;
     buf_put_u16(f->keys, (uint16_t)(position >> 48));
     buf_put_lp(f->keys, key);
     f->count++;
@@ -316,6 +318,7 @@ enum status kv_op_flush(struct kv_run *run)
     if (st != ST_OK) return st;
     st = heads_walk(&walk, MAX(f.count_max, JUMPS_MIN));
     if (st != ST_OK) return st;
+    if (f.sealed) return kv_error(run, "ERR the flush has stopped at a salted key: TABLE UNSALT it, and flush again");
     struct reader r = reader_of(buf_view(f.keys));
     while (reader_left(&r) != 0) {
         struct kv_key k;

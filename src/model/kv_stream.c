@@ -97,7 +97,7 @@ static const char *choose_id(struct kv_run *run, const struct kv_stream *s, uint
     return kv_id_compare(*id, s->last) > 0 ? NULL : small;
 }
 
-static bool entry_well_formed(struct bytes entry)
+bool stream_entry_well_formed(struct bytes entry)
 {
     struct reader r = reader_of(entry);
     uint64_t pairs = reader_varint(&r);
@@ -116,7 +116,7 @@ enum status kv_op_xadd(struct kv_run *run)
     struct kv_id id = kv_take_id(&run->body);
     if (!kv_take_trim(&run->body, &t) || how > KV_ID_DEALT) return kv_malformed(run);
     struct bytes entry = reader_bytes(&run->body, reader_left(&run->body));
-    if (!entry_well_formed(entry) || (how == KV_ID_DEALT && id.seq > KV_PLACE_MASK)) return kv_malformed(run);
+    if (!stream_entry_well_formed(entry) || (how == KV_ID_DEALT && id.seq > KV_PLACE_MASK)) return kv_malformed(run);
     if (!stream_open(run, &k, key, &st)) return st;
     if (k.head.type == KV_NONE && flags & KV_XADD_NOMKSTREAM) {
         result_nil(run->out);

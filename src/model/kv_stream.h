@@ -58,6 +58,7 @@ enum status stream_has(struct kv_run *run, const struct kv_key *k, struct kv_id 
 /* The id after, and before; false: there is none. */
 bool stream_id_next(struct kv_id *id);
 
+bool stream_entry_well_formed(struct bytes entry);
 void stream_result_id(struct buf *out, struct kv_id id);
 /* false: the row can't be read. */
 bool stream_result_entry(struct buf *out, struct kv_id id, struct bytes entry);

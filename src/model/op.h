@@ -81,6 +81,8 @@ struct handover {
     uint64_t run;          /* of who drives it: an older one has no say */
 };
 
+#define OP_SEALED_MAX UINT16_MAX /* more than a partition ever has */
+
 /* A partition's counters, kept in its applied row; part of the replicated state. Ops may change them. */
 struct op_counters {
     int64_t keys;    /* heads */
@@ -95,6 +97,8 @@ struct op_counters {
     /* While a split is being prepared: how the rows behind op_view.mark have changed since (replica/split.c). */
     int64_t behind_keys, behind_expires, behind_garbage;
     struct handover handover;
+    /* Sealed keys (kv_seal.h): there are at most so many, for both halves of a split keep the number. SEAL is refused below the floor. */
+    uint64_t sealed : 16, seal_floor : 48;
 };
 
 #define OP_FRONT_BYTES 24

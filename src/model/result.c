@@ -11,6 +11,7 @@ void result_ok(struct buf *out) { buf_put_u8(out, 'o'); }
 void result_bool(struct buf *out, bool v) { buf_put_u8(out, v ? 'T' : 'F'); }
 void result_conflict(struct buf *out) { buf_put_u8(out, 'V'); }
 void result_too_large(struct buf *out) { buf_put_u8(out, 'Z'); }
+void result_sealed(struct buf *out) { buf_put_u8(out, 'S'); }
 
 void result_moved(struct buf *out) { buf_put_u8(out, 'M'); }
 
@@ -95,6 +96,7 @@ bool result_next(struct reader *r, struct result *out)
     case 'T':
     case 'F':
     case 'V':
+    case 'S':
     case 'Z': break;
     case 'i': {
         uint64_t z = reader_varint(r);

@@ -14,6 +14,7 @@
  *              'M' nothing more: not executed, the key is in another partition. Only replicas meet it;
  *              'H' rows u32, partitioner u8, u16: not executed, the key was handed over to another table's partitions, or will be in
  *              a moment (rows 0): ask there, as a new op (gate_answer.c);
+ *              'S' nothing more: not executed, a key is sealed (kv_seal.h). For the gate only;
  *              'W' u64: not executed now; its session is not known, and ops of such were forgotten up to that timestamp (gate_answer.c).
  * Threading: pure. */
 #ifndef CAIRN_MODEL_RESULT_H
@@ -45,6 +46,7 @@ void result_set(struct buf *out, uint64_t count);
 void result_blocked(struct buf *out, uint64_t txn);
 void result_conflict(struct buf *out);
 void result_too_large(struct buf *out);
+void result_sealed(struct buf *out);
 void result_moved(struct buf *out);
 void result_forgotten(struct buf *out, uint64_t up_to);
 void result_handed_over(struct buf *out, uint32_t rows, uint8_t by, uint16_t argument);

@@ -29,6 +29,7 @@ static inline bool result_text(struct buf *out, struct reader *r)
     case 'V': buf_printf(out, "conflict"); return true;
     case 'Z': buf_printf(out, "too-large"); return true;
     case 'H': buf_printf(out, "handed over"); return true;
+    case 'S': buf_printf(out, "sealed"); return true;
     case 'W': buf_printf(out, "forgotten:%llu", (unsigned long long)v.count); return true;
     case 'i': buf_printf(out, "%lld", (long long)v.number); return true;
     case 'X': buf_printf(out, "blocked %llu", (unsigned long long)v.count); return true;

@@ -216,7 +216,7 @@ struct replica {
     struct raft *raft;
     struct {
         uint64_t keys, load, busy, bytes, plan_epoch, at_ns;
-        uint64_t hi; /* its hash */
+        uint32_t hi; /* its hash */
         bool copies;
         uint16_t behind;
         uint64_t promised;

@@ -251,6 +251,8 @@ static void unite_counters(struct op_counters *c, const struct op_counters *righ
     c->expires += right->expires;
     c->garbage += right->garbage;
     c->last_delete = MAX(c->last_delete, right->last_delete);
+    c->sealed = MIN(c->sealed + right->sealed, OP_SEALED_MAX);
+    c->seal_floor = MAX(c->seal_floor, right->seal_floor);
     c->watermark = both ? MAX(c->watermark, right->watermark) : now; /* of one nothing was kept until now */
     c->behind_keys = c->behind_expires = c->behind_garbage = 0;
 }

@@ -398,7 +398,7 @@ static bool take_ready(struct replica *r)
 uint64_t replica_news_due(const struct replica *r)
 {
     if (!replica_leads(r) || r->stopped) return UINT64_MAX;
-    if (r->told.hi != point_hash(&r->hi) || r->told.plan_epoch != r->plan_epoch ||
+    if (r->told.hi != (uint32_t)point_hash(&r->hi) || r->told.plan_epoch != r->plan_epoch ||
         r->told.copies != snapshot_sends(r) || r->told.behind != r->behind)
         return 0;
     bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0;
@@ -416,7 +416,7 @@ static void tell_news(struct replica *r, uint64_t now)
     r->told.keys = (uint64_t)r->counters.keys;
     r->told.bytes = r->bytes;
     r->told.plan_epoch = r->plan_epoch;
-    r->told.hi = point_hash(&r->hi);
+    r->told.hi = (uint32_t)point_hash(&r->hi);
     r->told.copies = snapshot_sends(r);
     r->told.behind = r->behind;
     r->told.promised = r->promised;

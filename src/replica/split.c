@@ -34,6 +34,8 @@ void replica_encode_slots(const struct replica *r, struct buf *out)
     buf_put_u64(out, r->split_ts);
     buf_put_u64(out, r->plan_epoch);
     handover_put(&c->handover, out);
+    buf_put_varint(out, c->sealed);
+    buf_put_varint(out, c->seal_floor);
     buf_put_u64(out, r->gained);
     buf_put_u64(out, r->into);
     point_put(&mark, out);
@@ -52,6 +54,8 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
     r->split_ts = reader_u64(in);
     r->plan_epoch = reader_u64(in);
     bool known = handover_get(in, &c->handover);
+    c->sealed = reader_varint(in);
+    c->seal_floor = reader_varint(in);
     r->gained = reader_u64(in);
     r->into = reader_u64(in);
     struct point mark = point_get(in);

@@ -19,7 +19,8 @@ static bool is_certain(const struct replica *r, const struct op *op)
     struct buf outcome = {0};
     raft_view(r->raft, &view);
     bool open = r->applied_term == view.term && raft_lease_until(r->raft) > host_now(r->host) && r->barrier == NULL &&
-                r->mark.slot == 0 && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE;
+                r->mark.slot == 0 && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
+                r->counters.sealed == 0;
     bool is_new = open && replica_outcome(r, op, &outcome) == WINDOW_NEW;
     buf_deinit(&outcome);
     return is_new;
