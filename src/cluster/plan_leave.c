@@ -121,7 +121,7 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
         MUTATION("last_zone_leaves"))
         return ST_OK;
     for (size_t i = 0; i < c->table_count; i++)
-        if (c->tables[i].successor_of == 0 && check_table(&l, &c->tables[i], &now, &then, err) != ST_OK)
+        if (catalog_table_is_own(&c->tables[i]) && check_table(&l, &c->tables[i], &now, &then, err) != ST_OK)
             return err->status;
     if (now.nodes >= 3 && then.nodes < 3)
         return error_set(err, ST_DENIED,

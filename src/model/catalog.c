@@ -155,6 +155,15 @@ const struct catalog_table *catalog_successor(const struct catalog *c, const str
     return NULL;
 }
 
+const struct catalog_table *catalog_parts_of(const struct catalog *c, const struct catalog_table *t, struct bytes key)
+{
+    for (size_t i = 0; i < t->salted_count; i++) {
+        const struct catalog_table *parts = catalog_table(c, t->salted[i]);
+        if (parts != NULL && bytes_equal(salt_key(&parts->salt), key)) return parts;
+    }
+    return NULL;
+}
+
 /* Where it is, or would be: settings are sorted by name. */
 static size_t setting_place(const struct catalog *c, const char *name)
 {
@@ -199,7 +208,8 @@ void catalog_op_filled(struct buf *out, uint64_t partition_id, uint64_t epoch)
 const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name)
 {
     for (size_t i = 0; i < c->table_count; i++)
-        if (c->tables[i].successor_of == 0 && bytes_equal(bytes_str(c->tables[i].is.name), name)) return &c->tables[i];
+        if (catalog_table_is_own(&c->tables[i]) && bytes_equal(bytes_str(c->tables[i].is.name), name))
+            return &c->tables[i];
     return NULL;
 }
 
@@ -211,7 +221,7 @@ const struct catalog_table *catalog_base(const struct catalog *c, const struct c
 const struct catalog_table *catalog_colocated(const struct catalog *c, const struct catalog_table *base,
                                               const struct catalog_table *after)
 {
-    if (base == NULL || base->successor_of != 0) return NULL;
+    if (base == NULL || !catalog_table_is_own(base)) return NULL;
     for (const struct catalog_table *t = after != NULL ? after + 1 : c->tables; t < c->tables + c->table_count; t++)
         if (t->is.colocated[0] != 0 && strcmp(t->is.colocated, base->is.name) == 0) return t;
     return NULL;
@@ -470,6 +480,27 @@ void catalog_put_table(const struct catalog_table *t, struct buf *out)
     buf_put_u8(out, t->full);
     buf_put_lp(out, bytes_str(t->refused));
     definition_encode(&t->is, out);
+    buf_put_u8(out, t->salted_count);
+    for (size_t i = 0; i < t->salted_count; i++) buf_put_u32(out, t->salted[i]);
+    buf_put_u32(out, t->salt.of);
+    if (t->salt.of == 0) return;
+    buf_put_u8(out, t->salt.state);
+    buf_put_lp(out, salt_key(&t->salt));
+}
+
+static bool get_salt(struct reader *r, struct catalog_table *t)
+{
+    t->salted_count = reader_u8(r);
+    if (t->salted_count > SALTED_KEYS_MAX) return false;
+    for (size_t i = 0; i < t->salted_count; i++) t->salted[i] = reader_u32(r);
+    t->salt.of = reader_u32(r);
+    if (t->salt.of == 0) return !r->failed;
+    t->salt.state = reader_u8(r);
+    struct bytes key = reader_lp(r);
+    if (r->failed || salt_check(key, t->is.by.argument, NULL) != ST_OK) return false;
+    t->salt.key_n = (uint8_t)key.n;
+    memcpy(t->salt.key, key.p, key.n);
+    return keys_have_parts(t->is.by) && t->salt.state >= SALT_PREPARING && t->salt.state <= SALT_GIVEN_UP;
 }
 
 bool catalog_get_table(struct reader *r, struct catalog_table *t)
@@ -480,7 +511,7 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
     t->run = reader_u64(r);
     t->full = reader_u8(r);
     if (!get_text(r, t->refused, sizeof t->refused)) return false;
-    return definition_decode(r, &t->is) && t->full <= (FULL_KEYS | FULL_BYTES) &&
+    return definition_decode(r, &t->is) && get_salt(r, t) && t->full <= (FULL_KEYS | FULL_BYTES) &&
            t->repartition <= REPARTITION_SETTLED && t->rows != TABLE_CATALOG && t->id != TABLE_CATALOG &&
            t->id < TABLE_SYSTEM && t->is.replicas != 0;
 }
@@ -750,7 +781,7 @@ static enum status drop_setting(struct catalog *c, struct bytes id)
 
 /* ---- copies ---- */
 
-#define DELTA_FORMAT 4
+#define DELTA_FORMAT 5
 
 void catalog_encode(const struct catalog *c, uint64_t since, struct buf *out)
 {

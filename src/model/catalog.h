@@ -16,6 +16,7 @@
 #include "model/catalog_map.h"
 #include "model/op.h"
 #include "table/definition.h"
+#include "table/salt.h"
 #include "table/tenant.h"
 
 #define PARTITION_META         1u
@@ -56,6 +57,9 @@ enum catalog_opcode {
     CATALOG_RELEASE,
     CATALOG_TERM, /* catalog_loss.h */
     CATALOG_TERM_END,
+    CATALOG_SALT,
+    CATALOG_UNSALT,
+    CATALOG_SALT_STEP,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -103,13 +107,22 @@ struct catalog_table {
     uint32_t id;   /* never given again */
     uint32_t rows; /* what its rows begin with, and what its partitions name as their table: the id it was made with, or
                               that of a successor */
-    uint32_t successor_of;                /* the table that it is the successor of; 0: of none */
-    uint8_t repartition;                  /* enum repartition, of a successor */
-    uint64_t run;                         /* of who drives it (session/repartition.h): no other may end it */
-    uint8_t full;                         /* enum catalog_full: it has reached these limits, and takes nothing more */
-    char refused[CATALOG_REASON_MAX + 1]; /* why its last repartitioning was given up by itself; "": it was not */
+    uint32_t successor_of; /* the table that it is the successor of; 0: of none */
+    uint8_t repartition;   /* enum repartition, of a successor */
+    uint64_t run;          /* of who drives it (session/repartition.h): no other may end it */
+    uint8_t full;          /* enum catalog_full: it has reached these limits, and takes nothing more */
+    char refused[CATALOG_REASON_MAX +
+                 1];  /* why its last repartitioning or salting was given up by itself; "": it was not */
+    struct salt salt; /* it has the parts of one key of another table, whose name it bears */
+    uint8_t salted_count;
+    uint32_t salted[SALTED_KEYS_MAX]; /* the tables with the parts of its salted keys */
     struct table_definition is;
 };
+/* Can clients name it? Successors and the parts of salted keys belong to another table. */
+static inline bool catalog_table_is_own(const struct catalog_table *t)
+{
+    return t->successor_of == 0 && t->salt.of == 0;
+}
 struct catalog_replica {
     uint64_t replica_id;
     store_addr_t store;
@@ -287,6 +300,8 @@ const struct catalog_table *catalog_table_of_rows(const struct catalog *c, uint3
 /* What a table's partitions name as their table: id itself for the catalog's own. */
 uint32_t catalog_rows_of(const struct catalog *c, uint32_t id);
 const struct catalog_table *catalog_successor(const struct catalog *c, const struct catalog_table *t); /* NULL: none */
+/* The table with the parts of that key of t, in whatever state; NULL: the key is not salted. */
+const struct catalog_table *catalog_parts_of(const struct catalog *c, const struct catalog_table *t, struct bytes key);
 /* The value that was given to a setting of the cluster; "": none was. */
 const char *catalog_setting(const struct catalog *c, const char *name);
 const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name);
@@ -453,5 +468,10 @@ void catalog_op_repartition(struct buf *out, struct bytes name, uint64_t epoch, 
 void catalog_op_repartition_step(struct buf *out, uint32_t successor, enum repartition how, uint64_t run);
 /* … GIVEN_UP: it can't be done, and the table says why. */
 void catalog_op_repartition_refuse(struct buf *out, uint32_t successor, uint64_t run, struct bytes reason);
+/* by: of the parts. Results: the catalog's epoch. A key that is not salted yet is given up by UNSALT. */
+void catalog_op_salt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key, struct partitioner by);
+void catalog_op_unsalt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key);
+/* The next state of the key whose parts are that table; SALT_NONE drops them. reason: with SALT_GIVEN_UP alone. */
+void catalog_op_salt_step(struct buf *out, uint32_t parts, enum salt_state to, struct bytes reason);
 
 #endif

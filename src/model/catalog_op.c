@@ -212,6 +212,9 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         case CATALOG_REPARTITION: st = change_run_repartition(&c, &r); break;
         case CATALOG_REPARTITION_CANCEL: st = change_run_repartition_cancel(&c, &r); break;
         case CATALOG_REPARTITION_STEP: st = change_run_repartition_step(&c, &r); break;
+        case CATALOG_SALT: st = change_run_salt(&c, &r); break;
+        case CATALOG_UNSALT: st = change_run_unsalt(&c, &r); break;
+        case CATALOG_SALT_STEP: st = change_run_salt_step(&c, &r); break;
         case CATALOG_READ: result_int(out, (int64_t)c.head.tables_epoch); break;
         default: st = ST_VERSION; break;
         }

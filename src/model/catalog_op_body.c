@@ -134,6 +134,26 @@ void catalog_op_table_drop(struct buf *out, struct bytes name, uint64_t epoch)
     buf_put_u64(out, epoch);
 }
 
+void catalog_op_unsalt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key)
+{
+    catalog_op_table_drop(out, name, epoch);
+    buf_put_lp(out, key);
+}
+
+void catalog_op_salt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key, struct partitioner by)
+{
+    catalog_op_unsalt(out, name, epoch, key);
+    buf_put_u8(out, by.kind);
+    buf_put_u16(out, by.argument);
+}
+
+void catalog_op_salt_step(struct buf *out, uint32_t parts, enum salt_state to, struct bytes reason)
+{
+    buf_put_u32(out, parts);
+    buf_put_u8(out, (uint8_t)to);
+    buf_put_bytes(out, reason);
+}
+
 void catalog_op_assign(struct buf *out, struct bytes name, uint64_t epoch, bool assigned, const char *on,
                        uint32_t count, struct bytes tenants)
 {

@@ -96,6 +96,16 @@ enum status change_run_table_drop(struct change *c, struct reader *r);
 enum status change_run_assign(struct change *c, struct reader *r);
 bool change_has_tenants(const struct catalog *maps, const struct catalog_table *t);
 
+/* ---- catalog_op_salt.c ---- */
+
+enum status change_run_salt(struct change *c, struct reader *r);
+enum status change_run_unsalt(struct change *c, struct reader *r);
+enum status change_run_salt_step(struct change *c, struct reader *r);
+/* May a table with t's salted keys be replicated as t says? Else the reason is the result. */
+bool change_may_have_salted(struct change *c, const struct catalog_table *t);
+/* Writes t, which was altered, and has the parts of its salted keys replicated as it is. */
+void change_write_altered(struct change *c, const struct catalog *maps, const struct catalog_table *t);
+
 /* ---- catalog_op_repartition.c ---- */
 
 /* All replicas take writes from now on, or one no more: then it has other partitions, too. What was not given is as in a new table. */

@@ -45,6 +45,8 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
             c->out,
             "DENIED the keys of table '%s' can't be cut into the parts of a round-robin or salted table: make one, and copy",
             t->is.name);
+    else if (t->salted_count != 0)
+        result_error(c->out, "DENIED table '%s' has salted keys: unsalt them first (cairn table unsalt)", t->is.name);
     else if (change_has_tenants(maps, t))
         result_error(c->out,
                      "DENIED table '%s' has tenants with partitions of their own: take them away first (cairn table "

@@ -300,25 +300,26 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     } else if (old != NULL) {
         struct catalog_table table = *old;
         definition_alter(&table.is, &to, given);
-        bool refused = refuse_acks(c, &table.is) || refuse_level(c, &table.is);
+        bool refused = refuse_acks(c, &table.is) || refuse_level(c, &table.is) || !change_may_have_salted(c, &table);
         for (size_t i = 0; i < maps->table_count && !refused; i++) {
-            struct table_definition other = maps->tables[i].is;
-            other.replicas = table.is.replicas;
-            refused = catalog_base(maps, &maps->tables[i]) == old && refuse_acks(c, &other);
+            struct catalog_table other = maps->tables[i];
+            other.is.replicas = table.is.replicas;
+            refused = catalog_base(maps, &other) == old &&
+                      (refuse_acks(c, &other.is) || !change_may_have_salted(c, &other));
         }
         if (refused) {
             catalog_unref(maps);
             return ST_OK;
         }
         table.epoch = c->head.tables_epoch = ++c->head.epoch;
-        change_write_table(c, &table);
+        change_write_altered(c, maps, &table);
         if (detaches) keep_drawn_borders(c, maps, old);
         for (size_t i = 0; i < maps->table_count; i++) { /* those colocated with it have as many copies */
             struct catalog_table *other = &maps->tables[i];
             if (catalog_base(maps, other) != old || other->is.replicas == table.is.replicas) continue;
             other->is.replicas = table.is.replicas;
             other->epoch = table.epoch;
-            change_write_table(c, other);
+            change_write_altered(c, maps, other);
         }
         change_write_head(c);
         result_int(c->out, (int64_t)c->head.epoch);
@@ -397,6 +398,8 @@ enum status change_run_table_drop(struct change *c, struct reader *r)
     } else if (t != NULL) {
         const struct catalog_table *former = catalog_successor(maps, t);
         if (former != NULL) change_remove_table(c, maps, former);
+        for (size_t i = 0; i < maps->table_count; i++)
+            if (maps->tables[i].salt.of == t->id) change_remove_table(c, maps, &maps->tables[i]);
         change_remove_table(c, maps, t);
         change_write_head(c);
         result_int(c->out, (int64_t)c->head.epoch);

@@ -214,7 +214,7 @@ static void test_copies_lose_dropped_tables(void **state)
 /* One that a later build has written changes nothing. */
 static void test_deltas_of_other_formats(void **state)
 {
-    enum { FORMAT = 4 };
+    enum { FORMAT = 5 };
     struct bed b;
     bed_init(&b);
     struct catalog *copy = load(&b), *was = load(&b);
@@ -828,10 +828,48 @@ static void test_terms_go_with_their_partitions(void **state)
     bed_deinit(&b);
 }
 
+static const char *salt(struct bed *b, const char *key)
+{
+    catalog_op_salt(&b->body, BYTES_LIT("default"), 0, bytes_str(key), (struct partitioner){SALTED_COUNTERS, 2});
+    return run(b, CATALOG_SALT);
+}
+
+static bool salt_steps(struct bed *b, uint32_t parts, enum salt_state to)
+{
+    catalog_op_salt_step(&b->body, parts, to, bytes_str(to == SALT_GIVEN_UP ? "why" : ""));
+    return strstr(run(b, CATALOG_SALT_STEP), "STALE") == NULL;
+}
+
+/* A salter that is late can't take a key back to an earlier state, nor drop parts that have its value. */
+static void test_salt_states(void **state)
+{
+    struct bed b;
+    bed_init(&b);
+    salt(&b, "k");
+    assert_false(salt_steps(&b, 2, SALT_SALTED));
+    assert_true(salt_steps(&b, 2, SALT_SPREADING));
+    assert_false(salt_steps(&b, 2, SALT_NONE));
+    assert_true(salt_steps(&b, 2, SALT_SALTED));
+    assert_false(salt_steps(&b, 2, SALT_GIVEN_UP) || salt_steps(&b, 2, SALT_NONE) || salt_steps(&b, 2, SALT_SPREADING));
+    catalog_op_unsalt(&b.body, BYTES_LIT("default"), 0, BYTES_LIT("k"));
+    run(&b, CATALOG_UNSALT);
+    assert_false(salt_steps(&b, 2, SALT_SALTED));
+    assert_non_null(strstr(salt(&b, "k"), "EXISTS the key is being unsalted"));
+    assert_true(salt_steps(&b, 2, SALT_NONE));
+    for (char key[2] = "a"; key[0] < 'a' + (int)SALTED_KEYS_MAX; key[0]++) assert_null(strstr(salt(&b, key), " "));
+    assert_non_null(strstr(salt(&b, "z"), "has 16 salted keys"));
+    struct catalog *c = load(&b);
+    assert_int_equal(c->table_count, 1 + SALTED_KEYS_MAX);
+    assert_int_equal(catalog_parts_of(c, catalog_table_named(c, BYTES_LIT("default")), BYTES_LIT("b"))->id, 4);
+    catalog_unref(c);
+    bed_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tables),
+        cmocka_unit_test(test_salt_states),
         cmocka_unit_test(test_nodes),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_detach),
