@@ -229,6 +229,22 @@ static void run_ended(struct env_job *job)
     else end_done(job);
 }
 
+/* Are all salted keys of the one catalog salted in both? */
+static bool stay_salted(const struct catalog *c, const struct catalog *other)
+{
+    for (const struct catalog_table *t = c->tables; t < c->tables + c->table_count; t++)
+        if (t->salt.of != 0 && (t->salt.state != SALT_SALTED || catalog_table(other, t->id) == NULL)) return false;
+    return true;
+}
+
+/* Partitions are taken at different moments: a value that moved meanwhile may be in none of them. */
+static enum status check_salted(const struct making *m, struct error *err)
+{
+    const struct catalog *now = control_catalog(m->node->control);
+    if (stay_salted(m->catalog, now) && stay_salted(now, m->catalog)) return ST_OK;
+    return error_set(err, ST_BUSY, "a key is just being salted or unsalted: try again in a moment");
+}
+
 /* Shard 0: a store is done. */
 static void hear_store(struct shard *s, void *arg)
 {
@@ -241,6 +257,7 @@ static void hear_store(struct shard *s, void *arg)
     }
     mem_free(p);
     if (--m->left != 0) return;
+    if (m->status == ST_OK) m->status = check_salted(m, &m->err);
     if (m->status != ST_OK) {
         remove_half(m);
         return;

@@ -25,6 +25,7 @@ void node_options_default(struct node_options *o)
                                .move_spread_ns = 24 * NS_PER_S,
                                .repartition_pause_ns = 100 * NS_PER_MS,
                                .repartition_linger_ns = 60 * NS_PER_S,
+                               .salt_grace_ns = 200 * NS_PER_MS,
                                .merge_after_ns = 600 * NS_PER_S,
                                .compare_ns = 10 * NS_PER_S,
                                .clients_max = 10000,
@@ -217,6 +218,7 @@ void node_make_control(struct node *n, struct catalog *first)
         .propose = propose,
         .ctx = n};
     n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);
+    n->salter = salter_new(n->shards[0].gate, n->shards[0].options.salt_grace_ns);
     n->control = control_new(&options, first);
     if (first->epoch == 0) return;
     publish(n, first);
@@ -386,6 +388,7 @@ static void close_shard(struct shard *s, void *unused)
     if (s->index == 0) {
         control_stop(s->node->control);
         if (s->node->repartitioner != NULL) repartition_stop(s->node->repartitioner);
+        salter_stop(s->node->salter);
         env_timer_stop(&s->node->ready_timer);
         node_stop_joining(s->node);
     }
@@ -473,6 +476,7 @@ void node_free(struct node *n)
     if (n == NULL) return;
     control_free(n->control);
     repartition_free(n->repartitioner);
+    salter_free(n->salter);
     catalog_unref(n->ask_catalog);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_free(&n->shards[i]);
     budget_free(n->budget);

@@ -515,6 +515,8 @@ static const struct {
     {"/api/tenants", "GET", tenants_get},
     {"/api/tenants", "POST", tenants_post},
     {"/api/tenants", "DELETE", tenants_delete},
+    {"/api/salted", "POST", salted_post},
+    {"/api/salted", "DELETE", salted_delete},
     {"/api/partitions/split", "POST", post_split},
     {"/api/partitions/unsplit", "POST", post_unsplit},
     {"/api/partitions/merge", "POST", post_merge},

@@ -9,6 +9,7 @@
 #include "node/identity.h"
 #include "node/node.h"
 #include "session/gate.h"
+#include "session/salter.h"
 #include "wire/http/http.h"
 #include "wire/port.h"
 #include "wire/resp/resp_door.h"
@@ -92,6 +93,7 @@ struct node {
     unsigned heard_count;                /* … reports since they were last passed on */
     struct control *control;             /* shard 0's */
     struct repartitioner *repartitioner; /* likewise */
+    struct salter *salter;               /* likewise */
     uint16_t port;
     uint64_t started_ns;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;

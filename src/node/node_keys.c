@@ -40,7 +40,7 @@ static void key_answered(struct request *r)
 {
     struct key_read *k = CONTAINER_OF(r, struct key_read, request);
     buf_deinit(&r->body);
-    if (r->status != ST_OK) answer_error(k->exchange, 503, r->err.text);
+    if (r->status != ST_OK) answer_error(k->exchange, r->status == ST_DENIED ? 409 : 503, r->err.text);
     else answer_result(k, r->result, r->consistency.got);
     mem_free(k);
 }

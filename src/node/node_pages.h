@@ -58,6 +58,8 @@ void tables_cancel(struct shard *s, struct http_exchange *x, const struct http_r
 void tenants_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void tenants_post(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void tenants_delete(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void salted_post(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void salted_delete(struct shard *s, struct http_exchange *x, const struct http_request *r);
 /* node_changes.c: /api/tables/NAME/changes */
 void changes_get(struct shard *s, struct http_exchange *x, const struct http_request *r, struct bytes table);
 void put_table(struct json *j, const struct catalog *c, const struct catalog_table *t);

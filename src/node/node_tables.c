@@ -12,6 +12,9 @@
  *                               own; 0: one is being split off still
  * POST   /api/tenants           {"name": NAME, "tenants": [TENANT, …], "on": PLACE, "if-epoch": N}   gives them some
  * DELETE /api/tenants           the same: takes them away
+ * POST   /api/salted            {"name": NAME, "key": KEY, "parts": N, "as": "counter", "set" or "stream", "if-epoch": N}   salts a key;
+ *                               the table lists it under "salted", with its "state"
+ * DELETE /api/salted            {"name": NAME, "key": KEY, "if-epoch": N}   makes it whole again
  * A table is {"name", "id", "epoch", OPTION: VALUE …, "began-with"}: the options of table/definition.h, but "partitions" is how many
  * there are now, and "began-with" how many it was made with. POST, PATCH answer with the table. */
 #include <jansson.h>
@@ -28,6 +31,23 @@ uint32_t table_id(const struct shard *s, uint32_t rows)
 {
     const struct catalog_table *t = s->catalog != NULL ? catalog_table_of_rows(s->catalog, rows) : NULL;
     return t != NULL ? t->id : rows;
+}
+
+static void put_salted(struct json *j, const struct catalog *c, const struct catalog_table *t)
+{
+    json_begin_array(j, "salted");
+    for (size_t i = 0; i < t->salted_count; i++) {
+        const struct catalog_table *parts = catalog_table(c, t->salted[i]);
+        ASSERT(parts != NULL); /* they come and go in one change */
+        json_begin_object(j, NULL);
+        json_put_bytes(j, "key", salt_key(&parts->salt));
+        json_put_text(j, "as", salt_kind_name(parts->is.by.kind));
+        json_put_u64(j, "parts", parts->is.by.argument);
+        json_put_text(j, "state", salt_state_name(parts->salt.state));
+        json_put_u64(j, "table", parts->id);
+        json_end_object(j);
+    }
+    json_end_array(j);
 }
 
 static void put_members(struct json *j, const struct catalog *c, const struct catalog_table *t)
@@ -49,7 +69,10 @@ static void put_members(struct json *j, const struct catalog *c, const struct ca
     if (t->full != 0) /* it takes no more: the limit that it has reached */
         json_put_text(j, "full",
                       definition_option(t->full & FULL_KEYS ? TABLE_OPTION_KEYS_MAX : TABLE_OPTION_BYTES_MAX));
-    if (t->refused[0] != 0) json_put_text(j, "refused", t->refused); /* why its last repartitioning was given up */
+    if (t->refused[0] != 0)
+        json_put_text(j, "refused", t->refused); /* why its last repartitioning or salting was given up */
+    if (t->salted_count != 0) put_salted(j, c, t);
+    if (t->salt.of != 0) json_put_u64(j, "parts-of", t->salt.of);
     if (t->successor_of != 0) {
         json_put_u64(j, "successor-of", t->successor_of);
         json_put_bool(j, "former", t->repartition >= REPARTITION_DONE);
@@ -275,6 +298,31 @@ static enum status read_tenants(struct table_change *c, const json_t *root, stru
     return ST_OK;
 }
 
+static bool is_salting(const struct table_change *c) { return c->verb == TABLE_SALT || c->verb == TABLE_UNSALT; }
+
+static struct bytes text_of(const json_t *value)
+{
+    return bytes_of(json_string_value(value), json_string_length(value));
+}
+
+static enum status read_salt(struct table_change *c, const json_t *root, struct error *err)
+{
+    const json_t *parts = json_object_get(root, "parts"), *kind = json_object_get(root, "as");
+    if (c->given != 0 || (parts != NULL && json_integer_value(parts) <= 0) || (kind != NULL && !json_is_string(kind)))
+        return error_set(err, ST_INVALID,
+                         "a key is salted by \"name\", \"key\", \"parts\" (a number), \"as\" and \"if-epoch\" alone");
+    return table_change_key(c, text_of(json_object_get(root, "key")), (uint64_t)json_integer_value(parts),
+                            text_of(kind), err);
+}
+
+/* Is the member read with the others of its kind, not as an option of the table? */
+static bool is_apart(const struct table_change *c, const char *key)
+{
+    if (is_assignment(c)) return strcmp(key, "tenants") == 0 || strcmp(key, "on") == 0;
+    if (c->verb == TABLE_SALT && (strcmp(key, "parts") == 0 || strcmp(key, "as") == 0)) return true;
+    return is_salting(c) ? strcmp(key, "key") == 0 : is_borders(c, key);
+}
+
 static enum status read_body(struct table_change *c, struct bytes body, struct error *err)
 {
     json_error_t at;
@@ -288,12 +336,11 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
                        root == NULL ? ": " : "", root == NULL ? at.text : "");
     else json_object_foreach(root, key, value)
         {
-            if (is_borders(c, key) || (is_assignment(c) && (strcmp(key, "tenants") == 0 || strcmp(key, "on") == 0)))
-                continue;
-            if (st == ST_OK) st = read_member(c, key, value, err);
+            if (st == ST_OK && !is_apart(c, key)) st = read_member(c, key, value, err);
         }
     if (st == ST_OK && c->definition.name[0] == 0) st = error_set(err, ST_INVALID, "say which table: \"name\"");
     if (st == ST_OK && is_assignment(c)) st = read_tenants(c, root, err);
+    else if (st == ST_OK && is_salting(c)) st = read_salt(c, root, err);
     else if (st == ST_OK)
         st = c->verb == TABLE_CREATE  ? definition_may_create(&c->definition, c->given, err)
              : c->verb == TABLE_ALTER ? definition_may_alter(c->given, err)
@@ -379,4 +426,14 @@ void tenants_post(struct shard *s, struct http_exchange *x, const struct http_re
 void tenants_delete(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     change(s, x, r, TABLE_UNASSIGN);
+}
+
+void salted_post(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change(s, x, r, TABLE_SALT);
+}
+
+void salted_delete(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change(s, x, r, TABLE_UNSALT);
 }

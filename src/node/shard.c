@@ -453,6 +453,13 @@ void shard_copying(struct shard *s, void *arg)
     bound_copies(s);
 }
 
+/* Commands on a key wait while it is salted or unsalted: so not only with the tick. */
+static void drive_salter(struct shard *s)
+{
+    struct node *n = s->node;
+    if (s->index == 0 && n->control != NULL) salter_drive(n->salter, s->catalog, control_term(n->control) != 0);
+}
+
 void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
@@ -469,6 +476,7 @@ void shard_set_catalog(struct shard *s, void *arg)
             mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
         }
     gate_set_catalog(s->gate, c);
+    drive_salter(s);
     bound_copies(s);
     if (MUTATION("replicas_by_unsaved_catalog")) shard_reconcile_replicas(s);
     const struct catalog_node *self = catalog_node(c, s->node_id);
@@ -506,6 +514,7 @@ static void on_tick(struct env_timer *timer)
         if (s->index == 0 && n->control != NULL)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
                               s->options.repartition_pause_ns);
+        drive_salter(s);
     }
     clock_guard_wall_ms(&s->clock); /* a step's probation begins now, also on an idle shard */
     if (s->resp != NULL) resp_door_tick(s->resp);

@@ -280,6 +280,10 @@ const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
 {
     return *at < g->catalog->table_count ? &g->catalog->tables[(*at)++] : NULL;
 }
+const struct catalog_table *gate_parts_of(struct gate *g, const struct catalog_table *t, struct bytes key)
+{
+    return catalog_parts_of(g->catalog, t, key);
+}
 const char *gate_table_waits(struct gate *g, const struct catalog_table *t) { return ""; }
 
 bool gate_each_tenant(struct gate *g, const struct catalog_table *t, size_t *at, struct catalog_own *out)

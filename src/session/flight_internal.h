@@ -74,6 +74,7 @@ static inline void unqueue(struct flight *f)
 static inline bool is_await(const struct flight *f) { return f->request->kind == REQUEST_AWAIT; }
 
 static inline bool is_handed_over(struct bytes result) { return result.n == 8 && result.p[0] == 'H'; }
+static inline bool is_sealed(struct bytes result) { return result.n == 1 && result.p[0] == 'S'; }
 
 /* ---- gate.c ---- */
 

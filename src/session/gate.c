@@ -373,7 +373,8 @@ bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
                     .body = buf_view(&r->body)};
     size_t before = out->n;
     if (!replica_read_now(replica, &op, &r->consistency, out)) return false;
-    if (is_handed_over(bytes_of(out->p + before, out->n - before))) {
+    struct bytes result = bytes_of(out->p + before, out->n - before);
+    if (is_handed_over(result) || is_sealed(result)) {
         out->n = before;
         return false;
     }

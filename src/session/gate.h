@@ -81,6 +81,10 @@ struct request {
 void gate_submit(struct gate *g, struct request *r);
 /* What an error begins with that an op gets which is for a multi table, and its table is none any more, or the other way round. */
 #define GATE_OTHER_REPLICATION "TRYAGAIN"
+/* A request that names a sealed key is not executed. ST_DENIED: the key is salted, and its door knew. Else ST_MOVED: ask again. */
+#define GATE_KEY_SALTED \
+    "a key is salted, and can only be used alone, by the commands of its type: TABLE UNSALT makes it whole again"
+#define GATE_KEY_MOVES "a key has just been salted or unsalted"
 
 /* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. Its leader is told. */
 void gate_cancel(struct gate *g, struct request *r);
@@ -144,6 +148,8 @@ const struct catalog_table *gate_table_named(struct gate *g, struct bytes name);
 bool gate_table_gone(struct gate *g, uint32_t id); /* it is known to be dropped */
 /* All that have a name, by id: *at begins with 0. NULL: that was the last one. */
 const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
+/* As catalog_parts_of. */
+const struct catalog_table *gate_parts_of(struct gate *g, const struct catalog_table *t, struct bytes key);
 /* Why the cutover of its repartition is put off; "": it is not. */
 const char *gate_table_waits(struct gate *g, const struct catalog_table *t);
 /* As catalog_each_tenant. */

@@ -118,6 +118,33 @@ static void on_handed_over(struct flight *f, struct bytes result)
     flight_dispatch(f);
 }
 
+struct salted_ctx {
+    const struct catalog *catalog;
+    const struct catalog_table *table;
+    bool found;
+};
+
+static bool find_salted(void *ctx, struct bytes key, bool read)
+{
+    struct salted_ctx *c = ctx;
+    const struct catalog_table *parts = catalog_parts_of(c->catalog, c->table, key);
+    (void)read;
+    c->found = parts != NULL && parts->salt.state == SALT_SALTED;
+    return !c->found;
+}
+
+/* The op was not executed, nor will it ever be under its id. If its door knew that the key is salted, asking again does not help. */
+static void on_sealed(struct flight *f)
+{
+    struct gate *g = f->gate;
+    struct request *r = f->request;
+    struct salted_ctx c = {.catalog = g->catalog, .table = catalog_table(g->catalog, r->table)};
+    flight_body_back(f);
+    if (c.table != NULL && !gate_is_outdated(g, r))
+        op_keys(&(struct op){.opcode = r->opcode, .body = buf_view(&r->body)}, find_salted, &c);
+    flight_finish(f, c.found ? ST_DENIED : ST_MOVED, (struct bytes){0}, c.found ? GATE_KEY_SALTED : GATE_KEY_MOVES);
+}
+
 /* It has waited as long as a replica keeps one that waits. */
 static bool waits_on(const struct flight *f, struct bytes result)
 {
@@ -143,6 +170,8 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
             on_forgotten(f, result);
         } else if (is_handed_over(result)) {
             on_handed_over(f, result);
+        } else if (is_sealed(result)) {
+            on_sealed(f);
         } else if (waits_on(f, result)) {
             unqueue(f);
             f->request->attempts = 0;
@@ -200,7 +229,7 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
 
 bool flight_is_near_answer(struct flight *f, enum status st, struct bytes result)
 {
-    if (st == ST_STALE || (st == ST_OK && !is_handed_over(result))) return true;
+    if (st == ST_STALE || (st == ST_OK && !is_handed_over(result) && !is_sealed(result))) return true;
     f->gate->stats.near_refused++;
     f->near = false;
     f->near_refused = true;

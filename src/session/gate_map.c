@@ -196,9 +196,14 @@ const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
 {
     for (size_t n = g->catalog != NULL ? g->catalog->table_count : 0; *at < n;) {
         const struct catalog_table *t = &g->catalog->tables[(*at)++];
-        if (t->successor_of == 0) return t;
+        if (catalog_table_is_own(t)) return t;
     }
     return NULL;
+}
+
+const struct catalog_table *gate_parts_of(struct gate *g, const struct catalog_table *t, struct bytes key)
+{
+    return catalog_parts_of(g->catalog, t, key);
 }
 
 const char *gate_table_waits(struct gate *g, const struct catalog_table *t)

@@ -4,7 +4,8 @@
  * propose ──► CREATE: ask the new partitions of which no leader is known yet, one after another ──► done
  *        └──► else:   ask the catalog, once this node has it as of the change ──► done
  *
- * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted. Each DROP and ALTER ends by asking all
+ * A guarded DROP first looks the table up, as TABLE_LOOK does, and has its users counted; a SALT that does not say what its key
+ * is looks it up likewise, and asks the key. Each DROP and ALTER ends by asking all
  * nodes until they have the catalog with the change. */
 #include "session/table_change.h"
 
@@ -33,7 +34,8 @@ static bool guarded(const struct table_change *t)
 {
     return t->verb == TABLE_DROP && t->guard.count_users != NULL && !t->guard.forced;
 }
-static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || guarded(t); }
+static bool asks_type(const struct table_change *t) { return t->verb == TABLE_SALT && t->parts.kind == 0; }
+static bool looks(const struct table_change *t) { return t->verb == TABLE_LOOK || guarded(t) || asks_type(t); }
 
 static void confirmed(struct table_users *u) { end(CONTAINER_OF(u, struct table_change, users)); }
 
@@ -67,9 +69,68 @@ static void counted(struct table_users *u)
     table_change_submit(t->gate, t);
 }
 
+enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
+                             struct error *err)
+{
+    if (parts == 0) parts = SALT_PARTS_USUAL;
+    enum status st = salt_check(key, parts, err);
+    if (st == ST_OK && kind.n != 0) st = salt_kind_parse(kind, &t->parts.kind, err);
+    if (st != ST_OK) return st;
+    t->parts.argument = (uint16_t)parts;
+    t->salt.key_n = (uint8_t)key.n;
+    memcpy(t->salt.key, key.p, key.n);
+    return ST_OK;
+}
+
+static void salt_as(struct table_change *t, struct bytes type)
+{
+    if (bytes_equal(type, BYTES_LIT("none")))
+        t->status = error_set(&t->err, ST_INVALID,
+                              "there is no such key yet: say whether it is a counter, a set or a stream");
+    else
+        t->status = salt_kind_parse(bytes_equal(type, BYTES_LIT("string")) ? BYTES_LIT("counter") : type,
+                                    &t->parts.kind, &t->err);
+    buf_deinit(&t->request.body);
+    if (t->status == ST_OK) table_change_submit(t->gate, t);
+    else end(t);
+}
+
+static void type_answered(struct request *r)
+{
+    struct table_change *t = CONTAINER_OF(r, struct table_change, request);
+    struct reader in = reader_of(r->result);
+    struct result type;
+    if (r->status == ST_OK && result_next(&in, &type)) {
+        salt_as(t, type.bytes);
+        return;
+    }
+    t->status = error_set(&t->err, ST_UNAVAILABLE, "the key can't be asked for its type: %.300s", r->err.text);
+    end(t);
+}
+
+static void ask_type(struct table_change *t)
+{
+    const struct catalog_table *table = gate_table_named(t->gate, bytes_str(t->definition.name));
+    struct bytes key = salt_key(&t->salt);
+    if (table == NULL || is_dealt(table->is.by) || gate_parts_of(t->gate, table, key) != NULL) {
+        salt_as(t, BYTES_LIT("counter")); /* the catalog says why not */
+        return;
+    }
+    buf_clear(&t->request.body);
+    t->request = (struct request){
+        .kind = REQUEST_READ, .table = table->id, .opcode = KV_TYPE, .op_flags = OP_READ, .body = t->request.body};
+    place_of(table->is.by, key, &t->request.at);
+    kv_build_key(&t->request.body, key);
+    submit(t, type_answered);
+}
+
 /* This node knows what the catalog has answered, unless t->status says otherwise. */
 static void caught_up(struct table_change *t)
 {
+    if (t->status == ST_OK && asks_type(t)) {
+        ask_type(t);
+        return;
+    }
     if (t->status != ST_OK || t->guard.count_users == NULL) {
         end(t);
         return;
@@ -210,6 +271,14 @@ void table_change_submit(struct gate *g, struct table_change *t)
         t->request.opcode = CATALOG_ASSIGN;
         catalog_op_assign(&t->request.body, name, t->if_epoch, t->verb == TABLE_ASSIGN, t->on, t->tenant_count,
                           buf_view(&t->tenants));
+        break;
+    case TABLE_SALT:
+        t->request.opcode = CATALOG_SALT;
+        catalog_op_salt(&t->request.body, name, t->if_epoch, salt_key(&t->salt), t->parts);
+        break;
+    case TABLE_UNSALT:
+        t->request.opcode = CATALOG_UNSALT;
+        catalog_op_unsalt(&t->request.body, name, t->if_epoch, salt_key(&t->salt));
         break;
     case TABLE_CANCEL:
         t->request.opcode = CATALOG_REPARTITION_CANCEL;

@@ -13,6 +13,7 @@
 
 #include "session/gate.h"
 #include "table/definition.h"
+#include "table/salt.h"
 #include "table/tenant.h"
 
 enum table_verb {
@@ -23,6 +24,8 @@ enum table_verb {
     TABLE_CANCEL,      /* a repartitioning is given up: the table stays as it is */
     TABLE_ASSIGN,      /* tenants of a directory table get partitions of their own: they are split off from then on */
     TABLE_UNASSIGN,    /* … or have none any more */
+    TABLE_SALT,        /* one key is spread over parts: it begins, and goes on by itself */
+    TABLE_UNSALT,      /* … or made whole again */
     TABLE_LOOK, /* changes nothing: when it is done, this node knows all changes of tables that were made before it began */
 };
 
@@ -57,6 +60,8 @@ struct table_change {
     struct buf tenants;           /* ASSIGN, UNASSIGN: their names, each lp; taken over */
     uint32_t tenant_count;
     char on[TENANT_ON_MAX + 1]; /* ASSIGN: where (catalog_op_assign) */
+    struct salt salt;           /* SALT, UNSALT: its key; see table_change_key */
+    struct partitioner parts;   /* SALT: of the parts; kind 0: by the type that the key has */
     uint64_t if_epoch;          /* all but CREATE: only if the table is at this epoch still; 0: whatever it is */
     struct table_guard guard;   /* DROP; ALTER: who asks the other nodes */
     void (*done)(struct table_change *t);
@@ -73,6 +78,9 @@ struct table_change {
     uint32_t partition; /* CREATE: how many have answered */
 };
 
+/* Checks and sets the key, the number of its parts (0: as usual) and what it is (empty: what it is now). ST_INVALID. */
+enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
+                             struct error *err);
 void table_change_submit(struct gate *g, struct table_change *t);
 /* Of a change that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
 bool table_change_warning(const struct table_change *t, char *out, size_t max);

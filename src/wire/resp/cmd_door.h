@@ -93,6 +93,8 @@
     X("table|cancel-repartition", -3, TABLE_CHANGE, 0, 0, cmd_table_cancel, true)      \
     X("table|assign", -4, TABLE_CHANGE, 0, 0, cmd_table_assign, true)                  \
     X("table|unassign", -4, TABLE_CHANGE, 0, 0, cmd_table_unassign, true)              \
+    X("table|salt", -4, TABLE_CHANGE, 0, 0, cmd_table_salt, true)                      \
+    X("table|unsalt", -4, TABLE_CHANGE, 0, 0, cmd_table_unsalt, true)                  \
     X("table|tenants", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_tenants, true)             \
     X("table|use", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_use, true)                     \
     X("table|show", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_show, true)                   \
@@ -178,6 +180,8 @@ DOOR_HANDLER(cmd_table_cancel);
 DOOR_HANDLER(cmd_table_assign);
 DOOR_HANDLER(cmd_table_unassign);
 DOOR_HANDLER(cmd_table_tenants);
+DOOR_HANDLER(cmd_table_salt);
+DOOR_HANDLER(cmd_table_unsalt);
 DOOR_HANDLER(cmd_table_use);
 DOOR_HANDLER(cmd_table_show);
 DOOR_HANDLER(cmd_table_list);

@@ -308,6 +308,31 @@ void cmd_table_unassign(struct resp_conn *c, const struct bytes *argv, size_t ar
     assign(c, argv, argc, TABLE_UNASSIGN);
 }
 
+/* name key [IF-EPOCH n], and to salt it [PARTS n] [AS type] */
+static void salt(struct resp_conn *c, const struct bytes *argv, size_t argc, enum table_verb verb)
+{
+    struct table_job j = {0};
+    struct error err = {0};
+    struct bytes kind = {0};
+    uint64_t parts = 0;
+    definition_init(&j.change.definition);
+    enum status st = definition_name(&j.change.definition, argv[2], &err);
+    for (size_t i = 4; i < argc && st == ST_OK; i += 2) {
+        uint64_t *number = bytes_equal_nocase(argv[i], "if-epoch")                      ? &j.change.if_epoch
+                           : verb == TABLE_SALT && bytes_equal_nocase(argv[i], "parts") ? &parts
+                                                                                        : NULL;
+        if (i + 1 < argc && verb == TABLE_SALT && bytes_equal_nocase(argv[i], "as")) kind = argv[i + 1];
+        else if (i + 1 == argc || number == NULL || !bytes_to_u64(argv[i + 1], number) || *number == 0)
+            st = error_set(&err, ST_INVALID, "syntax error: TABLE HELP lists the options");
+    }
+    if (st == ST_OK) st = table_change_key(&j.change, argv[3], parts, kind, &err);
+    if (st == ST_OK) begin(c, &j, verb, changed);
+    else resp_put_errorf(resp_conn_out(c), "ERR %s", err.text);
+}
+
+void cmd_table_salt(struct resp_conn *c, const struct bytes *argv, size_t argc) { salt(c, argv, argc, TABLE_SALT); }
+void cmd_table_unsalt(struct resp_conn *c, const struct bytes *argv, size_t argc) { salt(c, argv, argc, TABLE_UNSALT); }
+
 static void put_no_table(const struct table_job *j, struct buf *out)
 {
     if (looked(&j->change, out)) resp_put_errorf(out, "ERR there is no table '%s'", j->change.definition.name);
@@ -367,6 +392,24 @@ void cmd_table_use(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (read_arguments(c, argv, argc, TABLE_LOOK, &j.change)) begin(c, &j, TABLE_LOOK, use);
 }
 
+static void put_salted(struct gate *g, const struct catalog_table *t, int proto, struct buf *out)
+{
+    resp_put_bulk_str(out, "salted");
+    resp_put_map(out, proto, t->salted_count);
+    for (size_t i = 0; i < t->salted_count; i++) {
+        const struct catalog_table *parts = gate_table(g, t->salted[i]);
+        ASSERT(parts != NULL); /* they come and go in one change */
+        resp_put_bulk(out, salt_key(&parts->salt));
+        resp_put_map(out, proto, 3);
+        resp_put_bulk_str(out, "as");
+        resp_put_bulk_str(out, salt_kind_name(parts->is.by.kind));
+        resp_put_bulk_str(out, "parts");
+        resp_put_int(out, parts->is.by.argument);
+        resp_put_bulk_str(out, "state");
+        resp_put_bulk_str(out, salt_state_name(parts->salt.state));
+    }
+}
+
 static void show(struct table_job *j, struct buf *out)
 {
     const struct catalog_table *t = gate_table_named(j->cmd->door->gate, bytes_str(j->change.definition.name));
@@ -377,7 +420,8 @@ static void show(struct table_job *j, struct buf *out)
     struct gate_map map;
     gate_map(j->cmd->door->gate, t->id, &map);
     const char *waits = gate_table_waits(j->cmd->door->gate, t);
-    resp_put_map(out, j->cmd->proto, 3 + TABLE_OPTION_COUNT + (waits[0] != 0) + (t->refused[0] != 0));
+    resp_put_map(out, j->cmd->proto,
+                 3 + TABLE_OPTION_COUNT + (waits[0] != 0) + (t->refused[0] != 0) + (t->salted_count != 0));
     resp_put_bulk_str(out, "name");
     resp_put_bulk_str(out, t->is.name);
     resp_put_bulk_str(out, "id");
@@ -392,12 +436,13 @@ static void show(struct table_job *j, struct buf *out)
         resp_put_bulk_str(out, definition_option(o));
         resp_put_bulk_str(out, value);
     }
+    if (t->salted_count != 0) put_salted(j->cmd->door->gate, t, j->cmd->proto, out);
     if (waits[0] != 0) {
         resp_put_bulk_str(out, "waits");
         resp_put_bulk_str(out, waits);
     }
     if (t->refused[0] == 0) return;
-    resp_put_bulk_str(out, "refused"); /* why its last repartitioning was given up */
+    resp_put_bulk_str(out, "refused"); /* why its last repartitioning or salting was given up */
     resp_put_bulk_str(out, t->refused);
 }
 

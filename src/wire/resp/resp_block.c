@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "model/op.h"
 #include "model/result.h"
+#include "wire/resp/resp_salt.h"
 
 enum block_state { BLOCK_PREPARE, BLOCK_TRY, BLOCK_WAIT };
 
@@ -91,6 +92,10 @@ static void on_done(struct request *r)
         return;
     }
     resp_level_ended(cmd->conn, r);
+    if (!b->over && resp_salt_again(cmd->conn, r->status)) {
+        finish(b);
+        return;
+    }
     if (r->status != ST_OK) {
         b->door->stats.errors++;
         resp_put_status(&cmd->reply, cmd->write, r->status, r->err.text);

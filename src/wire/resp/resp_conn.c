@@ -30,7 +30,7 @@ static void begin_written(struct resp_conn *c)
 
 void resp_conn_wrote(struct resp_conn *c, const struct point *at)
 {
-    if (at->slot >= SLOTS) { /* a key has no number there: all of the table is asked */
+    if (at->slot >= SLOTS || c->salt.table != 0) { /* `written` has no bit for it: all of the table is asked */
         resp_conn_wrote_table(c, c->table);
         return;
     }
@@ -305,6 +305,7 @@ void resp_conn_close(struct resp_conn *c)
 {
     struct resp_door *d = c->door;
     resp_memory_close(c);
+    env_timer_stop(&c->salt.look);
     for (struct link *k; (k = list_first(&c->pending)) != NULL;) {
         struct resp_cmd *cmd = CONTAINER_OF(k, struct resp_cmd, link);
         link_remove(k);
@@ -327,6 +328,7 @@ void resp_conn_close(struct resp_conn *c)
     buf_deinit(&c->in);
     buf_deinit(&c->room);
     buf_deinit(&c->out);
+    buf_deinit(&c->salt.blocked);
     mem_free(c->written);
     mem_free(c->written_tables);
     mem_free(c->name);

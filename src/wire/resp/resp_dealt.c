@@ -250,7 +250,7 @@ static uint32_t place_named(struct partitioner by, struct bytes argument)
 {
     struct kv_id id;
     if (by.kind == SALTED_SETS) return dealt_member(by, argument);
-    return command_stream_id(argument, &id) ? (uint32_t)(id.seq & KV_PLACE_MASK) : UINT32_MAX;
+    return command_stream_id(argument, &id) ? kv_id_place(by, id) : UINT32_MAX;
 }
 
 static size_t find_ids_end(struct partitioner by, const struct rule *rule, const struct bytes *argv, size_t argc)
@@ -726,10 +726,10 @@ static void spread_free(struct resp_job *j)
 static bool claim_part(struct resp_job *j, struct request *r)
 {
     struct spread *s = (struct spread *)j;
-    uint32_t place = (uint32_t)(s->claim.seq & KV_PLACE_MASK);
+    uint32_t place = kv_id_place(s->by, s->claim);
     struct buf from = {0};
     struct result v;
-    if (j->running != 0 || s->results.n != 0 || place >= s->by.argument) return false;
+    if (j->running != 0 || s->results.n != 0) return false;
     memcpy(s->part, s->argv, s->argc * sizeof *s->part);
     put_id(&from, s->claim);
     struct reader text = reader_of(buf_view(&from));
@@ -746,7 +746,7 @@ static void claim_result(struct resp_job *j, size_t number, struct bytes encoded
     struct reader r = reader_of(encoded);
     struct result all, v, entries;
     struct kv_id next;
-    uint32_t place = (uint32_t)(s->claim.seq & KV_PLACE_MASK);
+    uint32_t place = kv_id_place(s->by, s->claim);
     if (!result_next(&r, &all) || !result_next(&r, &v) || !command_stream_id(v.bytes, &next)) return;
     struct reader rest = r;
     bool last = next.ms == 0 && next.seq == 0;
@@ -763,10 +763,6 @@ static void claim_reply(struct resp_job *j, struct buf *out, int proto)
     struct buf result = {0};
     result_array(&result, 3);
     put_id(&result, s->claim);
-    if (s->results.n == 0) { /* a cursor that is of no place */
-        result_array(&s->results, 0);
-        result_array(&s->results, 0);
-    }
     buf_put_bytes(&result, buf_view(&s->results));
     resp_put_result(out, proto, buf_view(&result));
     buf_deinit(&result);
@@ -864,6 +860,13 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
         if (strcmp(rules[i].name, command->name) == 0 && (rules[i].of == 0 || rules[i].of == c->by.kind))
             rule = &rules[i];
     const char *why = refusal(c->by, command, argv, argc, rule);
+    if (why != NULL && c->salt.table != 0) {
+        resp_put_errorf(resp_conn_out(c),
+                        "ERR not executed: the key is a salted %s, whose parts can't do that: TABLE UNSALT makes it "
+                        "whole again",
+                        salt_kind_name(c->by.kind));
+        return;
+    }
     if (why != NULL) {
         resp_put_errorf(resp_conn_out(c), "ERR not executed, for this is a %s table: %s",
                         c->by.kind == DEALT ? "round-robin" : "salted", why);

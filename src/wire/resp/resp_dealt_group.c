@@ -121,10 +121,8 @@ static void end_key(struct take *t)
 static void count_lowest(struct take *t)
 {
     dealt_sort(&t->list);
-    for (size_t i = 0; i < MIN(t->list.count, t->count); i++) {
-        uint32_t place = t->list.items[i].id.seq & KV_PLACE_MASK;
-        if (place < t->by.argument) t->ready += t->has[place]++ == 0;
-    }
+    for (size_t i = 0; i < MIN(t->list.count, t->count); i++)
+        t->ready += t->has[kv_id_place(t->by, t->list.items[i].id)]++ == 0;
     /* Nobody. The read makes the consumer all the same, so one place gets it. */
     if (t->ready == 0 && !t->unordered) t->ready = t->has[0] = 1;
 }

@@ -50,7 +50,7 @@ static void begin_cut(struct dealt_trim *t)
     for (; n < MIN(t->oldest.count, t->most); n++) {
         struct kv_id id = t->oldest.items[n].id;
         if (kv_id_compare(id, t->complete) > 0 && !MUTATION("dealt_trim_beyond_lists")) break;
-        t->cuts[id.seq & KV_PLACE_MASK] = (struct kv_id){id.ms, id.seq + 1};
+        t->cuts[kv_id_place(t->by, id)] = (struct kv_id){id.ms, id.seq + 1};
     }
     t->most = n != 0 ? t->most - n : 0;
 }
@@ -58,7 +58,8 @@ static void begin_cut(struct dealt_trim *t)
 static bool ask_next(struct dealt_trim *t, const struct resp_conn *c, struct request *r)
 {
     for (; t->next < t->by.argument; t->next++) {
-        if (t->phase == TRIM_CUT ? t->cuts[t->next].ms == 0 : t->lenient && !dealt_is_led(c, t->next)) continue;
+        bool uncut = kv_id_compare(t->cuts[t->next], (struct kv_id){0}) == 0;
+        if (t->phase == TRIM_CUT ? uncut : t->lenient && !dealt_is_led(c, t->next)) continue;
         if (t->phase == TRIM_COUNT) {
             kv_build_xoldest(&r->body, t->key, t->listed);
             dealt_ask(r, t->by, t->next++, KV_XOLDEST, OP_READ);
@@ -95,7 +96,7 @@ void dealt_trim_result(struct dealt_trim *t, struct bytes encoded)
     if (!result_next(&r, &head)) return;
     if (t->phase == TRIM_CUT && head.tag == 'i') t->deleted += head.number;
     if (t->phase == TRIM_CUT || head.tag != 'a' || !result_next(&r, &length)) return;
-    for (; result_next(&r, &ms) && result_next(&r, &seq) && (seq.number & KV_PLACE_MASK) < t->by.argument; listed++) {
+    for (; result_next(&r, &ms) && result_next(&r, &seq); listed++) {
         id = (struct kv_id){(uint64_t)ms.number, (uint64_t)seq.number};
         dealt_add(&t->oldest, id, (struct bytes){0});
     }

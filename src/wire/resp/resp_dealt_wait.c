@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "wire/resp/resp_dealt.h"
+#include "wire/resp/resp_salt.h"
 
 #define PAUSE_MIN_NS (1 * NS_PER_MS)
 #define PAUSE_MAX_NS (20 * NS_PER_MS)
@@ -51,6 +52,7 @@ static void on_answer(struct request *r)
     struct dealt_await *a = CONTAINER_OF(r, struct dealt_await, request);
     struct dealt_wait *w = a->wait;
     a->running = false;
+    if (w->job->cmd->on_parts) resp_salt_ended(r);
     if (r->status != ST_OK) {
         resp_job_fail(w->job, r->status, r->err.text);
     } else if (w->woken_by == SIZE_MAX) {

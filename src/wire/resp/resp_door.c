@@ -173,8 +173,10 @@ size_t resp_door_clients(const struct resp_door *d) { return d->conn_count; }
 size_t resp_door_users(const struct resp_door *d, uint32_t table)
 {
     size_t n = 0;
-    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k))
-        n += CONTAINER_OF(k, struct resp_conn, link)->table == table;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        const struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
+        n += (c->salt.table != 0 ? c->salt.table : c->table) == table;
+    }
     return n;
 }
 

@@ -8,6 +8,7 @@
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_multi.h"
+#include "wire/resp/resp_salt.h"
 #include "wire/resp/resp_txn.h"
 
 bool resp_command_keys(const struct command *command, const struct bytes *argv, size_t argc, size_t *out_first,
@@ -186,6 +187,7 @@ bool resp_conn_look(struct resp_conn *c)
     c->table_epoch = gate_epoch(g);
     c->value_max = t != NULL ? t->is.value_max : 0;
     c->full = t != NULL ? t->full : 0;
+    c->salt.any = t != NULL && t->salted_count != 0;
     if (t != NULL) c->by = definition_keys_by(&t->is);
     resp_level_refresh(c, t);
     return resp_level_check(c);
@@ -225,6 +227,60 @@ static bool refused(struct resp_conn *c, const struct command *command, const st
     return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
 }
 
+/* Of a table whose keys have parts. False: it comes again. */
+static bool execute_dealt(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    struct point at = {0};
+    if (resp_dealt_one(c, command, argv, argc, &at)) return resp_execute_slot(c, command, argv, argc, &at);
+    if (!resp_conn_quiet(c)) return false;
+    resp_dealt(c, command, argv, argc);
+    return true;
+}
+
+/* A command with keys, or on all of them. False: it comes again. */
+static bool execute_data(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+{
+    size_t first, last, step;
+    struct point at = {0};
+    c->last_command = command;
+    const struct level level = resp_level(c);
+    bool multi = c->by.kind == EVERYWHERE;
+    /* There reads alone have a level, but for quorums, which say something about writes. */
+    if ((multi || level.kind == LEVEL_QUORUM) && resp_level_refused(c, &level, resp_conn_out(c))) return true;
+    if (multi) {
+        if (!resp_conn_quiet(c)) return false;
+        resp_multi(c, command, argv, argc);
+        return true;
+    }
+    if (is_dealt(c->by) && command->scope != SCOPE_ALL) return execute_dealt(c, command, argv, argc);
+    enum salt_route route = c->salt.any ? resp_salt_enter(c, command, argv, argc) : SALT_ROUTE_TABLE;
+    if (route == SALT_ROUTE_PARTS) {
+        bool begun = execute_dealt(c, command, argv, argc);
+        if (!c->barrier) resp_salt_leave(c); /* else when it is done */
+        return begun;
+    }
+    if (route != SALT_ROUTE_TABLE) return route == SALT_ROUTE_ANSWERED;
+    if (command->scope != SCOPE_ALL && resp_command_keys(command, argv, argc, &first, &last, &step)) {
+        if (one_slot(c, argv, first, last, step, &at)) {
+            if (!(command->flags & COMMAND_IN_PARTS)) return resp_execute_slot(c, command, argv, argc, &at);
+            if (!resp_conn_quiet(c)) return false;
+            resp_job_parts(c, command, argv, argc, &at);
+            return true;
+        }
+        if (command->scope == SCOPE_SLOT) {
+            resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
+            return true;
+        }
+    }
+    if (command->scope == SCOPE_SLOT)
+        return resp_execute_slot(c, command, argv, argc, &at); /* building it says what is wrong */
+    if (!resp_conn_quiet(c)) return false;
+    if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
+    if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
+    else resp_job_fanout(c, command, argv, argc);
+    return true;
+}
+
 bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct resp_door *d = c->door;
@@ -257,43 +313,9 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         handler->run(c, argv, argc);
         return !c->again;
     }
-    size_t first, last, step;
-    struct point at = {0};
-    c->last_command = command;
-    const struct level level = resp_level(c);
-    bool multi = c->by.kind == EVERYWHERE;
-    /* There reads alone have a level, but for quorums, which say something about writes. */
-    if ((multi || level.kind == LEVEL_QUORUM) && resp_level_refused(c, &level, resp_conn_out(c))) return true;
-    if (multi) {
-        if (!resp_conn_quiet(c)) return false;
-        resp_multi(c, command, argv, argc);
-        return true;
-    }
-    if (is_dealt(c->by) && command->scope != SCOPE_ALL) {
-        if (resp_dealt_one(c, command, argv, argc, &at)) return resp_execute_slot(c, command, argv, argc, &at);
-        if (!resp_conn_quiet(c)) return false;
-        resp_dealt(c, command, argv, argc);
-        return true;
-    }
-    if (command->scope != SCOPE_ALL && resp_command_keys(command, argv, argc, &first, &last, &step)) {
-        if (one_slot(c, argv, first, last, step, &at)) {
-            if (!(command->flags & COMMAND_IN_PARTS)) return resp_execute_slot(c, command, argv, argc, &at);
-            if (!resp_conn_quiet(c)) return false;
-            resp_job_parts(c, command, argv, argc, &at);
-            return true;
-        }
-        if (command->scope == SCOPE_SLOT) {
-            resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
-            return true;
-        }
-    }
-    if (command->scope == SCOPE_SLOT)
-        return resp_execute_slot(c, command, argv, argc, &at); /* building it says what is wrong */
-    if (!resp_conn_quiet(c)) return false;
-    if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
-    if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
-    else resp_job_fanout(c, command, argv, argc);
-    return true;
+    bool begun = execute_data(c, command, argv, argc);
+    if (command->flags & COMMAND_BLOCKING && resp_conn_blocked(c) && !c->reply_skip) resp_salt_keep(c, argv, argc);
+    return begun;
 }
 
 /* AT level command …: one command at another level. It is a prefix, so nothing comes between, in a pipeline or in a client that

@@ -50,6 +50,7 @@ struct resp_cmd {
     uint8_t bucket;
     bool write, silent, in_slot;
     bool alone;             /* it is not to be sent with others */
+    bool on_parts;          /* of a salted key */
     struct demands demands; /* of the first of a group: its own, while its request has those of all */
     struct resp_receipt receipt;
     struct request request;
@@ -103,6 +104,16 @@ struct steps;
 struct resp_watch {
     uint64_t version;
     size_t key_at, key_n; /* in watch_keys */
+};
+
+/* Of a connection's salted keys (resp_salt.h). */
+struct resp_salt {
+    bool any;                       /* its table has some, as of table_epoch */
+    uint32_t table;                 /* not 0: its own table, while resp_conn.table is that of a key's parts, … */
+    struct partitioner by;          /* … and likewise */
+    uint64_t waits_epoch, waits_ns; /* the state of a key that a command last waited for, and since when */
+    struct env_timer look;
+    struct buf blocked; /* the command under way, as RESP, if it blocks and can be begun anew */
 };
 
 struct resp_conn {
@@ -169,6 +180,7 @@ struct resp_conn {
     unsigned silent_sweeps;      /* in a row, before which nothing came of its unfinished command */
 
     struct resp_session session;
+    struct resp_salt salt;
 
     uint64_t *written;        /* SLOTS bits: written since the last WAIT that was satisfied; NULL: none */
     uint32_t *written_tables; /* … and other tables, used before this one */

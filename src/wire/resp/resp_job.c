@@ -11,6 +11,7 @@
 #include "table/place.h"
 #include "wire/resp/resp_dealt.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_salt.h"
 
 #define FLUSH_ROWS 4096u /* rows one FLUSH op deletes */
 
@@ -30,11 +31,11 @@ static void job_end(struct resp_job *j)
     size_t failed = j->refused + j->unknown;
     if (failed != 0) cmd->receipt.got = (struct receipt){0};
     if (cmd->conn != NULL && failed == 0 && j->error.n == 0 && j->again != NULL && j->again(j)) return;
-    struct buf *out = cmd->conn != NULL ? resp_cmd_out(cmd) : NULL;
-    if (cmd->conn != NULL && (failed != 0 || j->error.n == 0))
-        resp_receipt_end(cmd->conn, &cmd->receipt, cmd->proto, out);
-    if (cmd->conn == NULL) {
-        /* nobody is left to tell */
+    bool answers = cmd->conn != NULL && (j->executed + j->unknown != 0 || !resp_salt_again(cmd->conn, j->first.status));
+    struct buf *out = answers ? resp_cmd_out(cmd) : NULL;
+    if (answers && (failed != 0 || j->error.n == 0)) resp_receipt_end(cmd->conn, &cmd->receipt, cmd->proto, out);
+    if (!answers) {
+        /* nobody is left to tell, or it is executed anew */
     } else if (failed != 0 && cmd->write && j->next > 1 && j->executed + j->unknown != 0) {
         resp_put_errorf(out,
                         "UNKNOWN the outcome of this write is unknown: of its parts %zu were executed, %zu were not, "
@@ -97,6 +98,7 @@ static void on_part_done(struct request *r)
     j->door->parts_out--;
     j->seen_hi = r->seen_hi;
     j->seen_before = r->seen_before;
+    if (j->cmd->on_parts) resp_salt_ended(r);
     if (j->cmd->conn != NULL) resp_level_ended(j->cmd->conn, r);
     if (r->status == ST_OK && j->cmd->conn != NULL) resp_receipt_add(&j->cmd->receipt, r);
     j->executed += r->status == ST_OK && r->kind == REQUEST_WRITE;
@@ -574,6 +576,8 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     enum status st = command->build(argv, argc, &a->op);
     if (st != ST_OK) resp_put_error(resp_conn_out(c), buf_view(&error));
     buf_deinit(&error);
+    a->all_tables = strcmp(command->name, "flushall") == 0;
+    if (st == ST_OK && a->op.opcode == KV_FLUSH && resp_salt_refuses_flush(c, a->all_tables)) st = ST_DENIED;
     struct resp_cmd *cmd = st == ST_OK ? resp_conn_barrier(c, command, !(a->op.flags & OP_READ)) : NULL;
     if (cmd == NULL) {
         all_free(&a->job);
@@ -584,7 +588,6 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         return;
     }
     size_t width = a->op.opcode == KV_DBSIZE ? JOB_PARTS_UNDER_WAY : 1;
-    a->all_tables = strcmp(command->name, "flushall") == 0;
     a->job.table = a->all_tables ? TABLE_DEFAULT : c->table;
     const struct catalog_table *t = gate_table(d->gate, a->job.table);
     place_all(t != NULL ? t->is.by : c->by, &a->at, &a->end);

@@ -11,6 +11,7 @@
 #include "wire/resp/resp_dealt.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_salt.h"
 #include "wire/resp/resp_txn.h"
 
 #define MALFORMED "ERR internal error: malformed result"
@@ -41,6 +42,7 @@ static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *comm
     cmd->bytes = 0;
     cmd->proto = c->proto;
     cmd->write = cmd->in_slot = cmd->alone = false;
+    cmd->on_parts = c->salt.table != 0;
     cmd->receipt.number = 0;
     cmd->silent = c->reply_off || c->reply_skip;
     return cmd;
@@ -228,7 +230,7 @@ static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
     uint8_t placed = first->request.op_flags & OP_PLACED; /* all, or none */
     for (struct resp_cmd *c; (c = b->head) != NULL && may_group(c) && point_equal(&c->request.at, &first->request.at);
          count++) {
-        if ((c->request.op_flags & OP_PLACED) != placed) break;
+        if ((c->request.op_flags & OP_PLACED) != placed || c->request.table != first->request.table) break;
         if (c->request.consistency.level.kind != first->request.consistency.level.kind) break;
         bytes += c->request.body.n;
         if (count >= GROUP_MAX || bytes > GROUP_BYTES_MAX) break;
@@ -295,7 +297,7 @@ static void put_result(struct buf *out, int proto, const struct request *r)
 /* The reply of a command, or of one of its group: `results` then stands at it, else it is NULL. */
 static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
 {
-    if (c->by.kind == DEALT) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
+    if (c->by.kind == DEALT || cmd->on_parts) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
     struct buf *out = resp_cmd_out(cmd);
     if (cmd->receipt.number != 0) {
         if (r->status == ST_OK) resp_receipt_add(&cmd->receipt, r);
@@ -324,8 +326,8 @@ static bool no_room(const struct resp_conn *c, const struct resp_cmd *cmd, const
     return bytes > cfg->output_max || (bytes > cfg->output_pause && bytes > budget_limit(cfg->budget) / 4);
 }
 
-/* A group may be refused for the sake of some of its commands: a repartition is about to part their keys, or a newer definition of the
- * table does not allow them. Nothing was executed, and nobody asked for one op: they go one after another. False: that is not what
+/* A group may be refused for the sake of some of its commands: a repartition is about to part their keys, a newer definition of the
+ * table does not allow them, or a key is sealed. Nothing was executed, and nobody asked for one op: they go one after another. False: that is not what
  * happened. */
 static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct result *refused)
 {
@@ -333,7 +335,8 @@ static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct
     struct reader body = reader_of(buf_view(&first->request.body));
     bool parted = refused->tag == 'e' && refused->bytes.n >= sizeof reason - 1 &&
                   memcmp(refused->bytes.p, reason, sizeof reason - 1) == 0;
-    bool disallowed = first->request.status == ST_NO_MEMORY || first->request.status == ST_DENIED;
+    enum status st = first->request.status;
+    bool disallowed = st == ST_NO_MEMORY || st == ST_DENIED || st == ST_MOVED;
     if (first->group == NULL || !(parted || disallowed) || reader_left(&body) == 0 || reader_varint(&body) != 0)
         return false;
     struct slot_bucket *b = &c->slots->buckets[first->bucket];
@@ -387,6 +390,7 @@ static void on_done(struct request *r)
         resp_conn_wake(c);
         return;
     }
+    if (cmd->on_parts) resp_salt_ended(r);
     resp_level_ended(c, r);
     struct result head = {0};
     struct reader results = reader_of(r->result);
@@ -442,6 +446,8 @@ void resp_cmd_done(struct resp_cmd *cmd)
     }
     ASSERT(c->barrier && c->pending_count == 1);
     c->barrier = false;
+    resp_salt_leave(c);
+    buf_clear(&c->salt.blocked);
     c->barrier_bytes = 0;
     resp_pending_advance(c);
     resp_conn_wake(c);
