@@ -628,6 +628,16 @@ comes 'one key takes [0-9]+ % of what node [12] is asked for: "planted' status -
 kill $cold $hot 2>/dev/null
 wait $cold $hot 2>/dev/null
 
+# ---- a key is salted, and made whole again ----
+says OK query --address "127.0.0.1:$((port + 10))" SET visits 41
+expect 1 'there is no such key yet' table salt default nobody --address "127.0.0.1:$((port + 10))"
+expect 1 'not salted: it is a string, not a set' table salt default visits --as set --address "127.0.0.1:$((port + 10))"
+says 'the counter is salted, in 2 parts' table salt default visits --parts 2 --address "127.0.0.1:$((port + 11))"
+says 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
+says 'integer' query --address "127.0.0.1:$((port + 10))" INCR visits
+says 'the key is whole again' table unsalt default visits --address "127.0.0.1:$((port + 10))"
+says '"42"' query --address "127.0.0.1:$((port + 11))" GETDEL visits
+
 expect 1 "does not remove 'local/node-.*in use by process" local --nodes 2 --port $((port + 20)) --dir local --fresh
 child=$(sed -nE 's/^ +2 +127\.0\.0\.1:[0-9]+ +([0-9]+) .*/\1/p' local.out)
 kill -KILL "$child"

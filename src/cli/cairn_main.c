@@ -58,7 +58,7 @@ static const struct cli_command commands[] = {
      recover_main, recover_help},
     {"table",
      "list | create NAME | show NAME | alter NAME | repartition NAME | drop NAME | tenants NAME | assign NAME TENANT … | "
-     "unassign NAME TENANT …  [--OPTION VALUE …]",
+     "unassign NAME TENANT … | salt NAME KEY | unsalt NAME KEY  [--OPTION VALUE …]",
      "makes, shows, alters and drops tables",
      "Redis clients choose a table with TABLE USE NAME, or with SELECT and the number that --db gave it.", table_main,
      table_help},

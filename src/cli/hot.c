@@ -11,13 +11,14 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "cli/status.h"
+#include "replica/hot.h"
 
 #define HOT_PATH     "/hot.json"
 #define SHOWN        10 /* lines of each table */
 #define KEY_WIDTH    48
 #define WATCH_S      2
 #define ADVICE_MAX   4
-#define ADVICE_BYTES 700
+#define ADVICE_BYTES 1400
 
 static struct {
     const char *address;
@@ -143,10 +144,35 @@ unsigned hot_key_copies(const struct cluster *c, const json_t *key)
     return read && copies > 1 && strcmp(text(t, "consistency"), "strong") == 0 ? (unsigned)copies : 0;
 }
 
+/* As one argument for a shell, of n bytes that the node has written with \\xNN for what is no printable ASCII. Clients choose the keys. */
+static void put_argument(struct buf *out, const char *key, size_t n)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_";
+    bool bare = strspn(key, plain) == n;
+    buf_printf(out, "%s%s", strncmp(key, "--", 2) == 0 ? "-- " : "", bare ? "" : "$'");
+    for (size_t i = 0; i < n; i++) buf_printf(out, key[i] == '\'' ? "\\%c" : "%c", key[i]);
+    if (!bare) buf_put_u8(out, '\'');
+}
+
+bool hot_key_is_spread(const struct cluster *c, const json_t *key) { return has_parts(table_of(c, key)); }
+
+bool hot_key_salt(const struct cluster *c, const json_t *key, struct buf *out)
+{
+    const json_t *t = table_of(c, key);
+    const char *name = text(key, "key"), *replication = text(t, "replication");
+    if (num(key, "reads_per_s") * 2 >= num(key, "load_per_s") || strcmp(replication, "multi") == 0 ||
+        strcmp(replication, "primary:async") == 0 || json_is_string(json_object_get(t, "replicas")))
+        return false;
+    buf_printf(out, "cairn table salt %s ", text(t, "name"));
+    if (num(key, "key_bytes") > HOT_KEY_KEPT || strstr(name, "\\x00") != NULL) buf_printf(out, "KEY");
+    else put_argument(out, name, strlen(name));
+    return true;
+}
+
 static void advise_key(struct view *v, const struct cluster *c, const struct busy *key)
 {
     char name[KEY_WIDTH + 40];
-    if (has_parts(table_of(c, key->told))) return;
+    if (hot_key_is_spread(c, key->told)) return;
     uint64_t load = node_load(c, key->node), share = permille(key->load, load);
     if (load < BUSY_LOAD || share <= HOT_KEY_PERCENT * 10) return;
     char *out = advise(v);
@@ -162,18 +188,22 @@ static void advise_key(struct view *v, const struct cluster *c, const struct bus
                      "The key %s takes %" PRIu64 " %% of what node %" PRIu64
                      " is asked for. A key lies in one partition, so no split helps. ",
                      name, share / 10, key->node);
+    struct buf salt = {0};
     if (reads)
         snprintf(
             out + n, ADVICE_BYTES - (size_t)n,
             "Most of it is reads: %slet clients keep the value for a moment, or write it under several names and read "
             "any of them.",
             spread);
+    else if (hot_key_salt(c, key->told, &salt))
+        snprintf(out + n, ADVICE_BYTES - (size_t)n,
+                 "Most of it is writes: gather changes in the clients, or, if it is a counter, a set or a stream, "
+                 "spread it over parts: %.*s",
+                 (int)salt.n, (const char *)salt.p);
     else
-        snprintf(
-            out + n, ADVICE_BYTES - (size_t)n,
-            "Most of it is writes. A counter or a set: salt it, that is, keep it in a table where each key lies in "
-            "all partitions (cairn table create NAME --partitioning salted-counters). Else gather changes in the "
-            "clients, or spread them over several keys.");
+        snprintf(out + n, ADVICE_BYTES - (size_t)n,
+                 "Most of it is writes: gather changes in the clients, or spread them over several keys.");
+    buf_deinit(&salt);
 }
 
 /* Does one key make the partition what it is? Then that was said, and the partition is not to blame. */
@@ -197,7 +227,6 @@ static const char *why_whole(const struct cluster *c, const struct busy *part)
 /* The command that splits there. The node writes a key in double quotes, with \xNN for what is no printable ASCII. */
 static void put_split(struct buf *out, const struct cluster *c, const json_t *part)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_";
     const json_t *cut = json_object_get(part, "cut");
     const char *at = text(cut, "at");
     size_t n = strlen(at);
@@ -210,11 +239,8 @@ static void put_split(struct buf *out, const struct cluster *c, const json_t *pa
         buf_printf(out, "%" PRIu64 " (in the middle of its keys; the best border is %s)", num(part, "partition"), at);
         return;
     }
-    bool bare = strspn(at + 1, plain) == n - 2;
-    buf_printf(out, "%s %s%s", text(table_of(c, part), "name"), strncmp(at + 1, "--", 2) == 0 ? "-- " : "",
-               bare ? "" : "$'");
-    for (size_t i = 1; i + 1 < n; i++) buf_printf(out, at[i] == '\'' ? "\\%c" : "%c", at[i]);
-    if (!bare) buf_put_u8(out, '\'');
+    buf_printf(out, "%s ", text(table_of(c, part), "name"));
+    put_argument(out, at + 1, n - 2);
 }
 
 /* Why no split helps. */
@@ -246,6 +272,7 @@ static void advise_partition(struct view *v, const struct cluster *c, const stru
     const char *kind = text(cut, "kind");
     uint64_t id = num(part->told, "partition"), lower = num(cut, "lower_permille");
     bool stands_out = part->load * v->partitions >= 3 * v->load || (c->count > 1 && part->load * 2 >= v->load);
+    if (json_object_get(table_of(c, part->told), "parts-of") != NULL) return; /* of a salted key: as even as can be */
     if (!stands_out || node_load(c, part->node) < BUSY_LOAD || strcmp(kind, "unknown") == 0 || one_key(v, part)) return;
     char *out = advise(v);
     if (out == NULL) return;
@@ -312,6 +339,13 @@ static void print_keys(const struct view *v, const struct cluster *c)
         const struct busy *part = part_of(v, num(k->told, "partition"));
         snprintf(slot, sizeof slot, "%" PRIu64, num(k->told, "slot"));
         print_share(k->load, v->load);
+        const json_t *t = table_of(c, k->told);
+        if (json_object_get(t, "parts-of") != NULL) { /* it has no one slot, partition or leader */
+            printf(" %11s %11s  %-10.10s %5s  %9s  %6s  %s (salted)\n", cli_thousands(k->reads, reads),
+                   cli_thousands(k->writes, writes), text(t, "name"), "-", "-", "-",
+                   hot_key_text(k->told, KEY_WIDTH, name));
+            continue;
+        }
         printf(" %11s %11s  %-10.10s %5s  %9" PRIu64 "  %6" PRIu64 "  %s\n", cli_thousands(k->reads, reads),
                cli_thousands(k->writes, writes), table_name(c, num(k->told, "table")),
                json_object_get(k->told, "slot") != NULL ? slot : "-", num(k->told, "partition"),

@@ -56,6 +56,21 @@ static void test_border_is_quoted(void **state)
     expect("\"a\\x00\"", false, "split 35 (in the middle");
 }
 
+static void test_salting_is_advised(void **state)
+{
+    struct buf out = {0};
+    struct cluster c = {.seen = json_pack("{s[{si ss ss si}]}", "tables", "id", 2, "name", "log", "replication", "raft",
+                                          "replicas", 3)};
+    json_t *key = json_pack("{ss si si si}", "key", "a'; $(b)", "table", 2, "reads_per_s", 10, "load_per_s", 9000);
+    assert_true(hot_key_salt(&c, key, &out));
+    assert_true(bytes_equal(buf_view(&out), BYTES_LIT("cairn table salt log $'a\\'; $(b)'")));
+    json_object_set_new(key, "reads_per_s", json_integer(8000));
+    assert_false(hot_key_salt(&c, key, &out));
+    json_decref(key);
+    json_decref(c.seen);
+    buf_deinit(&out);
+}
+
 static void test_json(void **state)
 {
     expect("\"key233\"", true, "\"from\":\"\\\"a\\\"\",\"to\":\"\\\"m\\\"\"");
@@ -65,6 +80,7 @@ static void test_json(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_borders_and_advice),
-                                       cmocka_unit_test(test_border_is_quoted), cmocka_unit_test(test_json)};
+                                       cmocka_unit_test(test_border_is_quoted),
+                                       cmocka_unit_test(test_salting_is_advised), cmocka_unit_test(test_json)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -349,7 +349,8 @@ static void print_tables(const struct cluster *c)
         snprintf(text_of_keys, sizeof text_of_keys, "%s%s%s",
                  led == 0 && count != 0 ? "?" : cli_thousands(keys, number), led != 0 && led != count ? "+" : "",
                  has_parts(t) ? " parts" : "");
-        const char *which = json_object_get(t, "successor-of") == NULL   ? ""
+        const char *which = json_object_get(t, "parts-of") != NULL       ? " (salted key)"
+                            : json_object_get(t, "successor-of") == NULL ? ""
                             : json_is_true(json_object_get(t, "former")) ? " (former)"
                                                                          : " (to be)";
         snprintf(name, sizeof name, "%s%s", text(t, "name"), which);
@@ -394,12 +395,18 @@ static size_t print_hot_key(const struct asked *a, size_t n)
 {
     char key[64];
     const json_t *load = json_object_get(a->status, "load"), *hot = json_object_get(load, "hottest_key");
-    if (num(load, "load_per_s") < BUSY_LOAD || num(hot, "permille") <= options.hot_percent * 10) return n;
+    if (num(load, "load_per_s") < BUSY_LOAD || num(hot, "permille") <= options.hot_percent * 10 ||
+        hot_key_is_spread(a->cluster, hot))
+        return n;
+    struct buf advice = {0};
+    if (hot_key_copies(a->cluster, hot) != 0)
+        buf_printf(&advice, "Reads from its other copies would help: cairn hot says how");
+    else if (!hot_key_salt(a->cluster, hot, &advice)) buf_printf(&advice, "cairn hot says what helps");
+    else buf_printf(&advice, " would spread a counter, a set or a stream");
     n = problem(n);
-    printf("one key takes %" PRIu64 " %% of what node %" PRIu64 " is asked for: %s. %s\n", num(hot, "permille") / 10,
-           a->id, hot_key_text(hot, 40, key),
-           hot_key_copies(a->cluster, hot) != 0 ? "Reads from its other copies would help: cairn hot says how"
-                                                : "cairn hot says what helps");
+    printf("one key takes %" PRIu64 " %% of what node %" PRIu64 " is asked for: %s. %.*s\n", num(hot, "permille") / 10,
+           a->id, hot_key_text(hot, 40, key), (int)advice.n, (const char *)advice.p);
+    buf_deinit(&advice);
     return n;
 }
 

@@ -47,5 +47,8 @@ void hot_print(const struct cluster *c, bool json);
 const char *hot_key_text(const json_t *key, size_t max, char *out);
 /* How many copies could share the reads of a key that its leader alone answers now; 0: it is mostly written, or they do. */
 unsigned hot_key_copies(const struct cluster *c, const json_t *key);
+bool hot_key_is_spread(const struct cluster *c, const json_t *key); /* over parts, already */
+/* Appends the command that salts it. False: it is mostly read, or its table can't have salted keys. */
+bool hot_key_salt(const struct cluster *c, const json_t *key, struct buf *out);
 
 #endif

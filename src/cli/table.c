@@ -12,18 +12,19 @@
 #include "cli/cli.h"
 #include "cli/status.h"
 #include "table/definition.h"
+#include "table/salt.h"
 
 #define CHANGE_NS (15 * NS_PER_S)
 
 static struct {
     const char *address;
-    uint64_t if_epoch;
+    uint64_t if_epoch, parts;
     bool yes, force, json, cancel, leave;
-    const char *split_at, *sample, *on;
+    const char *split_at, *sample, *on, *as;
     const char *values[TABLE_OPTION_COUNT];
 } options;
 
-enum { OWN_OPTIONS = 10 };
+enum { OWN_OPTIONS = 12 };
 static const struct cli_option own_options[OWN_OPTIONS] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"if-epoch", CLI_NUMBER, &options.if_epoch, "N", "all but create: only if the table is at this epoch still", 1, 0},
@@ -35,9 +36,12 @@ static const struct cli_option own_options[OWN_OPTIONS] = {
      "create, repartition, of a range table: keys such as will come, one a line: --partitions N cuts them evenly", 0,
      0},
     {"cancel", CLI_FLAG, &options.cancel, NULL, "repartition: gives up the one that is under way", 0, 0},
-    {"no-wait", CLI_FLAG, &options.leave, NULL, "alter, repartition, assign: does not wait until it is done", 0, 0},
+    {"no-wait", CLI_FLAG, &options.leave, NULL,
+     "alter, repartition, assign, salt, unsalt: does not wait until it is done", 0, 0},
     {"on", CLI_TEXT, &options.on, "PLACE", "assign: where the tenants live: zone:Z, region:R, nodes:1,2,3, or any", 0,
      0},
+    {"parts", CLI_NUMBER, &options.parts, "N", "salt: over how many parts the key is spread [8]", 2, SALT_PARTS_MAX},
+    {"as", CLI_TEXT, &options.as, "TYPE", "salt: counter, set or stream [what the key is]", 0, 0},
     {"json", CLI_FLAG, &options.json, NULL, "list, show: prints what the node says, as JSON", 0, 0},
 };
 
@@ -61,7 +65,8 @@ void table_help(void)
            "          cairn table repartition orders --partitioning hash --partitions 32\n"
            "          cairn table create shops --partitioning directory --tenant until:/\n"
            "          cairn table assign shops acme initech\n"
-           "          cairn table assign shops acme --on zone:eu-1\n");
+           "          cairn table assign shops acme --on zone:eu-1\n"
+           "          cairn table salt default visits --parts 8\n");
 }
 
 /* ---- asking ---- */
@@ -105,11 +110,22 @@ static int print_json(json_t *answer)
 static void print_table(const json_t *t)
 {
     char value[100];
+    const json_t *salted;
+    size_t at;
     static const char *const first[] = {"name", "id", "epoch"};
     for (size_t i = 0; i < ARRAY_COUNT(first) + TABLE_OPTION_COUNT; i++) {
         const char *key = i < ARRAY_COUNT(first) ? first[i] : definition_option((unsigned)(i - ARRAY_COUNT(first)));
         value_text(t, key, value, sizeof value);
         printf("%-13s %s\n", key, value);
+    }
+    json_array_foreach(json_object_get(t, "salted"), at, salted)
+    {
+        char *key = json_dumps(json_object_get(salted, "key"),
+                               JSON_ENCODE_ANY); /* nothing in it reaches the terminal */
+        bool done = strcmp(text(salted, "state"), "salted") == 0;
+        printf("%-13s %s: a %s in %" PRIu64 " parts%s%s\n", "salted", key, text(salted, "as"), num(salted, "parts"),
+               done ? "" : ", ", done ? "" : text(salted, "state"));
+        free(key);
     }
     if (text(t, "refused")[0] != 0) printf("%-13s %s\n", "refused", text(t, "refused"));
     if (text(t, "waits")[0] != 0) printf("%-13s %s\n", "waits", text(t, "waits"));
@@ -405,6 +421,54 @@ static int assign(const char *name, char **names, int count, bool assigned)
     return EXIT_OK;
 }
 
+/* ---- salted keys ---- */
+
+static const json_t *salted_key(const json_t *table, const char *key)
+{
+    const json_t *salted;
+    size_t i;
+    json_array_foreach(json_object_get(table, "salted"), i, salted)
+    {
+        if (strcmp(text(salted, "key"), key) == 0) return salted;
+    }
+    return NULL;
+}
+
+/* Until the key is salted, or whole. */
+static int follow_salt(const char *name, const char *key, bool salts)
+{
+    char path[200];
+    snprintf(path, sizeof path, "/api/tables?name=%s", name);
+    for (;; usleep(LOOK_MS * 1000)) {
+        json_t *t = ask("GET", path, NULL);
+        if (t == NULL) return EXIT_FAILED;
+        const json_t *is = salted_key(t, key);
+        bool salted = strcmp(text(is, "state"), "salted") == 0, ended = is == NULL || salted;
+        if (salted)
+            printf("table '%s': the %s is salted, in %" PRIu64 " parts\n", name, text(is, "as"), num(is, "parts"));
+        else if (ended && !salts) printf("table '%s': the key is whole again\n", name);
+        else if (ended) cli_error("%s", text(t, "refused")[0] != 0 ? text(t, "refused") : "it was unsalted meanwhile");
+        json_decref(t);
+        if (ended) return salted == salts ? EXIT_OK : EXIT_FAILED;
+    }
+}
+
+static int salt(const char *name, const char *key, bool salts)
+{
+    json_t *request = request_of(name);
+    if (request == NULL) return EXIT_FAILED;
+    json_object_set_new(request, "key", json_string(key));
+    if (options.parts != 0) json_object_set_new(request, "parts", json_integer((json_int_t)options.parts));
+    if (options.as != NULL) json_object_set_new(request, "as", json_string(options.as));
+    json_t *answer = ask(salts ? "POST" : "DELETE", "/api/salted", request);
+    json_decref(request);
+    if (answer == NULL) return EXIT_FAILED;
+    json_decref(answer);
+    if (!options.leave) return follow_salt(name, key, salts);
+    printf("table '%s': the key is being %s\n", name, salts ? "salted" : "unsalted");
+    return EXIT_OK;
+}
+
 /* The nodes are asked in JSON, which has no other texts than UTF-8. */
 static bool all_text(int argc, char **argv)
 {
@@ -437,6 +501,8 @@ int table_main(int argc, char **argv)
     }
     bool assigns = strcmp(verb, "assign") == 0;
     if (argc > 3 && (assigns || strcmp(verb, "unassign") == 0)) return assign(name, argv + 3, argc - 3, assigns);
+    bool salts = strcmp(verb, "salt") == 0;
+    if (argc == 4 && (salts || strcmp(verb, "unsalt") == 0)) return salt(name, argv[3], salts);
     if (argc > 3) {
         cli_error("'%.80s' is not expected here: --help says what is", argv[3]);
         return EXIT_USAGE;
@@ -447,8 +513,7 @@ int table_main(int argc, char **argv)
     if (name != NULL && strcmp(verb, "alter") == 0) return change(name, false);
     if (name != NULL && strcmp(verb, "drop") == 0) return drop(name);
     if (name != NULL && strcmp(verb, "repartition") == 0) return repartition(name);
-    cli_error(
-        "say what to do: cairn table list; cairn table create, show, alter, repartition, drop or tenants NAME; or "
-        "cairn table assign or unassign NAME TENANT …");
+    cli_error("say what to do: cairn table list; cairn table create, show, alter, repartition, drop or tenants NAME; "
+              "cairn table assign or unassign NAME TENANT …; or cairn table salt or unsalt NAME KEY");
     return EXIT_USAGE;
 }
