@@ -339,6 +339,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
         c->base.repartition_linger_ns = rng_between(world_rng(w), 10 * NS_PER_MS, NS_PER_S);
         c->base.repartition_pause_ns = rng_between(world_rng(w), 100 * NS_PER_MS, NS_PER_S);
     }
+    if (options->profile == PROFILE_SALTS && rng_chance(world_rng(w), 2))
+        c->base.salt_grace_ns = 0; /* commands meet the seals */
     if (options->compare_ns != 0) c->base.compare_ns = options->compare_ns;
     if (options->trace != NULL) { /* no entry goes, so that nobody needs a snapshot */
         struct host_limits *l = &c->base.limits;

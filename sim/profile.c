@@ -11,10 +11,11 @@
 const char *sim_profile_name(enum sim_profile p)
 {
     static const char *const names[PROFILE_COUNT] = {
-        "none",      "leases",    "restarts",     "pauses", "clocks",  "expiry", "elections", "repeats",  "churn",
-        "transfers", "members",   "damage",       "power",  "caches",  "hashes", "watches",   "copies",   "figure8",
-        "catalogs",  "snapshots", "repartitions", "splits", "streams", "tables", "merges",    "levels",   "replication",
-        "changes",   "losses",    "async",        "locks",  "multi",   "paxos",  "pairs",     "survivors"};
+        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry", "elections", "repeats",
+        "churn",  "transfers", "members",     "damage",    "power",        "caches", "hashes",    "watches",
+        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits", "streams",   "tables",
+        "merges", "levels",    "replication", "changes",   "losses",       "async",  "locks",     "multi",
+        "paxos",  "pairs",     "survivors",   "salts"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -40,6 +41,7 @@ enum sim_profile sim_profile_of_seed(uint64_t seed)
     if (drawn >> 48 < 0x4800) return PROFILE_CHANGES;
     if (drawn >> 48 < 0x5000) return PROFILE_LOCKS;
     if (drawn >> 48 < 0x5800) return drawn & 1 ? PROFILE_MULTI : PROFILE_PAXOS;
+    if (drawn >> 48 < 0x5c00) return PROFILE_SALTS;
     return drawn & 1 ? PROFILE_NONE : (enum sim_profile)(1 + (drawn >> 1) % (PROFILE_STREAMS - 1));
 }
 
@@ -193,6 +195,7 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
         c->faults = only(c->faults, ~(F(CLOCK_JUMP) | F(CLOCK_DRIFT)));
         break;
     case PROFILE_LOCKS:
+    case PROFILE_SALTS:
     case PROFILE_STREAMS:
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 3 * NS_PER_S);
         k->think_ns = 200 * NS_PER_MS;

@@ -19,9 +19,9 @@
 #define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
 #define NOBODY    UINT32_MAX
 
-enum role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER };
-static const enum role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,   CONSUMER,
-                                  CONSUMER, COUNTER,  COUNTER,  OWNER,  PLAIN_OWNER};
+enum role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER, OPERATOR };
+static const enum role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,    CONSUMER,
+                                  CONSUMER, COUNTER,  COUNTER,  OWNER,  PLAIN_OWNER, OPERATOR};
 
 /* The tables whose keys lie in all partitions. */
 enum { DEALT_TABLE, COUNTERS_TABLE, SETS_TABLE, TABLES };
@@ -42,6 +42,8 @@ enum step {
     SUM,    /* GET */
     LIST,   /* SCAN, of the counters */
     MEMBER, /* of a set (set_owner.h) */
+    SALT,   /* TABLE SALT */
+    UNSALT,
 };
 
 struct id {
@@ -87,6 +89,7 @@ struct worker {
     struct id acks[ACKS_MAX];
     unsigned ack_count;
     unsigned audit;       /* AUDITOR: what it has done */
+    unsigned key;         /* OPERATOR: which one it is at */
     size_t added_at;      /* PRODUCER: its last one */
     int64_t floor;        /* COUNTER: a sum asked for now is at least that */
     struct set_owner set; /* OWNER: of a salted one; PLAIN_OWNER: of one in the default table */
@@ -100,6 +103,8 @@ struct sim_streams {
     char key[16];
     bool dealt;                  /* the stream is in a round-robin table */
     bool made[TABLES];           /* somebody has made it */
+    bool salted[3];              /* the counter, the plain set, the stream, as far as the operator knows */
+    bool folded;                 /* the stream may have been unsalted */
     int64_t begun, counted, sum; /* INCRs that may have been executed; those answered; the highest sum that was read */
     bool audited, summed;        /* in the end */
     unsigned partitions;
@@ -170,12 +175,13 @@ static void on_given(struct worker *w, struct id id, int64_t value)
     }
     if (g->value != value)
         found(all, "entry %" PRIu64 "-%" PRIu64 " held %" PRId64 " and %" PRId64, id.ms, id.seq, g->value, value);
-    if (g->acked_ns != 0 && g->acked_ns < w->invoke_ns)
+    if (g->acked_ns != 0 && g->acked_ns < w->invoke_ns && !all->folded)
         found(all, "entry %" PRIu64 "-%" PRIu64 " was given after it had been acknowledged", id.ms, id.seq);
-    if (w->step == TAKE && g->as_new++ != 0)
+    if (w->step == TAKE && g->as_new++ != 0 && !all->folded)
         found(all, "entry %" PRIu64 "-%" PRIu64 " was given as new twice", id.ms, id.seq);
     if (w->step == AGAIN) {
-        if (g->owner != NOBODY && g->owner != w->number && g->owned_ns < w->invoke_ns && w->unsure_ns < w->invoke_ns)
+        if (g->owner != NOBODY && g->owner != w->number && g->owned_ns < w->invoke_ns && w->unsure_ns < w->invoke_ns &&
+            !all->folded)
             found(all, "entry %" PRIu64 "-%" PRIu64 " is pending at two consumers", id.ms, id.seq);
         all->counters.delivered_again++;
     } else { /* two that were under way together: nobody can tell which was later */
@@ -193,8 +199,8 @@ static void think(struct worker *w)
 {
     struct sim_streams *all = w->all;
     w->step = NOTHING;
-    caller_rest(&w->caller,
-                rng_between(&all->rng, 2 * NS_PER_MS, w->role == PRODUCER ? 60 * NS_PER_MS : 20 * NS_PER_MS));
+    uint64_t most_ms = w->role == OPERATOR ? 1500 : w->role == PRODUCER ? 60 : 20;
+    caller_rest(&w->caller, rng_between(&all->rng, 2 * NS_PER_MS, most_ms * NS_PER_MS));
 }
 
 /* The step has ended without an answer; sent: it may have been done all the same. */
@@ -231,7 +237,12 @@ static enum step next_step(struct worker *w)
     }
     if (w->role == COUNTER && all->finishing) return !all->summed && now(w) > all->quiet_ns + SETTLE_NS ? SUM : NOTHING;
     if (all->finishing) return NOTHING;
-    if (w->role == COUNTER) return rng_chance(&all->rng, 5) ? SUM : rng_chance(&all->rng, 20) ? LIST : COUNT;
+    if (w->role == OPERATOR) {
+        w->key = (unsigned)rng_below(&all->rng, ARRAY_COUNT(all->salted));
+        return all->salted[w->key] ? UNSALT : SALT;
+    }
+    if (w->role == COUNTER)
+        return rng_chance(&all->rng, 5) ? SUM : rng_chance(&all->rng, 20) && !all->options.salts ? LIST : COUNT;
     if (w->role == OWNER || w->role == PLAIN_OWNER) return MEMBER;
     return w->role == PRODUCER ? ADD : w->role == READER ? FOLLOW : consumer_step(w);
 }
@@ -260,6 +271,7 @@ static unsigned table_of(const struct worker *w)
 
 static bool must_choose(const struct worker *w)
 {
+    if (w->all->options.salts) return !w->caller.table_chosen && w->role == OWNER;
     return !w->caller.table_chosen && w->role != PLAIN_OWNER && (w->all->dealt || table_of(w) != DEALT_TABLE);
 }
 
@@ -279,6 +291,22 @@ static void send_use(struct worker *w)
                     all->partitions);
     caller_send(&w->caller, buf_view(&b));
     buf_deinit(&b);
+}
+
+static void put_salting(struct worker *w, struct buf *b)
+{
+    static const char *const kinds[] = {"counter", "set", "stream"};
+    struct sim_streams *all = w->all;
+    char set[32];
+    const char *keys[] = {"n", set, all->key};
+    for (size_t i = 0; i < ARRAY_COUNT(roles) && !all->salted[1]; i++) /* its owner may have gone on to another one */
+        if (roles[i] == PLAIN_OWNER) w->set.number = all->workers[i].set.number;
+    snprintf(set, sizeof set, "plain-set-%" PRIu32, w->set.number);
+    all->folded = all->folded || (w->step == UNSALT && keys[w->key] == all->key);
+    if (w->step == UNSALT) put_command(b, "TABLE UNSALT default %s", keys[w->key]);
+    else
+        put_command(b, "TABLE SALT default %s AS %s PARTS %u", keys[w->key], kinds[w->key],
+                    (unsigned)rng_between(&all->rng, 2, 5));
 }
 
 static void send_step(struct worker *w)
@@ -320,6 +348,8 @@ static void send_step(struct worker *w)
         set_owner_next(&w->set, &all->rng, w->role == OWNER ? "s" : "plain-set", &b);
         buf_put_bytes(&b, BYTES_LIT("\r\n"));
         break;
+    case SALT:
+    case UNSALT: put_salting(w, &b); break;
     case NOTHING: ASSERT(false);
     }
     w->sent = true;
@@ -341,6 +371,12 @@ static bool on_error(struct worker *w, struct bytes text)
             return false;
         }
     }
+    if (w->all->options.salts && reply_begins(text, "TRYAGAIN")) {
+        w->all->counters.told_again++;
+        end_unknown(w, false);
+        return false;
+    }
+    if (w->role == OPERATOR) return true; /* it was wrong about the key's state */
     if (w->step == CREATE && text.n > 9 && memcmp(text.p, "BUSYGROUP", 9) == 0) return true;
     found(w->all, "a stream command was answered -%.*s", (int)MIN(text.n, 150), (const char *)text.p);
     return true;
@@ -460,7 +496,12 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
     case ADD: on_added(w, t); break;
     case CREATE: w->created = true; break;
     case ACK: on_acked(w); break;
-    case COUNT: w->all->counted++; break;
+    case COUNT: w->all->counters.counted = (uint64_t)++w->all->counted; break;
+    case SALT:
+    case UNSALT:
+        w->all->salted[w->key] = w->step == SALT;
+        *(w->step == SALT ? &w->all->counters.salted : &w->all->counters.unsalted) += t[0].type == '+';
+        break;
     case SUM: on_sum(w, t); break;
     case LIST: on_listed(w, t, n); break;
     case MEMBER: on_member(w, t, n); break;
@@ -564,7 +605,8 @@ static void judge_added(struct sim_streams *all)
         const struct added *a = map_get(&return_of, (uint64_t)all->all.at[i].value);
         if (a == NULL) found(all, "there is an entry that nobody added");
         if (a == NULL) break;
-        if (earliest < a->invoke_ns && !all->dealt) /* there ids are made by clocks that may differ */
+        if (earliest < a->invoke_ns && !all->dealt &&
+            !all->options.salts) /* there ids are made by clocks that may differ */
             found(all, "the entry of %" PRId64 " was added later than one behind it", a->value);
         if (a->answered) earliest = MIN(earliest, a->return_ns);
     }
@@ -611,11 +653,11 @@ struct sim_streams *sim_streams_new(struct world *w, const struct sim_streams_op
     all->world = w;
     all->options = *options;
     rng_init(&all->rng, rng_next(world_rng(w)));
-    all->dealt = rng_chance(&all->rng, 2);
+    all->dealt = rng_chance(&all->rng, 2) && !options->salts;
     all->partitions = 1 + (unsigned)rng_below(&all->rng, 5);
     if (rng_chance(&all->rng, 2)) all->places = all->partitions + 1 + (unsigned)rng_below(&all->rng, 6);
     snprintf(all->key, sizeof all->key, "st%u", (unsigned)rng_below(&all->rng, 1000));
-    for (uint32_t i = 0; i < ARRAY_COUNT(roles); i++) {
+    for (uint32_t i = 0; i < ARRAY_COUNT(roles) - !options->salts; i++) {
         char host[16];
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "w%u", i + 1);

@@ -11,6 +11,8 @@
  *            different nodes; and no place has much more than its share.
  * Salted:    a counter to which two clients add has at least what was answered and at most what was begun, and never falls.
  * Sets:      a salted and a plain one, each of one client, have the members that they should have (set_owner.h).
+ * Salting:   with `salts`, the stream, the counter and the plain set are keys of the default table, which an operator salts and unsalts
+ *            over and over. The checks are the same, but that unsalting a stream may have its group give entries again.
  * Ownership: the caller owns the struct; its memory is the harness's. */
 #ifndef CAIRN_SIM_STREAMS_H
 #define CAIRN_SIM_STREAMS_H
@@ -29,7 +31,8 @@ struct sim_streams_options {
     const char (*addresses)[32]; /* of the nodes; may grow */
     const unsigned *address_count;
     uint64_t timeout_ns; /* of a client, for an answer; more than a node takes to give up */
-    FILE *history;       /* a line for each command (history_line.h); NULL: none */
+    bool salts;
+    FILE *history; /* a line for each command (history_line.h); NULL: none */
 };
 
 struct sim_streams *sim_streams_new(struct world *w, const struct sim_streams_options *options);
@@ -41,8 +44,8 @@ bool sim_streams_finished(const struct sim_streams *all);
 const char *sim_streams_finding(struct sim_streams *all);
 
 struct sim_streams_counters {
-    uint64_t added, read, delivered, delivered_again, claimed, acknowledged,
-        waited; /* waited: BLOCK that ended with nil */
+    uint64_t added, read, delivered, delivered_again, claimed, acknowledged, counted, salted, unsalted,
+        told_again /* TRYAGAIN */, waited; /* waited: BLOCK that ended with nil */
 };
 const struct sim_streams_counters *sim_streams_counters(const struct sim_streams *all);
 

@@ -35,6 +35,10 @@ dealt_open_entries_read     streams
 parts_listed_as_keys        streams
 member_in_turn              streams
 set_lives_again             streams
+sealed_key_served           salts
+sealed_part_served          salts
+fold_keeps_old_value        salts
+fold_takes_latest_group     salts
 absent_has_no_version       watches
 forgotten_taken_for_new     copies
 change_not_noted            changes

@@ -1,0 +1,177 @@
+/* salt_test.c - one key of an ordinary table is salted and unsalted: what its clients and its operator see.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
+#include "sim/console_test_util.h"
+
+static const struct catalog_table *parts_of(struct desk *d, const char *table, const char *key)
+{
+    return catalog_parts_of(cluster_catalog(d->g.c), desk_table(d, table), bytes_str(key));
+}
+
+static void change(struct desk *d, const char *command)
+{
+    desk_expect(d, 0, command, "OK");
+    desk_run(d, 3);
+}
+
+static void expect_all(struct desk *d, unsigned node, const char *command, const char *reply)
+{
+    assert_string_equal(console_ask(&d->at[node], command, 1), reply);
+}
+
+static void test_counter(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 2);
+    desk_expect(&d, 0, "SET n 100\r\nSET {n}other 1", "OK");
+    change(&d, "TABLE SALT default n PARTS 3");
+    assert_int_equal(parts_of(&d, "default", "n")->salt.state, SALT_SALTED);
+    for (unsigned i = 0; i < 9; i++) console_ask(&d.at[i % NODES], "INCRBY n 2", 1);
+    expect_all(&d, 1, "GET n", "118");
+    expect_all(&d, 1, "INCR {n}other", "2");
+    expect_all(&d, 1, "DBSIZE", "2");
+    expect_all(&d, 1, "TABLE LIST", "default");
+    desk_expect(&d, 1, "SET n 1", "ERR not executed: the key is a salted counter");
+    desk_expect(&d, 1, "EXPIRE n 1", "ERR not executed: the key is a salted counter");
+    desk_expect(&d, 1, "MGET a n", "ERR not executed: a key is salted");
+    desk_expect(&d, 1, "RENAME {n}other n", "ERR not executed: a key is salted");
+    desk_expect(&d, 1, "WATCH n", "ERR not executed: a key is salted");
+    desk_expect(&d, 1, "UNWATCH\r\nMULTI", "OK");
+    desk_expect(&d, 1, "INCR {n}other\r\nINCRBYFLOAT n 1.5", "QUEUED");
+    desk_expect(&d, 1, "EXEC", "ERR not executed: a key is salted");
+    desk_expect(&d, 1, "FLUSHALL", "ERR not executed: table 'default' has salted keys");
+    desk_expect(&d, 1, "TABLE SALT default n", "ERR the key is salted already, in 3 parts");
+    desk_expect(&d, 1, "TABLE REPARTITION default partitions 3", "ERR table 'default' has salted keys");
+    desk_expect(&d, 1, "TABLE ALTER default replication primary:async", "ERR an asynchronous table can't");
+    change(&d, "TABLE UNSALT default n");
+    assert_int_equal(cluster_catalog(d.g.c)->table_count, 1);
+    expect_all(&d, 2, "INCR n", "119");
+    expect_all(&d, 2, "MGET n {n}other", "119 2");
+    desk_expect(&d, 1, "TABLE UNSALT default n", "ERR table 'default' has no such salted key");
+    rig_deinit(&d.g);
+}
+
+static void test_refusals_leave_the_key(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "HSET h f v\r\nSET text abc", "OK");
+    desk_expect(&d, 0, "TABLE SALT default h", "ERR a counter, a set or a stream can be salted, not a hash");
+    desk_expect(&d, 0, "TABLE SALT default absent", "ERR there is no such key yet");
+    desk_expect(&d, 0, "TABLE SALT default n AS counter PARTS 1", "ERR a salted key has 2 to 256 parts");
+    desk_expect(&d, 0, "TABLE SALT nowhere n", "ERR there is no table 'nowhere'");
+    change(&d, "TABLE SALT default text");
+    assert_null(parts_of(&d, "default", "text"));
+    assert_string_equal(desk_table(&d, "default")->refused, "the key was not salted: its value is not an integer");
+    expect_all(&d, 1, "GET text", "abc");
+    desk_expect(&d, 0, "TABLE SALT default absent AS set\r\nTABLE UNSALT default absent", "OK");
+    desk_run(&d, 3);
+    expect_all(&d, 1, "DBSIZE", "2");
+    assert_int_equal(cluster_catalog(d.g.c)->table_count, 1);
+    rig_deinit(&d.g);
+}
+
+/* The parts follow their table. */
+static void test_set_in_a_range_table(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "TABLE CREATE r partitioning range replication primary:sync\r\nTABLE USE r", "OK");
+    desk_expect(&d, 0, "SET n 1\r\nSADD s a b c d e", "5");
+    change(&d, "TABLE SALT r s PARTS 4\r\nTABLE SALT r n PARTS 2");
+    desk_expect(&d, 0, "SREM s a b c d\r\nSADD s e f", "1");
+    desk_expect(&d, 0, "RANGE a z ENTRIES", "(nil) n ERR the key is salted");
+    change(&d, "TABLE ALTER r replicas 2");
+    assert_int_equal(parts_of(&d, "r", "s")->is.replicas, 2);
+    assert_int_equal(parts_of(&d, "r", "s")->is.acks, RAFT_ACKS_IN_SYNC);
+    change(&d, "TABLE UNSALT r s");
+    expect_all(&d, 0, "SMISMEMBER s a d e f", "0 0 1 1");
+    change(&d, "TABLE DROP r");
+    assert_int_equal(cluster_catalog(d.g.c)->table_count, 1);
+    rig_deinit(&d.g);
+}
+
+/* Entries keep their ids, and a group its place and what is pending. */
+static void test_stream(void **state)
+{
+    struct desk d;
+    char command[100];
+    desk_init(&d, 1, 1);
+    for (unsigned i = 1; i <= 6; i++) {
+        snprintf(command, sizeof command, "XADD s 1-%u f %u", i, i);
+        desk_expect(&d, 0, command, "1-");
+    }
+    desk_expect(&d, 0, "XGROUP CREATE s g 0\r\nXREADGROUP GROUP g c COUNT 4 STREAMS s >", "s 1-1");
+    expect_all(&d, 0, "XACK s g 1-2", "1");
+    change(&d, "TABLE SALT default s PARTS 3");
+    expect_all(&d, 1, "XRANGE s 1-4 +", "1-4 f 4 1-5 f 5 1-6 f 6");
+    expect_all(&d, 1, "XPENDING s g", "3 1-1 1-4 c 3");
+    expect_all(&d, 1, "XACK s g 1-4", "1");
+    expect_all(&d, 1, "XREADGROUP GROUP g c STREAMS s >", "s 1-5 f 5 1-6 f 6");
+    expect_all(&d, 1, "XTRIM s MAXLEN 4", "2");
+    char id[48];
+    snprintf(id, sizeof id, "%s", console_ask(&d.at[1], "XADD s * f 7", 1));
+    change(&d, "TABLE UNSALT default s");
+    expect_all(&d, 2, "XLEN s", "5");
+    expect_all(&d, 2, "XPENDING s g", "4 1-1 1-6 c 4");
+    snprintf(command, sizeof command, "s %s f 7", id);
+    expect_all(&d, 2, "XREADGROUP GROUP g c STREAMS s >", command);
+    rig_deinit(&d.g);
+}
+
+static void test_readers_stay_blocked(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "XGROUP CREATE s g 0 MKSTREAM", "OK");
+    console_send(&d.at[1], "XREAD BLOCK 0 STREAMS s 0\r\nPING", 2);
+    console_send(&d.at[2], "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", 1);
+    change(&d, "TABLE SALT default s PARTS 2");
+    change(&d, "TABLE UNSALT default s");
+    assert_int_equal(d.at[1].got + d.at[2].got, 0);
+    desk_expect(&d, 0, "XADD s 9999999999999-1 f v", "9");
+    assert_string_equal(console_wait(&d.at[2]), "s 9999999999999-1 f v");
+    assert_string_equal(console_wait(&d.at[1]), "PONG");
+    assert_string_equal(d.at[1].replies[0], "s 9999999999999-1 f v");
+    rig_deinit(&d.g);
+}
+
+/* Pipelines at all nodes go on through both moves: each addition counts, and none is answered with an error. */
+static void test_clients_only_wait(void **state)
+{
+    struct desk d;
+    struct console operator;
+    unsigned added = 0;
+    char sum[24];
+    desk_init(&d, 1, 2);
+    console_init(&operator, d.g.w, "operator", d.g.c->servers[1].address);
+    desk_run(&d, 1);
+    for (int salts = 1; salts >= 0; salts--) {
+        console_send(&operator, salts ? "TABLE SALT default n AS counter" : "TABLE UNSALT default n", 1);
+        for (uint64_t end = world_now_ns(d.g.w) + 2 * NS_PER_S; world_now_ns(d.g.w) < end; added += 3 * NODES) {
+            uint64_t began = world_now_ns(d.g.w);
+            for (unsigned i = 0; i < NODES; i++) console_send(&d.at[i], "INCR n\r\nINCR n\r\nINCR n\r\nGET n", 4);
+            for (unsigned i = 0; i < NODES; i++) {
+                assert_true(strtoul(console_wait(&d.at[i]), NULL, 10) >= added + 3);
+                for (unsigned k = 0; k < 3; k++) assert_true(strtoul(d.at[i].replies[k], NULL, 10) != 0);
+            }
+            assert_true(world_now_ns(d.g.w) - began < NS_PER_S);
+        }
+        assert_int_equal(parts_of(&d, "default", "n") != NULL, salts);
+    }
+    snprintf(sum, sizeof sum, "%u", added);
+    expect_all(&d, 0, "GET n", sum);
+    rig_deinit(&d.g);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
+                                       cmocka_unit_test(test_refusals_leave_the_key),
+                                       cmocka_unit_test(test_set_in_a_range_table),
+                                       cmocka_unit_test(test_stream),
+                                       cmocka_unit_test(test_readers_stay_blocked),
+                                       cmocka_unit_test(test_clients_only_wait)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
