@@ -33,6 +33,16 @@ static bool trims(struct resp_conn *c, const struct bytes *argv, size_t argc)
     return c->trim_due;
 }
 
+/* The additions of a pipeline stay in one place for as long as they can travel as one op, as they would on a whole key. */
+static struct point place_of_addition(struct resp_conn *c, struct bytes key)
+{
+    struct addition_run *run = &c->additions;
+    if (resp_conn_quiet(c) || run->table != c->table || run->left == 0)
+        *run = (struct addition_run){.table = c->table, .slot = dealt_next(c, key).slot, .left = GROUP_MAX};
+    run->left--;
+    return point_of_slot(run->slot);
+}
+
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out)
 {
@@ -47,7 +57,7 @@ bool resp_dealt_one(struct resp_conn *c, const struct command *command, const st
     }
     if (!one_of(name, c->by.kind == DEALT ? adds : counts)) return false;
     if (c->by.kind == DEALT && (trims(c, argv, argc) || has_option(argv, argc, 2, "nomkstream"))) return false;
-    *out = dealt_next(c, argv[1]);
+    *out = c->by.kind == DEALT ? dealt_next(c, argv[1]) : place_of_addition(c, argv[1]);
     return true;
 }
 

@@ -470,13 +470,16 @@ static void test_salted_counters(void **state)
          "-ERR not executed, for this is a salted table: it has counters only, for INCR, INCRBY, DECR, DECRBY, GET and "
          "DEL, and each lies in all partitions. TABLE USE chooses another table\r\n"},
         {"del v\r\nget v\r\n", ":1\r\n$-1\r\n"},
-        {"incrby v -9223372036854775808\r\nincrby v -1\r\nget v\r\n",
-         ":-9223372036854775808\r\n:-1\r\n-ERR the sum is out of range\r\n"},
+        {"incrby v -9223372036854775808\r\n", ":-9223372036854775808\r\n"},
+        {"incrby v -1\r\nget v\r\n", ":-1\r\n-ERR the sum is out of range\r\n"},
     };
     for (int read_now = 0; read_now < 2; read_now++) {
         struct bed b;
         struct fake_stream *s = begin_as(&b, read_now, "salted-counters");
-        for (int i = 0; i < 40; i++) say(s, "incr v\r\n"); /* at once: they are in several slots */
+        for (int i = 0; i < 40; i++) { /* one by one, so that they are in all places */
+            say(s, "incr v\r\n");
+            settle_all(&b);
+        }
         say(s, "incrby v 20\r\ndecrby v 9\r\ndecr v\r\n");
         settle_all(&b);
         buf_clear(&s->sent);
@@ -484,6 +487,26 @@ static void test_salted_counters(void **state)
         bed_close(&b);
         fake_stream_free(s);
     }
+}
+
+/* A pipeline costs as few ops as on a whole key, and a long one still goes to several places. */
+static void test_pipelined_additions_stay_together(void **state)
+{
+    (void)state;
+    struct bed b;
+    struct fake_stream *s = begin_as(&b, false, "salted-counters");
+    char sum[32];
+    size_t ops = 0;
+    for (unsigned i = 0; i < GROUP_MAX + 10; i++) say(s, "incr v\r\n");
+    fake_settle(&b.env);
+    for (struct link *l = list_first(&b.gate.waiting); l != NULL; l = list_next(&b.gate.waiting, l)) ops++;
+    assert_int_equal(ops, 2);
+    settle_all(&b);
+    buf_clear(&s->sent);
+    snprintf(sum, sizeof sum, "$3\r\n%u\r\n", GROUP_MAX + 10);
+    ask_all(&b, s, "get v\r\n", sum);
+    bed_close(&b);
+    fake_stream_free(s);
 }
 
 /* The members in the reply: its lines that are no lengths. */
@@ -582,9 +605,11 @@ static void test_dbsize_in_pages(void **state)
     struct fake_stream *s = client_new(&b);
     say(s, "table create c partitioning salted-counters:2\r\ntable use c\r\n");
     for (unsigned k = 0; k < 15000; k++) {
-        snprintf(line, sizeof line, "incr counter-%u\r\nincr counter-%u\r\n", k, k);
-        say(s, line);
-        settle_all(&b);
+        snprintf(line, sizeof line, "incr counter-%u\r\n", k);
+        for (unsigned place = 0; place < 2; place++) {
+            say(s, line);
+            settle_all(&b);
+        }
     }
     buf_clear(&s->sent);
     ask_all(&b, s, "dbsize\r\n", ":15000\r\n");
@@ -672,6 +697,7 @@ int main(void)
 #endif
         cmocka_unit_test(test_salted_counters),
         cmocka_unit_test(test_salted_sets),
+        cmocka_unit_test(test_pipelined_additions_stay_together),
         cmocka_unit_test(test_many_members),
         cmocka_unit_test(test_many_keys),
         cmocka_unit_test(test_scan),

@@ -116,6 +116,12 @@ struct resp_salt {
     struct buf blocked; /* the command under way, as RESP, if it blocks and can be begun anew */
 };
 
+/* Where a connection's additions to salted counters go, and how many more of them. */
+struct addition_run {
+    uint32_t table;
+    uint16_t slot, left;
+};
+
 struct resp_conn {
     struct link link; /* door->conns */
     struct resp_door *door;
@@ -180,6 +186,7 @@ struct resp_conn {
     unsigned silent_sweeps;      /* in a row, before which nothing came of its unfinished command */
 
     struct resp_session session;
+    struct addition_run additions;
     struct resp_salt salt;
 
     uint64_t *written;        /* SLOTS bits: written since the last WAIT that was satisfied; NULL: none */
