@@ -167,7 +167,11 @@ enum status change_run_split(struct change *c, struct reader *r)
         place_unit(table->is.by, point_unit(&given), &at);
     }
     catalog_unref(maps);
-    if (p.table == TABLE_CATALOG || point_compare(&at, &p.lo) <= 0 || point_compare(&at, &p.hi) >= 0) {
+    if (p.table == TABLE_CATALOG) {
+        result_error(c->out, "DENIED partition %llu holds the catalog, which is never split", (unsigned long long)id);
+        return ST_OK;
+    }
+    if (point_compare(&at, &p.lo) <= 0 || point_compare(&at, &p.hi) >= 0) {
         point_show(&at, text[0]);
         point_show(&p.lo, text[1]);
         point_show(&p.hi, text[2]);

@@ -2,9 +2,19 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include <stdlib.h>
+
 #include "model/catalog_op_internal.h"
 #include "model/result.h"
 #include "table/tenant.h"
+
+static bool names_a_node_twice(const char *ids)
+{
+    for (const char *next; (next = strchr(ids, ',')) != NULL; ids = next + 1)
+        for (const char *at = next; at != NULL; at = strchr(at + 1, ','))
+            if (strtoull(at + 1, NULL, 10) == strtoull(ids, NULL, 10)) return true;
+    return false;
+}
 
 /* True: there is no such place, or it can't have all copies, and why is the result. */
 static bool refuse_on(struct change *c, const struct catalog *maps, const struct catalog_table *t, const char *on)
@@ -13,6 +23,8 @@ static bool refuse_on(struct change *c, const struct catalog *maps, const struct
     for (const char *at = on; strncmp(on, "nodes:", 6) == 0 && at != NULL; at = strchr(at + 1, ',')) named++;
     if (strncmp(on, "zone:", 5) != 0 && strncmp(on, "region:", 7) != 0 && named == 0)
         result_error(c->out, "INVALID '%s' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any", on);
+    else if (named != 0 && names_a_node_twice(on + 6))
+        result_error(c->out, "INVALID %s names a node twice: each copy needs a node of its own", on);
     else if (nodes == 0 || nodes < named)
         result_error(c->out, "NOTFOUND %s: there is no such node, or it is leaving: see cairn node list", on);
     else if (t->is.replicas == TABLE_ON_ALL_NODES)
