@@ -22,7 +22,7 @@ void node_options_default(struct node_options *o)
                                .split_load = 60000,
                                .site.capacity = CATALOG_CAPACITY,
                                .replace_after_ns = 600 * NS_PER_S,
-                               .move_spread_ns = 24 * NS_PER_S,
+                               .move_spread_ns = 60 * NS_PER_S,
                                .repartition_pause_ns = 100 * NS_PER_MS,
                                .repartition_linger_ns = 60 * NS_PER_S,
                                .salt_grace_ns = 200 * NS_PER_MS,
