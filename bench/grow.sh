@@ -3,66 +3,91 @@
 # do, and each must be answered.
 # SPDX-License-Identifier: Apache-2.0
 #
-#   bench/grow.sh [KEYS [SECONDS [PERCENT]]]       200000 keys of 256 bytes; 15 seconds before, between and after
+#   bench/grow.sh [KEYS [SECONDS [own|shared [OPTION…]]]]   200000 keys of 256 bytes; 15 seconds before, between and after
 #
-# Six nodes on one machine take processor time from one another. With PERCENT each gets so much of a core and no more (by control groups,
-# which needs root), as if it had a machine of its own: choose it so that six, and a third of a core for the load, fit into this one.
+# Nodes that join bring processors with them. So (own) the first three run on one half of this machine's cores, and the three that join
+# on the other half, as does the load. With `shared` all run anywhere: the newcomers then take their processor time from the others.
+# The options are for `cairn serve`.
 source "$(dirname "$0")/../tests/faults/lib.sh"
-keys=${1:-200000} seconds=${2:-15} percent=${3:-}
+keys=${1:-200000} seconds=${2:-15} cores=${3:-own}
+[[ $cores == own || $cores == shared ]] || fail "the cores are 'own' or 'shared', not '$cores'"
 need python3
 begin grow
-node_options=(--shards 1 ${percent:+--idle-poll 0s})
+node_options=(--shards 1 "${@:4}")
+if [[ $cores == own ]]; then
+    read -ra halves < <(python3 -c 'import os
+c = [str(n) for n in sorted(os.sched_getaffinity(0))]
+half = len(c) // 2
+print(",".join(c[:half]), ",".join(c[half:2 * half]))')
+    ((${#halves[@]} == 2)) || skip "it takes two cores"
+    node_wrap() { echo "taskset -c ${halves[$1 / 3]}"; }
+    taskset -pc "${halves[1]}" $$ >/dev/null
+fi
+# No core may halt: waking one of a virtual machine takes up to milliseconds, which would count against the phases with less work.
+for _ in $(seq "$(nproc)"); do
+    chrt --idle 0 sh -c 'while :; do :; done' &
+    started+=($!)
+    disown $!
+done
+
 # Each phase has a load of its own, which lasts until the phase is over. There are so many connections that no request has to wait for
 # one, or a moment's delay would stay with all that follow.
 phase_begin() {
+    echo "$1 …" >&2
+    phase=$1 cpu_before=$(head -1 /proc/stat)
     "${load[@]}" --clients 512 --rate "$rate" --duration 1h >"$work/phase.json" 2>"$work/bench.log" &
     load_pid=$!
     started+=("$load_pid")
 }
-phase_end() { # NAME
+phase_end() {
     kill -INT "$load_pid"
-    wait "$load_pid" || fail "$1: a request failed: $(tail -n 1 "$work/bench.log") $(grep -o '"first_error.*' "$work/phase.json")"
-    python3 - "$1" "$work/phase.json" "$work/first" <<'EOF'
-import json, os, sys
-name, path, first = sys.argv[1:]
-r = json.load(open(path))
-a = r["all"]
-if not os.path.exists(first):
-    open(first, "w").write(str(a["p99_us"]))
-times = a["p99_us"] / float(open(first).read())
-ms = lambda k: f'{a[k] / 1000:.2f}'
-print(f'| {name} | {r["seconds"]:.0f} | {a["count"]:,} | {r["errors"] + r["not_answered"]} | {ms("p50_us")} | {ms("p99_us")} | {times:.2f} '
-      f'| {ms("p999_us")} | {ms("max_us")} |')
+    wait "$load_pid" || fail "$phase: a request failed: $(tail -n 1 "$work/bench.log") $(grep -o '"first_error.*' "$work/phase.json")"
+    printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" >>"$work/phases"
+    echo >>"$work/phases"
+}
+rest() { # NAME
+    phase_begin "$1"
+    sleep "$seconds"
+    phase_end
+}
+# The target is about p99 before. That varies, so it is also compared with the lower of before and afterwards.
+report() {
+    python3 - "$work/phases" <<'EOF'
+import json, sys
+phases = [line.split("\t")[:4] for line in open(sys.argv[1])][1:]  # the first warms up
+first, last = (json.loads(phases[i][3])["all"]["p99_us"] for i in (0, -1))
+print("| | seconds | requests | failed | p50 ms | p99 ms | times before | times the lower | p99.9 ms | longest ms | CPU stolen |")
+print("| --- " * 11 + "|")
+for name, before, after, result in phases:
+    r = json.loads(result)
+    a = r["all"]
+    ticks = [int(y) - int(x) for x, y in zip(before.split()[1:9], after.split()[1:9])]
+    ms = lambda k: f'{a[k] / 1000:.2f}'
+    print(f'| {name} | {r["seconds"]:.0f} | {a["count"]:,} | {r["errors"] + r["not_answered"]} | {ms("p50_us")} | {ms("p99_us")} '
+          f'| {a["p99_us"] / first:.2f} | {a["p99_us"] / min(first, last):.2f} | {ms("p999_us")} | {ms("max_us")} '
+          f'| {ticks[7] / sum(ticks):.0%} |')
 EOF
 }
 
 cluster_start 3
-confine "$percent" 0 1 2
 load=("$cairn" bench --address "${address[0]},${address[1]},${address[2]}" --keys "$keys" --value-size 256
     --read-percent 50 --json --quiet)
 "${load[@]}" --clients 64 --route map --fill --requests 1 >/dev/null || fail "the keys were not written"
 sleep 3 # what filling left behind
 peak=$("${load[@]}" --clients 64 --duration 5s | python3 -c 'import json, sys; print(int(json.load(sys.stdin)["all"]["per_second"]))') || fail "no peak"
 rate=$((peak * 4 / 10))
-echo "half reads, half writes, 64 clients: $peak a second; the load is $rate a second"
-echo
-echo "| | seconds | requests | failed | p50 ms | p99 ms | times | p99.9 ms | longest ms |"
-echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"
-phase_begin
-sleep "$seconds"
-phase_end "three nodes"
-phase_begin
-for i in 3 4 5; do node_start $i; confine "$percent" $i; done
+rest "warming up"
+rest "three nodes"
+phase_begin "three join"
+for i in 3 4 5; do node_start $i; done
 for i in 3 4 5; do
     wait_until 60 grep -q "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
     id[i]=$(sed -nE 's/^cairn .*: node ([0-9]+) is ready on.*/\1/p' "$work/node-$i.log" | head -1)
 done
 wait_until 300 rests || fail "the cluster of six does not come to rest"
-phase_end "three join"
-phase_begin
-sleep "$seconds"
-phase_end "six nodes"
-phase_begin
+phase_end
+rest "six nodes"
+phase_begin "three leave"
 for i in 3 4 5; do # all are drained first, so that nothing moves from one of them to another
     wait_until 20 "$cairn" node drain "${id[i]}" --no-wait --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not be drained"
 done
@@ -71,7 +96,8 @@ for i in 3 4 5; do
     wait_until 20 "$cairn" node decommission "${id[i]}" --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not leave"
 done
 for i in 3 4 5; do wait_until 300 gone "$i" || fail "node $i was removed, and has not ended"; done
-phase_end "three leave"
-phase_begin
-sleep "$seconds"
-phase_end "three nodes again"
+phase_end
+rest "three nodes again"
+echo "half reads, half writes, 64 clients: $peak a second; the load is $rate a second"
+echo
+report
