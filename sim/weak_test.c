@@ -1,5 +1,6 @@
 /* weak_test.c - a write at the level weak is answered while no disk has it, is in no read until it is committed, and is lost with its leader. An
  * ordinary one is not answered. SPDX-License-Identifier: Apache-2.0 */
+#include "model/kv_seal.h"
 #include "sim/rig_test_util.h"
 
 enum { PARTITION = 2 };
@@ -76,8 +77,36 @@ static void test_weak_writes(void **state)
     rig_deinit(&g);
 }
 
+/* One that follows a seal into the log will not be executed. Other keys are weak again once the seal is applied. */
+static void test_behind_a_seal(void **state)
+{
+    struct rig g;
+    struct given seal = {0}, behind, later, other;
+    rig_init(&g, 1, 500 * NS_PER_MS, 60);
+    unsigned node = leader_of(&g, PARTITION);
+    give_set(&g, node, PARTITION, &other, "other", LEVEL_STRONG);
+    world_run(g.w, 200 * NS_PER_MS);
+    given_deinit(&other);
+    kv_build_seal(&seal.body, &(struct kv_seal){BYTES_LIT("n"), TABLE_DEFAULT, KV_STRING, 9}, 1, 1);
+    give(&g, node, PARTITION, &seal, "n", KV_SEAL, LEVEL_STRONG);
+    give_set(&g, node, PARTITION, &behind, "n", LEVEL_WEAK);
+    world_run(g.w, 200 * NS_PER_MS);
+    give_set(&g, node, PARTITION, &later, "n", LEVEL_WEAK);
+    give_set(&g, node, PARTITION, &other, "other", LEVEL_WEAK);
+    world_run(g.w, 200 * NS_PER_MS);
+    assert_int_equal(seal.answer.tag, 'i');
+    assert_int_equal(behind.answer.tag, 'S');
+    assert_int_equal(later.answer.tag, 'S');
+    assert_int_equal(other.answer.request.consistency.got.level, LEVEL_WEAK);
+    given_deinit(&seal);
+    given_deinit(&behind);
+    given_deinit(&later);
+    given_deinit(&other);
+    rig_deinit(&g);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_weak_writes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_weak_writes), cmocka_unit_test(test_behind_a_seal)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include "model/history_view.h"
 #include "model/kv_handover.h"
 #include "model/kv_merge.h"
+#include "model/kv_seal.h"
 #include "model/kv_stream.h"
 
 /* Where a body names its keys. */

@@ -260,8 +260,6 @@ enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct r
 /* Writes a member that the set has not. h: the set's head as it will be. */
 void kv_set_put(struct kv_run *run, const struct kv_key *k, struct kv_head *h, struct bytes member);
 
-/* Does the op name a sealed key? Then it is not executed. It is asked before the op runs, which may write one key before it opens the next. */
-enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out);
 uint64_t kv_sealed_take_timestamps(const struct op *op);
 
 /* Of kv_check: the rows of one stream. */

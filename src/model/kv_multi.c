@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "model/kv_handover.h"
 #include "model/kv_internal.h"
+#include "model/kv_seal.h"
 
 /* A sub-op is a plain op of this model: no MULTI within, no id, nothing to be evaluated. may_hold: it may have one in turn. */
 static bool take_sub_op(struct reader *r, bool may_hold, struct op *out)

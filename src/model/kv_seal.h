@@ -42,6 +42,9 @@ void kv_build_sealed_give(struct buf *body, const struct kv_seal *s, uint32_t by
 void kv_build_sealed_take(struct buf *body, const struct kv_seal *s, uint64_t count, struct bytes items /* lp each */);
 void kv_build_unseal(struct buf *body, const struct kv_seal *s, uint64_t epoch, hlc_t above);
 
+/* Does the op name a sealed key? Then it is not executed. It is asked before the op runs, which may write one key before it opens the next. */
+enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out);
+
 /* Which place of a table that is partitioned so gets the item. */
 #define KV_ALL_PLACES UINT32_MAX
 uint32_t kv_item_place(struct partitioner by, struct bytes item);

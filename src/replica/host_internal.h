@@ -153,6 +153,8 @@ struct queues {
     size_t batch_count, batch_cap;
     uint64_t batch_timestamps;
     bool batch_weak;     /* some of its requests are answered once it is proposed (weak.c) */
+    bool batch_seals;    /* one of its ops seals a key, … */
+    uint64_t seal_index; /* … and the last entry proposed of which that is so (weak.c) */
     struct list pending; /* requests waiting to enter a batch (after an overloaded or limit-bound turn) */
     uint64_t pending_bytes;
     struct list flights;
@@ -473,6 +475,8 @@ uint64_t
 replica_news_due(const struct replica *r); /* leader: when it has to report again; UINT64_MAX: nothing is new */
 struct queues *replica_queues_new(struct replica *r);
 static inline struct queues *queues(struct replica *r) { return r->queues != NULL ? r->queues : replica_queues_new(r); }
+/* Leader: does the op name a sealed key, or may it by the time it is applied? */
+bool replica_may_meet_seal(struct replica *r, const struct op *op);
 void replica_turn(struct replica *r);        /* all that its raft and its queues ask for */
 void replica_put_applied(struct replica *r); /* before an engine batch */
 /* The configuration as of `applied`. False: there is none yet. */
@@ -515,7 +519,7 @@ void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, co
 void replica_answer_waiting(struct replica *r); /* those that enough disks have now (replica_lead.c) */
 /* weak.c */
 /* Before a write joins a batch: may it be answered once that is proposed? Then its level stays LEVEL_WEAK, and `evaluated` is the answer. */
-void weak_prepare(const struct replica *r, struct replica_request *q, const struct op *op);
+void weak_prepare(struct replica *r, struct replica_request *q, const struct op *op);
 void weak_answer(struct replica *r, struct flight *f);    /* its entry was proposed */
 void replica_long_abandon(struct replica *r);             /* it is being dropped or freed */
 void replica_forgot_session(void *ctx, uint64_t session); /* for windows_evict; ctx: the replica */

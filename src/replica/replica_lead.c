@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv_build.h"
+#include "model/kv_seal.h"
 #include "model/result.h"
 #include "replica/host_internal.h"
 #include "replica/loss.h"
@@ -181,6 +182,19 @@ static void applied_view(struct replica *r, hlc_t ts, struct op_counters *counte
     ahead_view(r, out);
 }
 
+bool replica_may_meet_seal(struct replica *r, const struct op *op)
+{
+    struct op_view view;
+    struct op_counters counters;
+    bool sealed;
+    if (queues(r)->batch_seals || queues(r)->seal_index > r->applied) return true;
+    if (r->counters.sealed == 0) return false;
+    applied_view(r, ahead_ts(r), &counters, &view);
+    enum status st = kv_names_sealed(op, &view, &sealed);
+    stage_clear(&r->host->stage);
+    return st != ST_OK || sealed;
+}
+
 static bool in_flight(const struct replica *r)
 {
     struct raft_view view;
@@ -286,7 +300,7 @@ static void clear_batch(struct replica *r)
     qs->batch_whole = NULL;
     qs->batch_count = 0;
     qs->batch_timestamps = 0;
-    qs->batch_weak = false;
+    qs->batch_weak = qs->batch_seals = false;
 }
 
 static bool propose_batch(struct replica *r)
@@ -326,6 +340,7 @@ static bool propose_batch(struct replica *r)
     f->requests = mem_copy(qs->batch_requests, qs->batch_count * sizeof *f->requests);
     list_push_back(&qs->flights, &f->link);
     h->stats.proposals += qs->batch_count;
+    if (qs->batch_seals) qs->seal_index = index;
     bool weak = qs->batch_weak;
     clear_batch(r);
     if (weak) weak_answer(r, f);
@@ -341,6 +356,7 @@ static void add_to_batch(struct replica *r, struct replica_request *q, struct by
     }
     qs->batch_requests[qs->batch_count++] = q;
     qs->batch_weak = qs->batch_weak || q->consistency.level.kind == LEVEL_WEAK;
+    qs->batch_seals = qs->batch_seals || op->opcode == KV_SEAL;
     qs->batch_timestamps += op_timestamps(op);
     hlc_see(&r->host->clock, op_above(op));
     if (encoded.n > r->host->limits.batch_bytes_max) { /* alone: see replica_close_batch */

@@ -7,26 +7,26 @@
  * come after a later one.
  *
  * Any other write waits as it always does, and its receipt says so. So does one that might not be executed where it is, once it is committed:
- * the partition is being split, say, or its session is not known. */
+ * the partition is being split, say, its key is being sealed, or its session is not known. */
 #include "base/mutation.h"
 #include "model/kv_build.h"
 #include "replica/host_internal.h"
 
 /* Will an op that is proposed now be executed, if it is committed? And may this leader take anything: others may lead by now. */
-static bool is_certain(const struct replica *r, const struct op *op)
+static bool is_certain(struct replica *r, const struct op *op)
 {
     struct raft_view view;
     struct buf outcome = {0};
     raft_view(r->raft, &view);
     bool open = r->applied_term == view.term && raft_lease_until(r->raft) > host_now(r->host) && r->barrier == NULL &&
                 r->mark.slot == 0 && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
-                r->counters.sealed == 0;
+                !replica_may_meet_seal(r, op);
     bool is_new = open && replica_outcome(r, op, &outcome) == WINDOW_NEW;
     buf_deinit(&outcome);
     return is_new;
 }
 
-void weak_prepare(const struct replica *r, struct replica_request *q, const struct op *op)
+void weak_prepare(struct replica *r, struct replica_request *q, const struct op *op)
 {
     if (MUTATION("weak_for_all") && !q->own) q->consistency.level.kind = LEVEL_WEAK;
     if (q->consistency.level.kind != LEVEL_WEAK) return;
