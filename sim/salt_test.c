@@ -165,6 +165,18 @@ static void test_clients_only_wait(void **state)
     rig_deinit(&d.g);
 }
 
+static void test_changes_of_the_key(void **state)
+{
+    struct desk d;
+    char command[100];
+    desk_init(&d, 1, 1);
+    change(&d, "TABLE ALTER default retention 1h");
+    snprintf(command, sizeof command, "CHANGES %.13s KEY n", console_ask(&d.at[0], "CHANGES $", 1));
+    change(&d, "TABLE SALT default n AS counter PARTS 2");
+    assert_non_null(strstr(console_ask(&d.at[0], command, 1), " n salted"));
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -172,6 +184,7 @@ int main(void)
                                        cmocka_unit_test(test_set_in_a_range_table),
                                        cmocka_unit_test(test_stream),
                                        cmocka_unit_test(test_readers_stay_blocked),
-                                       cmocka_unit_test(test_clients_only_wait)};
+                                       cmocka_unit_test(test_clients_only_wait),
+                                       cmocka_unit_test(test_changes_of_the_key)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -697,10 +697,16 @@ static bool key_unsealed(void *ctx, struct bytes key)
 /* Reads of the past have the counters of now. */
 static bool may_have_sealed(const struct op_view *view) { return view->counters->sealed != 0 || view->as_of; }
 
+/* The ops of a move, and the list of a key's changes, which tells that it is salted. */
+static bool passes_seals(uint16_t opcode)
+{
+    return (opcode >= KV_SEAL && opcode <= KV_UNSEAL) || opcode == KV_KEY_CHANGES;
+}
+
 enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out)
 {
     *out = false;
-    if (!may_have_sealed(view) || (op->opcode >= KV_SEAL && op->opcode <= KV_UNSEAL)) return ST_OK;
+    if (!may_have_sealed(view) || passes_seals(op->opcode)) return ST_OK;
     struct sealed_ctx c = {.status = ST_OK};
     kv_run_init(&c.run, op, view, NULL, NULL);
     keys_of(&(struct keys_ctx){.each = key_unsealed, .ctx = &c}, op);
