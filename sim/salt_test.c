@@ -177,6 +177,19 @@ static void test_changes_of_the_key(void **state)
     rig_deinit(&d.g);
 }
 
+/* In its own table such a key has no value to tell the type by. */
+static void test_scan_by_type(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    change(&d, "TABLE SALT default s AS set PARTS 2\r\nTABLE SALT default x AS stream PARTS 2");
+    desk_expect(&d, 0, "XADD x * f v\r\nSADD s a", "1");
+    expect_all(&d, 0, "SCAN 0 TYPE set", "0 s");
+    expect_all(&d, 0, "SCAN 0 TYPE stream", "0 x");
+    assert_null(strpbrk(console_ask(&d.at[0], "SCAN 0 TYPE string", 1), "sx"));
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -185,6 +198,7 @@ int main(void)
                                        cmocka_unit_test(test_stream),
                                        cmocka_unit_test(test_readers_stay_blocked),
                                        cmocka_unit_test(test_clients_only_wait),
-                                       cmocka_unit_test(test_changes_of_the_key)};
+                                       cmocka_unit_test(test_changes_of_the_key),
+                                       cmocka_unit_test(test_scan_by_type)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Head row value:
- *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking) | version u64 | [expiry_ms u64, or seal u32] |
+ *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking; 32, 64: sealed as a set, a stream) |
+ *   version u64 | [expiry_ms u64, or seal u32] |
  *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
@@ -14,9 +15,17 @@
 #define HEAD_FORM       (KV_FORM_RAW | KV_FORM_TEXT)
 #define HEAD_SEALED     8 /* never with an expiry */
 #define HEAD_TAKING     16
+#define HEAD_AS_SET     32
+#define HEAD_AS_STREAM  64
 #define HEAD_FIXED_MAX  90 /* all but a string's bytes */
 #define HEAD_STRING_MAX 18 /* of these, before a string's bytes */
 _Static_assert(HEAD_STRING_MAX <= OP_FRONT_BYTES && HEAD_FIXED_MAX <= OP_WHOLE_BYTES, "kv_open_front needs them");
+
+static uint8_t seal_flags(const struct kv_head *h)
+{
+    uint8_t as = h->sealed_as == KV_TYPE_SET ? HEAD_AS_SET : h->sealed_as == KV_STREAM ? HEAD_AS_STREAM : 0;
+    return HEAD_SEALED | as | (h->taking ? HEAD_TAKING : 0);
+}
 
 bool kv_head_decode(struct bytes value, struct kv_head *out)
 {
@@ -29,6 +38,7 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
     if (h.has_expiry) h.expiry_ms = reader_u64(&r);
     else if (flags & HEAD_SEALED) h.seal = reader_u32(&r);
     h.taking = flags & HEAD_TAKING;
+    if (h.seal != 0) h.sealed_as = flags & HEAD_AS_SET ? KV_TYPE_SET : flags & HEAD_AS_STREAM ? KV_STREAM : KV_STRING;
     switch (h.type) {
     case KV_STRING:
     case KV_TYPE_LOCK: h.text = reader_bytes(&r, reader_left(&r)); break;
@@ -48,7 +58,7 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
         break;
     default: return false;
     }
-    uint8_t known = HEAD_FORM | (h.seal != 0 ? HEAD_SEALED | HEAD_TAKING : HEAD_HAS_EXPIRY);
+    uint8_t known = HEAD_FORM | (h.seal != 0 ? seal_flags(&h) : HEAD_HAS_EXPIRY);
     if (!reader_done(&r) || (flags & ~known) != 0) return false;
     *out = h;
     return true;
@@ -67,7 +77,7 @@ bool kv_head_plain(struct bytes value, struct bytes *out_text)
 static void head_encode(const struct kv_head *h, struct buf *out)
 {
     buf_put_u8(out, h->type);
-    uint8_t sealed = h->seal != 0 ? HEAD_SEALED | (h->taking ? HEAD_TAKING : 0) : 0;
+    uint8_t sealed = h->seal != 0 ? seal_flags(h) : 0;
     buf_put_u8(out, (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | h->form));
     buf_put_u64(out, h->version);
     if (h->has_expiry) buf_put_u64(out, h->expiry_ms);

@@ -95,8 +95,9 @@ struct kv_head {
     uint8_t type; /* enum kv_type; KV_NONE: absent */
     uint8_t form; /* enum kv_form, of a string; of a set KV_FORM_RAW: Redis has a hash table for it */
     bool has_expiry;
-    bool taking;   /* with a seal: its value is what it has taken so far, not what was sealed */
-    uint32_t seal; /* kv_seal.h; 0: it is not sealed */
+    bool taking;       /* with a seal: its value is what it has taken so far, not what was sealed */
+    uint8_t sealed_as; /* with a seal: the type of the salted key, which `type` is not while it has no value here */
+    uint32_t seal;     /* kv_seal.h; 0: it is not sealed */
     uint64_t version;
     uint64_t expiry_ms;       /* if has_expiry */
     uint64_t incarnation;     /* of all but KV_STRING and KV_TYPE_LOCK */
@@ -116,6 +117,8 @@ static inline bool kv_is_inline(uint8_t type)
 /* A lock ends by ops alone, never by the log's clock. Its expiry row is how locks are found, and lies behind all others. */
 #define KV_LOCK_EXPIRY_MS UINT64_MAX
 bool kv_head_decode(struct bytes value, struct kv_head *out);
+/* As clients see it. */
+static inline uint8_t kv_head_type(const struct kv_head *h) { return h->seal != 0 ? h->sealed_as : h->type; }
 bool kv_head_sealed(struct bytes value); /* its front is enough */
 bool kv_head_plain(struct bytes value,
                    struct bytes *out_text); /* a shortcut for scans: is it a KV_STRING that never expires? */

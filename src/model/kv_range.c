@@ -54,8 +54,8 @@ static bool add_any(struct range *r, struct bytes row, struct bytes value)
     r->count++;
     if (r->is.flags & KV_RANGE_KEYS) put_key(out, &p);
     if (!(r->is.flags & KV_RANGE_VALUES)) return true;
-    if (h.type == KV_STRING && h.seal != 0) result_error(out, "ERR the key is salted: ask for it by its name");
-    else if (h.type == KV_STRING) result_bulk(out, h.text);
+    if (h.sealed_as == KV_STRING) result_error(out, "ERR the key is salted: ask for it by its name");
+    else if (kv_head_type(&h) == KV_STRING) result_bulk(out, h.text);
     else result_nil(out);
     return true;
 }

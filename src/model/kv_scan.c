@@ -116,7 +116,7 @@ static bool scan_each(void *ctx, uint64_t position, struct bytes key, const stru
     if (position >= s->end || (s->seen >= s->count_max && position != s->last)) return false;
     s->seen++;
     s->last = position;
-    if (kv_head_expired(h, s->run->now_ms) || !type_matches(s->type, h->type)) return true;
+    if (kv_head_expired(h, s->run->now_ms) || !type_matches(s->type, kv_head_type(h))) return true;
     if (!kv_glob(s->pattern, key)) return true;
     s->status = kv_answers(s->run, key.n);
     if (s->status != ST_OK) return false;

@@ -165,6 +165,7 @@ enum status kv_op_seal(struct kv_run *run)
     struct kv_head h = k.head.type != KV_NONE ? k.head : (struct kv_head){.type = KV_STRING};
     counters->sealed += h.seal == 0 && counters->sealed != OP_SEALED_MAX;
     h.seal = s.seal;
+    h.sealed_as = s.type;
     h.taking = false;
     kv_store(run, &k, &h);
     return kv_int(run, (int64_t)run->view->ts);
@@ -432,7 +433,7 @@ enum status kv_op_sealed_take(struct kv_run *run)
     if (k.head.seal != s.seal || (k.head.taking && count == 0)) return ST_OK;
     bool keeps = k.head.taking || MUTATION("fold_keeps_old_value");
     if (!keeps || k.head.type != s.type) {
-        k.head = (struct kv_head){.type = count != 0 ? s.type : KV_STRING, .seal = s.seal};
+        k.head = (struct kv_head){.type = count != 0 ? s.type : KV_STRING, .sealed_as = s.type, .seal = s.seal};
         if (k.head.type != KV_STRING) k.head.incarnation = kv_incarnation(run);
     }
     k.head.taking = true;
