@@ -4,6 +4,8 @@
 
 #include "sim/console_test_util.h"
 
+enum { PARTITION = 2 }; /* the first of the default table */
+
 static const struct catalog_table *parts_of(struct desk *d, const char *table, const char *key)
 {
     return catalog_parts_of(cluster_catalog(d->g.c), desk_table(d, table), bytes_str(key));
@@ -190,6 +192,34 @@ static void test_scan_by_type(void **state)
     rig_deinit(&d.g);
 }
 
+/* A node that can't reach the key's leader has an SADD under way while the key is salted and unsalted. */
+static void test_pipeline_keeps_its_order(void **state)
+{
+    struct desk d;
+    struct catalog_partition p;
+    struct point at = point_of_slot(key_slot(BYTES_LIT("k")));
+    desk_init(&d, 1, 3);
+    assert_true(catalog_partition_of(cluster_catalog(d.g.c), TABLE_DEFAULT, &at, &p));
+    unsigned leader = leader_of(&d.g, p.id), meta = leader_of(&d.g, PARTITION_META), cut = 0;
+    assert_int_not_equal(leader, meta);
+    while (cut == leader || cut == meta) cut++;
+    desk_expect(&d, cut, "SADD k z", "1");
+    net_cut(d.g.c->servers[cut].machine, d.g.c->servers[leader].machine);
+    console_send(&d.at[cut], "SADD k a b c", 1);
+    desk_expect(&d, meta, "TABLE SALT default k PARTS 3", "OK");
+    for (unsigned i = 0; i < 300 && parts_of(&d, "default", "k")->salt.state != SALT_SALTED; i++)
+        world_run(d.g.w, 10 * NS_PER_MS);
+    console_send(&d.at[cut], "SREM k a\r\nSREM k b\r\nSREM k c", 4);
+    world_run(d.g.w, 200 * NS_PER_MS);
+    desk_expect(&d, meta, "TABLE UNSALT default k", "OK");
+    desk_run(&d, 1);
+    net_heal_all(d.g.w);
+    console_wait(&d.at[cut]);
+    assert_string_equal(d.at[cut].replies[0], "3");
+    expect_all(&d, meta, "SMEMBERS k", "z");
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -199,6 +229,7 @@ int main(void)
                                        cmocka_unit_test(test_readers_stay_blocked),
                                        cmocka_unit_test(test_clients_only_wait),
                                        cmocka_unit_test(test_changes_of_the_key),
-                                       cmocka_unit_test(test_scan_by_type)};
+                                       cmocka_unit_test(test_scan_by_type),
+                                       cmocka_unit_test(test_pipeline_keeps_its_order)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -112,6 +112,7 @@ struct resp_salt {
     uint32_t table;                 /* not 0: its own table, while resp_conn.table is that of a key's parts, … */
     struct partitioner by;          /* … and likewise */
     uint64_t waits_epoch, waits_ns; /* the state of a key that a command last waited for, and since when */
+    uint64_t quiet_epoch;           /* all that is pending began under this epoch of the catalog, or a later one */
     struct env_timer look;
     struct buf blocked; /* the command under way, as RESP, if it blocks and can be begun anew */
 };

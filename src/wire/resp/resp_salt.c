@@ -48,6 +48,11 @@ enum salt_route resp_salt_enter(struct resp_conn *c, const struct command *comma
         resp_put_errorf(resp_conn_out(c), "ERR not executed: " GATE_KEY_SALTED);
         return SALT_ROUTE_ANSWERED;
     }
+    /* An earlier command may be on its way to the whole key. Were the key unsalted before it arrives, it would be executed after this one. */
+    if (parts->epoch > c->salt.quiet_epoch) {
+        if (!resp_conn_quiet(c)) return SALT_ROUTE_WAIT;
+        c->salt.quiet_epoch = gate_epoch(c->door->gate);
+    }
     c->salt.table = c->table;
     c->salt.by = c->by;
     c->table = parts->id;
