@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "node/checkpoint.h"
 #include "sim/console_test_util.h"
 
 enum { PARTITION = 2 }; /* the first of the default table */
@@ -220,6 +221,52 @@ static void test_pipeline_keeps_its_order(void **state)
     rig_deinit(&d.g);
 }
 
+struct checkpointing {
+    struct node *node;
+    bool done;
+    char text[200]; /* empty: it was made */
+};
+
+static void checkpointed(void *ctx, enum status st, const char *dir, const char *text)
+{
+    struct checkpointing *c = ctx;
+    c->done = true;
+    snprintf(c->text, sizeof c->text, "%s", st == ST_OK ? "" : text);
+}
+
+static void begin_checkpoint(void *ctx) { checkpoint_begin(((struct checkpointing *)ctx)->node, checkpointed, ctx); }
+
+/* refusal: a part of it; NULL: there is none. */
+static void expect_checkpoint(struct desk *d, unsigned node, const char *refusal)
+{
+    struct checkpointing c = {.node = d->g.c->servers[node].node};
+    world_call(world_loop(d->g.c->servers[node].machine, 0), begin_checkpoint, &c);
+    world_run_while_not(d->g.w, &c.done, 10 * NS_PER_S);
+    assert_true(c.done);
+    if (refusal == NULL) assert_string_equal(c.text, "");
+    else if (strstr(c.text, refusal) == NULL) fail_msg("no '%s' in '%s'", refusal, c.text);
+}
+
+/* None is made in which the value of a key might be neither with it nor in its parts. */
+static void test_checkpoints(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    unsigned node = (leader_of(&d.g, PARTITION) + 1) % NODES;
+    struct replica *behind = host_replica(host_of(&d.g, node), PARTITION);
+    behind->fetching = true; /* it applies nothing meanwhile */
+    change(&d, "TABLE SALT default n AS counter PARTS 2");
+    expect_checkpoint(&d, node, "has not applied the salting of a key");
+    behind->fetching = false;
+    change(&d, "SET other 1");
+    expect_checkpoint(&d, node, NULL);
+    desk_expect(&d, node, "TABLE UNSALT default n", "OK");
+    expect_checkpoint(&d, node, "being salted or unsalted");
+    desk_run(&d, 3);
+    expect_checkpoint(&d, node, NULL);
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -230,6 +277,7 @@ int main(void)
                                        cmocka_unit_test(test_clients_only_wait),
                                        cmocka_unit_test(test_changes_of_the_key),
                                        cmocka_unit_test(test_scan_by_type),
-                                       cmocka_unit_test(test_pipeline_keeps_its_order)};
+                                       cmocka_unit_test(test_pipeline_keeps_its_order),
+                                       cmocka_unit_test(test_checkpoints)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -237,11 +237,19 @@ static bool stay_salted(const struct catalog *c, const struct catalog *other)
     return true;
 }
 
+/* Was a table made and dropped between the two? It may have had the parts of a key. */
+static bool came_and_went(const struct catalog *then, const struct catalog *now)
+{
+    for (uint32_t id = then->next_table; id < now->next_table; id++)
+        if (catalog_table(now, id) == NULL) return true;
+    return false;
+}
+
 /* Partitions are taken at different moments: a value that moved meanwhile may be in none of them. */
 static enum status check_salted(const struct making *m, struct error *err)
 {
     const struct catalog *now = control_catalog(m->node->control);
-    if (stay_salted(m->catalog, now) && stay_salted(now, m->catalog)) return ST_OK;
+    if (stay_salted(m->catalog, now) && stay_salted(now, m->catalog) && !came_and_went(m->catalog, now)) return ST_OK;
     return error_set(err, ST_BUSY, "a key is just being salted or unsalted: try again in a moment");
 }
 
@@ -283,6 +291,40 @@ static enum status check_slots(const struct making_store *p, const struct host *
     return ST_OK;
 }
 
+/* Has the copy applied the moves that the catalog has for done? The salted keys in it are sealed then; and parts have been unsealed,
+ * which follows the last of what they took. */
+static bool has_moves(const struct catalog *c, const struct replica_info *info)
+{
+    const struct catalog_table *t = catalog_table_of_rows(c, info->table);
+    unsigned salted = 0;
+    if (t == NULL) return true;
+    if (t->salt.state == SALT_SALTED) return info->counters.seal_floor != 0;
+    for (size_t i = 0; i < t->salted_count; i++) {
+        const struct catalog_table *parts = catalog_table(c, t->salted[i]);
+        struct point at;
+        place_of(t->is.by, salt_key(&parts->salt), &at);
+        salted += parts->salt.state == SALT_SALTED && point_compare(&info->lo, &at) <= 0 &&
+                  point_compare(&at, &info->hi) < 0;
+    }
+    return info->counters.sealed >= salted;
+}
+
+/* A follower that is behind would lack a salted key's whole value, not only its last writes. Asked before the rows are taken. */
+static enum status check_moves(const struct making_store *p, const struct host *h, struct error *err)
+{
+    struct replica *r;
+    struct replica_info info;
+    for (size_t i = 0; host_each_replica(h, &i, &r);) {
+        replica_info(r, &info);
+        if (has_moves(p->making->catalog, &info)) continue;
+        return error_set(
+            err, ST_BUSY,
+            "this node's copy of partition %llu has not applied the salting of a key yet: try again in a moment",
+            (unsigned long long)info.partition_id);
+    }
+    return ST_OK;
+}
+
 static void store_done(void *ctx, enum status st, const struct error *err)
 {
     struct making_store *p = ctx;
@@ -294,8 +336,6 @@ static void store_done(void *ctx, enum status st, const struct error *err)
 static void make_stores(struct shard *s, void *arg)
 {
     struct making *m = arg;
-    struct error stopped = {0};
-    error_set(&stopped, ST_STOPPED, "the node is stopping");
     for (uint16_t store = s->index; store < m->info.stores; store = (uint16_t)(store + s->node->shard_count)) {
         struct making_store *p = mem_zalloc(sizeof *p);
         p->making = m;
@@ -303,7 +343,10 @@ static void make_stores(struct shard *s, void *arg)
         snprintf(p->dir, sizeof p->dir, "%s/engine-%u", m->half, store);
         size_t at = store / s->node->shard_count;
         p->host = at < s->host_count ? s->hosts[at] : NULL;
-        if (p->host == NULL) store_done(p, ST_STOPPED, &stopped);
+        struct error err = {0};
+        enum status st = p->host == NULL ? error_set(&err, ST_STOPPED, "the node is stopping")
+                                         : check_moves(p, p->host, &err);
+        if (st != ST_OK) store_done(p, st, &err);
         else host_checkpoint(p->host, p->dir, store_done, p);
     }
 }
