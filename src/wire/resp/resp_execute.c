@@ -300,7 +300,9 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     c->held = paused(c, command);
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
-    if ((command->scope != SCOPE_DOOR || command->key_first == 1) && refused(c, command, argv, argc)) return true;
+    bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
+    if (on_keys && c->session.receipts) resp_receipt_forget(c);
+    if (on_keys && refused(c, command, argv, argc)) return true;
     if (c->txn != NULL && resp_txn_queues(command)) {
         resp_txn_queue(c, command, argv, argc);
         return true;

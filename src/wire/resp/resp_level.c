@@ -122,7 +122,7 @@ bool resp_level_check(struct resp_conn *c)
         return true;
     }
     begin_anew(s);
-    s->last = resp_receipt_begin(c);
+    resp_receipt_forget(c);
     resp_put_status(resp_conn_out(c), false, ST_SESSION_LOST,
                     given_up ? "a majority of copies was given up" : GATE_LOST_WITH_LEADER);
     return false;
@@ -163,6 +163,12 @@ struct resp_receipt resp_receipt_begin(struct resp_conn *c)
     if (!c->session.receipts) return (struct resp_receipt){0};
     c->session.commands += c->session.commands != UINT32_MAX;
     return (struct resp_receipt){.number = c->session.commands, .asked = resp_level(c)};
+}
+
+void resp_receipt_forget(struct resp_conn *c)
+{
+    c->session.last.number = resp_receipt_begin(c).number;
+    c->session.last.got.node_id = 0;
 }
 
 void resp_receipt_add(struct resp_receipt *is, const struct request *r)

@@ -65,7 +65,9 @@ void resp_level_merged(struct resp_conn *c, bool write, hlc_t ts, bool settled);
 struct resp_receipt resp_receipt_begin(struct resp_conn *c);
 void resp_receipt_add(struct resp_receipt *is, const struct request *r);
 void resp_receipt_end(struct resp_conn *c, const struct resp_receipt *is, int proto, struct buf *out);
-/* All three, for a read that was answered at once. */
+/* A command may be refused before it has a receipt: RECEIPT must not tell of the one before it then. */
+void resp_receipt_forget(struct resp_conn *c);
+/* Begin, add and end, for a read that was answered at once. */
 void resp_receipt_now(struct resp_conn *c, const struct request *r, struct buf *out);
 /* The catalog is new, or the connection's table is another. */
 void resp_level_refresh(struct resp_conn *c, const struct catalog_table *t);

@@ -247,6 +247,8 @@ static void test_receipts(void **state)
     give(&b, (struct receipt){.node_id = 2, .copies = 3, .ts = 7});
     assert_said(s, "+OK\r\n");
     ask(s, "RECEIPT\r\n", "*12\r\n" RECEIPT("+eventual", "+strong", "2", "+leader", "7", "+copies", "3"));
+    ask(s, "SET a 1 NX XX\r\n", "-ERR syntax error\r\n"); /* refused at the door */
+    ask(s, "RECEIPT\r\n", "-ERR there is no receipt: the last command on keys was not executed, or nobody knows\r\n");
     /* That of the last command, though another one is answered later. */
     say(s, "AT eventual GET a\r\nAT bounded:1s GET b\r\n");
     fake_settle(&b.env);

@@ -226,7 +226,6 @@ void resp_multi(struct resp_conn *c, const struct command *command, const struct
     const struct catalog_table *t = gate_table(c->door->gate, c->table);
     struct error err;
     if (resp_multi_scan(c, command, argv, argc)) return;
-    c->session.last = resp_receipt_begin(c); /* if it is refused, RECEIPT must not tell of the command before */
     struct asked *a = mem_alloc(sizeof *a);
     *a = (struct asked){.level = resp_level(c), .table = c->table, .conflicts = t != NULL ? t->is.conflicts : 0};
     enum status st = command->scope == SCOPE_DOOR ? parse_own(a, argv, argc, &err)
