@@ -274,7 +274,9 @@ static void job_free(struct job *j)
 static void give_up_if_late(struct job *j)
 {
     if (spreads(j) && *j->step != STEP_RECORD && j->reason.n == 0 && now_of(j) - j->began_ns > SPREAD_NS)
-        buf_printf(&j->reason, "its value could not be moved within %llu s", SPREAD_NS / NS_PER_S);
+        buf_printf(&j->reason,
+                   "the key's value could not be moved within %llu s: try again when the nodes are less busy",
+                   SPREAD_NS / NS_PER_S);
     while (j->reason.n != 0 && *j->step != STEP_RECORD) j->step++;
 }
 

@@ -85,8 +85,9 @@ enum status table_change_key(struct table_change *t, struct bytes key, uint64_t 
 static void salt_as(struct table_change *t, struct bytes type)
 {
     if (bytes_equal(type, BYTES_LIT("none")))
-        t->status = error_set(&t->err, ST_INVALID,
-                              "there is no such key yet: say whether it is a counter, a set or a stream");
+        t->status = error_set(
+            &t->err, ST_INVALID,
+            "there is no such key yet: say what it is to be salted as (--as, AS): counter, set or stream");
     else
         t->status = salt_kind_parse(bytes_equal(type, BYTES_LIT("string")) ? BYTES_LIT("counter") : type,
                                     &t->parts.kind, &t->err);

@@ -162,7 +162,7 @@ static enum status take_add(const struct bytes *argv, size_t argc, struct comman
 static enum status deal(struct command_op *out, struct add *a)
 {
     if (a->how != KV_ID_AUTO)
-        return command_fail(out, "ERR a round-robin table makes the ids of its entries itself: say *");
+        return command_fail(out, "ERR a round-robin or salted stream makes the ids of its entries itself: say *");
     a->how = KV_ID_DEALT;
     a->id.seq = dealt_place(out->by, out->slot);
     return ST_OK;

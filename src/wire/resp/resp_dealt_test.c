@@ -283,7 +283,7 @@ static void test_whole_and_refused(void **state)
         {"ttl s\r\n", ":-1\r\n"},
         {"keys *\r\n", "*1\r\n$1\r\ns\r\n"},
         {"dbsize\r\n", ":1\r\n"},
-        {"xadd s 1-1 f v\r\n", "-ERR a round-robin table makes the ids of its entries itself: say *\r\n"},
+        {"xadd s 1-1 f v\r\n", "-ERR a round-robin or salted stream makes the ids of its entries itself: say *\r\n"},
         {"xsetid s 9-9\r\n",
          "-ERR not executed, for this is a round-robin table: it makes the ids of its entries itself\r\n"},
         {"set a b\r\n", "-ERR not executed, for this is a round-robin table: it has streams only, and each lies in all "
