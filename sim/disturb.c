@@ -175,6 +175,12 @@ static void end_disk_fault(void *ctx)
     if (s->disk_capacity != 0) d->capacity_bytes = s->disk_capacity;
 }
 
+static void spare_disk(struct sim_server *s)
+{
+    sim_disk_fail(s->machine, SIM_DISK_SYNC, 0, 0);
+    sim_disk_fail(s->machine, SIM_DISK_WRITE, 0, 0);
+}
+
 static void fill_disk(struct sim_cluster *c, struct sim_server *s)
 {
     struct sim_disk_options *d = sim_disk_options(s->machine);
@@ -294,6 +300,8 @@ void cluster_mend(struct sim_cluster *c)
 {
     if (!c->mending) after(c, 200 * NS_PER_MS, look_if_mended, c);
     c->mending = true;
+    /* No log is torn from now on (act): also not by an error that was planted before, and has not been met yet. */
+    for (unsigned i = 0; i < c->count; i++) spare_disk(&c->servers[i]);
 }
 
 /* The one node that may have damage, and only while all the others are sound and every partition has its copies. */
@@ -462,8 +470,7 @@ void sim_cluster_heal(struct sim_cluster *c)
                 net_slow(c->servers[i].machine, c->servers[k].machine, 0, 0);
     for (unsigned i = 0; i < c->count; i++) {
         struct sim_server *s = &c->servers[i];
-        sim_disk_fail(s->machine, SIM_DISK_SYNC, 0, 0);
-        sim_disk_fail(s->machine, SIM_DISK_WRITE, 0, 0);
+        spare_disk(s);
         end_disk_fault(s);
         sim_disk_stall_end(s->machine);
         world_clock_drift(s->machine, 0);

@@ -59,7 +59,10 @@ as_regex() { paste -sd'|' | sed 's/^/^(/; s/$/)$/'; }
 tsan_tests() { TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp ctest --test-dir build/tsan --output-on-failure -j "$jobs" -R "$(threaded | as_regex)"; }
 mutation_tests() { ctest --test-dir build/mutations --output-on-failure -j "$jobs" -R "$(mutated | as_regex)"; }
 fuzzers() { find src sim -name '*_fuzz.c' | xargs -n 1 basename -s .c | sort; }
-sim_seeds() { build/cairn sim --seeds "${CAIRN_SIM_SEEDS:-300}" --jobs "$jobs"; }
+sim_seeds() {
+    build/cairn sim --seeds "${CAIRN_SIM_SEEDS:-300}" --jobs "$jobs" || return 1
+    build/cairn sim --profile levels --seed 79 # a write error that is planted just before a node is lost: beyond the fault budget
+}
 sim_losses() { build/cairn sim --profile losses --seeds 100 --jobs "$jobs"; }
 sim_matrix() { build/cairn sim --matrix --seeds 88 --jobs "$jobs"; } # each mode at each level; each checker has to fire
 raft_traces() {
