@@ -18,7 +18,15 @@ fuzz() { # SOURCE
     # shellcheck disable=SC2086
     build/fuzz/"$target" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=0 -verbosity=0 \
         -artifact_prefix="$work/" "$work" $corpus >"$work.log" 2>&1 || code=$?
-    { echo "== $target"; cat "$work.log"; } # in one piece, beside others
+    { # in one piece, beside others
+        if ((code)); then # the input too: the file may be on a machine that is gone
+            echo "FAILED $target"
+            grep -aE 'assertion failed|runtime error|ERROR:|^ +#[0-9]+ |^Base64:|Test unit written' "$work.log"
+        fi
+        echo "== $target"
+        cat "$work.log"
+    } >"$work.said"
+    cat "$work.said"
     return $code
 }
 export -f fuzz

@@ -42,18 +42,21 @@ enum {
     TOLD_ENOUGH = SPREAD_FACTOR * 64,
 };
 
-#define DEVIATION_MIN_NS (50 * NS_PER_MS) /* a lost segment is sent again after 200 ms: nobody is suspected for one */
-#define ANSWER_MAX_NS    (2 * NS_PER_S)
-#define LATE_NS          (100 * NS_PER_MS) /* of a tick: nothing unusual */
-#define LATE_SUM_NS      (500 * NS_PER_MS)
-#define LATE_SHARE       8            /* a loop that is late for more than one part in so many is slow in the end */
-#define WALL_MAX_MS      (1ull << 46) /* what an HLC can hold (base/hlc.h): no clock says more */
-#define FAR_US           (250 * 1000)
-#define FAR_FACTOR       4
+#define DEVIATION_MIN_NS  (50 * NS_PER_MS) /* a lost segment is sent again after 200 ms: nobody is suspected for one */
+#define ANSWER_MAX_NS     (2 * NS_PER_S)
+#define LATE_NS           (100 * NS_PER_MS) /* of a tick: nothing unusual */
+#define LATE_SUM_NS       (500 * NS_PER_MS)
+#define LATE_SHARE        8            /* a loop that is late for more than one part in so many is slow in the end */
+#define WALL_MAX_MS       (1ull << 46) /* what an HLC can hold (base/hlc.h): no clock says more */
+#define FAR_US            (250 * 1000)
+#define FAR_FACTOR        4
+
+/* A record at or above this is malformed. A node goes on counting from what it is told of itself, and must never wrap around. */
+#define INCARNATION_LIMIT (1ull << 63)
 
 /* Standard deviations beyond the mean at which phi is 3, and 8: 1 in 1,000, and in 100,000,000, of a normal distribution. */
-#define PHI_ASK          3.09 /* ask others */
-#define PHI_FAIL         5.61 /* it does not answer */
+#define PHI_ASK           3.09 /* ask others */
+#define PHI_FAIL          5.61 /* it does not answer */
 
 enum verdict { ALIVE, SUSPECTED, GONE, VERDICTS };
 
@@ -382,7 +385,7 @@ static bool get_record(struct reader *in, struct record *out)
     out->troubles = reader_u8(in);
     out->about = reader_u64(in);
     return !in->failed && out->verdict < VERDICTS && (out->troubles & ~SWIM_TROUBLES) == 0 &&
-           out->incarnation < UINT64_MAX;
+           out->incarnation < INCARNATION_LIMIT;
 }
 
 /* What is to be passed on, the least told first (SWIM, 4.1): however much happens, what is new gets through. */

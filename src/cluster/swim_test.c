@@ -381,6 +381,24 @@ static void test_malformed(void **state)
     net_free(net);
 }
 
+/* Node 2 says that node 1 is suspect in an incarnation that leaves no room to object, and to report a trouble after that. */
+static void test_incarnation_does_not_wrap(void **state)
+{
+    struct net *net = net_new(2, 1);
+    struct swim *s = net->nodes[1].swim;
+    uint8_t ping[27 + 2 * SWIM_RECORD_BYTES] = {[0] = 1, [1] = 1, [26] = 2, [27] = 2};
+    uint8_t *record = ping + 27 + SWIM_RECORD_BYTES;
+    put_u64(record, 1);
+    put_u64(record + 8, UINT64_MAX - 1);
+    record[16] = 1;
+    assert_false(swim_step(s, net->now, 0, 2, bytes_of(ping, sizeof ping)));
+    put_u64(record + 8, INT64_MAX);
+    assert_true(swim_step(s, net->now, 0, 2, bytes_of(ping, sizeof ping)));
+    swim_disk_stalls(s, net->now, true);
+    swim_check(s);
+    net_free(net);
+}
+
 /* ---- news ---- */
 
 enum { MANY = 200 };
@@ -444,9 +462,15 @@ static void test_newest_first(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_scripts),    cmocka_unit_test(test_all_recover),  cmocka_unit_test(test_pauses),
-        cmocka_unit_test(test_comes_back), cmocka_unit_test(test_planted_bugs), cmocka_unit_test(test_members_change),
-        cmocka_unit_test(test_malformed),  cmocka_unit_test(test_newest_first),
+        cmocka_unit_test(test_scripts),
+        cmocka_unit_test(test_all_recover),
+        cmocka_unit_test(test_pauses),
+        cmocka_unit_test(test_comes_back),
+        cmocka_unit_test(test_planted_bugs),
+        cmocka_unit_test(test_members_change),
+        cmocka_unit_test(test_malformed),
+        cmocka_unit_test(test_newest_first),
+        cmocka_unit_test(test_incarnation_does_not_wrap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
