@@ -591,8 +591,11 @@ static void sort_out_segments(struct recover *rc)
     while (l->segment_count > 0 && log_segment_last(l)->number > rc->last_used) {
         struct log_segment *s = l->segments[--l->segment_count];
         for (; l->segment_count > 0 && l->segments[l->segment_count - 1] == NULL; l->segment_count--) missing = true;
-        if (s->number == rc->last_used + 1 && s->bytes >= 4 * LOG_PAGE) l->next = s;
-        else list_push_back(&l->leaving, &s->link);
+        if (s->number != rc->last_used + 1) list_push_back(&l->leaving, &s->link);
+        else if (s->bytes >= 4 * LOG_PAGE) l->next = s;
+        else
+            log_segment_free(
+                s); /* cut short. Not to be removed by its name: the one that is made next takes that over */
     }
     if (missing) lost_region(rc, rc->end, log_pos(rc->last_used + 1, 0));
 }

@@ -447,6 +447,31 @@ static void test_reclaim(void **state)
     rig_deinit(&g);
 }
 
+/* The segment made ahead was cut short, and the log's end is torn: so a new one is made in its name, which must not go with it. */
+static void test_short_segment_replaced(void **state)
+{
+    struct rig g;
+    static const char next[] = DIR_NAME "/0000000000000002.seg";
+    struct env_file *f;
+    uint64_t size;
+    rig_init(&g, NULL);
+    rig_open(&g);
+    rig_append(&g, 1, 1, 1, 1, 4000);
+    fake_run(g.fake);
+    rig_close(&g);
+    fake_disk_remove(fake_disk(g.fake), next);
+    assert_int_equal(env_file_open(env_loop_env(g.loop), next, ENV_CREATE, &f, NULL), ST_OK);
+    env_file_close(f);
+    uint8_t *first = fake_disk_bytes(fake_disk(g.fake), DIR_NAME "/0000000000000001.seg", &size);
+    first[size - 1] = 1;
+    rig_open(&g);
+    rig_append(&g, 1, 2, 1, 1, 100);
+    fake_run(g.fake);
+    rig_reopen(&g);
+    assert_log_is_model(&g);
+    rig_deinit(&g);
+}
+
 static void test_read_under_reclaim(void **state)
 {
     struct rig g;
@@ -709,6 +734,8 @@ int main(void)
         cmocka_unit_test(test_large_record),
         cmocka_unit_test(test_large_not_copied),
         cmocka_unit_test(test_reclaim),
+
+        cmocka_unit_test(test_short_segment_replaced),
         cmocka_unit_test(test_huge_entry_is_copied_late),
         cmocka_unit_test(test_read_under_reclaim),
         cmocka_unit_test(test_overfull),
