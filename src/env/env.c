@@ -193,6 +193,11 @@ void env_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_j
     w->env->ops->worker_submit(w, loop, job);
 }
 
+void env_rest(struct env *env, unsigned factor)
+{
+    if (env->ops->rest != NULL) env->ops->rest(env, factor);
+}
+
 void env_worker_free(struct env_worker *w)
 {
     if (w != NULL) w->env->ops->worker_free(w);

@@ -169,12 +169,19 @@ void env_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_j
 /* Waits for jobs that run, gives the queued ones back undone (their done runs), ends the threads. NULL is fine. */
 void env_worker_free(struct env_worker *w);
 
+/* Between the pieces of long work that nobody waits for, never on a loop: sleeps `factor` times as long as the calling thread has computed
+ * since its last rest, 20 ms at most; not at all until that is half a millisecond. So requests are held up by a piece, and not by the whole
+ * (docs/decisions/0058-background-work.md). It costs a system call. */
+void env_rest(struct env *env, unsigned factor);
+#define ENV_REST 9u /* the usual factor: a tenth of a core */
+
 /* ---- what an implementation provides ---- */
 
 struct env_ops {
     uint64_t (*now_ns)(struct env *);
     uint64_t (*wall_ms)(struct env *);
     void (*random)(struct env *, void *, size_t);
+    void (*rest)(struct env *, unsigned); /* NULL where computing takes no time */
     void (*defer)(struct env_loop *, struct env_task *);
     void (*post)(struct env_loop *, struct env_task *);
     void (*timer_start)(struct env_timer *, uint64_t delay_ns);

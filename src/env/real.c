@@ -25,6 +25,18 @@ static uint64_t clock_ns(clockid_t clock)
 uint64_t real_now_ns(struct env *env) { return clock_ns(CLOCK_BOOTTIME); }
 static uint64_t real_wall_ms(struct env *env) { return clock_ns(CLOCK_REALTIME) / NS_PER_MS; }
 
+#define PIECE_MIN_NS (500 * NS_PER_US)
+#define REST_MAX_NS  (20 * NS_PER_MS) /* so long it may take until a hurry is noticed */
+
+static void real_rest(struct env *env, unsigned factor)
+{
+    static _Thread_local uint64_t rested_at; /* by the thread's processor time, which stands still between jobs */
+    uint64_t now = clock_ns(CLOCK_THREAD_CPUTIME_ID), worked = now - rested_at;
+    if (worked < PIECE_MIN_NS) return;
+    rested_at = now;
+    nanosleep(&(struct timespec){.tv_nsec = (long)MIN(worked * factor, REST_MAX_NS)}, NULL);
+}
+
 static void random_fill(uint8_t *p, size_t n)
 {
     while (n > 0) {
@@ -78,6 +90,7 @@ static const struct env_ops real_ops = {
     .now_ns = real_now_ns,
     .wall_ms = real_wall_ms,
     .random = real_random,
+    .rest = real_rest,
     .defer = real_defer,
     .post = real_post,
     .timer_start = real_timer_start,

@@ -857,6 +857,7 @@ void log_close(struct log *l)
     env_timer_stop(&l->tick);
     struct log_batch *mark = mark_new(l);
     l->closed = true;
+    atomic_store(&l->fill_hurry, true);
     env_worker_free(l->writer);
     env_worker_free(l->files);
     env_worker_free(l->readers);

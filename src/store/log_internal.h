@@ -6,6 +6,8 @@
 #ifndef CAIRN_STORE_LOG_INTERNAL_H
 #define CAIRN_STORE_LOG_INTERNAL_H
 
+#include <stdatomic.h>
+
 #include "base/list.h"
 #include "base/map.h"
 #include "store/log.h"
@@ -167,6 +169,7 @@ struct log {
     bool booting;                                   /* log_open: the batch may be of any size */
     uint32_t boot_replicas;                         /* … and has this many in its summary */
     struct log_file_job file_job;
+    atomic_bool fill_hurry; /* the segment that is being made is needed soon: its worker does not rest */
     struct log_reclaim reclaim;
     uint64_t progress;                  /* bytes written but for copies, and bytes that became garbage */
     uint64_t round_end, round_progress; /* reclaiming goes round up to this segment; progress when it began to */

@@ -4,7 +4,9 @@
  * A segment is made under a temporary name, filled with zeros, synced, renamed and its directory synced, so that a file
  * with a segment's name is always whole. A recycled one loses its old name durably before its first byte changes.
  * Zeros that are written ahead make each sync cheaper, as it changes no metadata then, but for the disk they are as much
- * again as the log. So they are written while batches are small; for large ones the file is only cleared. */
+ * again as the log. So they are written while batches are small; for large ones the file is only cleared.
+ * The logs of a partition's replicas fill alike, so all of them write zeros at the same moment: they rest between parts until half
+ * of the segment in use is written. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -92,39 +94,48 @@ static enum status dir_sync(struct env *env, const char *dir, struct error *err)
     return env_dir_sync(env, dir, err);
 }
 
-static enum status fill_new(struct env_file *f, uint64_t bytes, struct error *err)
-{
-    enum status st = ST_OK;
-    for (uint64_t at = 0; st == ST_OK && at < bytes;) {
-        at = MIN(at + LOG_FILL_BYTES, bytes);
-        st = env_file_zero_fill(f, at, err);
-        if (st == ST_OK) st = env_file_sync(f, err); /* in parts, so that other syncs do not wait behind all of it */
-    }
-    return st;
-}
-
-static enum status fill_again(struct env_file *f, uint64_t bytes, struct error *err)
-{
-    static const uint8_t zeros[64 << 10];
-    enum status st = ST_OK;
-    for (uint64_t at = 0; st == ST_OK && at < bytes;) {
-        size_t n = (size_t)MIN(sizeof zeros, bytes - at);
-        st = env_file_write(f, at, zeros, n, err);
-        at += n;
-        if (st == ST_OK && (at % LOG_FILL_BYTES == 0 || at == bytes)) st = env_file_sync(f, err);
-    }
-    return st;
-}
-
 struct make {
     struct env *env;
     const char *dir;
     const uint8_t *store_id;
     uint64_t number, bytes, nonce;
-    uint64_t recycled;     /* number that the file had; 0: a new file */
-    bool clear;            /* its zeros are not written */
-    struct env_file *file; /* of the recycled one; the result */
+    uint64_t recycled;        /* number that the file had; 0: a new file */
+    bool clear;               /* its zeros are not written */
+    struct env_file *file;    /* of the recycled one; the result */
+    const atomic_bool *hurry; /* NULL: always */
 };
+
+/* Zeros are synced in parts, so that other syncs do not wait behind all of them. */
+static enum status end_part(const struct make *m, struct error *err)
+{
+    enum status st = env_file_sync(m->file, err);
+    if (m->hurry != NULL && !atomic_load(m->hurry)) env_rest(m->env, ENV_REST);
+    return st;
+}
+
+static enum status fill_new(const struct make *m, struct error *err)
+{
+    enum status st = ST_OK;
+    for (uint64_t at = 0; st == ST_OK && at < m->bytes;) {
+        at = MIN(at + LOG_FILL_BYTES, m->bytes);
+        st = env_file_zero_fill(m->file, at, err);
+        if (st == ST_OK) st = end_part(m, err);
+    }
+    return st;
+}
+
+static enum status fill_again(const struct make *m, struct error *err)
+{
+    static const uint8_t zeros[64 << 10];
+    enum status st = ST_OK;
+    for (uint64_t at = 0; st == ST_OK && at < m->bytes;) {
+        size_t n = (size_t)MIN(sizeof zeros, m->bytes - at);
+        st = env_file_write(m->file, at, zeros, n, err);
+        at += n;
+        if (st == ST_OK && (at % LOG_FILL_BYTES == 0 || at == m->bytes)) st = end_part(m, err);
+    }
+    return st;
+}
 
 static enum status make_segment(struct make *m, struct error *err)
 {
@@ -137,12 +148,12 @@ static enum status make_segment(struct make *m, struct error *err)
         if (env_exists(m->env, temporary)) env_unlink(m->env, temporary, NULL);
         st = env_file_open(m->env, temporary, ENV_CREATE, &m->file, err);
         if (st != ST_OK) return st;
-        if (!m->clear) st = fill_new(m->file, m->bytes, err);
+        if (!m->clear) st = fill_new(m, err);
     } else {
         log_segment_path(m->dir, m->recycled, false, path);
         st = env_rename(m->env, path, temporary, err);
         if (st == ST_OK) st = dir_sync(m->env, m->dir, err);
-        if (st == ST_OK && !m->clear) st = fill_again(m->file, m->bytes, err);
+        if (st == ST_OK && !m->clear) st = fill_again(m, err);
     }
     if (st == ST_OK && m->clear) st = env_file_clear(m->file, m->bytes, err);
     struct log_segment_header h = {.version = LOG_VERSION, .number = m->number, .nonce = m->nonce};
@@ -188,7 +199,8 @@ static void file_run(struct env_job *job)
                          .nonce = j->nonce,
                          .recycled = j->recycled != NULL ? j->recycled->number : 0,
                          .clear = j->clear,
-                         .file = j->file};
+                         .file = j->file,
+                         .hurry = &l->fill_hurry};
         j->status = make_segment(&m, &j->err);
         j->file = m.file;
     } else if (j->what == LOG_FILE_REMOVE) {
@@ -277,7 +289,11 @@ static uint64_t wanted(const struct log *l)
 void log_files_work(struct log *l)
 {
     struct log_file_job *j = &l->file_job;
-    if (j->running || l->closed || l->failed) return;
+    if (l->closed || l->failed) return;
+    const struct log_segment *last = log_segment_last(l);
+    bool hurry = last->file == NULL || l->gather_offset >= last->bytes / 2 || log_full(l);
+    atomic_store_explicit(&l->fill_hurry, hurry, memory_order_relaxed);
+    if (j->running) return;
     uint64_t number = wanted(l);
     struct link *k;
     if (l->pool == NULL && (k = list_first(&l->leaving)) != NULL) {
