@@ -105,6 +105,6 @@ struct point replica_half(struct replica *r)
                        .hi = r->hi,
                        .for_bytes = r->bytes};
     r->jobs++;
-    env_worker_submit(host->worker, host->loop, &h->job);
+    host_submit(host, &h->job);
     return none;
 }

@@ -189,18 +189,6 @@ bool host_fetch(struct replica *r, struct bytes lo, struct bytes hi)
     return true;
 }
 
-void host_warm(struct replica *r)
-{
-    struct host *h = r->host;
-    struct row_ranges rows;
-    row_ranges_init(&rows, r->table, &r->lo, &r->hi);
-    for (unsigned i = 0; i < rows.n; i++)
-        if (rows_fetch_range(h->rows, buf_view(&rows.at[i].lo), buf_view(&rows.at[i].hi),
-                             h->limits.engine_cache_bytes / 8, fetched, r) == ST_OK)
-            r->jobs++;
-    row_ranges_deinit(&rows);
-}
-
 void host_fail(struct host *h, enum status st, const char *text)
 {
     if (h->failed) return;
@@ -562,6 +550,8 @@ static enum status open_parts(struct host *h, struct error *err)
     if (st == ST_OK) st = env_dir_sync(h->env, h->options.dir, err);
     if (st == ST_OK) st = log_open(h->loop, log_dir, h->options.store_id, &h->limits.log, &events, h, &h->log, err);
     struct engine_options options = {.cache_bytes = h->limits.engine_cache_bytes,
+                                     .flush_may_rest = host_may_rest,
+                                     .ctx = h,
                                      .write_buffer_bytes = host_write_buffer_bytes(&h->limits),
                                      .seed = env_random_u64(h->env)};
     if (st == ST_OK) st = repair_open_engine(h, engine_dir, &options, err);
@@ -633,6 +623,7 @@ void host_stop(struct host *h)
     split_unpark_all(h, NULL, ST_NOT_LEADER);
     for (size_t i = 0; host_each_replica(h, &i, &r);) replica_lost_leadership(r);
     h->closing = true;
+    host_hurry(h);
     env_worker_free(h->worker);
     env_worker_free(h->readers);
     h->worker = h->readers = NULL;

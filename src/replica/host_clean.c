@@ -87,7 +87,7 @@ static void clean_done(struct env_job *job)
     }
     c->count = 0;
     c->status = ST_STOPPED;
-    env_worker_submit(h->worker, h->loop, &c->job);
+    host_submit(h, &c->job);
 }
 
 void host_clean(struct host *h, host_spec_fn spec, void *ctx)
@@ -96,5 +96,5 @@ void host_clean(struct host *h, host_spec_fn spec, void *ctx)
     struct clean *c = mem_zalloc(sizeof *c);
     *c = (struct clean){.host = h, .spec = spec, .ctx = ctx, .status = ST_STOPPED};
     c->job = (struct env_job){.run = clean_run, .done = clean_done};
-    env_worker_submit(h->worker, h->loop, &c->job);
+    host_submit(h, &c->job);
 }

@@ -24,6 +24,8 @@ struct flush_job {
     size_t count;
     size_t left;  /* at the front of host.unflushed, for later steps */
     bool flushed; /* the first step flushes the engine */
+    bool wanted;  /* somebody waits for it */
+    uint64_t ticket;
     enum status status;
     struct error err;
 };
@@ -60,6 +62,7 @@ uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *
 static void flush_run(struct env_job *job)
 {
     struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
+    host_take_time(f->host, f->ticket);
     f->status = f->flushed ? ST_OK : engine_flush(f->host->engine, &f->err);
     f->flushed = true;
     for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
@@ -181,7 +184,8 @@ static void flush_step(struct flush_job *f)
     f->job = (struct env_job){.run = flush_run, .done = flush_done};
     f->status = ST_STOPPED;
     h->flushing = true;
-    env_worker_submit(h->worker, h->loop, &f->job);
+    if (f->wanted) host_submit(h, &f->job);
+    else host_submit_unhurried(h, &f->job, &f->ticket);
 }
 
 static void start_flush(struct host *h)
@@ -190,6 +194,7 @@ static void start_flush(struct host *h)
     host_write_rows(h);
     struct flush_job *f = mem_zalloc(sizeof *f);
     f->host = h;
+    f->wanted = h->flush_wanted;
     f->left = id_queue_count(&h->unflushed);
     f->replicas = mem_alloc(MIN(f->left, FLUSH_STEP) * sizeof *f->replicas);
     if (!h->engine_busy) h->flush_wanted = false; /* else the rows that it is wanted for are not in the engine yet */
@@ -199,6 +204,7 @@ static void start_flush(struct host *h)
 void host_flush_soon(struct host *h)
 {
     h->flush_wanted = true; /* with the next tick, which hands the rows to the engine first */
+    host_hurry(h);
     host_tick_soon(h);
 }
 
@@ -268,5 +274,5 @@ void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, en
     snprintf(c->dir, sizeof c->dir, "%s", dir);
     h->checkpoints++;
     c->job = (struct env_job){.run = checkpoint_run, .done = checkpoint_done};
-    env_worker_submit(h->worker, h->loop, &c->job);
+    host_submit(h, &c->job);
 }

@@ -7,6 +7,8 @@
 #define HOST_BUFFER_KEEP     (1u << 20) /* bytes of a buffer that is used again; larger ones, of large values, go back */
 #define REPLICA_OP_BYTES_MAX (640u << 20) /* encoded, as it is logged */
 
+#include <stdatomic.h>
+
 #include "base/id_queue.h"
 #include "base/map.h"
 #include "model/catalog_loss.h"
@@ -342,7 +344,10 @@ struct host {
     struct log *log;
     struct engine *engine;
     struct rows *rows;
-    struct env_worker *worker;  /* flushes, drops, snapshots, checksums */
+    struct env_worker *worker; /* flushes, drops, snapshots, checksums */
+    struct {
+        _Atomic uint64_t tickets, unhurried; /* the last one given; that of the last job that began to take its time */
+    } work;
     struct env_worker *readers; /* what is too much for a turn: reads, and entries to be applied */
     struct liveness liveness;
     struct hlc clock;
@@ -445,8 +450,6 @@ void replica_rest(struct replica *r);
 bool replica_waits(const struct replica *r); /* for what a later turn may bring, without being woken */
 /* Brings a row, or the rows of [lo, hi) if hi is not empty, into memory; then the replica has a turn. False: not now. */
 bool host_fetch(struct replica *r, struct bytes lo, struct bytes hi);
-/* Rows that came from elsewhere are brought into the engine's cache, as far as they are few: whoever leads next is asked for them. */
-void host_warm(struct replica *r);
 void host_fail(struct host *h, enum status st, const char *text);
 void host_send_raft(struct host *h, struct replica *r, const struct raft_message *m, bool after_sync);
 
@@ -454,6 +457,15 @@ void host_send_raft(struct host *h, struct replica *r, const struct raft_message
 void host_open_again(struct host *h, uint64_t partition_id);   /* the rows of an earlier replica are gone */
 bool host_open_abandon(struct host *h, uint64_t partition_id); /* drops one that is being opened; false: none is */
 void host_open_deinit(struct host *h);
+
+/* host_work.c. A job that no request waits for gets a ticket, which its run shows to host_take_time. From then on its flushes rest between
+ * pieces, and host_may_rest is true (any thread), until another job is submitted or host_hurry is called. */
+void host_submit(struct host *h, struct env_job *job);
+void host_submit_unhurried(struct host *h, struct env_job *job, uint64_t *out_ticket);
+void host_take_time(struct host *h, uint64_t ticket);
+bool host_may_rest(void *host);
+void host_rest(struct host *h, uint64_t rows); /* by such a job after each row, with their number: rests now and then */
+void host_hurry(struct host *h);
 
 void host_tick_soon(struct host *h);
 void host_ask_limit(struct host *h);     /* a batch waits for a higher limit of the clock: it is asked for now */

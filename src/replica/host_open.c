@@ -492,7 +492,7 @@ static void open_next(struct host *h)
         o->replica = replica_new(h, &o->spec);
         o->status = ST_STOPPED;
         o->job = (struct env_job){.run = read_rows, .done = rows_read};
-        env_worker_submit(h->worker, h->loop, &o->job);
+        host_submit(h, &o->job);
     }
 }
 

@@ -258,7 +258,7 @@ void repair_tick(struct host *h, uint64_t now)
         *m = (struct removal){.job = {.run = removal_run, .done = removal_done}, .host = h, .status = ST_STOPPED};
         aside_path(h, m->dir);
         h->repair.look_ns = UINT64_MAX;
-        env_worker_submit(h->worker, h->loop, &m->job);
+        host_submit(h, &m->job);
     } else if (engine_damage(h->engine) != NULL) {
         look_at_damage(h, engine_damage(h->engine));
     }

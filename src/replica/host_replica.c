@@ -83,6 +83,7 @@ struct drop_job {
     struct row_ranges rows[DROPS_MAX];       /* of their partitions … */
     struct buf lo[DROPS_MAX], hi[DROPS_MAX]; /* … and their own, which say that the others are there: these go last */
     size_t count;
+    uint64_t ticket;
     enum status status;
     struct error err;
 };
@@ -100,6 +101,7 @@ static void drop_run(struct env_job *job)
         }
         all[n++] = (struct engine_range){.lo = buf_view(&d->lo[i]), .hi = buf_view(&d->hi[i]), .last = true};
     }
+    host_take_time(d->host, d->ticket);
     d->status = engine_drop_ranges(d->host->engine, all, n, &d->err);
     mem_free(all);
 }
@@ -284,7 +286,7 @@ void host_reap_dropped(struct host *h)
     }
     if (d == NULL) return;
     h->drops = true;
-    env_worker_submit(h->worker, h->loop, &d->job);
+    host_submit_unhurried(h, &d->job, &d->ticket);
 }
 
 size_t host_log_replicas(const struct host *h, uint64_t replica_id, bool *out_known)
@@ -322,6 +324,7 @@ void host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), 
     struct error err = {0};
     struct buf lo = {0}, hi = {0};
     enum status st = ST_OK;
+    host_hurry(h); /* it flushes on the loop */
     for (uint64_t table = TABLE_DEFAULT; table < TABLE_SYSTEM && st == ST_OK; table++) {
         buf_clear(&lo);
         buf_clear(&hi);

@@ -23,7 +23,8 @@ struct scrub_job {
     struct row_ranges rows;
     struct history_skip skip;
     uint64_t index, hash, row_count;
-    uint64_t leader; /* replica id; 0: unknown */
+    uint64_t ticket, seen; /* seen: rows, also those skipped */
+    uint64_t leader;       /* replica id; 0: unknown */
     store_addr_t leader_store;
     enum status status;
     struct error err;
@@ -99,10 +100,18 @@ static void add_report(struct replica *r, const struct scrub_report *p)
     if (r->scrub_count == view.config->count) judge(r);
 }
 
+static bool rest_or_skip(void *ctx, struct bytes key, struct bytes value)
+{
+    struct scrub_job *s = ctx;
+    host_rest(s->replica->host, ++s->seen);
+    return history_skip(&s->skip, key, value);
+}
+
 static void run(struct env_job *job)
 {
     struct scrub_job *s = CONTAINER_OF(job, struct scrub_job, job);
-    s->status = host_hash_rows(s->replica->host->engine, s->snapshot, &s->rows, history_skip, &s->skip, &s->hash,
+    host_take_time(s->replica->host, s->ticket);
+    s->status = host_hash_rows(s->replica->host->engine, s->snapshot, &s->rows, rest_or_skip, s, &s->hash,
                                &s->row_count, &s->err);
 }
 
@@ -149,7 +158,7 @@ bool scrub_apply(struct replica *r, const struct entry *e)
         r->scrub_count = 0;
     }
     r->jobs++;
-    env_worker_submit(h->worker, h->loop, &s->job);
+    host_submit_unhurried(h, &s->job, &s->ticket);
     return true;
 }
 

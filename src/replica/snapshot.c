@@ -248,7 +248,7 @@ static void send_next(struct snapshot_send *s)
     s->job = (struct env_job){.run = send_run, .done = send_done};
     s->job_running = true;
     r->jobs++;
-    env_worker_submit(h->worker, h->loop, &s->job);
+    host_submit(h, &s->job);
 }
 
 static int compare_u64(const void *a, const void *b)
@@ -370,6 +370,7 @@ struct snapshot_receive {
     uint64_t from, id;
     store_addr_t from_store;
     struct engine_ingest *ingest;
+    uint64_t ticket;
     uint64_t bytes;     /* on disk, once it is taken in */
     struct list chunks; /* waiting for the worker */
     struct chunk *current;
@@ -503,6 +504,20 @@ static enum status add_windows(struct snapshot_receive *s)
     return st;
 }
 
+/* Worker: brings the new rows into the engine's cache, as far as they are few. The entries that came meanwhile are applied next, all at
+ * once, and each would fetch its row from the disk by itself. */
+static void warm(struct host *h, const struct row_range *range)
+{
+    struct engine_iter *it = engine_iter_new(h->engine, NULL, buf_view(&range->lo), buf_view(&range->hi), ENGINE_DISK);
+    uint64_t bytes = 0, rows = 0;
+    for (engine_iter_first(it); engine_iter_valid(it) && bytes <= h->limits.engine_cache_bytes / 4;
+         engine_iter_next(it)) {
+        bytes += engine_iter_key(it).n + engine_iter_value(it).n;
+        host_rest(h, ++rows);
+    }
+    engine_iter_free(it); /* an error is met again by whoever needs those rows */
+}
+
 /* Worker: the chunk's rows into the file; with the last, the file into the engine. */
 static void receive_run(struct env_job *job)
 {
@@ -527,8 +542,10 @@ static void receive_run(struct env_job *job)
         if (st == ST_OK) {
             struct engine_ingest *g = s->ingest;
             s->ingest = NULL;
+            host_take_time(s->replica->host, s->ticket);
             st = engine_ingest_finish(g, &s->err);
             s->bytes = host_range_bytes(engine, s->replica->table, &s->lo, &s->hi);
+            for (unsigned i = 0; i < s->rows.n && st == ST_OK; i++) warm(s->replica->host, &s->rows.at[i]);
         }
     }
     if (st != ST_OK) s->failed = true;
@@ -542,8 +559,10 @@ static void installed(struct snapshot_receive *s)
     struct buf lo = {0}, hi = {0}, key = {0}, id = {0};
     uint64_t session;
     bool had_rows = r->applied != 0;
-    for (unsigned i = 0; i < s->rows.n; i++)
+    for (unsigned i = 0; i < s->rows.n; i++) {
         rows_forget(h->rows, buf_view(&s->rows.at[i].lo), buf_view(&s->rows.at[i].hi));
+        rows_preload(h->rows, buf_view(&s->rows.at[i].lo), buf_view(&s->rows.at[i].hi));
+    }
     row_system(&lo, r->partition_id, 0, BYTES_LIT(""));
     row_system(&hi, r->partition_id, 0xff, BYTES_LIT(""));
     rows_forget(h->rows, buf_view(&lo), buf_view(&hi));
@@ -646,7 +665,6 @@ static void receive_done(struct env_job *job)
          (unsigned long long)s->index, s->next);
     ack(s, sequence, ACK_INSTALLED);
     receive_free(s);
-    host_warm(r);
     host_wake(r);
 }
 
@@ -686,7 +704,7 @@ static void receive_next(struct snapshot_receive *s)
     s->job = (struct env_job){.run = receive_run, .done = receive_done};
     s->job_running = true;
     r->jobs++;
-    env_worker_submit(h->worker, h->loop, &s->job);
+    host_submit_unhurried(h, &s->job, &s->ticket);
 }
 
 static struct snapshot_receive *receive_new(struct replica *r, uint64_t from, store_addr_t from_store, uint64_t id)

@@ -192,7 +192,7 @@ static void count_go(struct split_count *c)
     c->running = true;
     c->status = ST_STOPPED; /* unless it runs */
     r->jobs++;
-    env_worker_submit(h->worker, h->loop, &c->job);
+    host_submit(h, &c->job);
 }
 
 static void count_done(struct env_job *job)

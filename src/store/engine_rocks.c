@@ -20,6 +20,7 @@
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
@@ -35,6 +36,7 @@ enum {
     BACKGROUND_JOBS_MAX = 2, /* one flush, one compaction */
     OPENING_THREADS_MAX = 16,
     L0_FILES_COMPACT = 12,  /* runs of rows that a read may have to look into … */
+    L0_FILES_HURRY = 18,    /* … before compactions no longer rest … */
     L0_FILES_SLOWDOWN = 24, /* … before writes are refused at times … */
     L0_FILES_STOP = 36,     /* … and always */
     FILE_BYTES = 64 << 20,
@@ -42,6 +44,7 @@ enum {
     BLOCK_BYTES = 4096,
     SCAN_AHEAD_BYTES = 64 << 10,
     BATCH_KEEP_BYTES = 4 << 20, /* the write batch's buffer is given back above this */
+    PIECE_BYTES = 32 << 10,     /* of a flush or a compaction, between two chances to rest */
 };
 
 struct rocks {
@@ -57,6 +60,8 @@ struct rocks {
     pthread_mutex_t gate;
     atomic_uint_fast64_t ingests, flushes;
     atomic_uint snapshots; /* open */
+    struct engine_options given;
+    atomic_bool open; /* RocksDB's threads may look at db */
 };
 
 struct rocks_iter {
@@ -136,6 +141,11 @@ static rocksdb_block_based_table_options_t *table_options(const struct engine_op
     return t;
 }
 
+static uint64_t base_level_bytes(const struct engine_options *o)
+{
+    return MAX(o->write_buffer_bytes * 8, (uint64_t)FILE_BYTES);
+}
+
 static enum status make_options(const struct engine_options *o, rocksdb_options_t **out, struct error *err)
 {
     rocksdb_options_t *p = rocksdb_options_create();
@@ -154,7 +164,7 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_level0_stop_writes_trigger(p, L0_FILES_STOP);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(p, 1);
     rocksdb_options_set_target_file_size_base(p, FILE_BYTES);
-    rocksdb_options_set_max_bytes_for_level_base(p, MAX(o->write_buffer_bytes * 8, (uint64_t)FILE_BYTES));
+    rocksdb_options_set_max_bytes_for_level_base(p, base_level_bytes(o));
     rocksdb_options_set_compression(p, rocksdb_lz4_compression);
     rocksdb_options_compaction_readahead_size(p, 1 << 20);
     /* The disk's queue holds at most so much of a flush and of a compaction: what they write goes to the disk as it comes,
@@ -228,7 +238,11 @@ static void remove_stale(void *ctx, const char *name)
 static void rocks_close(struct engine *base)
 {
     struct rocks *e = (struct rocks *)base;
-    if (e->db != NULL) rocksdb_close(e->db);
+    atomic_store(&e->open, false);
+    if (e->db != NULL) {
+        rocksdb_cancel_all_background_work(e->db, 1); /* waits for those that look at db just now */
+        rocksdb_close(e->db);
+    }
     if (e->batch != NULL) rocksdb_writebatch_destroy(e->batch);
     if (e->flush != NULL) rocksdb_flushoptions_destroy(e->flush);
     if (e->read_durable != NULL) rocksdb_readoptions_destroy(e->read_durable);
@@ -470,6 +484,36 @@ static enum status rocks_flush(struct engine *base, struct error *err)
     rocksdb_flush(e->db, e->flush, &text);
     atomic_fetch_add(&e->flushes, 1);
     return take_error(text, ST_IO, "engine flush", err);
+}
+
+/* ---- background work ---- */
+
+/* A flush keeps up while the next memtable is nearly empty. */
+static unsigned flush_rest_factor(const struct rocks *e)
+{
+    if (e->given.flush_may_rest == NULL || !e->given.flush_may_rest(e->given.ctx)) return 0;
+    bool behind = property(e, "rocksdb.num-immutable-mem-table") > 1 ||
+                  property(e, "rocksdb.cur-size-active-mem-table") > e->given.write_buffer_bytes / 8;
+    return behind ? 0 : ENV_REST;
+}
+
+/* The more files wait in level 0, the less it rests; not at all once the lower levels are behind by several times their first. */
+static unsigned compaction_rest_factor(const struct rocks *e)
+{
+    if (property(e, "rocksdb.estimate-pending-compaction-bytes") > 4 * base_level_bytes(&e->given)) return 0;
+    char *text = rocksdb_property_value(e->db, "rocksdb.num-files-at-level0");
+    uint64_t files = text != NULL ? strtoull(text, NULL, 10) : L0_FILES_HURRY;
+    rocksdb_free(text);
+    files = MIN(MAX(files, (uint64_t)L0_FILES_COMPACT), (uint64_t)L0_FILES_HURRY);
+    return ENV_REST * (unsigned)(L0_FILES_HURRY - files) / (L0_FILES_HURRY - L0_FILES_COMPACT);
+}
+
+static void between_pieces(void *ctx, bool flush)
+{
+    const struct rocks *e = ctx;
+    if (!atomic_load(&e->open)) return;
+    unsigned factor = flush ? flush_rest_factor(e) : compaction_rest_factor(e);
+    if (factor != 0) env_rest(e->base.env, factor);
 }
 
 /* ---- whole-range work ---- */
@@ -725,6 +769,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     struct rocks *e = mem_zalloc(sizeof *e);
     e->base = (struct engine){&rocks_ops, env};
     e->dir = mem_strdup(dir);
+    e->given = *options;
     pthread_mutex_init(&e->gate, NULL);
     count_engines(1);
     e->write = rocksdb_writeoptions_create();
@@ -742,6 +787,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         char *text = NULL;
         /* RocksDB starts them all, however few files there are. */
         rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
+        rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
         e->db = rocksdb_open(e->options, dir, &text);
         st = take_error(text, ST_IO, "opening the engine", err);
     }
@@ -749,6 +795,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocks_close(&e->base);
         return st;
     }
+    atomic_store(&e->open, true);
     *out = &e->base;
     return ST_OK;
 }

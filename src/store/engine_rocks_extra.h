@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    counting the look-ups in the block cache that found nothing, of the calling thread. See engine_rocks.c,
- *             "Reading from memory alone". And a memtable that is faster to insert into. */
+ *             "Reading from memory alone". A call from within flushes and compactions. And a memtable that is faster to insert into. */
 #ifndef CAIRN_STORE_ENGINE_ROCKS_EXTRA_H
 #define CAIRN_STORE_ENGINE_ROCKS_EXTRA_H
 
+#include <rocksdb/c.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #ifdef __cplusplus
@@ -15,6 +17,11 @@ extern "C" {
 
 void rocks_count_misses(bool on);
 uint64_t rocks_misses(void); /* while counting was on; rises only */
+
+/* Has each flush and compaction call `between`, on its own thread and with no lock held, whenever it has made `piece_bytes` of a file.
+ * It may sleep. Not called while writes are stalled. */
+void rocks_between_pieces(rocksdb_options_t *options, size_t piece_bytes, void (*between)(void *ctx, bool flush),
+                          void *ctx);
 
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);

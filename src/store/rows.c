@@ -16,7 +16,8 @@
  *
  * There may be a million rows, and no order among the clean ones. So a range that is dropped is a *sweep*: it begins an era, and a row
  * of an earlier era that lies in the range counts as not there. Whoever meets one takes it out, and a hand goes over the index, a segment
- * at each turn of the loop, until all of them have been seen. */
+ * at a time, until all of them have been seen. It rests between segments unless sweeps pile up: a pass waits for memory at every row,
+ * and a loop that is kept busy for that long has used up its share of the processor when requests come. */
 #include "store/rows.h"
 
 #include <stdlib.h>
@@ -38,7 +39,14 @@ enum {
     SPILL_KEEP = 2 << 20,
     AHEAD = 4,        /* rows fetched into the cache while others are copied */
     SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
+    SWEEPS_UNHURRIED = 16,
+    PRELOADS_MAX = 64,
+    PRELOAD_ROWS = 128, /* in one step */
+    PRELOAD_VALUE_MAX = 4096,
+    PRELOAD_FETCH_BYTES = 256 << 10,
 };
+
+#define STEP_REST_NS NS_PER_MS /* between two steps of a sweep, or of preloading */
 
 enum row_kind {
     ROW_VALUE,
@@ -137,8 +145,15 @@ struct rows {
 
     unsigned fetches, waiters; /* under way */
     struct list ready;         /* waiters whose row is here */
-    struct env_task task;      /* tells them; moves the hand */
+    struct env_task task;      /* tells them; moves the hand in a hurry */
+    struct env_timer sweep;    /* moves it otherwise */
     bool task_queued, closed;
+    struct {
+        struct range ranges[PRELOADS_MAX]; /* what is left of each; the last one is under way */
+        size_t count;
+        struct env_timer timer;
+        bool fetching, fetched; /* fetched: the last step was a fetch */
+    } preload;
     struct range failed_range; /* of the last fetch that failed … */
     enum status failed_status; /* … and how; ST_OK: none */
     struct rows_stats stats;
@@ -563,8 +578,24 @@ static void queue_task(struct rows *r)
     r->task_queued = true;
 }
 
+static void sweep_soon(struct rows *r)
+{
+    if (r->sweeps_n > SWEEPS_UNHURRIED) queue_task(r);
+    else if (r->sweeps_n != 0 && r->sweep.due_ns == 0) env_timer_start(&r->sweep, STEP_REST_NS);
+}
+
+static void on_sweep(struct env_timer *timer)
+{
+    struct rows *r = CONTAINER_OF(timer, struct rows, sweep);
+    if (r->sweeps_n != 0) sweep_segment(r);
+    sweep_soon(r);
+}
+
+static void end_preloads(struct rows *r, struct bytes lo, struct bytes hi);
+
 static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool dirty_too)
 {
+    end_preloads(r, lo, hi);
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&
         (hi.n == 0 || bytes_compare(hi, bytes_of(r->watched[0], 4)) > 0))
         r->written(r->written_ctx, (struct bytes){0}, (struct bytes){0});
@@ -576,7 +607,7 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
     *s = (struct sweep){.era = ++r->era, .passes = r->hand == 0 ? 1 : 2};
     buf_put_bytes(&s->lo, lo);
     buf_put_bytes(&s->hi, hi);
-    queue_task(r);
+    sweep_soon(r);
 }
 
 bool rows_may_delete(const struct rows *r, size_t ranges) { return r->sweeps_n + ranges <= SWEEPS_MAX; }
@@ -815,8 +846,7 @@ static void on_task(struct env_task *task)
     r->fetches++; /* keeps r */
     run_waiters(r, &now);
     r->fetches--;
-    if (!r->closed && r->sweeps_n != 0) sweep_segment(r);
-    if (!r->closed && r->sweeps_n != 0) queue_task(r);
+    if (!r->closed && r->sweeps_n > SWEEPS_UNHURRIED) on_sweep(&r->sweep);
     free_rows_at_last(r);
 }
 
@@ -949,6 +979,93 @@ enum status rows_fetch_range(struct rows *r, struct bytes lo, struct bytes hi, u
     return ST_OK;
 }
 
+/* ---- preloading ----
+ *
+ * Rows are read on the loop, from the engine's memory, as rows_get would: so none can be older than a write. Workers only bring blocks. */
+
+static void end_preload(struct rows *r, size_t i)
+{
+    struct range *g = &r->preload.ranges[i];
+    buf_deinit(&g->lo);
+    buf_deinit(&g->hi);
+    memmove(g, g + 1, (--r->preload.count - i) * sizeof *g);
+}
+
+static void end_preloads(struct rows *r, struct bytes lo, struct bytes hi)
+{
+    for (size_t i = r->preload.count; i > 0; i--) {
+        const struct range *g = &r->preload.ranges[i - 1];
+        if (bytes_compare(lo, buf_view(&g->hi)) < 0 && (hi.n == 0 || bytes_compare(buf_view(&g->lo), hi) < 0))
+            end_preload(r, i - 1);
+    }
+}
+
+static void preload_soon(struct rows *r)
+{
+    if (r->preload.count != 0 && !r->preload.fetching && r->preload.timer.due_ns == 0)
+        env_timer_start(&r->preload.timer, STEP_REST_NS);
+}
+
+static void preload_fetched(void *ctx)
+{
+    struct rows *r = ctx;
+    r->preload.fetching = false;
+    preload_soon(r);
+}
+
+static void preload_row(struct rows *r, struct bytes key, struct bytes value)
+{
+    uint32_t hash = hash_of(r, key);
+    if (value.n > PRELOAD_VALUE_MAX || find(r, key, hash) != NULL || deleted(r, key) != NULL) return;
+    struct row *w = insert(r, key, hash, ROW_VALUE, value);
+    w->cold = true;
+    if (can_cut(w)) push_cold(r, w);
+}
+
+/* The next rows of the range. False: it is done, or given up. */
+static bool preload_step(struct rows *r, struct range *g)
+{
+    struct buf last = {0};
+    struct engine_iter *it = engine_iter_new(r->e, NULL, buf_view(&g->lo), buf_view(&g->hi), ENGINE_MEMORY);
+    unsigned n = 0;
+    for (engine_iter_first(it); engine_iter_valid(it) && n < PRELOAD_ROWS; engine_iter_next(it), n++) {
+        preload_row(r, engine_iter_key(it), engine_iter_value(it));
+        buf_clear(&last);
+        buf_put_bytes(&last, engine_iter_key(it));
+    }
+    bool more = engine_iter_valid(it), cold = !more && engine_iter_status(it, NULL) == ST_NOT_READY;
+    engine_iter_free(it);
+    if (n != 0) {
+        buf_put_u8(&last, 0); /* the next key there can be */
+        buf_deinit(&g->lo);
+        g->lo = last;
+    }
+    bool in_vain = r->preload.fetched && n == 0;
+    r->preload.fetching = r->preload.fetched = cold && !in_vain &&
+                                               rows_fetch_range(r, buf_view(&g->lo), buf_view(&g->hi),
+                                                                PRELOAD_FETCH_BYTES, preload_fetched, r) == ST_OK;
+    return more || r->preload.fetching;
+}
+
+static void on_preload(struct env_timer *timer)
+{
+    struct rows *r = CONTAINER_OF(timer, struct rows, preload.timer);
+    size_t count = r->preload.count;
+    bool room = r->stats.bytes < r->bytes_max / 4 * 3;
+    if (count != 0 && !(room && preload_step(r, &r->preload.ranges[count - 1]))) end_preload(r, count - 1);
+    preload_soon(r);
+}
+
+void rows_preload(struct rows *r, struct bytes lo, struct bytes hi)
+{
+    if (r->preload.count == PRELOADS_MAX || bytes_compare(lo, hi) >= 0) return;
+    struct range *g = &r->preload.ranges[r->preload.count++];
+    *g = (struct range){0};
+    buf_put_bytes(&g->lo, lo);
+    buf_put_bytes(&g->hi, hi);
+    preload_soon(r);
+}
+
 /* ---- life ---- */
 
 struct rows *rows_new(struct env_loop *loop, struct engine *e, uint64_t bytes_max, uint64_t dirty_bytes_max)
@@ -964,6 +1081,8 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, uint64_t bytes_ma
     row_index_init(&r->index);
     list_init(&r->ready);
     r->task.run = on_task;
+    env_timer_init(loop, &r->sweep, on_sweep);
+    env_timer_init(loop, &r->preload.timer, on_preload);
     r->batch = engine_batch_new();
     return r;
 }
@@ -973,6 +1092,9 @@ void rows_free(struct rows *r)
     if (r == NULL) return;
     ASSERT(!r->closed);
     r->closed = true;
+    env_timer_stop(&r->sweep);
+    env_timer_stop(&r->preload.timer);
+    end_preloads(r, (struct bytes){0}, (struct bytes){0});
     env_worker_free(r->worker); /* no read of the engine is under way after this */
     uint32_t hash = 0;
     do {

@@ -10,7 +10,7 @@
  *             flushes, as it may be called in the middle of an entry.
  * Cost:       a get or put is a look-up in a hash table that grows by one segment at a time and evicts a bounded number
  *             of rows at a time, so none is long. rows_delete_range and rows_forget look at every dirty row; the clean ones of the range
- *             are not found any more, and give back their memory in the next turns of the loop.
+ *             are not found any more, and give back their memory by and by (a pass over a million rows takes some seconds).
  * Errors:     what a fetch meets (ST_CORRUPT, ST_IO) is what the next rows_get of the key, or rows_scan of the range,
  *             returns.
  * Threading:  the store's shard. */
@@ -77,6 +77,9 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
 /* Reads the rows of [lo, hi) on a worker so that the engine has their blocks in memory; at most bytes_max of them. */
 enum status rows_fetch_range(struct rows *r, struct bytes lo, struct bytes hi, uint64_t bytes_max,
                              void (*done)(void *ctx), void *ctx);
+/* Brings the small rows of [lo, hi) into the table by and by, as cold ones, while it is less than three quarters full: for rows that came
+ * past it and will be asked for. Only a hint: it ends when part of the range is deleted or forgotten, or when too many wait. */
+void rows_preload(struct rows *r, struct bytes lo, struct bytes hi);
 
 /* Scans [lo, hi) (dirty rows included; an empty hi: to the end), calls each(ctx, key, value) until it returns false;
  * each must not call r. ST_NOT_READY when blocks are not in memory: some calls may have been made. `reverse` goes from

@@ -716,6 +716,58 @@ static void ranges_are_dropped_some_rows_at_a_time(void **state)
 #endif
 }
 
+static void sweeps_rest_unless_they_pile_up(void **state)
+{
+    enum { ROWS = 5000 };
+    struct fixture *f = *state;
+    char key[16];
+    reopen(f, 0, 8 << 20, 8 << 20);
+    for (unsigned ranges = 1; ranges <= 50; ranges += 49) {
+        for (unsigned i = 0; i < ROWS; i++) {
+            snprintf(key, sizeof key, "k%04u", i);
+            put(f, key, "old");
+        }
+        flush(f);
+        for (unsigned n = 0; n < ranges; n++) rows_forget(f->r, s("k"), s("l"));
+        for (unsigned n = 0; n < 100; n++) test_tasks(f->t);
+        assert_int_equal(stats(f).count, ranges == 1 ? ROWS : 0);
+        test_run_all(f->t);
+        assert_int_equal(stats(f).count, 0);
+    }
+}
+
+static void preloading_takes_only_spare_room(void **state)
+{
+    enum { ROWS = 1000, SMALL = 40 << 10 };
+    struct fixture *f = *state;
+    char key[16];
+    reopen(f, 0, 8 << 20, 8 << 20);
+    all_cold = false;
+    for (unsigned i = 0; i < ROWS; i++) {
+        snprintf(key, sizeof key, "k%04u", i);
+        put(f, key, "old");
+    }
+    flush(f);
+    assert_int_equal(engine_flush(f->e, NULL), ST_OK);
+
+    reopen(f, 0, 8 << 20, 8 << 20);
+    rows_preload(f->r, s("k"), s("l"));
+    test_run_all(f->t);
+    assert_int_equal(stats(f).count, ROWS);
+
+    reopen(f, 0, 8 << 20, 8 << 20);
+    rows_preload(f->r, s("k"), s("l"));
+    rows_forget(f->r, s("k0500"), s("k0501"));
+    test_run_all(f->t);
+    assert_int_equal(stats(f).count, 0);
+
+    reopen(f, 0, SMALL, SMALL);
+    rows_preload(f->r, s("k"), s("l"));
+    test_run_all(f->t);
+    assert_in_range(stats(f).bytes, SMALL / 4 * 3, SMALL);
+    assert_int_equal(stats(f).evictions, 0);
+}
+
 static void brief_rows_leave_once_they_are_written(void **state)
 {
     struct fixture *f = *state;
@@ -849,6 +901,10 @@ static void random_operations_agree_with_a_model(void **state)
                 break;
             case 9:
                 if (rng_chance(&rng, 20)) assert_int_equal(engine_flush(f->e, NULL), ST_OK);
+                if (!rng_chance(&rng, 10) || rows_flush(f->r, NULL) != ST_OK) break;
+                rows_forget(f->r, s(""), s("")); /* makes room */
+                test_run_all(f->t);
+                rows_preload(f->r, s(key), s(hi));
                 break;
             default: check_get(f, &m, i, rng_chance(&rng, 3), &done);
             }
@@ -1016,6 +1072,8 @@ int main(void)
         TEST(scans_merge_what_is_dirty),
         TEST(a_range_deletion_keeps_its_place),
         TEST(ranges_are_dropped_some_rows_at_a_time),
+        TEST(sweeps_rest_unless_they_pile_up),
+        TEST(preloading_takes_only_spare_room),
         TEST(brief_rows_leave_once_they_are_written),
         TEST(random_operations_agree_with_a_model),
         TEST(entries_are_whole_after_a_crash),

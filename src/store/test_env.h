@@ -25,7 +25,7 @@ struct test_env {
     struct env env;
     struct env_loop loop;
     struct rng rng;
-    struct list deferred, posted, jobs;
+    struct list deferred, posted, jobs, timers;
     struct test_inode inodes[TEST_FILES_MAX];
     uint64_t ops_left; /* disk operations until the power goes */
     uint64_t ops;      /* done */
@@ -189,6 +189,19 @@ static void test_post(struct env_loop *loop, struct env_task *task)
     list_push_back(&test_env_of(loop->env)->posted, &task->link);
 }
 
+/* There is no clock: a timer is due in the next turn. */
+static void test_timer_start(struct env_timer *timer, uint64_t delay_ns)
+{
+    if (timer->due_ns == 0) list_push_back(&test_env_of(timer->loop->env)->timers, &timer->link);
+    timer->due_ns = 1;
+}
+
+static void test_timer_stop(struct env_timer *timer)
+{
+    link_remove(&timer->link);
+    timer->due_ns = 0;
+}
+
 static struct env_worker *test_worker_new(struct env *env, const char *name, unsigned threads)
 {
     struct env_worker *w = mem_zalloc(sizeof *w);
@@ -221,6 +234,8 @@ static const struct env_ops test_ops = {
     .random = test_random,
     .defer = test_defer,
     .post = test_post,
+    .timer_start = test_timer_start,
+    .timer_stop = test_timer_stop,
     .file_open = test_file_open,
     .file_close = test_file_close,
     .file_read = test_file_read,
@@ -248,6 +263,7 @@ static inline struct test_env *test_env_new(uint64_t seed)
     list_init(&t->deferred);
     list_init(&t->posted);
     list_init(&t->jobs);
+    list_init(&t->timers);
     return t;
 }
 
@@ -299,8 +315,8 @@ static inline bool test_run_job(struct test_env *t)
     return true;
 }
 
-/* One turn of the loop: what was posted, then what was deferred. */
-static inline void test_turn(struct test_env *t)
+/* A turn of the loop in which no time has passed: what was posted, then what was deferred. */
+static inline void test_tasks(struct test_env *t)
 {
     struct list *both[] = {&t->posted, &t->deferred};
     for (size_t i = 0; i < 2; i++) {
@@ -314,10 +330,21 @@ static inline void test_turn(struct test_env *t)
     }
 }
 
+/* One turn of the loop: the timer that was started first, then the tasks. */
+static inline void test_turn(struct test_env *t)
+{
+    if (!list_empty(&t->timers)) {
+        struct env_timer *timer = CONTAINER_OF(list_first(&t->timers), struct env_timer, link);
+        test_timer_stop(timer);
+        timer->fire(timer);
+    }
+    test_tasks(t);
+}
+
 static inline void test_run_all(struct test_env *t)
 {
     do test_turn(t);
-    while (test_run_job(t) || !list_empty(&t->posted) || !list_empty(&t->deferred));
+    while (test_run_job(t) || !list_empty(&t->posted) || !list_empty(&t->deferred) || !list_empty(&t->timers));
 }
 
 #endif
