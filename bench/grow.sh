@@ -3,13 +3,14 @@
 # do, and each must be answered.
 # SPDX-License-Identifier: Apache-2.0
 #
-#   bench/grow.sh [KEYS [SECONDS [own|shared [OPTION…]]]]   200000 keys of 256 bytes; 15 seconds before, between and after
+#   bench/grow.sh [KEYS [SECONDS [own|shared [OPTION…]]]]   200000 keys of 256 bytes; 100 seconds before and after
 #
 # Nodes that join bring processors with them. So (own) the first three run on one half of this machine's cores, and the three that join
 # on the other half, as does the load. With `shared` all run anywhere: the newcomers then take their processor time from the others.
+# The p99 of a short phase depends on whether a flush or a stall falls into it: so "before" lasts about as long as joining does.
 # The options are for `cairn serve`.
 source "$(dirname "$0")/../tests/faults/lib.sh"
-keys=${1:-200000} seconds=${2:-15} cores=${3:-own}
+keys=${1:-200000} seconds=${2:-100} cores=${3:-own}
 [[ $cores == own || $cores == shared ]] || fail "the cores are 'own' or 'shared', not '$cores'"
 need python3
 begin grow
@@ -45,11 +46,15 @@ phase_end() {
     printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" >>"$work/phases"
     echo >>"$work/phases"
 }
-rest() { # NAME
+rest() { # NAME SECONDS
     phase_begin "$1"
-    sleep "$seconds"
+    sleep "$2"
     phase_end
 }
+# Starting a program takes 10 ms of the core that the load is made on, and only two of the phases would pay for that.
+rests_unfelt() (
+    chrt --idle -p 0 $BASHPID && rests
+)
 # The target is about p99 before. That varies, so it is also compared with the lower of before and afterwards.
 report() {
     python3 - "$work/phases" <<'EOF'
@@ -74,30 +79,31 @@ load=("$cairn" bench --address "${address[0]},${address[1]},${address[2]}" --key
     --read-percent 50 --json --quiet)
 "${load[@]}" --clients 64 --route map --fill --requests 1 >/dev/null || fail "the keys were not written"
 sleep 3 # what filling left behind
-peak=$("${load[@]}" --clients 64 --duration 5s | python3 -c 'import json, sys; print(int(json.load(sys.stdin)["all"]["per_second"]))') || fail "no peak"
+most() { "${load[@]}" --clients 64 --duration 3s | python3 -c 'import json, sys; print(int(json.load(sys.stdin)["all"]["per_second"]))'; }
+peak=$({ most && most && most; } | sort -n | tail -n 1) || fail "no peak" # the best of three: a stall must not lighten the load
 rate=$((peak * 4 / 10))
-rest "warming up"
-rest "three nodes"
+rest "warming up" $((seconds / 5))
+rest "three nodes" "$seconds"
 phase_begin "three join"
 for i in 3 4 5; do node_start $i; done
 for i in 3 4 5; do
     wait_until 60 grep -q "is ready on" "$work/node-$i.log" || fail "node $i did not become ready"
     id[i]=$(sed -nE 's/^cairn .*: node ([0-9]+) is ready on.*/\1/p' "$work/node-$i.log" | head -1)
 done
-wait_until 300 rests || fail "the cluster of six does not come to rest"
+wait_until 300 rests_unfelt || fail "the cluster of six does not come to rest"
 phase_end
-rest "six nodes"
+rest "six nodes" $((seconds / 5))
 phase_begin "three leave"
 for i in 3 4 5; do # all are drained first, so that nothing moves from one of them to another
     wait_until 20 "$cairn" node drain "${id[i]}" --no-wait --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not be drained"
 done
-wait_until 300 rests || fail "the three are not drained"
+wait_until 300 rests_unfelt || fail "the three are not drained"
 for i in 3 4 5; do
     wait_until 20 "$cairn" node decommission "${id[i]}" --address "${address[0]}" >>"$work/leave.log" 2>&1 || fail "node $i may not leave"
 done
 for i in 3 4 5; do wait_until 300 gone "$i" || fail "node $i was removed, and has not ended"; done
 phase_end
-rest "three nodes again"
+rest "three nodes again" "$seconds"
 echo "half reads, half writes, 64 clients: $peak a second; the load is $rate a second"
 echo
 report
