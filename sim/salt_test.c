@@ -75,6 +75,21 @@ static void test_refusals_leave_the_key(void **state)
     rig_deinit(&d.g);
 }
 
+static void test_wrong_types(void **state)
+{
+    static const char *const wrong[] = {"SADD n a",   "HGET n f",     "XLEN n", "XINFO GROUPS n", "INCR s",
+                                        "GETBIT s 1", "XADD s * f v", "GET x",  "SCARD x",        "HOLDERS x"};
+    struct desk d;
+    desk_init(&d, 1, 1);
+    change(&d, "TABLE SALT default n AS counter PARTS 2\r\nTABLE SALT default s AS set PARTS 2");
+    change(&d, "TABLE SALT default x AS stream PARTS 2");
+    for (size_t i = 0; i < ARRAY_COUNT(wrong); i++) desk_expect(&d, 1, wrong[i], "WRONGTYPE Operation against a key");
+    desk_expect(&d, 1, "APPEND n 1", "ERR not executed: the key is a salted counter");
+    desk_expect(&d, 1, "SET s 1", "ERR not executed: the key is a salted set");
+    desk_expect(&d, 1, "EXPIRE x 1", "ERR not executed: the key is a salted stream");
+    rig_deinit(&d.g);
+}
+
 /* The parts follow their table. */
 static void test_set_in_a_range_table(void **state)
 {
@@ -271,6 +286,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
                                        cmocka_unit_test(test_refusals_leave_the_key),
+                                       cmocka_unit_test(test_wrong_types),
                                        cmocka_unit_test(test_set_in_a_range_table),
                                        cmocka_unit_test(test_stream),
                                        cmocka_unit_test(test_readers_stay_blocked),

@@ -6,24 +6,17 @@
 
 static bool is_top(const struct command *command) { return strchr(command->name, '|') == NULL; }
 
-static bool in_array(const struct command *array, const struct command *command)
-{
-    for (; array->name != NULL; array++)
-        if (array == command) return true;
-    return false;
-}
-
 static const char *group_of(const struct command *command)
 {
-    if (in_array(commands_string, command)) return "string";
-    if (in_array(commands_bit, command)) return "bitmap";
-    if (in_array(commands_hash, command)) return "hash";
-    if (in_array(commands_set, command)) return "set";
-    if (in_array(commands_stream, command) || strncmp(command->name, "xgroup", 6) == 0 ||
+    if (command_in(commands_string, command)) return "string";
+    if (command_in(commands_bit, command)) return "bitmap";
+    if (command_in(commands_hash, command)) return "hash";
+    if (command_in(commands_set, command)) return "set";
+    if (command_in(commands_stream, command) || strncmp(command->name, "xgroup", 6) == 0 ||
         strncmp(command->name, "xinfo", 5) == 0)
         return "stream";
-    if (in_array(commands_lock, command)) return "lock";
-    if (in_array(commands_key, command)) return "generic";
+    if (command_in(commands_lock, command)) return "lock";
+    if (command_in(commands_key, command)) return "generic";
     static const char *const transactions[] = {"multi", "exec", "discard", "watch", "unwatch"};
     for (size_t i = 0; i < ARRAY_COUNT(transactions); i++)
         if (strcmp(command->name, transactions[i]) == 0) return "transactions";

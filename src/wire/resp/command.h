@@ -85,5 +85,6 @@ bool command_stream_keys(const struct bytes *argv, size_t argc, size_t *out_firs
 /* The data commands' rows, one array per file, ended by a row with name NULL. */
 extern const struct command commands_string[], commands_bit[], commands_key[], commands_hash[], commands_set[],
     commands_stream[], commands_lock[], commands_door[];
+bool command_in(const struct command *array, const struct command *command);
 
 #endif

@@ -805,6 +805,29 @@ static const char *refusal(struct partitioner by, const struct command *command,
     return NULL;
 }
 
+/* Is the command, with one key, for another type than these parts have? */
+static bool wrong_type(const struct command *command, uint8_t kind)
+{
+    static const char *const of_any_type[] = {"set", "setex", "psetex", "setnx", "mset", "msetnx", "mget", "if", NULL};
+    if (one_of(bytes_str(command->name), of_any_type)) return false;
+    if (command_in(commands_string, command) || command_in(commands_bit, command)) return kind != SALTED_COUNTERS;
+    if (command_in(commands_set, command)) return kind != SALTED_SETS;
+    if (command_in(commands_stream, command)) return kind != DEALT;
+    return command_in(commands_hash, command) || command_in(commands_lock, command);
+}
+
+/* Of a salted key in an ordinary table: what the whole key would refuse, too, is no reason to unsalt it. */
+static void refuse_for_key(struct resp_conn *c, const struct command *command)
+{
+    if (wrong_type(command, c->by.kind))
+        resp_put_errorf(resp_conn_out(c), "WRONGTYPE Operation against a key holding the wrong kind of value");
+    else
+        resp_put_errorf(resp_conn_out(c),
+                        "ERR not executed: the key is a salted %s, whose parts can't do that: TABLE UNSALT makes it "
+                        "whole again",
+                        salt_kind_name(c->by.kind));
+}
+
 /* UNORDERED is an option of this kind of table alone: it is taken out. */
 static size_t take_unordered(const struct bytes *argv, size_t argc, const struct rule *rule, struct bytes *out)
 {
@@ -871,10 +894,7 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
             rule = &rules[i];
     const char *why = refusal(c->by, command, argv, argc, rule);
     if (why != NULL && c->salt.table != 0) {
-        resp_put_errorf(resp_conn_out(c),
-                        "ERR not executed: the key is a salted %s, whose parts can't do that: TABLE UNSALT makes it "
-                        "whole again",
-                        salt_kind_name(c->by.kind));
+        refuse_for_key(c, command);
         return;
     }
     if (why != NULL) {
