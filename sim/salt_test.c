@@ -63,6 +63,8 @@ static void test_refusals_leave_the_key(void **state)
     desk_expect(&d, 0, "TABLE SALT default h", "ERR a counter, a set or a stream can be salted, not a hash");
     desk_expect(&d, 0, "TABLE SALT default absent", "ERR there is no such key yet");
     desk_expect(&d, 0, "TABLE SALT default n AS counter PARTS 1", "ERR a salted key has 2 to 256 parts");
+    desk_expect(&d, 0, "TABLE SALT default n AS counter PARTS 0", "ERR a salted key has 2 to 256 parts");
+    desk_expect(&d, 0, "TABLE SALT default n AS counter PARTS -1", "ERR a salted key has 2 to 256 parts");
     desk_expect(&d, 0, "TABLE SALT nowhere n", "ERR there is no table 'nowhere'");
     change(&d, "TABLE SALT default text");
     assert_null(parts_of(&d, "default", "text"));

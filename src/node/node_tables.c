@@ -308,11 +308,11 @@ static struct bytes text_of(const json_t *value)
 static enum status read_salt(struct table_change *c, const json_t *root, struct error *err)
 {
     const json_t *parts = json_object_get(root, "parts"), *kind = json_object_get(root, "as");
-    if (c->given != 0 || (parts != NULL && json_integer_value(parts) <= 0) || (kind != NULL && !json_is_string(kind)))
+    if (c->given != 0 || (parts != NULL && !json_is_integer(parts)) || (kind != NULL && !json_is_string(kind)))
         return error_set(err, ST_INVALID,
                          "a key is salted by \"name\", \"key\", \"parts\" (a number), \"as\" and \"if-epoch\" alone");
-    return table_change_key(c, text_of(json_object_get(root, "key")), (uint64_t)json_integer_value(parts),
-                            text_of(kind), err);
+    uint64_t count = parts != NULL ? (uint64_t)json_integer_value(parts) : SALT_PARTS_USUAL;
+    return table_change_key(c, text_of(json_object_get(root, "key")), count, text_of(kind), err);
 }
 
 /* Is the member read with the others of its kind, not as an option of the table? */

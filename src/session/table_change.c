@@ -72,7 +72,6 @@ static void counted(struct table_users *u)
 enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
                              struct error *err)
 {
-    if (parts == 0) parts = SALT_PARTS_USUAL;
     enum status st = salt_check(key, parts, err);
     if (st == ST_OK && kind.n != 0) st = salt_kind_parse(kind, &t->parts.kind, err);
     if (st != ST_OK) return st;

@@ -78,7 +78,7 @@ struct table_change {
     uint32_t partition; /* CREATE: how many have answered */
 };
 
-/* Checks and sets the key, the number of its parts (0: as usual) and what it is (empty: what it is now). ST_INVALID. */
+/* Checks and sets the key, the number of its parts and what it is (empty: what it is now). ST_INVALID. */
 enum status table_change_key(struct table_change *t, struct bytes key, uint64_t parts, struct bytes kind,
                              struct error *err);
 void table_change_submit(struct gate *g, struct table_change *t);

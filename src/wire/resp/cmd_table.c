@@ -314,15 +314,15 @@ static void salt(struct resp_conn *c, const struct bytes *argv, size_t argc, enu
     struct table_job j = {0};
     struct error err = {0};
     struct bytes kind = {0};
-    uint64_t parts = 0;
+    uint64_t parts = SALT_PARTS_USUAL;
     definition_init(&j.change.definition);
     enum status st = definition_name(&j.change.definition, argv[2], &err);
     for (size_t i = 4; i < argc && st == ST_OK; i += 2) {
-        uint64_t *number = bytes_equal_nocase(argv[i], "if-epoch")                      ? &j.change.if_epoch
-                           : verb == TABLE_SALT && bytes_equal_nocase(argv[i], "parts") ? &parts
-                                                                                        : NULL;
-        if (i + 1 < argc && verb == TABLE_SALT && bytes_equal_nocase(argv[i], "as")) kind = argv[i + 1];
-        else if (i + 1 == argc || number == NULL || !bytes_to_u64(argv[i + 1], number) || *number == 0)
+        bool has_value = i + 1 < argc, salts = has_value && verb == TABLE_SALT;
+        if (salts && bytes_equal_nocase(argv[i], "as")) kind = argv[i + 1];
+        else if (salts && bytes_equal_nocase(argv[i], "parts")) parts = bytes_to_u64(argv[i + 1], &parts) ? parts : 0;
+        else if (!has_value || !bytes_equal_nocase(argv[i], "if-epoch") ||
+                 !bytes_to_u64(argv[i + 1], &j.change.if_epoch) || j.change.if_epoch == 0)
             st = error_set(&err, ST_INVALID, "syntax error: TABLE HELP lists the options");
     }
     if (st == ST_OK) st = table_change_key(&j.change, argv[3], parts, kind, &err);
