@@ -68,7 +68,8 @@ static void test_refusals_leave_the_key(void **state)
     desk_expect(&d, 0, "TABLE SALT nowhere n", "ERR there is no table 'nowhere'");
     change(&d, "TABLE SALT default text");
     assert_null(parts_of(&d, "default", "text"));
-    assert_string_equal(desk_table(&d, "default")->refused, "the key was not salted: its value is not an integer");
+    assert_string_equal(desk_table(&d, "default")->refused,
+                        "the key \"text\" was not salted: its value is not an integer");
     expect_all(&d, 1, "GET text", "abc");
     desk_expect(&d, 0, "TABLE SALT default absent AS set\r\nTABLE UNSALT default absent", "OK");
     desk_run(&d, 3);

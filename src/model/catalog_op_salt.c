@@ -6,6 +6,7 @@
 #include "model/result.h"
 
 #define PARTITIONS_MAX 16u /* that the parts of a key begin in */
+#define KEY_SHOWN_MAX  40u /* bytes of a key that a refusal names */
 
 static void replicate_as(struct table_definition *parts, const struct table_definition *of)
 {
@@ -157,6 +158,14 @@ static void forget_parts(struct catalog_table *t, uint32_t id)
     t->salted_count = (uint8_t)kept;
 }
 
+static void note_refusal(struct catalog_table *t, const struct salt *salt, struct bytes reason)
+{
+    char key[KEY_TEXT_MAX(KEY_SHOWN_MAX)];
+    key_show(bytes_of(salt->key, MIN(salt->key_n, KEY_SHOWN_MAX)), key);
+    snprintf(t->refused, sizeof t->refused, "the key %s%s was not salted: %.*s", key,
+             salt->key_n > KEY_SHOWN_MAX ? "..." : "", (int)MIN(reason.n, CATALOG_REASON_MAX), (const char *)reason.p);
+}
+
 enum status change_run_salt_step(struct change *c, struct reader *r)
 {
     uint32_t id = reader_u32(r);
@@ -178,9 +187,7 @@ enum status change_run_salt_step(struct change *c, struct reader *r)
         } else {
             set_state(c, parts, to);
         }
-        if (reason.n != 0)
-            snprintf(t.refused, sizeof t.refused, "the key was not salted: %.*s",
-                     (int)MIN(reason.n, CATALOG_REASON_MAX), (const char *)reason.p);
+        if (reason.n != 0) note_refusal(&t, &parts->salt, reason);
         conclude(c, &t);
     }
     catalog_unref(maps);

@@ -107,22 +107,24 @@ struct point point_between(const struct point *below, const struct point *at)
     return p;
 }
 
-void point_show(const struct point *p, char out[POINT_TEXT_MAX])
+void key_show(struct bytes key, char *out)
 {
     size_t n = 0;
-    if (p->slot != SLOT_ORDERED) {
-        snprintf(out, POINT_TEXT_MAX, p->slot < SLOTS ? "slot %u" : "the end", p->slot);
-        return;
-    }
     out[n++] = '"';
-    for (size_t i = 0; i < p->n; i++) {
-        uint8_t c = p->unit[i];
+    for (size_t i = 0; i < key.n; i++) {
+        uint8_t c = key.p[i];
         bool plain = c >= 0x20 && c < 0x7f && c != '"' && c != '\\';
         if (plain) out[n++] = (char)c;
         else n += (size_t)snprintf(out + n, 5, "\\x%02x", c);
     }
     out[n++] = '"';
     out[n] = 0;
+}
+
+void point_show(const struct point *p, char out[POINT_TEXT_MAX])
+{
+    if (p->slot == SLOT_ORDERED) key_show(bytes_of(p->unit, p->n), out);
+    else snprintf(out, POINT_TEXT_MAX, p->slot < SLOTS ? "slot %u" : "the end", p->slot);
 }
 
 /* ---- round-robin tables ---- */

@@ -96,8 +96,11 @@ void point_put(const struct point *p, struct buf *out);
 struct point point_get(struct reader *r);
 /* A short border between two points of an ordered table: above `below`, and at or below `at`, which is above `below`. */
 struct point point_between(const struct point *below, const struct point *at);
-/* For people, in place of the slot: "slot 12", or the unit in quotes, with \xNN for what is no printable ASCII. */
-#define POINT_TEXT_MAX (4 * POINT_UNIT_MAX + 3)
+/* For people: in quotes, with \xNN for what is no printable ASCII. out has KEY_TEXT_MAX(key.n) bytes. */
+#define KEY_TEXT_MAX(n) (4 * (n) + 3)
+void key_show(struct bytes key, char *out);
+/* In place of the slot: "slot 12", or the unit as a key. */
+#define POINT_TEXT_MAX KEY_TEXT_MAX(POINT_UNIT_MAX)
 void point_show(const struct point *p, char out[POINT_TEXT_MAX]);
 
 /* ---- partitioners ---- */
