@@ -634,6 +634,7 @@ expect 1 'there is no such key yet' table salt default nobody --address "127.0.0
 expect 1 'not salted: it is a string, not a set' table salt default visits --as set --address "127.0.0.1:$((port + 10))"
 says 'the counter is salted, in 2 parts' table salt default visits --parts 2 --address "127.0.0.1:$((port + 11))"
 says 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
+says 'default \(salted key\) .* 2 parts of "visits"' status --address "127.0.0.1:$((port + 10))"
 says 'integer' query --address "127.0.0.1:$((port + 10))" INCR visits
 says 'the key is whole again' table unsalt default visits --address "127.0.0.1:$((port + 10))"
 says '"42"' query --address "127.0.0.1:$((port + 11))" GETDEL visits

@@ -320,6 +320,18 @@ bool has_parts(const json_t *table)
     return strncmp(how, "round-robin", 11) == 0 || strncmp(how, "salted-", 7) == 0;
 }
 
+/* Ends the line of a table that has the parts of a salted key. False: it is another table. */
+static bool print_salted_key(const json_t *tables, const json_t *parts)
+{
+    const json_t *of = find(tables, "id", num(parts, "parts-of"));
+    const json_t *salted = find(json_object_get(of, "salted"), "table", num(parts, "id"));
+    if (salted == NULL) return false;
+    char *key = json_dumps(json_object_get(salted, "key"), JSON_ENCODE_ANY); /* nothing in it reaches the terminal */
+    printf("%8" PRIu64 " parts of %s\n", num(salted, "parts"), key);
+    free(key);
+    return true;
+}
+
 static void print_tables(const struct cluster *c)
 {
     json_t *tables = json_object_get(c->seen, "tables"), *partitions = json_object_get(c->seen, "partitions"), *t, *p;
@@ -356,9 +368,10 @@ static void print_tables(const struct cluster *c)
         snprintf(name, sizeof name, "%s%s", text(t, "name"), which);
         snprintf(db, sizeof db, "%" PRIu64, num(t, "db"));
         snprintf(replicas, sizeof replicas, "%" PRIu64, num(t, "replicas"));
-        printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %6" PRIu64 " %14s\n", name,
+        printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %6" PRIu64 " ", name,
                json_is_string(json_object_get(t, "db")) ? "-" : db, width, text(t, "partitioning"), count,
-               json_is_string(json_object_get(t, "replicas")) ? "all" : replicas, led, text_of_keys);
+               json_is_string(json_object_get(t, "replicas")) ? "all" : replicas, led);
+        if (!print_salted_key(tables, t)) printf("%14s\n", text_of_keys);
     }
 }
 
