@@ -93,6 +93,15 @@ static const struct cli_command commands[] = {
     {"help", "[COMMAND]", "prints this, or a command's help", NULL, help_main, NULL},
 };
 
+/* Verbs of a command that have a help of their own. */
+static const struct cli_command verbs[] = {
+    {"table salt", "NAME KEY [--parts N] [--as TYPE] …", "spreads one counter, set or stream of a table over parts",
+     "Clients keep their table and their key. While it is salted INCR answers what one part has, not the sum, and what would\n"
+     "change all parts at once is refused: SET, a time to live, transactions, commands with several keys.",
+     NULL, table_salt_help},
+    {"table unsalt", "NAME KEY …", "makes a salted key whole again", NULL, NULL, table_unsalt_help},
+};
+
 static const struct cli_command *find(const char *name)
 {
     for (size_t i = 0; i < ARRAY_COUNT(commands); i++)
@@ -114,8 +123,13 @@ static int unknown(const char *name)
     return EXIT_USAGE;
 }
 
-static void help_of(const struct cli_command *c)
+/* verb: the word behind the command's name; NULL: there is none. */
+static void help_of(const struct cli_command *c, const char *verb)
 {
+    char name[64];
+    snprintf(name, sizeof name, "%s %s", c->name, verb != NULL ? verb : "");
+    for (size_t i = 0; i < ARRAY_COUNT(verbs); i++)
+        if (strcmp(verbs[i].name, name) == 0) c = &verbs[i];
     printf("cairn %s%s%s\n\n%s\n", c->name, c->arguments[0] != 0 ? " " : "", c->arguments, c->summary);
     if (c->about != NULL) printf("\n%s\n", c->about);
     if (c->more != NULL) {
@@ -129,7 +143,7 @@ static int help_main(int argc, char **argv)
     if (argc > 1) {
         const struct cli_command *c = find(argv[1]);
         if (c == NULL) return unknown(argv[1]);
-        help_of(c);
+        help_of(c, argv[2]);
         return EXIT_OK;
     }
     printf("cairn %s: a distributed data system in one binary\n\n", CAIRN_VERSION);
@@ -152,7 +166,7 @@ int main(int argc, char **argv)
     if (c == NULL) return unknown(argv[1]);
     for (int i = 2; i < argc && strcmp(argv[i], "--") != 0; i++) {
         if (strcmp(argv[i], "--help") != 0) continue;
-        help_of(c);
+        help_of(c, argv[2]);
         return EXIT_OK;
     }
     int code = c->run(argc - 1, argv + 1);

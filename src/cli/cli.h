@@ -84,6 +84,8 @@ int recover_main(int argc, char **argv);
 void recover_help(void);
 int table_main(int argc, char **argv);
 void table_help(void);
+void table_salt_help(void);
+void table_unsalt_help(void);
 int partition_main(int argc, char **argv);
 void partition_help(void);
 int checkpoint_main(int argc, char **argv);

@@ -69,6 +69,20 @@ void table_help(void)
            "          cairn table salt default visits --parts 8\n");
 }
 
+static void salting_help(bool salts)
+{
+    struct cli_option some[OWN_OPTIONS];
+    size_t n = 0;
+    for (const struct cli_option *o = own_options; o < own_options + OWN_OPTIONS; o++) {
+        bool of_both = o->out == &options.address || o->out == &options.if_epoch || o->out == &options.leave;
+        if (of_both || (salts && (o->out == &options.parts || o->out == &options.as))) some[n++] = *o;
+    }
+    cli_options_help(some, n);
+}
+
+void table_salt_help(void) { salting_help(true); }
+void table_unsalt_help(void) { salting_help(false); }
+
 /* ---- asking ---- */
 
 /* NULL: the error is printed. */
