@@ -4,6 +4,7 @@
 
 #include "node/checkpoint.h"
 #include "sim/console_test_util.h"
+#include "sim/disk.h"
 
 enum { PARTITION = 2 }; /* the first of the default table */
 
@@ -254,15 +255,26 @@ static void checkpointed(void *ctx, enum status st, const char *dir, const char 
 
 static void begin_checkpoint(void *ctx) { checkpoint_begin(((struct checkpointing *)ctx)->node, checkpointed, ctx); }
 
+static void start_checkpoint(struct desk *d, unsigned node, struct checkpointing *c)
+{
+    *c = (struct checkpointing){.node = d->g.c->servers[node].node};
+    world_call(world_loop(d->g.c->servers[node].machine, 0), begin_checkpoint, c);
+}
+
 /* refusal: a part of it; NULL: there is none. */
+static void expect_end(struct desk *d, struct checkpointing *c, const char *refusal)
+{
+    world_run_while_not(d->g.w, &c->done, 30 * NS_PER_S);
+    assert_true(c->done);
+    if (refusal == NULL) assert_string_equal(c->text, "");
+    else if (strstr(c->text, refusal) == NULL) fail_msg("no '%s' in '%s'", refusal, c->text);
+}
+
 static void expect_checkpoint(struct desk *d, unsigned node, const char *refusal)
 {
-    struct checkpointing c = {.node = d->g.c->servers[node].node};
-    world_call(world_loop(d->g.c->servers[node].machine, 0), begin_checkpoint, &c);
-    world_run_while_not(d->g.w, &c.done, 10 * NS_PER_S);
-    assert_true(c.done);
-    if (refusal == NULL) assert_string_equal(c.text, "");
-    else if (strstr(c.text, refusal) == NULL) fail_msg("no '%s' in '%s'", refusal, c.text);
+    struct checkpointing c;
+    start_checkpoint(d, node, &c);
+    expect_end(d, &c, refusal);
 }
 
 /* None is made in which the value of a key might be neither with it nor in its parts. */
@@ -285,6 +297,54 @@ static void test_checkpoints(void **state)
     rig_deinit(&d.g);
 }
 
+/* Until the first moment at which the key's value is about to move: its parts are sealed, and it is not. */
+static void begin_salting(struct desk *d, const char *command, const char *key)
+{
+    desk_expect(d, 0, command, "OK");
+    for (unsigned i = 0; i < 300 && parts_of(d, "default", key)->salt.state != SALT_SPREADING; i++)
+        world_run(d->g.w, 10 * NS_PER_MS);
+    world_run(d->g.w, 50 * NS_PER_MS);
+    assert_int_equal(parts_of(d, "default", key)->salt.state, SALT_SPREADING);
+}
+
+/* The partition of the part that takes a counter's value. */
+static uint64_t first_part(struct desk *d, const char *key)
+{
+    struct catalog_partition p;
+    struct point at = point_of_slot(0);
+    assert_true(catalog_partition_of(cluster_catalog(d->g.c), parts_of(d, "default", key)->rows, &at, &p));
+    return p.id;
+}
+
+static void test_checkpoint_before_the_parts_have_the_value(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    begin_salting(&d, "TABLE SALT default n AS counter PARTS 2", "n");
+    unsigned node = (leader_of(&d.g, first_part(&d, "n")) + 1) % NODES;
+    struct replica *behind = host_replica(host_of(&d.g, node), first_part(&d, "n"));
+    behind->fetching = true;
+    expect_checkpoint(&d, node, "being salted or unsalted");
+    desk_run(&d, 3);
+    expect_checkpoint(&d, node, "has not applied the salting of a key");
+    rig_deinit(&d.g);
+}
+
+/* The key is whole when it begins and when it ends. */
+static void test_checkpoint_across_two_moves(void **state)
+{
+    struct desk d;
+    struct checkpointing c;
+    desk_init(&d, 1, 1);
+    unsigned meta = leader_of(&d.g, PARTITION_META), node = (meta + 1) % NODES;
+    sim_disk_stall(d.g.c->servers[node].machine, 4 * NS_PER_S);
+    start_checkpoint(&d, node, &c);
+    desk_expect(&d, meta, "TABLE SALT default n AS counter PARTS 2\r\nTABLE UNSALT default n", "OK");
+    expect_end(&d, &c, "being salted or unsalted");
+    assert_null(parts_of(&d, "default", "n"));
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -297,6 +357,8 @@ int main(void)
                                        cmocka_unit_test(test_changes_of_the_key),
                                        cmocka_unit_test(test_scan_by_type),
                                        cmocka_unit_test(test_pipeline_keeps_its_order),
-                                       cmocka_unit_test(test_checkpoints)};
+                                       cmocka_unit_test(test_checkpoints),
+                                       cmocka_unit_test(test_checkpoint_before_the_parts_have_the_value),
+                                       cmocka_unit_test(test_checkpoint_across_two_moves)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
