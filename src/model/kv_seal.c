@@ -160,13 +160,14 @@ enum status kv_op_seal(struct kv_run *run)
     if (k.head.seal == s.seal) return kv_int(run, (int64_t)run->view->ts);
     if (epoch < counters->seal_floor || s.rows != run->view->table || k.head.seal > s.seal)
         return stale(run, "a later move has come first");
-    if (deny(run, &k.head, s.type, elements_max)) return ST_OK;
+    bool discards = elements_max == KV_SEAL_DISCARDS;
+    if (!discards && deny(run, &k.head, s.type, elements_max)) return ST_OK;
     /* A lower seal is of a move that the catalog has lost, by a recovery or a restore: its value is taken over. */
-    struct kv_head h = k.head.type != KV_NONE ? k.head : (struct kv_head){.type = KV_STRING};
-    counters->sealed += h.seal == 0 && counters->sealed != OP_SEALED_MAX;
+    struct kv_head h = k.head.type != KV_NONE && !discards ? k.head : (struct kv_head){.type = KV_STRING};
+    counters->sealed += k.head.seal == 0 && counters->sealed != OP_SEALED_MAX;
     h.seal = s.seal;
     h.sealed_as = s.type;
-    h.taking = false;
+    h.taking = discards;
     kv_store(run, &k, &h);
     return kv_int(run, (int64_t)run->view->ts);
 }

@@ -5,6 +5,7 @@
  *            (docs/decisions/0023-salting.md). Every other op that names a sealed key is answered 'S' and not executed.
  * Ops:       each body begins with: key lp, rows u32, type u8 (KV_STRING for a counter, KV_TYPE_SET, KV_STREAM), seal u32
  *              SEAL         epoch u64, elements_max u64    the op's timestamp; "DENIED why": the value can't be moved; "STALE …"
+ *                           With KV_SEAL_DISCARDS for elements_max the value is discarded, whatever it is: the key is only a target
  *              SEALED_GIVE  bytes_max u32, cursor…         array: bulk cursor (empty: that was all), array of items; "STALE …"
  *              SEALED_TAKE  varint count, count × lp item  ok. The first one discards the value that was sealed
  *              UNSEAL       epoch u64, above u64           ok; "STALE …": its timestamp is not above `above` yet
@@ -24,8 +25,9 @@
 
 #include "model/op.h"
 
-#define KV_SEAL_DENIED "DENIED "
-#define KV_SEAL_STALE  "STALE "
+#define KV_SEAL_DENIED   "DENIED "
+#define KV_SEAL_STALE    "STALE "
+#define KV_SEAL_DISCARDS 0u
 
 enum kv_item { KV_ITEM_NUMBER = 1, KV_ITEM_MEMBER, KV_ITEM_LAST, KV_ITEM_ENTRY, KV_ITEM_GROUP, KV_ITEM_PENDING };
 

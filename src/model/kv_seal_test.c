@@ -127,6 +127,29 @@ static void test_late_ops_do_nothing(void **state)
     end(&b);
 }
 
+/* Whatever the key has; and the ops of the move that had sealed it do nothing any more. */
+static void test_a_seal_that_discards(void **state)
+{
+    struct kv_seal later = counter;
+    later.seal++;
+    for (int sealed = 0; sealed < 2; sealed++) {
+        struct kv_bench b;
+        bench_init(&b, 0, SLOTS);
+        if (sealed) bench_sadd_many(&b, "k", 50, 8);
+        else bench_set_until(&b, "k", "text", 5000000);
+        if (sealed) seal(&b, &set, 1);
+        kv_build_seal(&b.body, &later, 2, KV_SEAL_DISCARDS);
+        bench_run(&b, KV_SEAL, 0);
+        take_number(&b, 41);
+        unseal(&b, &counter, 1);
+        bench_get(&b, "k");
+        assert_int_equal(b.result.p[0], 'S');
+        unseal(&b, &later, 3);
+        assert_int_equal(b.m.counters.keys, 0);
+        end(&b);
+    }
+}
+
 static void test_no_value_and_large_sums(void **state)
 {
     struct kv_bench b;
@@ -181,8 +204,8 @@ static void test_a_set_moves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_ops_are_refused), cmocka_unit_test(test_values_that_are_denied),
-        cmocka_unit_test(test_late_ops_do_nothing), cmocka_unit_test(test_no_value_and_large_sums),
-        cmocka_unit_test(test_a_set_moves)};
+        cmocka_unit_test(test_ops_are_refused),      cmocka_unit_test(test_values_that_are_denied),
+        cmocka_unit_test(test_late_ops_do_nothing),  cmocka_unit_test(test_no_value_and_large_sums),
+        cmocka_unit_test(test_a_seal_that_discards), cmocka_unit_test(test_a_set_moves)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
