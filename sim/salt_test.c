@@ -5,6 +5,7 @@
 #include "node/checkpoint.h"
 #include "sim/console_test_util.h"
 #include "sim/disk.h"
+#include "sim/recovery.h"
 
 enum { PARTITION = 2 }; /* the first of the default table */
 
@@ -345,6 +346,199 @@ static void test_checkpoint_across_two_moves(void **state)
     rig_deinit(&d.g);
 }
 
+/* ---- recovery ---- */
+
+/* A node whose copy of the partition gets no entries from now on. */
+static unsigned fall_behind(struct desk *d, uint64_t partition_id)
+{
+    unsigned node = (leader_of(&d->g, partition_id) + 1) % NODES;
+    host_replica(host_of(&d->g, node), partition_id)->stopped = true;
+    return node;
+}
+
+/* All nodes are lost but this one and `other`, and the cluster goes on with what they have. */
+static void recover_with(struct desk *d, unsigned node, unsigned other, uint64_t behind_partition_id)
+{
+    struct recover_plan plan;
+    char why[300] = "";
+    d->g.c->options.beyond_budget = true;
+    for (struct sim_server *s = d->g.c->servers; s < d->g.c->servers + d->g.c->count; s++) {
+        if (s->index == node || s->index == other) continue;
+        server_crash(s, SIM_POWER_LOSS);
+        s->removal = REMOVAL_DONE;
+        server_gone(s);
+    }
+    desk_run(d, 1);
+    host_replica(host_of(&d->g, node), behind_partition_id)->stopped = false;
+    desk_run(d, 5);
+    if (!sim_recover(d->g.c, false, &plan, why, sizeof why)) fail_msg("%s", why);
+    recover_plan_deinit(&plan);
+    desk_run(d, 5);
+}
+
+static void recover_from(struct desk *d, unsigned node, uint64_t behind_partition_id)
+{
+    recover_with(d, node, node, behind_partition_id);
+}
+
+static void unsalt_at(struct desk *d, unsigned node, const char *key)
+{
+    char command[64];
+    snprintf(command, sizeof command, "TABLE UNSALT default %s", key);
+    desk_expect(d, node, command, "OK");
+    desk_run(d, 2);
+    assert_null(parts_of(d, "default", key));
+}
+
+/* The copy has the keys unsealed, with what they had before: also what could not be salted. */
+static void test_recovery_without_the_seals(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "SET n 100\r\nSADD s a b c", "3");
+    desk_expect(&d, 0, "HSET h f v\r\nEXPIRE h 1000", "1");
+    desk_run(&d, 1);
+    unsigned node = fall_behind(&d, PARTITION);
+    change(&d, "DEL h\r\nTABLE SALT default h AS counter PARTS 2");
+    change(&d, "TABLE SALT default n PARTS 2\r\nTABLE SALT default s PARTS 2");
+    desk_expect(&d, 0, "DECRBY n 30\r\nSREM s a b", "2");
+    desk_run(&d, 1);
+    recover_from(&d, node, PARTITION);
+    desk_expect(&d, node, "INCR n\r\nGET n", "71");
+    unsalt_at(&d, node, "n");
+    expect_all(&d, node, "GET n", "71");
+    desk_expect(&d, node, "WATCH s", "ERR not executed: a key is salted");
+    unsalt_at(&d, node, "s");
+    expect_all(&d, node, "SMEMBERS s", "c");
+    unsalt_at(&d, node, "h");
+    expect_all(&d, node, "EXISTS h", "0");
+    rig_deinit(&d.g);
+}
+
+static void test_recovery_while_unsalting(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "SADD s a b c", "3");
+    desk_run(&d, 1);
+    unsigned node = fall_behind(&d, PARTITION);
+    change(&d, "TABLE SALT default s PARTS 2");
+    desk_expect(&d, 0, "SREM s a b\r\nTABLE UNSALT default s", "OK");
+    world_run(d.g.w, 100 * NS_PER_MS);
+    recover_from(&d, node, PARTITION);
+    assert_null(parts_of(&d, "default", "s"));
+    expect_all(&d, node, "SMEMBERS s", "c");
+    rig_deinit(&d.g);
+}
+
+/* The key still has what the part's copy lacks. */
+static void test_recovery_without_the_value_in_a_part(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "SET n 100", "OK");
+    begin_salting(&d, "TABLE SALT default n PARTS 2", "n");
+    unsigned node = fall_behind(&d, first_part(&d, "n"));
+    desk_run(&d, 2);
+    recover_from(&d, node, first_part(&d, "n"));
+    desk_expect(&d, node, "INCR n\r\nGET n", "101");
+    unsalt_at(&d, node, "n");
+    expect_all(&d, node, "GET n", "101");
+    rig_deinit(&d.g);
+}
+
+static void test_recovery_while_salting(void **state)
+{
+    struct desk d;
+    desk_init(&d, 1, 1);
+    desk_expect(&d, 0, "SET n 100", "OK");
+    begin_salting(&d, "TABLE SALT default n PARTS 2", "n");
+    recover_from(&d, 0, PARTITION);
+    assert_null(parts_of(&d, "default", "n"));
+    assert_string_equal(desk_table(&d, "default")->refused, "the key \"n\" was not salted: a recovery came between");
+    expect_all(&d, 0, "INCR n", "101");
+    rig_deinit(&d.g);
+}
+
+/* How many of the key's partition and the two of its parts are on the node. */
+static unsigned held_by(struct desk *d, unsigned node, uint64_t part)
+{
+    struct host *h = host_of(&d->g, node);
+    struct catalog_partition p;
+    struct point at = point_of_slot(key_slot(BYTES_LIT("s")));
+    assert_true(catalog_partition_of(cluster_catalog(d->g.c), TABLE_DEFAULT, &at, &p));
+    return (host_replica(h, p.id) != NULL) + (host_replica(h, part) != NULL) + (host_replica(h, part + 1) != NULL);
+}
+
+static void step_down(void *ctx)
+{
+    struct replica *r = ctx;
+    raft_step_down(r->raft, host_now(r->host), "a test says so");
+    host_wake(r);
+}
+
+/* Of four nodes two are left, with the only copies of the key and its parts, and one of meta. False: the copies lie otherwise. */
+static bool recovers_the_catalog_alone(uint64_t seed)
+{
+    struct desk d;
+    unsigned other = 0;
+    desk_init_with(&d, seed, (struct sim_cluster_options){.nodes = 4, .partitions = 4});
+    change(&d, "TABLE ALTER default replicas 1");
+    unsigned voter = leader_of(&d.g, PARTITION_META);
+    struct replica *meta = host_replica(host_of(&d.g, voter), PARTITION_META);
+    while (host_replica(host_of(&d.g, other), PARTITION_META) != NULL) other++;
+    desk_expect(&d, voter, "SADD s a b c\r\nTABLE SALT default s PARTS 2", "OK");
+    uint64_t part = first_part(&d, "s");
+    while (parts_of(&d, "default", "s")->salt.state == SALT_PREPARING &&
+           held_by(&d, voter, part) + held_by(&d, other, part) != 3)
+        world_run(d.g.w, NS_PER_MS / 10);
+    bool fits = parts_of(&d, "default", "s")->salt.state == SALT_PREPARING;
+    if (fits) {
+        world_call(world_loop(d.g.c->servers[voter].machine, 0), step_down, meta);
+        world_run(d.g.w, NS_PER_MS / 10);
+        meta->stopped = true;
+        desk_run(&d, 4);
+        assert_int_equal(parts_of(&d, "default", "s")->salt.state, SALT_SALTED);
+        expect_all(&d, voter, "SREM s a b", "2");
+        recover_with(&d, voter, other, PARTITION_META);
+        unsalt_at(&d, voter, "s");
+        expect_all(&d, voter, "SMEMBERS s", "c");
+    }
+    rig_deinit(&d.g);
+    return fits;
+}
+
+/* The catalog's copy has the parts for unprepared, and they have served since. */
+static void test_recovery_of_a_catalog_that_is_behind(void **state)
+{
+    for (uint64_t seed = 1; !recovers_the_catalog_alone(seed); seed++) assert_true(seed < 100);
+}
+
+/* A checkpoint tells by a count whether a copy has its seals, and that is only a bound. */
+static void test_restore_wants_repairs(void **state)
+{
+    struct desk d;
+    struct checkpoint_list list;
+    struct restore_report report;
+    struct catalog *restored;
+    struct error err = {0};
+    char from[100];
+    desk_init(&d, 1, 1);
+    change(&d, "TABLE SALT default n AS counter PARTS 2");
+    expect_checkpoint(&d, 0, NULL);
+    uint32_t id = parts_of(&d, "default", "n")->id;
+    struct env *env = world_env(d.g.c->servers[0].machine);
+    world_enter(d.g.c->servers[0].machine);
+    assert_int_equal(checkpoint_find(env, "/data", &list, &err), ST_OK);
+    snprintf(from, sizeof from, "/data/checkpoints/%s", list.names[0]);
+    if (checkpoint_restore(env, from, "/restored", &report, &err) != ST_OK) fail_msg("%s", err.text);
+    assert_int_equal(control_load(env, "/restored", &restored, &err), ST_OK);
+    assert_int_equal(catalog_table(restored, id)->salt.repairs, SALT_REFILL | SALT_RESEAL);
+    catalog_unref(restored);
+    world_leave(d.g.w);
+    rig_deinit(&d.g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_counter),
@@ -359,6 +553,12 @@ int main(void)
                                        cmocka_unit_test(test_pipeline_keeps_its_order),
                                        cmocka_unit_test(test_checkpoints),
                                        cmocka_unit_test(test_checkpoint_before_the_parts_have_the_value),
-                                       cmocka_unit_test(test_checkpoint_across_two_moves)};
+                                       cmocka_unit_test(test_checkpoint_across_two_moves),
+                                       cmocka_unit_test(test_recovery_without_the_seals),
+                                       cmocka_unit_test(test_recovery_while_unsalting),
+                                       cmocka_unit_test(test_recovery_without_the_value_in_a_part),
+                                       cmocka_unit_test(test_recovery_while_salting),
+                                       cmocka_unit_test(test_recovery_of_a_catalog_that_is_behind),
+                                       cmocka_unit_test(test_restore_wants_repairs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

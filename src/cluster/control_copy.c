@@ -12,7 +12,7 @@
 #include "cluster/control_copy.h"
 
 #define COPY_MAGIC    0x4e524943u /* "CIRN" */
-#define COPY_FORMAT   7
+#define COPY_FORMAT   8
 #define HEAD_BYTES    8u
 #define RECORD_BYTES  8u
 #define APPENDED_MIN  (64u << 10) /* the file is not made anew before so much was appended */

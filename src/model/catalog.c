@@ -164,6 +164,12 @@ const struct catalog_table *catalog_parts_of(const struct catalog *c, const stru
     return NULL;
 }
 
+void catalog_want_repairs(struct catalog *c, struct salt *salt, uint8_t repairs)
+{
+    salt->repairs |= repairs;
+    if (repairs & SALT_RESEAL) salt->seal = c->next_table++;
+}
+
 /* Where it is, or would be: settings are sorted by name. */
 static size_t setting_place(const struct catalog *c, const char *name)
 {
@@ -485,6 +491,8 @@ void catalog_put_table(const struct catalog_table *t, struct buf *out)
     buf_put_u32(out, t->salt.of);
     if (t->salt.of == 0) return;
     buf_put_u8(out, t->salt.state);
+    buf_put_u8(out, t->salt.repairs);
+    buf_put_u32(out, t->salt.seal);
     buf_put_lp(out, salt_key(&t->salt));
 }
 
@@ -496,11 +504,14 @@ static bool get_salt(struct reader *r, struct catalog_table *t)
     t->salt.of = reader_u32(r);
     if (t->salt.of == 0) return !r->failed;
     t->salt.state = reader_u8(r);
+    t->salt.repairs = reader_u8(r);
+    t->salt.seal = reader_u32(r);
     struct bytes key = reader_lp(r);
     if (r->failed || salt_check(key, t->is.by.argument, NULL) != ST_OK) return false;
     t->salt.key_n = (uint8_t)key.n;
     memcpy(t->salt.key, key.p, key.n);
-    return keys_have_parts(t->is.by) && t->salt.state >= SALT_PREPARING && t->salt.state <= SALT_GIVEN_UP;
+    return keys_have_parts(t->is.by) && t->salt.state >= SALT_PREPARING && t->salt.state <= SALT_GIVEN_UP &&
+           t->salt.repairs <= (SALT_REFILL | SALT_RESEAL) && t->salt.seal != 0;
 }
 
 bool catalog_get_table(struct reader *r, struct catalog_table *t)
@@ -781,7 +792,7 @@ static enum status drop_setting(struct catalog *c, struct bytes id)
 
 /* ---- copies ---- */
 
-#define DELTA_FORMAT 5
+#define DELTA_FORMAT 6
 
 void catalog_encode(const struct catalog *c, uint64_t since, struct buf *out)
 {

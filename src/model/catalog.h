@@ -302,6 +302,8 @@ uint32_t catalog_rows_of(const struct catalog *c, uint32_t id);
 const struct catalog_table *catalog_successor(const struct catalog *c, const struct catalog_table *t); /* NULL: none */
 /* The table with the parts of that key of t, in whatever state; NULL: the key is not salted. */
 const struct catalog_table *catalog_parts_of(const struct catalog *c, const struct catalog_table *t, struct bytes key);
+/* Of a key that is SALTED or FOLDING, in a catalog that is not shared yet. */
+void catalog_want_repairs(struct catalog *c, struct salt *salt, uint8_t repairs);
 /* The value that was given to a setting of the cluster; "": none was. */
 const char *catalog_setting(const struct catalog *c, const char *name);
 const struct catalog_table *catalog_table_named(const struct catalog *c, struct bytes name);
@@ -471,7 +473,8 @@ void catalog_op_repartition_refuse(struct buf *out, uint32_t successor, uint64_t
 /* by: of the parts. Results: the catalog's epoch. A key that is not salted yet is given up by UNSALT. */
 void catalog_op_salt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key, struct partitioner by);
 void catalog_op_unsalt(struct buf *out, struct bytes name, uint64_t epoch, struct bytes key);
-/* The next state of the key whose parts are that table; SALT_NONE drops them. reason: with SALT_GIVEN_UP alone. */
-void catalog_op_salt_step(struct buf *out, uint32_t parts, enum salt_state to, struct bytes reason);
+/* The next state of the key whose parts are that table; SALT_NONE drops them, and the state that it is in ends its repairs.
+ * epoch: one at which the step was due; it is refused if there was a recovery since. reason: with SALT_GIVEN_UP alone. */
+void catalog_op_salt_step(struct buf *out, uint32_t parts, uint64_t epoch, enum salt_state to, struct bytes reason);
 
 #endif

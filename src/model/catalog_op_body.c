@@ -147,9 +147,10 @@ void catalog_op_salt(struct buf *out, struct bytes name, uint64_t epoch, struct 
     buf_put_u16(out, by.argument);
 }
 
-void catalog_op_salt_step(struct buf *out, uint32_t parts, enum salt_state to, struct bytes reason)
+void catalog_op_salt_step(struct buf *out, uint32_t parts, uint64_t epoch, enum salt_state to, struct bytes reason)
 {
     buf_put_u32(out, parts);
+    buf_put_u64(out, epoch);
     buf_put_u8(out, (uint8_t)to);
     buf_put_bytes(out, reason);
 }

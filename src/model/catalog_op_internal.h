@@ -101,6 +101,8 @@ bool change_has_tenants(const struct catalog *maps, const struct catalog_table *
 enum status change_run_salt(struct change *c, struct reader *r);
 enum status change_run_unsalt(struct change *c, struct reader *r);
 enum status change_run_salt_step(struct change *c, struct reader *r);
+/* Once the partitions of a recovery are written: notes what salted keys need whose copies may lack a move. */
+enum status change_recover_salted(struct change *c);
 /* May a table with t's salted keys be replicated as t says? Else the reason is the result. */
 bool change_may_have_salted(struct change *c, const struct catalog_table *t);
 /* Writes t, which was altered, and has the parts of its salted keys replicated as it is. */

@@ -129,6 +129,7 @@ enum status change_run_recover(struct change *c, struct reader *r)
     for (size_t i = 0; good && st == ST_OK && i < maps->table_count; i++)
         change_give_up_repartition(c, &maps->tables[i]);
     catalog_unref(maps);
+    if (good && st == ST_OK) st = change_recover_salted(c);
     if (st != ST_OK) return st;
     if (!good) {
         result_error(c->out, "NOTFOUND a node, a partition or a copy that was named is not in the catalog: look again");

@@ -55,10 +55,11 @@ static void conclude(struct change *c, struct catalog_table *t)
     result_int(c->out, (int64_t)c->head.epoch);
 }
 
-static void set_state(struct change *c, const struct catalog_table *old, enum salt_state state)
+static void set_state(struct change *c, const struct catalog_table *old, enum salt_state state, uint8_t repairs)
 {
     struct catalog_table parts = *old;
     parts.salt.state = (uint8_t)state;
+    parts.salt.repairs = repairs;
     parts.epoch = c->head.tables_epoch = ++c->head.epoch;
     change_write_table(c, &parts);
 }
@@ -105,6 +106,7 @@ enum status change_run_salt(struct change *c, struct reader *r)
         memcpy(parts.is.name, t.is.name, sizeof parts.is.name);
         memcpy(parts.salt.key, key.p, key.n);
         parts.salt.of = t.id;
+        parts.salt.seal = c->head.next_table;
         replicate_as(&parts.is, &t.is);
         change_add_table(c, maps, &parts, NULL, (struct reader){0});
         t.salted[t.salted_count++] = parts.id;
@@ -132,15 +134,17 @@ enum status change_run_unsalt(struct change *c, struct reader *r)
         result_int(c->out, (int64_t)c->head.epoch);
     } else if (of != NULL) {
         struct catalog_table t = *of;
-        set_state(c, parts, parts->salt.state == SALT_SALTED ? SALT_FOLDING : SALT_GIVEN_UP);
+        set_state(c, parts, parts->salt.state == SALT_SALTED ? SALT_FOLDING : SALT_GIVEN_UP, parts->salt.repairs);
         conclude(c, &t);
     }
     catalog_unref(maps);
     return ST_OK;
 }
 
-static bool may_step(enum salt_state from, enum salt_state to)
+static bool may_step(const struct salt *salt, enum salt_state to)
 {
+    enum salt_state from = salt->state;
+    if (salt->repairs != 0) return to == from;
     switch (to) {
     case SALT_SPREADING: return from == SALT_PREPARING;
     case SALT_SALTED:
@@ -169,6 +173,7 @@ static void note_refusal(struct catalog_table *t, const struct salt *salt, struc
 enum status change_run_salt_step(struct change *c, struct reader *r)
 {
     uint32_t id = reader_u32(r);
+    uint64_t epoch = reader_u64(r);
     uint8_t to = reader_u8(r);
     struct bytes reason = reader_bytes(r, reader_left(r));
     struct catalog *maps;
@@ -177,7 +182,7 @@ enum status change_run_salt_step(struct change *c, struct reader *r)
     if (st != ST_OK) return st;
     const struct catalog_table *parts = catalog_table(maps, id);
     const struct catalog_table *of = parts != NULL ? catalog_table(maps, parts->salt.of) : NULL;
-    if (of == NULL || !may_step(parts->salt.state, to)) {
+    if (of == NULL || epoch < c->head.lost_epoch || !may_step(&parts->salt, to)) {
         result_error(c->out, "STALE the key is in another state by now");
     } else {
         struct catalog_table t = *of;
@@ -185,10 +190,57 @@ enum status change_run_salt_step(struct change *c, struct reader *r)
             change_remove_table(c, maps, parts);
             forget_parts(&t, id);
         } else {
-            set_state(c, parts, to);
+            set_state(c, parts, to, 0);
         }
         if (reason.n != 0) note_refusal(&t, &parts->salt, reason);
         conclude(c, &t);
+    }
+    catalog_unref(maps);
+    return ST_OK;
+}
+
+/* ---- after a recovery ---- */
+
+/* By which of the partitions of the key and of its parts have just gone on from one copy, or from none. */
+static uint8_t repairs_due(const struct change *c, const struct catalog *maps, const struct catalog_table *of,
+                           const struct catalog_table *parts)
+{
+    struct catalog_partition p;
+    struct point at;
+    uint8_t repairs = 0;
+    place_of(of->is.by, salt_key(&parts->salt), &at);
+    if (catalog_partition_of(maps, of->rows, &at, &p) && p.recovered.epoch == c->head.epoch) repairs |= SALT_RESEAL;
+    for (uint32_t i = 0; i < parts->is.by.argument; i++) {
+        at = point_of_slot(dealt_slot(parts->is.by, i));
+        if (catalog_partition_of(maps, parts->rows, &at, &p) && p.recovered.epoch == c->head.epoch)
+            repairs |= SALT_REFILL;
+    }
+    return repairs;
+}
+
+static void recover_key(struct change *c, struct catalog_table of, struct catalog_table parts, uint8_t repairs)
+{
+    if (parts.salt.state == SALT_SALTED || parts.salt.state == SALT_FOLDING) {
+        catalog_want_repairs(&c->head, &parts.salt, repairs);
+    } else if (parts.salt.state < SALT_SALTED && repairs & SALT_REFILL) {
+        parts.salt.state = SALT_GIVEN_UP; /* a part that has lost its seal would take nothing, and not say so */
+        note_refusal(&of, &parts.salt, BYTES_LIT("a recovery came between"));
+        of.epoch = c->head.epoch;
+        change_write_table(c, &of);
+    }
+    parts.epoch = c->head.epoch;
+    change_write_table(c, &parts);
+}
+
+enum status change_recover_salted(struct change *c)
+{
+    struct catalog *maps;
+    enum status st = change_read_maps(c, &maps);
+    if (st != ST_OK) return st;
+    for (const struct catalog_table *t = maps->tables; t < maps->tables + maps->table_count; t++) {
+        const struct catalog_table *of = t->salt.of != 0 ? catalog_table(maps, t->salt.of) : NULL;
+        uint8_t repairs = of != NULL ? repairs_due(c, maps, of, t) : 0;
+        if (repairs != 0) recover_key(c, *of, *t, repairs);
     }
     catalog_unref(maps);
     return ST_OK;

@@ -214,7 +214,7 @@ static void test_copies_lose_dropped_tables(void **state)
 /* One that a later build has written changes nothing. */
 static void test_deltas_of_other_formats(void **state)
 {
-    enum { FORMAT = 5 };
+    enum { FORMAT = 6 };
     struct bed b;
     bed_init(&b);
     struct catalog *copy = load(&b), *was = load(&b);
@@ -835,10 +835,49 @@ static const char *salt(struct bed *b, const char *key)
     return run(b, CATALOG_SALT);
 }
 
-static bool salt_steps(struct bed *b, uint32_t parts, enum salt_state to)
+static bool salt_steps_at(struct bed *b, uint32_t parts, uint64_t epoch, enum salt_state to)
 {
-    catalog_op_salt_step(&b->body, parts, to, bytes_str(to == SALT_GIVEN_UP ? "why" : ""));
+    catalog_op_salt_step(&b->body, parts, epoch, to, bytes_str(to == SALT_GIVEN_UP ? "why" : ""));
     return strstr(run(b, CATALOG_SALT_STEP), "STALE") == NULL;
+}
+
+static bool salt_steps(struct bed *b, uint32_t parts, enum salt_state to) { return salt_steps_at(b, parts, 1, to); }
+
+/* The partition of the key "k" begins anew. Returns the epoch. */
+static uint64_t lose_salted_key(struct bed *b, struct salt *out)
+{
+    struct catalog *c = load(b);
+    struct catalog_partition p;
+    struct point at = point_of_slot(key_slot(BYTES_LIT("k")));
+    assert_true(catalog_partition_of(c, TABLE_DEFAULT, &at, &p));
+    catalog_unref(c);
+    catalog_op_recover(&b->body, "test", NULL, 0, &(struct catalog_choice){.partition_id = p.id}, 1);
+    run(b, CATALOG_RECOVER);
+    c = load(b);
+    uint64_t epoch = c->epoch;
+    *out = catalog_table(c, 2)->salt;
+    catalog_unref(c);
+    return epoch;
+}
+
+/* What a salter did before a recovery may be undone: the parts stay until the key has a new seal, and has taken their value. */
+static void test_salt_repairs(void **state)
+{
+    struct bed b;
+    struct salt first, second;
+    bed_init(&b);
+    salt(&b, "k");
+    assert_true(salt_steps(&b, 2, SALT_SPREADING) && salt_steps(&b, 2, SALT_SALTED));
+    uint64_t earlier = lose_salted_key(&b, &first), epoch = lose_salted_key(&b, &second);
+    assert_int_equal(second.repairs, SALT_RESEAL);
+    assert_true(first.seal > 2 && second.seal > first.seal);
+    catalog_op_unsalt(&b.body, BYTES_LIT("default"), 0, BYTES_LIT("k"));
+    run(&b, CATALOG_UNSALT);
+    assert_false(salt_steps_at(&b, 2, epoch, SALT_NONE) || salt_steps_at(&b, 2, earlier, SALT_FOLDING));
+    assert_true(salt_steps_at(&b, 2, epoch, SALT_FOLDING));
+    assert_false(salt_steps_at(&b, 2, earlier, SALT_NONE));
+    assert_true(salt_steps_at(&b, 2, epoch, SALT_NONE));
+    bed_deinit(&b);
 }
 
 /* A salter that is late can't take a key back to an earlier state, nor drop parts that have its value. */
@@ -871,6 +910,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tables),
         cmocka_unit_test(test_salt_states),
+        cmocka_unit_test(test_salt_repairs),
         cmocka_unit_test(test_nodes),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_detach),

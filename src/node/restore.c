@@ -125,6 +125,7 @@ static enum status make_catalog(struct restoring *r)
         t->epoch = epoch;
         t->run = 0;
         if (t->repartition == REPARTITION_FILLING) t->repartition = REPARTITION_GIVEN_UP;
+        if (t->salt.state == SALT_SALTED) catalog_want_repairs(c, &t->salt, SALT_REFILL | SALT_RESEAL);
     }
     catalog_forget_losses(c); /* else its leaders would take their terms for registered */
     for (size_t i = 0; i < c->setting_count; i++) c->settings[i].epoch = epoch;

@@ -1,10 +1,12 @@
 /* salter.c - drives the salting and unsalting of keys.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A job is one state of one key: the steps of its script, in order. Each step sends its requests and ends when all are answered.
+ * A job is one state of one key: the steps of its script, in order; or the repairs that a recovery has left in that state.
+ * Each step sends its requests and ends when all are answered.
  *
- * The key's seal is the id of its parts' table, and its partition's floor is in epochs of the catalog: the key is sealed under an epoch
- * at which it was SPREADING, and unsealed under a later one. A table of parts is used once, so its seals and floors are constants. */
+ * The key's seal is in the catalog, and its partition's floor is in epochs of the catalog: the key is sealed under an epoch at which it was
+ * SPREADING or to be resealed, and unsealed under a later one.
+ * A table of parts is used once, so its seals and floors are constants. */
 #include "session/salter.h"
 
 #include "base/diag.h"
@@ -23,6 +25,7 @@ enum { SEAL_FILL = 1, SEAL_FOLD = 2 }; /* of parts */
 enum step {
     STEP_GRACE,
     STEP_SEAL_KEY,
+    STEP_RESEAL_KEY,
     STEP_SEAL_PARTS,
     STEP_CLEAR_KEY, /* of what it had before it was salted: the parts may have nothing to give */
     STEP_COPY,
@@ -43,6 +46,13 @@ static const struct script {
     [SALT_GIVEN_UP] = {SALT_NONE, {STEP_UNSEAL_KEY, STEP_RECORD}},
 };
 
+/* By enum salt_repair. To refill is to spread once more: only parts that have not been unsealed since they were prepared take anything. */
+static const uint8_t repair_steps[][5] = {
+    [SALT_REFILL] = {STEP_COPY, STEP_SUM, STEP_UNSEAL_PARTS, STEP_RECORD},
+    [SALT_RESEAL] = {STEP_RESEAL_KEY, STEP_RECORD},
+    [SALT_REFILL | SALT_RESEAL] = {STEP_COPY, STEP_SUM, STEP_UNSEAL_PARTS, STEP_RESEAL_KEY, STEP_RECORD},
+};
+
 /* The key, or one of its parts. */
 struct holder {
     struct request request;
@@ -60,7 +70,8 @@ struct job {
     uint32_t id; /* of the parts' table */
     struct salt salt;
     struct partitioner by;
-    uint64_t epoch; /* the latest at which the key is known to be in this state */
+    uint64_t epoch;      /* the latest at which the key is known to be in this state */
+    uint64_t lost_epoch; /* a recovery may undo steps: then the job begins anew */
     const uint8_t *step;
     struct holder key, *parts;
     size_t running;
@@ -85,11 +96,25 @@ struct salter {
 static void step_ended(struct job *j);
 
 static bool spreads(const struct job *j) { return j->salt.state == SALT_SPREADING; }
+static bool repairs(const struct job *j) { return j->salt.repairs != 0; }
+static bool folds(const struct job *j) { return j->salt.state == SALT_FOLDING && !repairs(j); }
 static uint64_t now_of(const struct job *j) { return env_now_ns(env_loop_env(gate_loop(j->salter->gate))); }
 
 /* ---- requests ---- */
 
 static void take_items(struct job *j, struct reader in);
+
+/* Is "STALE" an answer to go on with? After a recovery the catalog may be behind a part, which is filled already; and a key that is
+ * no longer as its salting sealed it has nothing to refill parts with. */
+static bool may_be_stale(const struct job *j)
+{
+    return j->salt.state == SALT_PREPARING ? *j->step == STEP_SEAL_PARTS : repairs(j) && *j->step == STEP_COPY;
+}
+
+static bool begins(struct bytes text, struct bytes word)
+{
+    return text.n >= word.n && bytes_equal(bytes_of(text.p, word.n), word);
+}
 
 static void answered(struct request *r)
 {
@@ -98,12 +123,11 @@ static void answered(struct request *r)
     struct reader in = reader_of(r->result);
     struct result first = {0};
     bool ok = r->status == ST_OK && result_next(&in, &first) && first.tag != 'e';
-    struct reader text = reader_of(first.bytes);
     buf_clear(&r->body);
-    if (!ok) j->failed = true;
-    if (!ok && spreads(j) && r->opcode == KV_SEAL &&
-        bytes_equal(reader_bytes(&text, sizeof KV_SEAL_DENIED - 1), BYTES_LIT(KV_SEAL_DENIED)))
-        buf_put(&j->reason, text.p, reader_left(&text));
+    if (!ok && may_be_stale(j) && begins(first.bytes, BYTES_LIT(KV_SEAL_STALE))) buf_clear(&j->next);
+    else if (!ok) j->failed = true;
+    if (!ok && spreads(j) && r->opcode == KV_SEAL && begins(first.bytes, BYTES_LIT(KV_SEAL_DENIED)))
+        buf_put(&j->reason, first.bytes.p + strlen(KV_SEAL_DENIED), first.bytes.n - strlen(KV_SEAL_DENIED));
     if (ok && r->opcode == KV_SEAL) j->sealed_ts = MAX(j->sealed_ts, (hlc_t)first.number);
     if (ok && r->opcode == KV_SEALED_GIVE && !j->abandoned) take_items(j, in);
     if (--j->running == 0) step_ended(j);
@@ -150,12 +174,14 @@ static void take(struct holder *h)
 
 /* ---- copying ---- */
 
-static uint32_t sources_of(const struct job *j) { return spreads(j) ? 1 : j->by.argument; }
+static uint32_t sources_of(const struct job *j) { return folds(j) ? j->by.argument : 1; }
 
 static void give(struct job *j)
 {
-    struct holder *h = spreads(j) ? &j->key : &j->parts[j->source];
-    kv_build_sealed_give(&h->request.body, &h->seal, GIVE_BYTES, buf_view(&j->cursor));
+    struct holder *h = folds(j) ? &j->parts[j->source] : &j->key;
+    struct kv_seal source = h->seal;
+    if (!folds(j)) source.seal = j->id; /* the key's first: under no other it has what was spread */
+    kv_build_sealed_give(&h->request.body, &source, GIVE_BYTES, buf_view(&j->cursor));
     send(h, KV_SEALED_GIVE);
 }
 
@@ -168,7 +194,7 @@ static void add_item(struct holder *h, struct bytes item)
 static void deal_item(struct job *j, struct bytes item)
 {
     uint32_t place = kv_item_place(j->by, item);
-    if (!spreads(j)) add_item(&j->key, item);
+    if (folds(j)) add_item(&j->key, item);
     else if (place != KV_ALL_PLACES) add_item(&j->parts[place], item);
     else
         for (uint32_t i = 0; i < j->by.argument; i++) add_item(&j->parts[i], item);
@@ -221,7 +247,8 @@ static bool turn_page(struct job *j)
 static void record(struct job *j)
 {
     enum salt_state next = j->reason.n != 0 ? SALT_GIVEN_UP : scripts[j->salt.state].next;
-    catalog_op_salt_step(&j->key.request.body, j->id, next, buf_view(&j->reason));
+    if (repairs(j)) next = j->salt.state;
+    catalog_op_salt_step(&j->key.request.body, j->id, j->epoch, next, buf_view(&j->reason));
     send(&j->key, CATALOG_SALT_STEP);
 }
 
@@ -231,6 +258,7 @@ static void begin_step(struct job *j)
     switch ((enum step) * j->step) {
     case STEP_GRACE: break;
     case STEP_SEAL_KEY: seal(&j->key, j->epoch, ELEMENTS_MAX); break;
+    case STEP_RESEAL_KEY: seal(&j->key, j->epoch, KV_SEAL_DISCARDS); break;
     case STEP_SEAL_PARTS:
         for (uint32_t i = 0; i < j->by.argument; i++) seal(&j->parts[i], j->parts[i].seal.seal, UINT64_MAX);
         break;
@@ -288,8 +316,9 @@ static void step_ended(struct job *j)
         return;
     }
     if (!j->failed && *j->step == STEP_RECORD) { /* the job ends when this node has that catalog */
-        diag(DIAG_INFO, "salt.step table=%u parts=%u state=%u given_up=%d ms=%llu", j->salt.of, j->id, j->salt.state,
-             j->reason.n != 0, (unsigned long long)((now_of(j) - j->began_ns) / NS_PER_MS));
+        diag(DIAG_INFO, "salt.step table=%u parts=%u state=%u repairs=%u given_up=%d ms=%llu", j->salt.of, j->id,
+             j->salt.state, j->salt.repairs, j->reason.n != 0,
+             (unsigned long long)((now_of(j) - j->began_ns) / NS_PER_MS));
         return;
     }
     if (!j->failed && (*j->step != STEP_COPY || turn_page(j))) j->step++;
@@ -304,17 +333,22 @@ static void begin(struct salter *s, const struct catalog *c, const struct catalo
     const struct catalog_table *t = catalog_table(c, parts->salt.of);
     if (t == NULL) return;
     struct job *j = mem_alloc(sizeof *j);
-    *j = (struct job){.salter = s, .id = parts->id, .salt = parts->salt, .by = parts->is.by, .epoch = c->epoch};
+    *j = (struct job){.salter = s,
+                      .id = parts->id,
+                      .salt = parts->salt,
+                      .by = parts->is.by,
+                      .epoch = c->epoch,
+                      .lost_epoch = c->lost_epoch};
     uint8_t type = j->by.kind == SALTED_COUNTERS ? KV_STRING : j->by.kind == SALTED_SETS ? KV_TYPE_SET : KV_STREAM;
-    struct kv_seal of_key = {salt_key(&j->salt), t->rows, type, parts->id};
-    struct kv_seal of_part = {of_key.key, parts->rows, type, j->salt.state == SALT_FOLDING ? SEAL_FOLD : SEAL_FILL};
+    struct kv_seal of_key = {salt_key(&j->salt), t->rows, type, j->salt.seal};
+    struct kv_seal of_part = {of_key.key, parts->rows, type, folds(j) ? SEAL_FOLD : SEAL_FILL};
     j->key = (struct holder){.job = j, .table = t->id, .seal = of_key};
     place_of(t->is.by, of_key.key, &j->key.at);
     j->parts = mem_alloc(j->by.argument * sizeof *j->parts);
     for (uint32_t i = 0; i < j->by.argument; i++)
         j->parts[i] = (struct holder){
             .job = j, .table = parts->id, .at = point_of_slot(dealt_slot(j->by, i)), .seal = of_part};
-    j->step = scripts[j->salt.state].steps;
+    j->step = repairs(j) ? repair_steps[j->salt.repairs] : scripts[j->salt.state].steps;
     j->began_ns = now_of(j);
     list_push_back(&s->jobs, &j->link);
     env_timer_init(gate_loop(s->gate), &j->timer, on_timer);
@@ -345,12 +379,15 @@ void salter_drive(struct salter *s, const struct catalog *c, bool leads)
         struct job *j = CONTAINER_OF(l, struct job, link);
         const struct catalog_table *parts = leads ? catalog_table(c, j->id) : NULL;
         next = list_next(&s->jobs, l);
-        if (parts != NULL && parts->salt.state == j->salt.state) j->epoch = c->epoch;
+        if (parts != NULL && parts->salt.state == j->salt.state && parts->salt.repairs == j->salt.repairs &&
+            c->lost_epoch == j->lost_epoch)
+            j->epoch = c->epoch;
         else abandon(j);
     }
     for (size_t i = 0; leads && i < c->table_count; i++) {
         const struct catalog_table *t = &c->tables[i];
-        if (t->salt.of != 0 && t->salt.state != SALT_SALTED && !has_job(s, t->id)) begin(s, c, t);
+        bool rests = t->salt.state == SALT_SALTED && t->salt.repairs == 0;
+        if (t->salt.of != 0 && !rests && !has_job(s, t->id)) begin(s, c, t);
     }
 }
 

@@ -6,7 +6,7 @@
  * Pauses:    commands on the key wait while its value moves. Salting is given up if that takes more than a few seconds; unsalting takes as
  *            long as it needs.
  * Failures:  a step that fails is repeated; the next leader of meta begins the state anew. Every op may be repeated or late, so two salters
- *            at once do no harm.
+ *            at once do no harm. After a recovery or a restore it repairs what copies may lack of a move (enum salt_repair).
  * Threading: the gate's shard. */
 #ifndef CAIRN_SESSION_SALTER_H
 #define CAIRN_SESSION_SALTER_H

@@ -27,10 +27,18 @@ enum salt_state {
 };
 const char *salt_state_name(enum salt_state state);
 
+/* What a recovery or a restore leaves to do for a key that is SALTED or FOLDING, before it goes on to another state by itself. */
+enum salt_repair {
+    SALT_REFILL = 1, /* a part may lack the value that was moved to it */
+    SALT_RESEAL = 2, /* the key may lack its seal, or what was moved back to it */
+};
+
 /* Of the table that has the parts. */
 struct salt {
-    uint32_t of; /* the key's table; 0: this is a table of its own */
+    uint32_t of;   /* the key's table; 0: this is a table of its own */
+    uint32_t seal; /* of the key: this table's id at first, and an unused table id with each SALT_RESEAL */
     uint8_t state;
+    uint8_t repairs; /* enum salt_repair */
     uint8_t key_n;
     uint8_t key[SALTED_KEY_MAX];
 };
