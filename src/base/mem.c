@@ -3,6 +3,7 @@
 #include "base/mem.h"
 
 #include <malloc.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -13,7 +14,10 @@
  *
  * A block of megabytes that is used once (a large value on its way) costs more in page faults than in copying: 24 us for 4 KiB
  * on a virtual machine with shadowed page tables, where the copy of a whole megabyte takes 80. Huge pages are asked for where
- * the kernel leaves that to the program ("madvise"); small blocks stay as they are, as theirs would be half empty. */
+ * the kernel leaves that to the program ("madvise"); small blocks stay as they are, as theirs would be half empty.
+ *
+ * The pages of a large block go back to the system when it is freed. The allocator would keep them for seconds, for the thread that
+ * allocated it alone: every loop and worker would hold its own peak, which no quota counts. */
 #define HUGE_PAGE   ((size_t)2 << 20)
 #define LARGE_BLOCK (2 * HUGE_PAGE) /* so at most a third of a block is unused */
 
@@ -28,19 +32,43 @@ static void *large_alloc(size_t size)
 
 static void *plain_alloc(size_t size) { return size >= LARGE_BLOCK ? large_alloc(size) : malloc(size); }
 
+/* A hint, too: where it fails, the allocator returns the pages later. */
+static void return_pages(void *p, size_t size) { madvise(p, size, MADV_DONTNEED); }
+
+static void plain_free(void *p)
+{
+    size_t size = (uintptr_t)p % HUGE_PAGE == 0 ? malloc_usable_size(p) : 0; /* small blocks pay for this test only */
+    if (size >= LARGE_BLOCK) return_pages(p, size - size % HUGE_PAGE);
+    free(p);
+}
+
+void mem_move(void *to, void *from, size_t size)
+{
+    uint8_t *out = to, *in = from;
+    if (size >= LARGE_BLOCK) {
+        size_t step = HUGE_PAGE - (uintptr_t)in % HUGE_PAGE; /* the first ends where a page does */
+        for (; step <= size; in += step, out += step, size -= step, step = HUGE_PAGE) {
+            memcpy(out, in, step);
+            if (step == HUGE_PAGE) return_pages(in, step);
+        }
+    }
+    if (size != 0) memcpy(out, in, size);
+}
+
+/* A large block that grows gets at least twice its size, so it is seldom moved. What is not touched of it takes no memory. */
 static void *plain_realloc(void *p, size_t size)
 {
     if (size < LARGE_BLOCK) return realloc(p, size);
     size_t old = malloc_usable_size(p);
     if (old >= size && old / 2 <= size) return p;
-    void *q = large_alloc(size);
+    void *q = large_alloc(size > old && size / 2 < old ? 2 * old : size);
     if (q == NULL || p == NULL) return q;
-    memcpy(q, p, old < size ? old : size);
-    free(p);
+    mem_move(q, p, old < size ? old : size);
+    plain_free(p);
     return q;
 }
 
-static const struct mem_hooks plain = {plain_alloc, plain_realloc, free};
+static const struct mem_hooks plain = {plain_alloc, plain_realloc, plain_free};
 static const struct mem_hooks *hooks = &plain;
 
 void mem_hooks_set(const struct mem_hooks *h) { hooks = h != NULL ? h : &plain; }

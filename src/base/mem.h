@@ -26,6 +26,10 @@ void *mem_copy(const void *p, size_t size); /* a copy the caller owns */
 char *mem_strdup(const char *s);
 void mem_free(void *p); /* p may be NULL */
 
+/* As memcpy, from a block that is freed next: what `from` holds afterwards is undefined. The pages of a large one go back to the
+ * system as they are copied, so its bytes are not in memory twice. mem_realloc moves a block in this way. */
+void mem_move(void *to, void *from, size_t size);
+
 /* For speed alone: has the processor start to load these bytes, all at once. p may be NULL. */
 static inline void mem_prefetch(const void *p, size_t size)
 {

@@ -10,9 +10,9 @@
 #include "sim/demo.h"
 
 /* Read by jemalloc when the process starts; MALLOC_CONF in the environment goes before it. What a store frees it wants again
- * a moment later (a memtable, a batch, a large value), and giving pages back makes every other processor of the process drop
- * its translations: it is done seconds later, and by a thread that nobody waits for. Only blocks of 32 MiB and more share one
- * arena and go back at once: otherwise each thread that a very large value passes through keeps room for it. */
+ * a moment later (a memtable, a batch), and giving pages back makes every other processor of the process drop
+ * its translations: it is done seconds later, and by a thread that nobody waits for. The threshold is high because it holds for
+ * runs of adjacent free blocks, too, such as a memtable's. Large values go back at once all the same (base/mem.c). */
 extern const char *malloc_conf;
 const char *malloc_conf =
     "oversize_threshold:33554432,background_thread:true,max_background_threads:1,dirty_decay_ms:10000";
