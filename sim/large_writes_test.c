@@ -1,5 +1,6 @@
 /* large_writes_test.c - large results of writes stay within the node's quotas, and replicas stay equal whatever those allow.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/large.h"
 #include "model/kv_build_stream.h"
 #include "sim/console_test_util.h"
 
@@ -145,6 +146,30 @@ static void test_a_follower_with_little_memory(void **state)
     end(&b);
 }
 
+static void take_result(struct replica_request *r, enum status st, bool maybe, struct bytes result)
+{
+    struct given *q = CONTAINER_OF(r, struct given, answer.request);
+    struct buf mine = {0};
+    large_put(&mine, result, r->result_whole);
+    q->answer.tag = st == ST_OK && r->result_whole != NULL && r->result_whole->p == NULL ? mine.p[0] : '?';
+    buf_deinit(&mine);
+}
+
+static void test_a_large_result_is_passed_on_without_a_copy(void **state)
+{
+    struct bed b;
+    struct given q = {0};
+    begin(&b);
+    kv_build_key(&q.body, BYTES_LIT("{k}big"));
+    give(&b.d.g, b.leader, PARTITION, &q, "k", KV_GETDEL, LEVEL_STRONG);
+    q.answer.request.done = take_result;
+    desk_run(&b.d, 1);
+    assert_int_equal(q.answer.tag, 'b');
+    given_deinit(&q);
+    desk_expect(&b.d, b.leader, "INCR {k}n", "1");
+    end(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_exec_ends_at_the_limit),
@@ -152,6 +177,7 @@ int main(void)
                                        cmocka_unit_test(test_an_evaluation_waits_for_memory),
                                        cmocka_unit_test(test_a_refusal_does_not_shorten_an_op),
                                        cmocka_unit_test(test_no_room_to_keep_is_told_as_executed),
-                                       cmocka_unit_test(test_a_follower_with_little_memory)};
+                                       cmocka_unit_test(test_a_follower_with_little_memory),
+                                       cmocka_unit_test(test_a_large_result_is_passed_on_without_a_copy)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

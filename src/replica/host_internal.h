@@ -526,7 +526,8 @@ enum window_answer replica_outcome(const struct replica *r, const struct op *op,
 void replica_apply(struct replica *r);
 void replica_forget_read(struct replica *r); /* entries that were read from the log to be applied */
 void flight_free(struct flight *f);
-void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, const struct buf *results,
+/* As replica_answer_entry, this may take the memory of `results`, and leave it empty. */
+void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, struct buf *results,
                           const uint32_t *ends);
 void replica_answer_waiting(struct replica *r); /* those that enough disks have now (replica_lead.c) */
 /* weak.c */
@@ -569,7 +570,7 @@ struct op_counters replica_served_counters(const struct replica *r);            
 bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out); /* replica_read_now, not counted */
 void replica_close_batch(struct replica *r);
 struct write_results replica_results_for(struct replica *r, const struct entry *e);
-void replica_answer_entry(struct replica *r, const struct entry *e, const struct buf *results, const uint32_t *ends,
+void replica_answer_entry(struct replica *r, const struct entry *e, struct buf *results, const uint32_t *ends,
                           size_t n);
 void replica_working_at(struct replica *r, const struct entry *e); /* a worker runs it: its requests take longer */
 void replica_lost_leadership(struct replica *r);

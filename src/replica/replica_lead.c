@@ -479,8 +479,13 @@ void flight_free(struct flight *f)
     mem_free(f);
 }
 
-static void answer_flight(struct replica *r, struct flight *f, const struct buf *results, const uint32_t *ends,
-                          bool ahead)
+/* The last result of an entry may take the buffer along, if it fills most of it: it is counted by its own size from here on. */
+static struct buf *whole_for(struct buf *results, uint32_t start, uint32_t end)
+{
+    return end == results->n && end - start > MAX(LARGE_MIN, results->cap / 2) ? results : NULL;
+}
+
+static void answer_flight(struct replica *r, struct flight *f, struct buf *results, const uint32_t *ends, bool ahead)
 {
     struct queues *qs = queues(r);
     raft_answered(r->raft, f->index);
@@ -507,6 +512,7 @@ static void answer_flight(struct replica *r, struct flight *f, const struct buf 
         qs->pending_bytes -= q->op.n;
         q->seen_hi = r->hi;
         q->consistency.got = got;
+        q->result_whole = whole_for(results, start, ends[i]);
         if (results->p[start] == 'V') finish(q, ST_OVERLOADED, false, (struct bytes){0});
         else if (results->p[start] == 'M') finish(q, ST_MOVED, false, (struct bytes){0});
         else finish(q, ST_OK, false, bytes_of(results->p + start, ends[i] - start));
@@ -514,8 +520,7 @@ static void answer_flight(struct replica *r, struct flight *f, const struct buf 
     flight_free(f);
 }
 
-void replica_answer_entry(struct replica *r, const struct entry *e, const struct buf *results, const uint32_t *ends,
-                          size_t n)
+void replica_answer_entry(struct replica *r, const struct entry *e, struct buf *results, const uint32_t *ends, size_t n)
 {
     struct queues *qs = queues(r);
     struct flight *f = flight_of(r, e);
@@ -527,7 +532,7 @@ void replica_answer_entry(struct replica *r, const struct entry *e, const struct
         answer_flight(r, f, results, ends, false);
         return;
     }
-    buf_put(&f->results, results->p, results->n);
+    large_put(&f->results, buf_view(results), whole_for(results, 0, (uint32_t)results->n));
     f->ends = mem_copy(ends, n * sizeof *ends);
     qs->pending_bytes += f->results.n; /* so they are bounded */
     f->quota = r->host->options.results;
@@ -535,8 +540,7 @@ void replica_answer_entry(struct replica *r, const struct entry *e, const struct
     list_push_back(&qs->answers, &f->link);
 }
 
-void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, const struct buf *results,
-                          const uint32_t *ends)
+void replica_answer_ahead(struct replica *r, const struct entry *e, hlc_t ts, struct buf *results, const uint32_t *ends)
 {
     struct flight *f = flight_of(r, e);
     if (f == NULL) return;

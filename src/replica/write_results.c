@@ -3,6 +3,7 @@
 #include "replica/write_results.h"
 
 #include "base/large.h"
+#include "base/mem.h"
 #include "model/result.h"
 
 /* In whole steps, rounded down: a small result touches nothing that threads share. An op counts as half the quota at most: one that is
@@ -73,7 +74,7 @@ void write_results_built(struct write_results *w, struct buf *out)
         quota_release(w->results, &w->kept);
     } else if (w->dropped) { /* the buffer still has the memory of what was dropped */
         struct buf rest = {0};
-        buf_put_bytes(&rest, buf_view(out));
+        mem_move(buf_extend(&rest, out->n), out->p, out->n);
         buf_deinit(out);
         *out = rest;
     }

@@ -65,7 +65,7 @@ struct request {
     bool seen_before; /* … and whether it began before the point that was asked for: he may have its keys already */
     struct bytes result; /* encoded (model/result.h); borrowed during done */
     struct buf *
-        result_whole; /* during done; not NULL: the result is a large string in it, and it may be taken (base/large.h) */
+        result_whole; /* during done; not NULL: the result is large and lies in it, and it may be taken (base/large.h) */
     struct error err;
 
     /* the gate's own */

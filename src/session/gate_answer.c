@@ -247,7 +247,7 @@ void flight_follow_heir(struct flight *f, struct replica *replica)
 }
 
 /* Such a result ends its request at once. */
-static bool is_large_string(struct bytes result) { return result.n > LARGE_MIN && result.p[0] == 'b'; }
+static bool is_large(struct bytes result) { return result.n > LARGE_MIN; }
 
 void flight_here_done(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
@@ -259,7 +259,7 @@ void flight_here_done(struct replica_request *q, enum status st, bool maybe, str
     f->state = FLIGHT_NEW;
     if (f->near && !flight_is_near_answer(f, st, result)) return;
     if (st == ST_OK) {
-        if (is_large_string(result)) f->request->result_whole = q->result_whole;
+        if (is_large(result)) f->request->result_whole = q->result_whole;
         f->request->seen_hi = q->seen_hi;
         f->request->seen_before = q->seen_before;
         f->request->consistency.got = q->consistency.got;
@@ -322,7 +322,7 @@ void gate_deliver(struct gate *g, const struct mesh_frame *frame)
             f->place->written_ns = env_now_ns(g->env);
             f->place->written_sent_ns = f->sent_ns;
         }
-        if (is_large_string(p.result)) f->request->result_whole = frame->whole;
+        if (is_large(p.result)) f->request->result_whole = frame->whole;
         f->request->seen_hi = p.seen_hi;
         f->request->seen_before = p.seen_before;
         f->request->consistency.got = p.got;

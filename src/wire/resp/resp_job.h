@@ -29,6 +29,7 @@ struct resp_job {
     struct error first;                /* of the first part that failed */
     struct point seen_hi;              /* request.seen_hi of the part whose result is given */
     bool seen_before;                  /* … and request.seen_before */
+    struct buf *result_whole;          /* … and request.result_whole, during `result` only */
     struct buf error;                  /* an error result or message that is the reply; empty: none */
     /* Fills kind, point, opcode, op_flags, body of the next part. false: there is none (now, if others are running). */
     bool (*part)(struct resp_job *j, struct request *r);

@@ -290,7 +290,8 @@ static void put_result(struct buf *out, int proto, const struct request *r)
 {
     struct reader in = reader_of(r->result);
     struct result string;
-    if (r->result_whole != NULL && result_next(&in, &string)) resp_put_bulk_taking(out, string.bytes, r->result_whole);
+    if (r->result_whole != NULL && result_next(&in, &string) && string.tag == 'b')
+        resp_put_bulk_taking(out, string.bytes, r->result_whole);
     else resp_put_result(out, proto, r->result);
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_txn.h"
 
+#include "base/large.h"
 #include "base/mem.h"
 #include "model/kv_build.h"
 #include "model/result.h"
@@ -281,7 +282,7 @@ static void exec_result(struct resp_job *j, size_t number, struct bytes encoded)
     if (good && head.tag == 'N') {
         e->aborted = true;
     } else if (good && head.tag == 'a' && head.count == e->txn.ops) {
-        buf_put(&e->results, r.p, reader_left(&r));
+        large_put(&e->results, bytes_of(r.p, reader_left(&r)), j->result_whole);
     } else { /* blocked, changed, too large: one reply for all */
         resp_put_result(&e->job.error, 2, encoded);
         if (e->job.error.n != 0 && e->job.error.p[0] != '-') { /* the outcome that its id has */
@@ -325,6 +326,7 @@ static void exec_one(struct resp_conn *c, const struct resp_txn *t, size_t i, st
 static void exec_replies(struct resp_conn *c, const struct resp_txn *t, struct bytes results, struct buf *out)
 {
     struct reader r = reader_of(results);
+    if (results.n > LARGE_MIN) buf_reserve(out, results.n); /* a buffer that grows is copied */
     resp_put_array(out, t->count);
     for (size_t i = 0; i < t->count; i++) exec_one(c, t, i, &r, out);
 }
