@@ -683,6 +683,25 @@ bool cluster_sound(struct sim_cluster *c, const struct sim_server *but)
     return true;
 }
 
+bool server_sole_voter(const struct sim_server *s)
+{
+    for (uint16_t k = 0; s->node != NULL && world_running(s->machine) && k < s->node->shard_count; k++)
+        for (size_t h = 0; h < s->node->shards[k].host_count; h++) {
+            struct host *host = s->node->shards[k].hosts[h];
+            struct replica *r;
+            for (size_t at = 0; host != NULL && host_each_replica(host, &at, &r);) {
+                struct raft_view view;
+                unsigned others = 0;
+                raft_view(r->raft, &view);
+                for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count;
+                     m++)
+                    others += m->replica_id != r->replica_id && (m->roles & RAFT_VOTER);
+                if (view.config->count != 0 && others == 0) return true;
+            }
+        }
+    return false;
+}
+
 /* Has every store that set its engine aside got all its rows again? */
 static bool all_repaired(const struct sim_cluster *c, char *why, size_t why_size)
 {

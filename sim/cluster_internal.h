@@ -97,6 +97,8 @@ void server_gone(struct sim_server *s);
 bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_size);
 /* Is every node but this one running and ready, and none of its replicas a suspect? */
 bool cluster_sound(struct sim_cluster *c, const struct sim_server *but);
+/* Does it run, as the only voter of some partition? Then its log is the only copy of what it commits, and may not rot. */
+bool server_sole_voter(const struct sim_server *s);
 const struct catalog *cluster_catalog(struct sim_cluster *c);      /* the newest that a running node has; NULL: none */
 const struct catalog_node *cluster_drained(struct sim_cluster *c); /* the first that is being drained; NULL: none */
 void server_check_catalog(void *server, const struct catalog *x);  /* ownership.c */

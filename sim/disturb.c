@@ -226,7 +226,7 @@ static bool corrupt_block(struct sim_cluster *c)
 static bool corrupt(struct sim_cluster *c, const char *part, bool read_at_start_only)
 {
     struct sim_server *s = &c->servers[c->corruptible];
-    if (s->gone || (read_at_start_only && staying(c) < 3)) return false;
+    if (s->gone || server_sole_voter(s) || (read_at_start_only && staying(c) < 3)) return false;
     /* It may cost the node: as for one that is lost, the others have to be sound until all is well again. */
     if (read_at_start_only && (c->mending || !cluster_whole(c, false, NULL, 0) || !cluster_sound(c, s))) return false;
     if (!rot(s, part)) return false;

@@ -490,8 +490,9 @@ static void damage_kill(void *ctx)
     uint64_t offset;
     if (!m->on) return;
     /* x loses the end of its log; a, which has it too, is out of reach; b, which never had it, is back. */
+    bool sole = server_sole_voter(m->x);
     server_crash(m->x, SIM_KILL);
-    if (sim_disk_corrupt_end(m->x->machine, "/log/", 6, path, sizeof path, &offset)) {
+    if (!sole && sim_disk_corrupt_end(m->x->machine, "/log/", 6, path, sizeof path, &offset)) {
         m->x->damaged = true;
         diag(DIAG_INFO, "sim.corrupted node=%s path=%s offset=%llu", m->x->host, path, (unsigned long long)offset);
     }
