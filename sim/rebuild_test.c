@@ -350,12 +350,42 @@ static void test_scrubs_with_every_tick(void **state)
     world_free(w);
 }
 
+static void time_out(void *replica)
+{
+    struct replica *r = replica;
+    snapshot_tick(r, host_now(r->host) + 60 * NS_PER_S);
+}
+
+/* The sender is given up while the worker has the engine take its snapshot in. The replica must go on from those rows: its entries,
+ * applied to them again, would count twice. */
+static void test_given_up_too_late(void **state)
+{
+    for (uint64_t seed = 71; seed <= 74; seed++) {
+        struct rig g;
+        unsigned node = 0;
+        rig_init(&g, seed);
+        struct damage d = {.replica = find(&g, false, &node)};
+        struct replica *r = d.replica;
+        struct env_loop *loop = world_loop(g.c->servers[node].machine, 0);
+        uint64_t installed = r->host->stats.snapshots_installed, until = world_now_ns(g.w) + 30 * NS_PER_S;
+        world_call(loop, damage_fence, &d);
+        while (!(r->installing && r->jobs != 0 && !r->fetching && !r->reading) && world_now_ns(g.w) < until)
+            world_step(g.w);
+        assert_true(r->installing);
+        world_call(loop, time_out, r);
+        while (r->installing && world_now_ns(g.w) < until) world_step(g.w);
+        assert_int_equal(r->host->stats.snapshots_installed, installed + 1);
+        rig_deinit(&g);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_its_log_is_bounded),   cmocka_unit_test(test_a_follower),
         cmocka_unit_test(test_the_leader),           cmocka_unit_test(test_power_lost_meanwhile),
         cmocka_unit_test(test_in_a_quiet_partition), cmocka_unit_test(test_scrubs_with_every_tick),
-        cmocka_unit_test(test_none_for_the_silent),  cmocka_unit_test(test_a_declined_snapshot)};
+        cmocka_unit_test(test_none_for_the_silent),  cmocka_unit_test(test_a_declined_snapshot),
+        cmocka_unit_test(test_given_up_too_late)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

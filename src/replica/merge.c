@@ -303,6 +303,7 @@ bool merge_apply(struct replica *r, const struct entry *e, enum status *out_st)
     }
     struct replica *right = host_replica(r->host, m.right_id);
     if (right == NULL && !look_for_right(r, e, &m)) return false;
+    if (right != NULL && right->installing) host_hurry(r->host);
     if (right != NULL && (right->installing || right->fetching)) return false;
     if (right == NULL || right->into != r->partition_id || right->plan_epoch != m.epoch || right->stopped) {
         replica_fence(r, "partition %llu, whose rows it is to take over, is not here as it was closed",

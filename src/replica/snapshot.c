@@ -376,7 +376,9 @@ struct snapshot_receive {
     struct chunk *current;
     uint32_t next;  /* sequence expected */
     uint32_t taken; /* chunks added to the ingest file */
-    bool job_running, failed, finishing;
+    bool job_running;
+    bool given_up; /* while its job ran */
+    bool failed;   /* written by the job */
     uint64_t active_ns;
     struct error err;
     /* the header */
@@ -429,7 +431,7 @@ static void receive_free(struct snapshot_receive *s)
 static void receive_abort(struct snapshot_receive *s, const char *why)
 {
     if (s->job_running) {
-        s->failed = true;
+        s->given_up = true;
         return;
     }
     diag(DIAG_WARN, "snapshot.aborted partition=%llu from=%llu why=\"%s\"",
@@ -506,13 +508,13 @@ static enum status add_windows(struct snapshot_receive *s)
 
 /* Worker: brings the new rows into the engine's cache, as far as they are few. The entries that came meanwhile are applied next, all at
  * once, and each would fetch its row from the disk by itself. */
-static void warm(struct host *h, const struct row_range *range)
+static void warm(struct host *h, const struct row_range *range, uint64_t *bytes)
 {
     struct engine_iter *it = engine_iter_new(h->engine, NULL, buf_view(&range->lo), buf_view(&range->hi), ENGINE_DISK);
-    uint64_t bytes = 0, rows = 0;
-    for (engine_iter_first(it); engine_iter_valid(it) && bytes <= h->limits.engine_cache_bytes / 4;
+    uint64_t rows = 0;
+    for (engine_iter_first(it); engine_iter_valid(it) && *bytes <= h->limits.engine_cache_bytes / 4;
          engine_iter_next(it)) {
-        bytes += engine_iter_key(it).n + engine_iter_value(it).n;
+        *bytes += engine_iter_key(it).n + engine_iter_value(it).n;
         host_rest(h, ++rows);
     }
     engine_iter_free(it); /* an error is met again by whoever needs those rows */
@@ -545,7 +547,8 @@ static void receive_run(struct env_job *job)
             host_take_time(s->replica->host, s->ticket);
             st = engine_ingest_finish(g, &s->err);
             s->bytes = host_range_bytes(engine, s->replica->table, &s->lo, &s->hi);
-            for (unsigned i = 0; i < s->rows.n && st == ST_OK; i++) warm(s->replica->host, &s->rows.at[i]);
+            uint64_t warmed = 0;
+            for (unsigned i = 0; i < s->rows.n && st == ST_OK; i++) warm(s->replica->host, &s->rows.at[i], &warmed);
         }
     }
     if (st != ST_OK) s->failed = true;
@@ -650,7 +653,8 @@ static void receive_done(struct env_job *job)
     bool last = (c->flags & CHUNK_LAST) != 0;
     buf_deinit(&c->rows);
     mem_free(c);
-    if (s->failed || r->dropped || r->host->closing) {
+    /* What the engine has taken in is the replica's state, whatever has become of the sender meanwhile. */
+    if (s->failed || (s->given_up && !last) || r->dropped || r->host->closing) {
         receive_abort(s, s->err.text[0] != 0 ? s->err.text : "given up");
         return;
     }
@@ -704,7 +708,9 @@ static void receive_next(struct snapshot_receive *s)
     s->job = (struct env_job){.run = receive_run, .done = receive_done};
     s->job_running = true;
     r->jobs++;
-    host_submit_unhurried(h, &s->job, &s->ticket);
+    const struct raft_member *self = raft_config_find(&s->config, r->replica_id);
+    if (self != NULL && self->roles != RAFT_LEARNER) host_submit(h, &s->job); /* commits may be waiting for a voter */
+    else host_submit_unhurried(h, &s->job, &s->ticket);
 }
 
 static struct snapshot_receive *receive_new(struct replica *r, uint64_t from, store_addr_t from_store, uint64_t id)
@@ -772,7 +778,7 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
         store_addr_t from_store = replica_leader_store(r);
         if (store_addr_node(from_store) == f->from_node) ack_to(r, from_store, from, id, sequence, ACK_FAILED);
     }
-    if (!known || s->failed) return;
+    if (!known || s->given_up) return;
     s->active_ns = host_now(h);
     if (sequence > s->next) {
         receive_abort(s, "a chunk was lost");
