@@ -61,7 +61,8 @@ struct rocks {
     atomic_uint_fast64_t ingests, flushes;
     atomic_uint snapshots; /* open */
     struct engine_options given;
-    atomic_bool open; /* RocksDB's threads may look at db */
+    atomic_bool gated; /* an ingest holds the gate */
+    atomic_bool open;  /* RocksDB's threads may look at db */
 };
 
 struct rocks_iter {
@@ -488,11 +489,11 @@ static enum status rocks_flush(struct engine *base, struct error *err)
 
 /* ---- background work ---- */
 
-/* A flush keeps up while the next memtable is nearly empty. */
+/* A flush keeps up while the next memtable is nearly empty, unless that is because writes are refused. */
 static unsigned flush_rest_factor(const struct rocks *e)
 {
     if (e->given.flush_may_rest == NULL || !e->given.flush_may_rest(e->given.ctx)) return 0;
-    bool behind = property(e, "rocksdb.num-immutable-mem-table") > 1 ||
+    bool behind = atomic_load(&e->gated) || property(e, "rocksdb.num-immutable-mem-table") > 1 ||
                   property(e, "rocksdb.cur-size-active-mem-table") > e->given.write_buffer_bytes / 8;
     return behind ? 0 : ENV_REST;
 }
@@ -653,7 +654,9 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
     rocksdb_ingestexternalfileoptions_set_allow_global_seqno(o, 1);
     rocksdb_ingestexternalfileoptions_set_snapshot_consistency(o, 1);
     pthread_mutex_lock(&e->gate);
+    atomic_store(&e->gated, true);
     rocksdb_ingest_external_file(e->db, files, count, o, &text);
+    atomic_store(&e->gated, false);
     pthread_mutex_unlock(&e->gate);
     rocksdb_ingestexternalfileoptions_destroy(o);
     return take_error(text, ST_IO, "taking in a snapshot", err);

@@ -1052,7 +1052,8 @@ static void on_preload(struct env_timer *timer)
     struct rows *r = CONTAINER_OF(timer, struct rows, preload.timer);
     size_t count = r->preload.count;
     bool room = r->stats.bytes < r->bytes_max / 4 * 3;
-    if (count != 0 && !(room && preload_step(r, &r->preload.ranges[count - 1]))) end_preload(r, count - 1);
+    bool waits = !room && r->sweeps_n != 0; /* for the room that a sweep may make */
+    if (count != 0 && !waits && !(room && preload_step(r, &r->preload.ranges[count - 1]))) end_preload(r, count - 1);
     preload_soon(r);
 }
 

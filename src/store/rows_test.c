@@ -766,6 +766,17 @@ static void preloading_takes_only_spare_room(void **state)
     test_run_all(f->t);
     assert_in_range(stats(f).bytes, SMALL / 4 * 3, SMALL);
     assert_int_equal(stats(f).evictions, 0);
+
+    rows_forget(f->r, s("k"), s("l")); /* their room is free again, once they are swept */
+    rows_preload(f->r, s("k01"), s("l"));
+    test_run_all(f->t);
+    assert_in_range(stats(f).bytes, SMALL / 4 * 3, SMALL);
+
+    reopen(f, 0, 8 << 20, 8 << 20);
+    rows_delete_range(f->r, s("k0100"), s("k0200")); /* the engine does not know yet */
+    rows_preload(f->r, s("k"), s("l"));
+    test_run_all(f->t);
+    assert_int_equal(stats(f).count, ROWS - 100);
 }
 
 static void brief_rows_leave_once_they_are_written(void **state)
