@@ -672,6 +672,17 @@ static void a_range_deletion_keeps_its_place(void **state)
     assert_int_equal(stats(f).dirty_bytes, 0);
 }
 
+/* Rows k0000, k0001, …, in the table and in the engine. */
+static void put_numbered(struct fixture *f, unsigned count)
+{
+    char key[16];
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "k%04u", i);
+        put(f, key, "old");
+    }
+    flush(f);
+}
+
 /* Many rows, and ranges dropped faster than the hand gets round. False: a row of one is found still, or another is not. */
 static bool dropped_ranges_are_gone(struct fixture *f)
 {
@@ -681,11 +692,7 @@ static bool dropped_ranges_are_gone(struct fixture *f)
     bool right = true;
     reopen(f, 0, 8 << 20, 8 << 20);
     all_cold = false;
-    for (unsigned i = 0; i < ROWS; i++) {
-        snprintf(key, sizeof key, "k%04u", i);
-        put(f, key, "old");
-    }
-    flush(f);
+    put_numbered(f, ROWS);
     all_cold = true; /* what is found is the table's */
     for (unsigned n = 0; n < RANGES; n++) {
         snprintf(key, sizeof key, "k%04u", 16 * n);
@@ -720,14 +727,9 @@ static void sweeps_rest_unless_they_pile_up(void **state)
 {
     enum { ROWS = 5000 };
     struct fixture *f = *state;
-    char key[16];
     reopen(f, 0, 8 << 20, 8 << 20);
     for (unsigned ranges = 1; ranges <= 50; ranges += 49) {
-        for (unsigned i = 0; i < ROWS; i++) {
-            snprintf(key, sizeof key, "k%04u", i);
-            put(f, key, "old");
-        }
-        flush(f);
+        put_numbered(f, ROWS);
         for (unsigned n = 0; n < ranges; n++) rows_forget(f->r, s("k"), s("l"));
         for (unsigned n = 0; n < 100; n++) test_tasks(f->t);
         assert_int_equal(stats(f).count, ranges == 1 ? ROWS : 0);
@@ -740,14 +742,9 @@ static void preloading_takes_only_spare_room(void **state)
 {
     enum { ROWS = 1000, SMALL = 40 << 10 };
     struct fixture *f = *state;
-    char key[16];
     reopen(f, 0, 8 << 20, 8 << 20);
     all_cold = false;
-    for (unsigned i = 0; i < ROWS; i++) {
-        snprintf(key, sizeof key, "k%04u", i);
-        put(f, key, "old");
-    }
-    flush(f);
+    put_numbered(f, ROWS);
     assert_int_equal(engine_flush(f->e, NULL), ST_OK);
 
     reopen(f, 0, 8 << 20, 8 << 20);
