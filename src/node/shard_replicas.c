@@ -159,13 +159,14 @@ static bool drop_gone(struct host *h, const struct catalog *c)
 
 static bool known_table(void *ctx, uint32_t table) { return catalog_table_of_rows(ctx, table) != NULL; }
 
-/* While no replica of a dropped table is open. */
-static void drop_left_over(struct shard *s, struct catalog *c)
+/* While no replica of a dropped table is open. False: it has to be done again. */
+static bool drop_left_over(struct shard *s, struct catalog *c)
 {
+    bool all = true, any = c->dropped_count != 0 && !MUTATION("dropped_rows_stay"); /* else no table ever was */
+    for (size_t k = 0; any && k < s->host_count; k++) all &= host_drop_tables(s->hosts[k], known_table, c);
     s->swept = true;
-    s->swept_gone = catalog_gone(c);
-    if (c->dropped_count == 0 || MUTATION("dropped_rows_stay")) return; /* no table ever was */
-    for (size_t k = 0; k < s->host_count; k++) host_drop_tables(s->hosts[k], known_table, c);
+    s->swept_gone = all ? catalog_gone(c) : UINT64_MAX;
+    return all;
 }
 
 /* A stranded replica is opened as the only member of the partition that it was. */
@@ -266,8 +267,8 @@ void shard_clean_stores(struct shard *s)
     for (size_t i = 0; i < s->host_count; i++)
         if (host_opening(s->hosts[i]) != 0) return; /* first things first */
     /* A table may have been dropped before the child of one of its splits was opened again: no replica has its rows then. */
-    if (s->saved != NULL && catalog_gone(s->saved) != s->swept_gone && !MUTATION("dropped_rows_swept_once"))
-        drop_left_over(s, s->saved);
+    bool again = s->saved != NULL && catalog_gone(s->saved) != s->swept_gone && !MUTATION("dropped_rows_swept_once");
+    if (again && !drop_left_over(s, s->saved)) return;
     for (size_t i = 0; i < s->host_count; i++) host_clean(s->hosts[i], spec_of, s);
     s->cleaned = true;
 }

@@ -319,7 +319,7 @@ bool host_drop_strangers(struct host *h, bool (*known)(void *ctx, uint64_t repli
     return all_open && n < ARRAY_COUNT(strangers);
 }
 
-void host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx)
+bool host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx)
 {
     struct error err = {0};
     struct buf lo = {0}, hi = {0};
@@ -343,11 +343,12 @@ void host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), 
         buf_put_be32(&lo, (uint32_t)table);
         buf_put_be32(&hi, (uint32_t)table + 1);
         st = engine_drop_range(h->engine, buf_view(&lo), buf_view(&hi), &err);
-        diag(DIAG_INFO, "store.table_dropped table=%u", (unsigned)table);
+        if (st == ST_OK) diag(DIAG_INFO, "store.table_dropped table=%u", (unsigned)table);
     }
     buf_deinit(&lo);
     buf_deinit(&hi);
-    if (st != ST_OK) host_fail(h, st, err.text);
+    if (st != ST_OK && st != ST_BUSY) host_fail(h, st, err.text);
+    return st != ST_BUSY;
 }
 
 enum status host_checksum(struct replica *r, uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows,
