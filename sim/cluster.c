@@ -334,8 +334,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     sim_profile_limits((enum sim_profile)options->profile, world_rng(w), &c->base.limits);
     if (options->profile == PROFILE_COPIES)
         c->base.request_timeout_ns = 300 * NS_PER_MS; /* the gate gives up before late copies come */
-    if (options->profile ==
-        PROFILE_REPARTITIONS) { /* many in a run; and late requests find the former partitions gone */
+    if (options->profile == PROFILE_REPARTITIONS || options->profile == PROFILE_DEALS) {
+        /* Many in a run; and late requests find the former partitions gone. */
         c->base.repartition_linger_ns = rng_between(world_rng(w), 10 * NS_PER_MS, NS_PER_S);
         c->base.repartition_pause_ns = rng_between(world_rng(w), 100 * NS_PER_MS, NS_PER_S);
     }

@@ -430,12 +430,13 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     client_options.address_count = sim_cluster_address_count(cluster);
     struct sim_clients *clients = sim_clients_new(w, &client_options, &h);
     struct sim_streams *streams = NULL;
-    if (profile == PROFILE_STREAMS || profile == PROFILE_SALTS)
+    if (profile == PROFILE_STREAMS || profile == PROFILE_SALTS || profile == PROFILE_DEALS)
         streams = sim_streams_new(w, &(struct sim_streams_options){.cluster = cluster,
                                                                    .addresses = client_options.addresses,
                                                                    .address_count = client_options.address_count,
                                                                    .timeout_ns = client_options.timeout_ns,
                                                                    .salts = profile == PROFILE_SALTS,
+                                                                   .deals = profile == PROFILE_DEALS,
                                                                    .history = history});
     struct sim_tables *tables = client_options.owners != 0 ? sim_tables_new(w, cluster, client_options.owners, history)
                                                            : NULL;
@@ -578,6 +579,9 @@ static void print_totals(const struct totals *t)
     if (t->streams.salted != 0)
         printf("keys: salted %" PRIu64 ", unsalted %" PRIu64 ", additions %" PRIu64 ", told to try again %" PRIu64 "\n",
                t->streams.salted, t->streams.unsalted, t->streams.counted, t->streams.told_again);
+    if (t->streams.repartitions != 0)
+        printf("streams: repartitions begun or cancelled %" PRIu64 ", told to try again %" PRIu64 "\n",
+               t->streams.repartitions, t->streams.told_again);
     if (t->tables.made != 0)
         printf("tables: made %" PRIu64 ", altered %" PRIu64 ", tenants assigned %" PRIu64 ", dropped %" PRIu64
                ", ranges read %" PRIu64 ", in %" PRIu64 " parts more"

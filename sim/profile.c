@@ -15,7 +15,7 @@ const char *sim_profile_name(enum sim_profile p)
         "churn",  "transfers", "members",     "damage",    "power",        "caches", "hashes",    "watches",
         "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits", "streams",   "tables",
         "merges", "levels",    "replication", "changes",   "losses",       "async",  "locks",     "multi",
-        "paxos",  "pairs",     "survivors",   "salts"};
+        "paxos",  "pairs",     "survivors",   "salts",     "deals"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -196,6 +196,7 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
         break;
     case PROFILE_LOCKS:
     case PROFILE_SALTS:
+    case PROFILE_DEALS:
     case PROFILE_STREAMS:
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 3 * NS_PER_S);
         k->think_ns = 200 * NS_PER_MS;

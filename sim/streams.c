@@ -44,6 +44,7 @@ enum step {
     MEMBER, /* of a set (set_owner.h) */
     SALT,   /* TABLE SALT */
     UNSALT,
+    REPARTITION,
 };
 
 struct id {
@@ -82,6 +83,7 @@ struct worker {
     enum step step;
     struct caller caller;
     bool sent;
+    bool plain;                    /* PRODUCER: its XADD has no option */
     bool making;                   /* this connection was asked to make the table */
     uint64_t invoke_ns, unsure_ns; /* until then a claim of its own may be under way that it was not told the end of */
     struct id last;                /* READER, AUDITOR: read up to there */
@@ -104,7 +106,7 @@ struct sim_streams {
     bool dealt;                  /* the stream is in a round-robin table */
     bool made[TABLES];           /* somebody has made it */
     bool salted[3];              /* the counter, the plain set, the stream, as far as the operator knows */
-    bool folded;                 /* the stream may have been unsalted */
+    bool folded;                 /* the stream's parts may have been gathered */
     int64_t begun, counted, sum; /* INCRs that may have been executed; those answered; the highest sum that was read */
     bool audited, summed;        /* in the end */
     unsigned partitions;
@@ -237,6 +239,7 @@ static enum step next_step(struct worker *w)
     }
     if (w->role == COUNTER && all->finishing) return !all->summed && now(w) > all->quiet_ns + SETTLE_NS ? SUM : NOTHING;
     if (all->finishing) return NOTHING;
+    if (w->role == OPERATOR && all->options.deals) return REPARTITION;
     if (w->role == OPERATOR) {
         w->key = (unsigned)rng_below(&all->rng, ARRAY_COUNT(all->salted));
         return all->salted[w->key] ? UNSALT : SALT;
@@ -272,7 +275,8 @@ static unsigned table_of(const struct worker *w)
 static bool must_choose(const struct worker *w)
 {
     if (w->all->options.salts) return !w->caller.table_chosen && w->role == OWNER;
-    return !w->caller.table_chosen && w->role != PLAIN_OWNER && (w->all->dealt || table_of(w) != DEALT_TABLE);
+    return !w->caller.table_chosen && w->role != PLAIN_OWNER &&
+           (w->all->dealt || w->all->options.deals || table_of(w) != DEALT_TABLE);
 }
 
 /* Before anything else on a connection: its table. */
@@ -309,6 +313,23 @@ static void put_salting(struct worker *w, struct buf *b)
                     (unsigned)rng_between(&all->rng, 2, 5));
 }
 
+/* It does not know what the table is: a change from round-robin to round-robin is refused. */
+static void put_repartition(struct sim_streams *all, struct buf *b)
+{
+    static const char *const others[] = {"hash partitions 3", "range", "directory", "single"};
+    unsigned partitions = (unsigned)rng_between(&all->rng, 1, 4);
+    const char *name = table_names[DEALT_TABLE];
+    if (rng_chance(&all->rng, 12)) {
+        put_command(b, "TABLE CANCEL-REPARTITION %s", name);
+    } else if (rng_chance(&all->rng, 2)) {
+        put_command(b, "TABLE REPARTITION %s partitioning round-robin:%u partitions %u", name,
+                    partitions + (unsigned)rng_below(&all->rng, 5), partitions);
+    } else {
+        all->folded = true;
+        put_command(b, "TABLE REPARTITION %s partitioning %s", name, others[rng_below(&all->rng, ARRAY_COUNT(others))]);
+    }
+}
+
 static void send_step(struct worker *w)
 {
     struct sim_streams *all = w->all;
@@ -322,8 +343,8 @@ static void send_step(struct worker *w)
     bool audit = w->role == AUDITOR;
     switch (w->step) {
     case ADD: /* the stream is never deleted: once it has an entry, NOMKSTREAM makes no difference */
-        put_command(&b, "XADD %s %s* v %" PRId64, key,
-                    all->counters.added != 0 && wait_ms % 2 == 0 ? "NOMKSTREAM " : "", all->added[w->added_at].value);
+        w->plain = all->counters.added == 0 || wait_ms % 2 != 0;
+        put_command(&b, "XADD %s %s* v %" PRId64, key, w->plain ? "" : "NOMKSTREAM ", all->added[w->added_at].value);
         break;
     case FOLLOW:
         put_command(&b, "XREAD COUNT 50 BLOCK %u STREAMS %s %" PRIu64 "-%" PRIu64, wait_ms, key, w->last.ms,
@@ -350,6 +371,7 @@ static void send_step(struct worker *w)
         break;
     case SALT:
     case UNSALT: put_salting(w, &b); break;
+    case REPARTITION: put_repartition(all, &b); break;
     case NOTHING: ASSERT(false);
     }
     w->sent = true;
@@ -371,7 +393,7 @@ static bool on_error(struct worker *w, struct bytes text)
             return false;
         }
     }
-    if (w->all->options.salts && reply_begins(text, "TRYAGAIN")) {
+    if ((w->all->options.salts || (w->all->options.deals && !w->plain)) && reply_begins(text, "TRYAGAIN")) {
         w->all->counters.told_again++;
         end_unknown(w, false);
         return false;
@@ -502,6 +524,7 @@ static void on_reply(struct worker *w, const struct token *t, size_t n)
         w->all->salted[w->key] = w->step == SALT;
         *(w->step == SALT ? &w->all->counters.salted : &w->all->counters.unsalted) += t[0].type == '+';
         break;
+    case REPARTITION: w->all->counters.repartitions += t[0].type != '-'; break;
     case SUM: on_sum(w, t); break;
     case LIST: on_listed(w, t, n); break;
     case MEMBER: on_member(w, t, n); break;
@@ -605,7 +628,7 @@ static void judge_added(struct sim_streams *all)
         const struct added *a = map_get(&return_of, (uint64_t)all->all.at[i].value);
         if (a == NULL) found(all, "there is an entry that nobody added");
         if (a == NULL) break;
-        if (earliest < a->invoke_ns && !all->dealt &&
+        if (earliest < a->invoke_ns && !all->dealt && !all->options.deals &&
             !all->options.salts) /* there ids are made by clocks that may differ */
             found(all, "the entry of %" PRId64 " was added later than one behind it", a->value);
         if (a->answered) earliest = MIN(earliest, a->return_ns);
@@ -653,11 +676,11 @@ struct sim_streams *sim_streams_new(struct world *w, const struct sim_streams_op
     all->world = w;
     all->options = *options;
     rng_init(&all->rng, rng_next(world_rng(w)));
-    all->dealt = rng_chance(&all->rng, 2) && !options->salts;
+    all->dealt = rng_chance(&all->rng, 2) && !options->salts && !options->deals;
     all->partitions = 1 + (unsigned)rng_below(&all->rng, 5);
     if (rng_chance(&all->rng, 2)) all->places = all->partitions + 1 + (unsigned)rng_below(&all->rng, 6);
     snprintf(all->key, sizeof all->key, "st%u", (unsigned)rng_below(&all->rng, 1000));
-    for (uint32_t i = 0; i < ARRAY_COUNT(roles) - !options->salts; i++) {
+    for (uint32_t i = 0; i < ARRAY_COUNT(roles) - !(options->salts || options->deals); i++) {
         char host[16];
         struct worker *one = &all->workers[i];
         snprintf(host, sizeof host, "w%u", i + 1);

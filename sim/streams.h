@@ -13,6 +13,8 @@
  * Sets:      a salted and a plain one, each of one client, have the members that they should have (set_owner.h).
  * Salting:   with `salts`, the stream, the counter and the plain set are keys of the default table, which an operator salts and unsalts
  *            over and over. The checks are the same, but that unsalting a stream may have its group give entries again.
+ * Dealing:   with `deals`, an operator repartitions the stream's table over and over, to round-robin and from it. The checks are those of
+ *            salting, and a plain XADD is never told to try again.
  * Ownership: the caller owns the struct; its memory is the harness's. */
 #ifndef CAIRN_SIM_STREAMS_H
 #define CAIRN_SIM_STREAMS_H
@@ -31,7 +33,7 @@ struct sim_streams_options {
     const char (*addresses)[32]; /* of the nodes; may grow */
     const unsigned *address_count;
     uint64_t timeout_ns; /* of a client, for an answer; more than a node takes to give up */
-    bool salts;
+    bool salts, deals;
     FILE *history; /* a line for each command (history_line.h); NULL: none */
 };
 
@@ -44,7 +46,7 @@ bool sim_streams_finished(const struct sim_streams *all);
 const char *sim_streams_finding(struct sim_streams *all);
 
 struct sim_streams_counters {
-    uint64_t added, read, delivered, delivered_again, claimed, acknowledged, counted, salted, unsalted,
+    uint64_t added, read, delivered, delivered_again, claimed, acknowledged, counted, salted, unsalted, repartitions,
         told_again /* TRYAGAIN */, waited; /* waited: BLOCK that ended with nil */
 };
 const struct sim_streams_counters *sim_streams_counters(const struct sim_streams *all);

@@ -13,7 +13,7 @@ struct talk {
     struct env_loop *loop;
     const char *address;
     struct env_stream *stream;
-    char ask[100], answer[1500];
+    char ask[100], answer[8000];
     bool connected;
 };
 

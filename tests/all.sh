@@ -64,6 +64,7 @@ sim_seeds() {
     build/cairn sim --profile levels --seed 79 # a write error that is planted just before a node is lost: beyond the fault budget
 }
 sim_losses() { build/cairn sim --profile losses --seeds 100 --jobs "$jobs"; }
+sim_deals() { build/cairn sim --profile deals --seeds 40 --jobs "$jobs"; }
 sim_matrix() { build/cairn sim --matrix --seeds 88 --jobs "$jobs"; } # each mode at each level; each checker has to fire
 raft_traces() {
     local seed files=()
@@ -109,6 +110,7 @@ computing() {
     step tidy tests/tidy.sh
     step sim sim_seeds
     step sim-losses sim_losses
+    step sim-deals sim_deals
     step sim-matrix sim_matrix
     step raft-trace raft_traces
     step build-asan build asan && {

@@ -341,6 +341,13 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     says "table 'likes' is dropped" table drop likes --yes --address "$at"
     says 'orders.*until:/' table list --address "$at"
     expect 1 "table 'log' has parts in 16 fixed places.*cairn partition split" table repartition log --partitions 6 --address "$at"
+    says 'is there' table create clicks --partitioning round-robin --partitions 2 --address "$at"
+    says 'writes  *100 ' bench --table clicks --streams --keys 3 --read-percent 0 --requests 100 --quiet --address "$at"
+    says 'done.*partitioning *range' table repartition clicks --partitioning range --address "$at"
+    says 'is there' table create words --partitions 1 --address "$at"
+    says 'writes  *1 ' bench --table words --keys 1 --read-percent 0 --requests 1 --quiet --address "$at"
+    expect 1 "can't be in a round-robin table: it is no stream" table repartition words --partitioning round-robin --address "$at"
+    for name in clicks words; do says "is dropped" table drop $name --yes --address "$at"; done
     expect 1 "can't be cut into the parts" table repartition orders --partitioning salted-sets --address "$at"
     says 'log .* round-robin .* parts' status --address "$at"
     says 'orders.*hash  *3' status --address "$at"

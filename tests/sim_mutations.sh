@@ -39,6 +39,7 @@ sealed_key_served           salts
 sealed_part_served          salts
 fold_keeps_old_value        salts
 fold_takes_latest_group     salts
+gathered_group_of_one_part  deals
 absent_has_no_version       watches
 forgotten_taken_for_new     copies
 change_not_noted            changes

@@ -29,22 +29,24 @@ static bool refuse_repartition(struct change *c, const struct catalog *maps, con
                                const struct catalog_table *next)
 {
     size_t before = c->out->n;
+    struct error err = {0};
     /* Tables that are colocated with it take any borders that it gets, but not another partitioner. */
     bool same = next->is.by.kind == t->is.by.kind && next->is.by.argument == t->is.by.argument;
     const struct catalog_table *bound = t->is.colocated[0] != 0 ? t : same ? NULL : catalog_colocated(maps, t, NULL);
     if (bound != NULL)
         result_error(c->out, "DENIED table '%s' lies where '%s' does: alter its colocate-with to none first",
                      bound->is.name, bound->is.colocated);
-    else if (keys_have_parts(t->is.by))
+    else if (keys_have_parts(t->is.by) && (t->is.by.kind != DEALT || is_dealt(next->is.by)))
         result_error(
             c->out,
-            "DENIED each key of table '%s' has parts in %u fixed places, so it can't be repartitioned: cairn partition split and merge change the number of its partitions",
+            "DENIED each key of table '%s' has parts in %u fixed places: cairn partition split and merge change the number of its partitions",
             t->is.name, t->is.by.argument);
-    else if (keys_have_parts(next->is.by))
+    else if (keys_have_parts(next->is.by) && next->is.by.kind != DEALT)
         result_error(
             c->out,
-            "DENIED the keys of table '%s' can't be cut into the parts of a round-robin or salted table: make one, and copy",
+            "DENIED the keys of table '%s' can't be cut into the parts of a salted table: salt single keys (cairn table salt), or make one, and copy",
             t->is.name);
+    else if (definition_limits_fit(&next->is, &err) != ST_OK) result_error(c->out, "DENIED %s", err.text);
     else if (t->salted_count != 0)
         result_error(c->out, "DENIED table '%s' has salted keys: unsalt them first (cairn table unsalt)", t->is.name);
     else if (change_has_tenants(maps, t))
@@ -188,6 +190,7 @@ enum status change_run_repartition(struct change *c, struct reader *r)
         struct table_definition next = t->is;
         if (!only_count) next.by = d.by;
         if (d.partitions != 0) next.partitions = d.partitions;
+        if (keys_have_parts(next.by)) definition_deal(&next);
         add_successor(c, maps, t, &next, borders);
     }
     catalog_unref(maps);

@@ -182,9 +182,7 @@ enum status change_run_table_create(struct change *c, struct reader *r)
         if (table.is.by.kind == EVERYWHERE) {
             if (!refused) definition_lay_out(&table.is, MIN(table.is.partitions, SETS_MAX));
         } else if (is_dealt(table.is.by)) {
-            uint32_t most = table.is.by.argument != 0 ? table.is.by.argument : TABLE_PARTITIONS_MAX;
-            table.is.partitions = MIN(table.is.partitions, most);
-            if (table.is.by.argument == 0) table.is.by.argument = dealt_places(table.is.partitions);
+            definition_deal(&table.is);
         }
         if (!refused && !refuse_acks(c, &table.is) && !refuse_create(c, maps, &table.is)) {
             change_add_table(c, maps, &table, catalog_base(maps, &table), borders);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/history_view.h"
+#include "model/kv_deal.h"
 #include "model/kv_handover.h"
 #include "model/kv_merge.h"
 #include "model/kv_seal.h"
@@ -292,8 +293,10 @@ static uint64_t timestamps(const struct op *op, unsigned depth)
     case KV_TAKE: {
         struct reader r = reader_of(op->body);
         reader_u64(&r);
-        uint64_t records = reader_varint(&r);
-        return (records <= reader_left(&r) ? records : 0) + 1; /* one for what a replica knows of itself */
+        uint64_t records = reader_varint(&r), sum = 1; /* one for what a replica knows of itself */
+        for (; records != 0 && reader_left(&r) != 0 && !r.failed; records--)
+            sum += 1 + kv_deal_timestamps(reader_lp(&r));
+        return sum;
     }
     case KV_SEALED_TAKE: return kv_sealed_take_timestamps(op);
     case KV_XGROUP_CREATE: /* the stream's, and the group's number */

@@ -41,6 +41,17 @@ void kv_build_xadd(struct buf *body, struct bytes key, uint8_t flags, uint8_t ho
     kv_build_pairs(body, pairs, n);
 }
 
+bool kv_rebuild_xadd(struct buf *body, bool dealt, uint32_t place)
+{
+    struct reader r = reader_of(buf_view(body));
+    reader_lp(&r);
+    uint8_t flags = reader_u8(&r), *how = body->p + (r.p - body->p);
+    if (reader_u8(&r) != (dealt ? KV_ID_AUTO : KV_ID_DEALT) || flags & KV_XADD_NOMKSTREAM) return false;
+    *how = dealt ? KV_ID_DEALT : KV_ID_AUTO;
+    put_u64(how + 1 + sizeof(uint64_t), place); /* the id's sequence */
+    return true;
+}
+
 void kv_build_xtrim(struct buf *body, struct bytes key, const struct kv_trim *trim)
 {
     buf_put_lp(body, key);

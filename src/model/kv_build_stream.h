@@ -110,6 +110,8 @@ static inline bool kv_trims_by_length(const struct kv_trim *t) { return (t->mode
 
 void kv_build_xadd(struct buf *body, struct bytes key, uint8_t flags, uint8_t how, struct kv_id id,
                    const struct kv_trim *trim, const struct bytes *pairs, size_t n);
+/* Makes an XADD of a whole stream one for that place, or the other way round. False: there is none that means the same. */
+bool kv_rebuild_xadd(struct buf *body, bool dealt, uint32_t place);
 void kv_build_xtrim(struct buf *body, struct bytes key, const struct kv_trim *trim);
 void kv_build_xrange(struct buf *body, struct bytes key, bool reverse, struct kv_id first, struct kv_id last,
                      uint64_t count);

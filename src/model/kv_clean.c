@@ -52,7 +52,7 @@ enum status kv_op_clean(struct kv_run *run)
     st = v->scan(v->ctx, lo, hi, false, collect_each, &c);
     if (st == ST_OK && !c.more && v->counters->handover.state != HANDOVER_NONE) { /* nobody asks what changed in it */
         struct buf *first = kv_temp(run), *end = kv_temp(run);
-        handover_notes_of(v, incarnation, first, end);
+        handover_notes_of(v, &at, incarnation, first, end);
         st = v->scan(v->ctx, buf_view(first), buf_view(end), false, collect_each, &c);
     }
     if (st != ST_OK) return st;

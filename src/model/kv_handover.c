@@ -9,15 +9,16 @@
 
 #include "base/mutation.h"
 #include "model/crdt.h"
+#include "model/kv_deal.h"
 #include "model/kv_merge.h"
+#include "model/kv_stream.h"
 
-#define ROWS_MAX  512 /* heads or notes in one GIVE */
-#define SEEKS_MAX 256
+#define ROWS_MAX   512 /* heads or notes in one GIVE */
+#define SEEKS_MAX  256
+#define BACK_BYTES (256u << 10) /* of streams and outlines that one TAKE goes through (kv_deal_take) */
 
 /* A replica of a multi table that had lost its disk, and has begun anew. */
-#define FORGOT    "STALE it does not note what changes: have it do so, and begin again"
-
-enum note_kind { NOTE_KEY = 0, NOTE_WHOLE = 1, NOTE_ELEMENT = 2 };
+#define FORGOT     "STALE it does not note what changes: have it do so, and begin again"
 
 void kv_build_handover(struct buf *body, const struct handover *h, hlc_t above)
 {
@@ -56,8 +57,14 @@ void handover_put_register(struct buf *records, struct bytes given, unsigned rep
     buf_deinit(&record);
 }
 
-/* Is it a replica of a multi table? No other partition whose keys have places of their own is handed over. */
-static bool is_multi(const struct op_view *v) { return v->by.kind == PLACED || v->by.kind == EVERYWHERE; }
+/* Is it a replica of a multi table? Salted tables, whose keys have places too, are not handed over. */
+static bool is_multi(const struct op_view *v)
+{
+    return !v->round_robin && (v->by.kind == PLACED || v->by.kind == EVERYWHERE);
+}
+
+/* Streams come as items. */
+static bool gives_items(const struct op_view *v) { return v->round_robin || v->counters->handover.by.kind == DEALT; }
 
 /* Keys come whole, as values that merge. */
 static bool gives_merged(const struct op_view *v) { return is_multi(v) || v->counters->handover.by.kind == EVERYWHERE; }
@@ -131,19 +138,44 @@ enum status kv_op_handover(struct kv_run *run)
 
 /* ---- notes ---- */
 
-static void note_row(struct buf *out, const struct op_view *v, enum note_kind kind)
+void handover_note_row(struct buf *out, const struct op_view *v, enum note_kind kind)
 {
     buf_clear(out);
     row_prefix(out, v->table, v->lo, SPACE_NOTE);
     buf_put_u8(out, kind);
 }
 
-void handover_notes_of(const struct op_view *v, uint64_t incarnation, struct buf *lo, struct buf *hi)
+#define ELEMENT_NOTE_BYTES 17 /* before the rest of the element's row */
+
+/* An incarnation alone is not enough: two partitions that were merged may each have made it. */
+static void element_note_row(struct buf *out, const struct op_view *v, enum note_kind kind, const struct point *at,
+                             uint64_t incarnation)
 {
-    note_row(lo, v, NOTE_ELEMENT);
-    note_row(hi, v, NOTE_ELEMENT);
-    buf_put_be64(lo, incarnation);
-    buf_put_be64(hi, incarnation + 1);
+    handover_note_row(out, v, kind);
+    buf_put_be64(out, incarnation);
+    buf_put_be16(out, at->slot);
+    buf_put_be48(out, key_hash48(point_unit(at)));
+}
+
+void handover_notes_of(const struct op_view *v, const struct point *at, uint64_t incarnation, struct buf *lo,
+                       struct buf *hi)
+{
+    element_note_row(lo, v, NOTE_ELEMENT, at, incarnation);
+    element_note_row(hi, v, NOTE_ELEMENT, at, incarnation);
+    while (++hi->p[hi->n - 1] == 0) hi->n--;
+}
+
+void handover_group_note(struct buf *out, const struct op_view *v, const struct point *at, uint64_t incarnation,
+                         uint64_t number)
+{
+    element_note_row(out, v, NOTE_GROUP, at, incarnation);
+    buf_put_be64(out, number);
+}
+
+static void key_note_row(struct buf *out, const struct op_view *v, enum note_kind kind, const struct point *at)
+{
+    handover_note_row(out, v, kind);
+    if (v->round_robin) buf_put_be16(out, at->slot);
 }
 
 static void note(struct note_writer *w, struct bytes rest)
@@ -169,11 +201,11 @@ static void note_head(struct note_writer *w, const struct row_parts *p, struct b
         enum status st = w->base->get_front(w->base->ctx, row, &old);
         if (st != ST_OK && st != ST_NOT_FOUND) w->status = st;
         if (st != ST_OK || elements_of(old) != incarnation) {
-            note_row(&w->row, w->base, NOTE_WHOLE);
+            key_note_row(&w->row, w->base, NOTE_WHOLE, &p->at);
             note(w, name);
         }
     }
-    note_row(&w->row, w->base, NOTE_KEY);
+    key_note_row(&w->row, w->base, NOTE_KEY, &p->at);
     note(w, name);
     buf_deinit(&key);
 }
@@ -183,10 +215,22 @@ static void note_key(struct note_writer *w, const struct row_parts *head)
     struct buf scratch = {0};
     struct bytes key = row_key_of(head, &scratch);
     if (key.n != 0 || !is_multi(w->base)) { /* that is what the replica knows of itself */
-        note_row(&w->row, w->base, NOTE_KEY);
+        handover_note_row(&w->row, w->base, NOTE_KEY);
         note(w, key);
     }
     buf_deinit(&scratch);
+}
+
+/* Rows have a group's number and items its name, which may be needed after the group has gone. A hash's field may look like one. */
+static void note_destroyed(struct note_writer *w, const struct row_parts *p, struct bytes row)
+{
+    struct stream_group g;
+    struct bytes value, name = bytes_of(p->rest.p + 1, p->rest.n - 1);
+    enum status st = w->base->get(w->base->ctx, row, &value);
+    if (st != ST_OK && st != ST_NOT_FOUND) w->status = st;
+    if (st != ST_OK || !stream_group_decode(name, value, &g) || MUTATION("destroyed_group_not_given")) return;
+    handover_group_note(&w->row, w->base, &p->at, p->incarnation, g.number);
+    w->base->put(w->base->ctx, buf_view(&w->row), name);
 }
 
 static void changed(struct note_writer *w, struct bytes row, struct bytes value)
@@ -198,8 +242,9 @@ static void changed(struct note_writer *w, struct bytes row, struct bytes value)
     } else if (p.space == SPACE_HEAD) {
         note_head(w, &p, row, value);
     } else if (p.space == SPACE_ELEMENT && p.incarnation < w->base->ts) { /* else its key is noted as a whole */
-        note_row(&w->row, w->base, NOTE_ELEMENT);
-        buf_put_be64(&w->row, p.incarnation);
+        if (gives_items(w->base) && value.p == NULL && p.rest.n != 0 && p.rest.p[0] == STREAM_GROUP)
+            note_destroyed(w, &p, row);
+        element_note_row(&w->row, w->base, NOTE_ELEMENT, &p.at, p.incarnation);
         note(w, p.rest);
     }
 }
@@ -275,8 +320,8 @@ static void notes_range(struct kv_run *run, struct buf **out_lo, struct buf **ou
 {
     *out_lo = kv_temp(run);
     *out_hi = kv_temp(run);
-    note_row(*out_lo, run->view, NOTE_KEY);
-    note_row(*out_hi, run->view, NOTE_ELEMENT + 1);
+    handover_note_row(*out_lo, run->view, NOTE_KEY);
+    handover_note_row(*out_hi, run->view, NOTE_KINDS);
 }
 
 static enum status forget_any(struct kv_run *run)
@@ -328,6 +373,7 @@ struct cursor {
 
 struct giving {
     struct kv_run *run;
+    struct partitioner by; /* the table's; the view's is that of the key's place */
     struct cursor from;
     uint64_t bytes_max;
     struct buf *records, *notes, *next;
@@ -347,6 +393,35 @@ static void give_record(struct giving *g, const struct buf *record)
 {
     result_bulk(g->records, buf_view(record));
     g->record_count++;
+}
+
+static enum status refuse_key(struct giving *g, struct bytes key, const char *table, const char *why)
+{
+    char name[POINT_TEXT_MAX];
+    show_key(key, name);
+    result_error(g->run->out, "DENIED key %s can't be in a %s table: %s", name, table, why);
+    g->refused = true;
+    return ST_OK;
+}
+
+/* A record of rows as they are. */
+static enum status give_rows(struct giving *g, struct bytes key, const struct buf *record)
+{
+    const char *refusal;
+    if (!gives_items(g->run->view)) {
+        give_record(g, record);
+        return ST_OK;
+    }
+    struct buf *items = kv_temp(g->run);
+    enum status st = kv_deal_give(g->run, g->by, buf_view(record), items, &refusal);
+    if (refusal != NULL) return refuse_key(g, key, "round-robin", refusal);
+    give_record(g, items);
+    return st;
+}
+
+static void go_to_place(struct giving *g, uint16_t slot)
+{
+    if (g->by.kind == DEALT) g->run->view->by = place_in(g->by, slot);
 }
 
 static struct buf *begin_record(struct giving *g, struct bytes key, uint8_t flags, struct bytes head)
@@ -371,7 +446,6 @@ static enum status give_merged(struct giving *g, struct bytes key)
     struct kv_run *run = g->run;
     struct kv_key k;
     const char *refusal = NULL;
-    char name[POINT_TEXT_MAX];
     struct buf *value = kv_temp(run);
     if (key.n == 0 && is_multi(run->view)) return ST_OK; /* the replica's own */
     enum status st = kv_open(run, &k, key);
@@ -382,12 +456,7 @@ static enum status give_merged(struct giving *g, struct bytes key)
     }
     st = is_multi(run->view) ? kv_merge_load(run, &k, value) : kv_to_merged(run, &k, value, &refusal);
     if (st != ST_OK) return st;
-    if (refusal != NULL) {
-        show_key(key, name);
-        result_error(run->out, "DENIED key %s can't be in a multi table: %s", name, refusal);
-        g->refused = true;
-        return ST_OK;
-    }
+    if (refusal != NULL) return refuse_key(g, key, "multi", refusal);
     give_record(g, begin_record(g, key, HANDOVER_MERGED, buf_view(value)));
     return ST_OK;
 }
@@ -420,7 +489,7 @@ static enum status give_whole(struct giving *g, struct bytes row, struct bytes k
     if (incarnation != 0) {
         struct point at;
         struct bytes lo, hi;
-        struct elements e = {.record = record, .next = kv_temp(g->run), .bytes_max = g->bytes_max};
+        struct elements e = {.record = record, .next = kv_temp(g->run), .bytes_max = record->n + g->bytes_max};
         place_of(v->by, key, &at);
         kv_element_range(g->run, &at, incarnation, &lo, &hi);
         if (goes_on) {
@@ -433,8 +502,7 @@ static enum status give_whole(struct giving *g, struct bytes row, struct bytes k
         *out_more = e.more;
         if (e.more) put_cursor(g->next, row, incarnation, buf_view(e.next));
     }
-    give_record(g, record);
-    return ST_OK;
+    return give_rows(g, key, record);
 }
 
 /* Rows of one space from a place on, as lp row, lp value. */
@@ -515,6 +583,7 @@ static enum status give_all(struct giving *g)
             return ST_OK;
         }
         struct bytes key = row_key_of(&p, scratch);
+        go_to_place(g, p.at.slot);
         st = gives_merged(g->run->view) ? give_merged(g, key) : give_whole(g, row, key, head, &more);
         if (st != ST_OK || more || g->refused) return st;
     }
@@ -547,18 +616,19 @@ static enum status give_elements(struct giving *g, struct buf *record, const str
     struct op_view *v = g->run->view;
     struct some s = some_of(g, SPACE_NOTE);
     struct buf *lo = kv_temp(g->run), *hi = kv_temp(g->run), *element = kv_temp(g->run);
-    handover_notes_of(v, incarnation, lo, hi);
+    handover_notes_of(v, at, incarnation, lo, hi);
     enum status st = v->scan(v->ctx, buf_view(lo), buf_view(hi), false, some_each, &s);
     if (st != ST_OK) return st;
     *out_all = s.next->n == 0;
+    const size_t full = record->n + g->bytes_max; /* however long the key is, an element fits */
     for (struct reader r = reader_of(buf_view(s.rows)); reader_left(&r) != 0;) {
         struct bytes row = reader_lp(&r), time = reader_lp(&r), value;
-        if (record->n >= g->bytes_max) {
+        if (record->n >= full) {
             *out_all = false;
             return ST_OK;
         }
         struct bytes note = bytes_of(row.p + note_at(row), row.n - note_at(row));
-        struct bytes rest = bytes_of(note.p + 9, note.n - 9);
+        struct bytes rest = bytes_of(note.p + ELEMENT_NOTE_BYTES, note.n - ELEMENT_NOTE_BYTES);
         buf_clear(element);
         row_element(element, v->table, at, incarnation, rest);
         st = v->get(v->ctx, buf_view(element), &value);
@@ -573,7 +643,10 @@ static enum status give_elements(struct giving *g, struct buf *record, const str
 static enum status give_key(struct giving *g, struct bytes row, struct bytes note, struct bytes time, bool *out_more)
 {
     struct op_view *v = g->run->view;
-    struct bytes key = bytes_of(note.p + 1, note.n - 1), value;
+    struct reader name = reader_of(bytes_of(note.p + 1, note.n - 1));
+    if (v->round_robin) go_to_place(g, reader_be16(&name));
+    struct bytes key = reader_bytes(&name, reader_left(&name)), value;
+    struct point place;
     struct buf *head = kv_temp(g->run), *at = kv_temp(g->run), *whole = kv_temp(g->run);
     bool all = true;
     *out_more = false;
@@ -587,7 +660,8 @@ static enum status give_key(struct giving *g, struct bytes row, struct bytes not
     bool there = st == ST_OK;
     if (there) buf_put_bytes(head, value);
     uint64_t incarnation = there ? elements_of(buf_view(head)) : 0;
-    note_row(at, v, NOTE_WHOLE);
+    place_of(v->by, key, &place);
+    key_note_row(at, v, NOTE_WHOLE, &place);
     buf_put_bytes(at, key);
     st = v->get(v->ctx, buf_view(at), &value);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
@@ -598,11 +672,8 @@ static enum status give_key(struct giving *g, struct bytes row, struct bytes not
         all = false;
     } else {
         struct buf *record = begin_record(g, key, there ? 0 : HANDOVER_ABSENT, buf_view(head));
-        struct point place;
-        place_of(v->by, key, &place);
-        if (incarnation != 0) st = give_elements(g, record, &place, incarnation, &all);
-        else st = ST_OK;
-        give_record(g, record);
+        st = incarnation != 0 ? give_elements(g, record, &place, incarnation, &all) : ST_OK;
+        if (st == ST_OK) st = give_rows(g, key, record);
     }
     if (st != ST_OK) return st;
     if (anew && !*out_more)
@@ -616,8 +687,8 @@ static enum status give_noted(struct giving *g)
     struct op_view *v = g->run->view;
     struct some s = some_of(g, SPACE_NOTE);
     struct buf *lo = kv_temp(g->run), *hi = kv_temp(g->run);
-    note_row(lo, v, NOTE_KEY);
-    note_row(hi, v, NOTE_WHOLE);
+    handover_note_row(lo, v, NOTE_KEY);
+    handover_note_row(hi, v, NOTE_WHOLE);
     if (g->from.row.n != 0) {
         buf_clear(lo);
         buf_put_bytes(lo, g->from.row);
@@ -640,7 +711,8 @@ static enum status give_noted(struct giving *g)
 
 enum status kv_op_give(struct kv_run *run)
 {
-    struct giving g = {.run = run, .records = kv_temp(run), .notes = kv_temp(run), .next = kv_temp(run)};
+    struct giving g = {
+        .run = run, .by = run->view->by, .records = kv_temp(run), .notes = kv_temp(run), .next = kv_temp(run)};
     bool noted = reader_u8(&run->body) != 0;
     g.bytes_max = reader_u64(&run->body);
     if (reader_left(&run->body) != 0) {
@@ -652,6 +724,7 @@ enum status kv_op_give(struct kv_run *run)
     if (run->view->counters->handover.state == HANDOVER_NONE) return kv_error(run, FORGOT);
     enum status st = kv_through(run, g.bytes_max);
     if (st == ST_OK) st = noted ? give_noted(&g) : give_all(&g);
+    run->view->by = g.by;
     if (st != ST_OK || g.refused) return st;
     result_array(run->out, 3);
     result_bulk(run->out, buf_view(g.next));
@@ -664,13 +737,14 @@ enum status kv_op_give(struct kv_run *run)
 
 /* ---- taking ---- */
 
-static enum status take_record(struct kv_run *run, struct bytes record)
+static enum status take_record(struct kv_run *run, struct bytes record, size_t *bytes_left, bool *out_taken)
 {
     struct op_view *v = run->view;
     struct reader r = reader_of(record);
     struct bytes key = reader_lp(&r);
     uint8_t flags = reader_u8(&r);
     struct kv_key k;
+    if (flags & HANDOVER_ITEMS) return kv_deal_take(run, record, bytes_left, out_taken);
     if (flags == HANDOVER_REGISTER) {
         uint8_t replica = reader_u8(&r);
         return kv_register_take(run, key, replica, reader_lp(&r));
@@ -733,8 +807,9 @@ bool handover_fits(struct bytes record, bool shown_all, struct error *err)
 }
 
 /* Nothing is written before all is known to be well formed. */
-static bool record_fits(struct bytes record, bool multi)
+static bool record_fits(struct bytes record, const struct op_view *v)
 {
+    const bool multi = is_multi(v);
     struct reader r = reader_of(record);
     struct bytes key = reader_lp(&r);
     uint8_t flags = reader_u8(&r);
@@ -742,6 +817,7 @@ static bool record_fits(struct bytes record, bool multi)
     struct crdt c;
     bool absent = flags & HANDOVER_ABSENT;
     if (r.failed || key.n > KV_KEY_MAX || (multi && key.n == 0)) return false;
+    if (flags & HANDOVER_ITEMS || v->round_robin) return !multi && kv_deal_well_formed(record);
     if (flags == HANDOVER_REGISTER) {
         reader_u8(&r);
         reader_lp(&r);
@@ -769,7 +845,7 @@ static bool records_fit(struct kv_run *run, uint64_t count)
 {
     struct reader check = run->body;
     for (uint64_t i = 0; i < count && !check.failed; i++)
-        if (!record_fits(reader_lp(&check), is_multi(run->view))) return false;
+        if (!record_fits(reader_lp(&check), run->view)) return false;
     return reader_done(&check);
 }
 
@@ -799,10 +875,12 @@ enum status kv_op_take(struct kv_run *run)
     if (is_stale(run, driver)) return ST_OK;
     bool gathers = is_multi(run->view) && state >= HANDOVER_NOTING && state <= HANDOVER_CLOSED;
     if (state != HANDOVER_TAKING && !gathers) return kv_error(run, "DENIED it takes no keys now");
-    size_t before = run->out->n;
+    size_t before = run->out->n, bytes_left = BACK_BYTES;
     for (uint64_t i = 0; i < count; i++) {
-        enum status st = take_record(run, reader_lp(&run->body));
+        bool taken = true;
+        enum status st = take_record(run, reader_lp(&run->body), &bytes_left, &taken);
         if (st != ST_OK || run->out->n != before) return st; /* the reason is the result */
+        if (!taken) return kv_int(run, (int64_t)i);
     }
     return kv_int(run, (int64_t)count);
 }

@@ -11,15 +11,15 @@
  *                                                              noted 0: all keys in their order; 1: what has changed
  *            FORGET    run u64, varint count, count × lp note  number forgotten: those not renewed meanwhile. None given: any
  *                                                              FORGET_MAX of them, for a handover that was given up
- *            TAKE      run u64, varint count, count × lp record   number of records
+ *            TAKE      run u64, varint count, count × lp record   how many of them, from the first on; the rest has to come again
  *            LACKS     as TAKE, of a replica of a multi table   how many of them it has not, or not all of
  * Record:    key lp, flags u8 (enum handover_flags), [head lp, elements: rest lp, there u8, [value lp]]. A key with more elements
  *            than fit comes as several records. Heads are as in rows; who takes them gives its own incarnations.
  *            To and from a multi table keys come whole: key lp, HANDOVER_MERGED, value lp (crdt.h). Each of its replicas gives what it
  *            has; all but the first of a set to that one, which merges it (docs/decisions/0026-repartition.md). Registers are given
  *            likewise, and taken from each replica as: key lp, HANDOVER_REGISTER, its number in the set u8, value lp.
- * Note:      what of its row follows table, point and space, lp; time u64. There are three kinds (kind u8 …): a key whose head has
- *            changed; one whose elements are all others; an element, by incarnation.
+ *            To and from a round-robin table streams come as items: kv_deal.h.
+ * Note:      what of its row follows table, point and space (enum note_kind), lp; time u64.
  * Threading: pure. */
 #ifndef CAIRN_MODEL_KV_HANDOVER_H
 #define CAIRN_MODEL_KV_HANDOVER_H
@@ -33,7 +33,24 @@ enum handover_flags {
     HANDOVER_ABSENT = 2,   /* there is no such key */
     HANDOVER_MERGED = 4,   /* a value that merges */
     HANDOVER_REGISTER = 8, /* what one replica has of a register */
+    HANDOVER_ITEMS = 16,   /* kv_deal.h */
 };
+
+/* `key` is, in a round-robin table, the slot of the part (u16 BE) and the key. */
+enum note_kind {
+    NOTE_KEY = 0,     /* key: its head has changed */
+    NOTE_WHOLE = 1,   /* key: its elements are all others */
+    NOTE_ELEMENT = 2, /* incarnation u64, slot u16, hash48 of the unit, the rest of its row: it has changed */
+    NOTE_OUTLINE = 3, /* of a taker: kv_deal.c */
+    NOTE_GROUP =
+        4, /* as an element's, with a number u64 for the rest: a group that was destroyed. The value is its name */
+    NOTE_KINDS
+};
+/* The beginning of such a row, in `out`, which is cleared. */
+void handover_note_row(struct buf *out, const struct op_view *v, enum note_kind kind);
+/* The whole row, likewise. */
+void handover_group_note(struct buf *out, const struct op_view *v, const struct point *at, uint64_t incarnation,
+                         uint64_t number);
 
 void kv_build_handover(struct buf *body, const struct handover *h, hlc_t above);
 void kv_build_give(struct buf *body, bool noted, uint64_t bytes_max, struct bytes cursor);
@@ -65,8 +82,9 @@ static inline bool handover_serves(const struct handover *h)
 {
     return h->state <= HANDOVER_GIVEN || h->state == HANDOVER_OPEN;
 }
-/* The notes of the elements of a key that had this incarnation: [lo, hi). */
-void handover_notes_of(const struct op_view *v, uint64_t incarnation, struct buf *lo, struct buf *hi);
+/* The notes of the elements of a key that had this incarnation there: [lo, hi). */
+void handover_notes_of(const struct op_view *v, const struct point *at, uint64_t incarnation, struct buf *lo,
+                       struct buf *hi);
 void handover_refuse(const struct handover *h, struct buf *out);
 
 /* Of the replicated state of a partition. */

@@ -25,13 +25,6 @@ struct world {
     struct buf cursor;
 };
 
-static void bench_by(struct kv_bench *b, uint32_t table, struct partitioner by)
-{
-    bench_init(b, 0, SLOTS);
-    memory_view_deinit(&b->m);
-    memory_view_init_by(&b->m, table, by);
-}
-
 static const char *state(struct kv_bench *b, enum handover_state s, struct partitioner by, uint64_t run, hlc_t above)
 {
     kv_build_handover(&b->body, &(struct handover){.state = (uint8_t)s, .by = by, .to = 9, .run = run}, above);
@@ -44,14 +37,14 @@ static void world_init(struct world *w, uint64_t seed)
                                             {ORDERED, 0},  {ORDERED_UNTIL, '/'}, {ORDERED_FIRST, 2}};
     *w = (struct world){0};
     rng_init(&w->rng, seed);
-    bench_by(&w->from, 1, by[rng_below(&w->rng, ARRAY_COUNT(by))]);
-    bench_by(&w->plain, 1, w->from.m.base.by);
+    bench_init_by(&w->from, 1, by[rng_below(&w->rng, ARRAY_COUNT(by))]);
+    bench_init_by(&w->plain, 1, w->from.m.base.by);
     w->by = by[rng_below(&w->rng, ARRAY_COUNT(by))];
     place_all(w->by, &w->borders[0], &w->borders[PARTS]);
     w->borders[1] = place_ordered(w->by) ? (struct point){SLOT_ORDERED, 2, "k1"} : point_of_slot(SLOTS / 3);
     w->borders[2] = place_ordered(w->by) ? (struct point){SLOT_ORDERED, 2, "k3"} : point_of_slot(SLOTS / 2);
     for (int i = 0; i < PARTS; i++) {
-        bench_by(&w->to[i], 9, w->by);
+        bench_init_by(&w->to[i], 9, w->by);
         w->to[i].m.lo = w->borders[i];
         w->to[i].m.hi = w->borders[i + 1];
         state(&w->to[i], HANDOVER_TAKING, w->by, 1, 0);
@@ -255,7 +248,7 @@ static void test_refused(void **unused)
 {
     struct kv_bench b;
     struct partitioner by = {HASH_TAG, 0};
-    bench_by(&b, 1, (struct partitioner){SINGLE, 0});
+    bench_init_by(&b, 1, (struct partitioner){SINGLE, 0});
     bench_set(&b, "a", "1");
     kv_build_take(&b.body, 1, 0);
     assert_string_equal(bench_run(&b, KV_TAKE, 0), "-DENIED it takes no keys now");
@@ -282,7 +275,7 @@ static void test_nothing_expires_before_it_is_certain(void **unused)
     struct kv_bench b;
     struct partitioner by = {HASH_TAG, 0};
     struct point at = {.slot = key_slot(BYTES_LIT("a"))};
-    bench_by(&b, 1, by);
+    bench_init_by(&b, 1, by);
     state(&b, HANDOVER_TAKING, by, 1, 0);
     state(&b, HANDOVER_OPEN, by, 1, 0);
     kv_build_set(&b.body, BYTES_LIT("a"), 0, (struct kv_when){KV_WHEN_RELATIVE, 30}, BYTES_LIT("1"));
@@ -301,7 +294,7 @@ static void test_notes_of_what_is_gone_are_cleaned(void **unused)
 {
     struct kv_bench b;
     struct partitioner by = {HASH_TAG, 0};
-    bench_by(&b, 1, by);
+    bench_init_by(&b, 1, by);
     state(&b, HANDOVER_NOTING, by, 1, 0);
     hlc_t made = b.ts;
     bench_hset(&b, "h", "f", "1");

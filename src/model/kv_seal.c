@@ -7,9 +7,7 @@
 #include "base/mutation.h"
 #include "model/kv_stream.h"
 
-#define NUMBER_MAX 40 /* characters of a 128-bit number */
-
-/* ---- bodies and items ---- */
+/* ---- bodies ---- */
 
 static void put_seal(struct buf *body, const struct kv_seal *s)
 {
@@ -55,67 +53,6 @@ void kv_build_unseal(struct buf *body, const struct kv_seal *s, uint64_t epoch, 
     put_seal(body, s);
     buf_put_u64(body, epoch);
     buf_put_u64(body, above);
-}
-
-struct item {
-    uint8_t kind;
-    struct kv_id id;
-    struct bytes group; /* PENDING */
-    struct bytes rest;
-};
-
-/* False: malformed, or not of a key of that type. */
-static bool item_decode(struct bytes encoded, uint8_t type, struct item *out)
-{
-    struct reader r = reader_of(encoded);
-    struct stream_pending pending;
-    *out = (struct item){.kind = reader_u8(&r)};
-    if (out->kind >= KV_ITEM_LAST) out->id = kv_take_id(&r);
-    if (out->kind == KV_ITEM_PENDING) out->group = reader_lp(&r);
-    out->rest = reader_bytes(&r, reader_left(&r));
-    if (r.failed || (type == KV_STREAM) != (out->kind >= KV_ITEM_LAST)) return false;
-    switch (out->kind) {
-    case KV_ITEM_NUMBER: return type == KV_STRING && out->rest.n != 0 && out->rest.n <= NUMBER_MAX;
-    case KV_ITEM_MEMBER: return type == KV_TYPE_SET && out->rest.n <= KV_KEY_MAX;
-    case KV_ITEM_LAST: return out->rest.n == 0;
-    case KV_ITEM_ENTRY: return stream_entry_well_formed(out->rest);
-    case KV_ITEM_GROUP: return out->rest.n <= KV_STREAM_NAME_MAX;
-    case KV_ITEM_PENDING: return stream_pending_decode(out->rest, &pending) && pending.consumer.n <= KV_STREAM_NAME_MAX;
-    default: return false;
-    }
-}
-
-uint32_t kv_item_place(struct partitioner by, struct bytes item)
-{
-    struct reader r = reader_of(item);
-    switch (reader_u8(&r)) {
-    case KV_ITEM_MEMBER: return dealt_member(by, reader_bytes(&r, reader_left(&r)));
-    case KV_ITEM_ENTRY:
-    case KV_ITEM_PENDING: return kv_id_place(by, kv_take_id(&r));
-    case KV_ITEM_NUMBER: return 0;
-    default: return KV_ALL_PLACES;
-    }
-}
-
-bool kv_item_add(struct bytes item, __int128 *sum)
-{
-    struct item number;
-    int64_t value;
-    if (!item_decode(item, KV_STRING, &number) || !bytes_to_i64(number.rest, &value)) return false;
-    *sum += value;
-    return true;
-}
-
-void kv_item_put_number(struct buf *item, __int128 sum)
-{
-    char text[NUMBER_MAX];
-    size_t at = sizeof text;
-    unsigned __int128 rest = sum < 0 ? -(unsigned __int128)sum : (unsigned __int128)sum;
-    do text[--at] = (char)('0' + (int)(rest % 10));
-    while ((rest /= 10) != 0);
-    if (sum < 0) text[--at] = '-';
-    buf_put_u8(item, KV_ITEM_NUMBER);
-    buf_put(item, text + at, sizeof text - at);
 }
 
 /* ---- sealing ---- */
@@ -174,241 +111,34 @@ enum status kv_op_seal(struct kv_run *run)
 
 /* ---- giving ---- */
 
-/* Element rows from a cursor on. */
-struct page {
-    struct buf *rows; /* lp what follows the incarnation, lp value */
-    struct buf *next;
-    uint32_t bytes_max;
-};
-
-static bool page_each(void *ctx, struct bytes row, struct bytes value)
-{
-    struct page *p = ctx;
-    struct bytes rest = bytes_of(row.p + kv_element_at(row), row.n - kv_element_at(row));
-    if (p->rows->n >= p->bytes_max) {
-        buf_put_bytes(p->next, rest);
-        return false;
-    }
-    buf_put_lp(p->rows, rest);
-    buf_put_lp(p->rows, value);
-    return true;
-}
-
-struct giving {
-    struct kv_run *run;
-    const struct kv_key *k;
-    struct buf *items, *item;
-    uint64_t count;
-    uint64_t group;   /* the number of the group that was last looked up, … */
-    struct buf *name; /* … and its name */
-};
-
-static struct buf *begin_item(struct giving *g, enum kv_item kind, struct kv_id id)
-{
-    buf_clear(g->item);
-    buf_put_u8(g->item, (uint8_t)kind);
-    if (kind >= KV_ITEM_LAST) kv_put_id(g->item, id);
-    return g->item;
-}
-
-static void end_item(struct giving *g, struct bytes rest)
-{
-    buf_put_bytes(g->item, rest);
-    result_bulk(g->items, buf_view(g->item));
-    g->count++;
-}
-
-static bool before_first(void *ctx, struct kv_id id, struct bytes entry)
-{
-    (void)entry;
-    if (id.seq-- == 0) id.ms--;
-    *(struct kv_id *)ctx = id;
-    return false;
-}
-
-/* A part's last delivered id says little of the whole stream, for it may have had no entry for long: its first undelivered one counts. */
-static enum status give_group(struct giving *g, struct bytes name, struct bytes value)
-{
-    struct stream_group group;
-    struct kv_id delivered = KV_ID_MAX;
-    enum status st = stream_group_decode(name, value, &group) ? ST_OK : ST_CORRUPT;
-    if (st == ST_OK && stream_id_next(&group.last))
-        st = stream_entries(g->run, g->k, group.last, KV_ID_MAX, false, before_first, &delivered);
-    begin_item(g, KV_ITEM_GROUP, delivered);
-    end_item(g, name);
-    return st;
-}
-
-static bool name_group(void *ctx, struct bytes name, struct bytes value)
-{
-    struct giving *g = ctx;
-    struct stream_group group;
-    if (!stream_group_decode(name, value, &group) || group.number != g->group) return true;
-    buf_put_bytes(g->name, name);
-    return false;
-}
-
-static enum status give_pending(struct giving *g, uint64_t group, struct kv_id id, struct bytes value)
-{
-    enum status st = ST_OK;
-    if (group != g->group) {
-        g->group = group;
-        buf_clear(g->name);
-        st = stream_groups(g->run, g->k, name_group, g);
-    }
-    buf_put_lp(begin_item(g, KV_ITEM_PENDING, id), buf_view(g->name));
-    end_item(g, value);
-    return st;
-}
-
-static struct kv_id take_row_id(struct reader *r)
-{
-    uint64_t ms = reader_be64(r);
-    return (struct kv_id){ms, reader_be64(r)};
-}
-
-/* The rows of consumers follow from the pending entries. */
-static enum status give_element(struct giving *g, struct reader rest, struct bytes value)
-{
-    if (g->k->head.type == KV_TYPE_SET) {
-        reader_bytes(&rest, 6); /* its hash */
-        begin_item(g, KV_ITEM_MEMBER, (struct kv_id){0});
-        end_item(g, reader_bytes(&rest, reader_left(&rest)));
-        return ST_OK;
-    }
-    switch (reader_u8(&rest)) {
-    case STREAM_ENTRY:
-        begin_item(g, KV_ITEM_ENTRY, take_row_id(&rest));
-        end_item(g, value);
-        return ST_OK;
-    case STREAM_GROUP: return give_group(g, reader_bytes(&rest, reader_left(&rest)), value);
-    case STREAM_PENDING: {
-        uint64_t group = reader_be64(&rest);
-        return give_pending(g, group, take_row_id(&rest), value);
-    }
-    default: return ST_OK;
-    }
-}
-
-static enum status give_elements(struct giving *g, struct bytes cursor, struct page *page)
-{
-    struct op_view *v = g->run->view;
-    const struct kv_head *h = &g->k->head;
-    struct buf *from = kv_temp(g->run);
-    struct bytes lo, hi;
-    if (h->type == KV_STREAM && cursor.n == 0) {
-        begin_item(g, KV_ITEM_LAST, h->stream.last);
-        end_item(g, (struct bytes){0});
-    }
-    kv_element_range(g->run, &g->k->at, h->incarnation, &lo, &hi);
-    row_element(from, v->table, &g->k->at, h->incarnation, cursor);
-    enum status st = kv_through(g->run, page->bytes_max);
-    if (st == ST_OK) st = v->scan(v->ctx, buf_view(from), hi, false, page_each, page);
-    for (struct reader r = reader_of(buf_view(page->rows)); st == ST_OK && reader_left(&r) != 0;) {
-        struct reader rest = reader_of(reader_lp(&r));
-        st = give_element(g, rest, reader_lp(&r));
-    }
-    return st;
-}
-
 enum status kv_op_sealed_give(struct kv_run *run)
 {
     struct kv_key k;
     struct kv_seal s = take_seal(&run->body);
-    struct page page = {.rows = kv_temp(run), .next = kv_temp(run), .bytes_max = reader_u32(&run->body)};
+    uint32_t bytes_max = reader_u32(&run->body);
     struct bytes cursor = reader_bytes(&run->body, reader_left(&run->body));
-    struct giving g = {.run = run, .k = &k, .items = kv_temp(run), .item = kv_temp(run), .name = kv_temp(run)};
-    if (run->body.failed || run->nested || page.bytes_max == 0) return kv_malformed(run);
+    if (run->body.failed || run->nested || bytes_max == 0) return kv_malformed(run);
     enum status st = kv_open(run, &k, s.key);
     if (st != ST_OK) return st;
     if (k.head.seal != s.seal || k.head.taking) return stale(run, "the key is not the source of this move");
-    if (k.head.type != KV_STRING) {
-        st = give_elements(&g, cursor, &page);
-        if (st != ST_OK) return st;
-    } else if (has_value(&k.head)) {
-        begin_item(&g, KV_ITEM_NUMBER, (struct kv_id){0});
-        end_item(&g, k.head.text);
+    struct kv_item_writer w = kv_item_writer(run, &k);
+    struct kv_item_page page = {kv_temp(run), kv_temp(run)};
+    if (cursor.n == 0 && has_value(&k.head)) kv_item_write_head(&w);
+    if (k.head.type != KV_STRING && (st = kv_through(run, bytes_max)) == ST_OK)
+        st = kv_item_page(run, &k, cursor, bytes_max, &page);
+    for (struct reader r = reader_of(buf_view(page.rows)); st == ST_OK && reader_left(&r) != 0;) {
+        struct bytes rest = reader_lp(&r), value = reader_lp(&r);
+        st = kv_item_write_element(&w, rest, &value);
     }
+    if (st != ST_OK) return st;
     result_array(run->out, 2);
     result_bulk(run->out, buf_view(page.next));
-    result_array(run->out, g.count);
-    buf_put_bytes(run->out, buf_view(g.items));
+    result_array(run->out, w.count);
+    for (struct reader r = reader_of(buf_view(w.items)); reader_left(&r) != 0;) result_bulk(run->out, reader_lp(&r));
     return ST_OK;
 }
 
 /* ---- taking ---- */
-
-static enum status take_member(struct kv_run *run, struct kv_key *k, struct bytes member)
-{
-    struct bytes unused;
-    enum status st = kv_element_get(run, k, member, &unused);
-    if (st == ST_NOT_FOUND) kv_set_put(run, k, &k->head, member);
-    return st == ST_NOT_FOUND ? ST_OK : st;
-}
-
-static void take_last(struct kv_stream *s, struct kv_id id)
-{
-    if (kv_id_compare(id, s->last) > 0) s->last = id;
-}
-
-static enum status take_entry(struct kv_run *run, struct kv_key *k, const struct item *item)
-{
-    struct kv_stream *s = &k->head.stream;
-    bool there;
-    enum status st = stream_has(run, k, item->id, &there);
-    if (st != ST_OK || there) return st;
-    run->view->put(run->view->ctx, buf_view(&run->row), item->rest);
-    if (k->head.count++ == 0 || kv_id_compare(item->id, s->first) < 0) s->first = item->id;
-    s->added++;
-    take_last(s, item->id);
-    return ST_OK;
-}
-
-static enum status take_group(struct kv_run *run, struct kv_key *k, const struct item *item)
-{
-    struct stream_group g;
-    enum status st = stream_group_get(run, k, item->rest, &g);
-    if (st == ST_NOT_FOUND)
-        g = (struct stream_group){.name = item->rest, .number = kv_incarnation(run), .last = item->id, .read = -1};
-    else if (st != ST_OK) return st;
-    if ((kv_id_compare(item->id, g.last) < 0) != MUTATION("fold_takes_latest_group")) g.last = item->id;
-    stream_group_put(run, k, &g);
-    return ST_OK;
-}
-
-/* Its group has come before it. */
-static enum status take_pending(struct kv_run *run, struct kv_key *k, const struct item *item)
-{
-    struct stream_group g;
-    struct stream_pending p;
-    struct stream_consumer c;
-    enum status st = stream_group_get(run, k, item->group, &g);
-    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
-    st = stream_pending_get(run, k, &g, item->id, &p);
-    if (st != ST_NOT_FOUND) return st;
-    stream_pending_decode(item->rest, &p);
-    st = stream_consumer_get(run, k, &g, p.consumer, &c);
-    if (st != ST_OK) return st;
-    stream_pending_put(run, k, &g, item->id, &p);
-    g.pending++;
-    c.pending++;
-    c.seen_ms = MAX(c.seen_ms, p.delivered_ms);
-    stream_consumer_put(run, k, &g, &c);
-    stream_group_put(run, k, &g);
-    return ST_OK;
-}
-
-static enum status take_item(struct kv_run *run, struct kv_key *k, const struct item *item)
-{
-    switch (item->kind) {
-    case KV_ITEM_NUMBER: k->head.text = item->rest; return ST_OK;
-    case KV_ITEM_MEMBER: return take_member(run, k, item->rest);
-    case KV_ITEM_LAST: take_last(&k->head.stream, item->id); return ST_OK;
-    case KV_ITEM_ENTRY: return take_entry(run, k, item);
-    case KV_ITEM_GROUP: return take_group(run, k, item);
-    default: return take_pending(run, k, item);
-    }
-}
 
 uint64_t kv_sealed_take_timestamps(const struct op *op)
 {
@@ -421,12 +151,12 @@ uint64_t kv_sealed_take_timestamps(const struct op *op)
 enum status kv_op_sealed_take(struct kv_run *run)
 {
     struct kv_key k;
-    struct item item;
+    struct kv_item item;
     struct kv_seal s = take_seal(&run->body);
     uint64_t count = reader_varint(&run->body);
     struct reader check = run->body;
     for (uint64_t i = 0; i < count && !check.failed; i++)
-        if (!item_decode(reader_lp(&check), s.type, &item)) check.failed = true;
+        if (!kv_item_decode(reader_lp(&check), s.type, &item) || item.kind == KV_ITEM_NO_ENTRY) check.failed = true;
     if (!reader_done(&check) || run->nested) return kv_malformed(run);
     enum status st = kv_open(run, &k, s.key);
     if (st != ST_OK) return st;
@@ -439,8 +169,8 @@ enum status kv_op_sealed_take(struct kv_run *run)
     }
     k.head.taking = true;
     for (uint64_t i = 0; i < count && st == ST_OK; i++) {
-        item_decode(reader_lp(&run->body), s.type, &item);
-        st = take_item(run, &k, &item);
+        kv_item_decode(reader_lp(&run->body), s.type, &item);
+        st = kv_item_take(run, &k, &item);
     }
     if (st == ST_OK) kv_store(run, &k, &k.head);
     return st;
@@ -448,18 +178,11 @@ enum status kv_op_sealed_take(struct kv_run *run)
 
 /* ---- unsealing ---- */
 
-static bool keep_group(void *ctx, struct bytes name, struct bytes value)
-{
-    buf_put_lp(ctx, name);
-    buf_put_lp(ctx, value);
-    return true;
-}
-
 /* Groups that have been delivered everything go on behind the last id, which is known only now. */
 static enum status settle_groups(struct kv_run *run, const struct kv_key *k)
 {
     struct buf *groups = kv_temp(run);
-    enum status st = stream_groups(run, k, keep_group, groups);
+    enum status st = stream_groups_copy(run, k, groups);
     for (struct reader r = reader_of(buf_view(groups)); st == ST_OK && reader_left(&r) != 0;) {
         struct stream_group g;
         struct bytes name = reader_lp(&r);

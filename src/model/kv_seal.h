@@ -12,24 +12,16 @@
  * Repeats:   any of them may be repeated, late, or by several drivers at once. Items are taken as a set, so twice is once. TAKE and UNSEAL
  *            do nothing to a key with another seal, or none. UNSEAL raises the partition's floor to its epoch, and SEAL is refused below the
  *            floor: so a late SEAL can't follow the UNSEAL that ended its move.
- * Items:     kind u8 (enum kv_item), then
- *              NUMBER   its decimal text…
- *              MEMBER   member…
- *              LAST     id: the stream's last
- *              ENTRY    id, entry…
- *              GROUP    id, name…: everything up to the id was delivered. The lowest one counts; KV_ID_MAX: all entries were
- *              PENDING  id, group lp, value… (kv_stream.h)
+ * Items:     kv_item.h.
  * Threading: pure. */
 #ifndef CAIRN_MODEL_KV_SEAL_H
 #define CAIRN_MODEL_KV_SEAL_H
 
-#include "model/op.h"
+#include "model/kv_item.h"
 
 #define KV_SEAL_DENIED   "DENIED "
 #define KV_SEAL_STALE    "STALE "
 #define KV_SEAL_DISCARDS 0u
-
-enum kv_item { KV_ITEM_NUMBER = 1, KV_ITEM_MEMBER, KV_ITEM_LAST, KV_ITEM_ENTRY, KV_ITEM_GROUP, KV_ITEM_PENDING };
 
 struct kv_seal {
     struct bytes key;
@@ -46,13 +38,5 @@ void kv_build_unseal(struct buf *body, const struct kv_seal *s, uint64_t epoch, 
 
 /* Does the op name a sealed key? Then it is not executed. It is asked before the op runs, which may write one key before it opens the next. */
 enum status kv_names_sealed(const struct op *op, struct op_view *view, bool *out);
-
-/* Which place of a table that is partitioned so gets the item. */
-#define KV_ALL_PLACES UINT32_MAX
-uint32_t kv_item_place(struct partitioner by, struct bytes item);
-
-/* The parts of a counter are added up on their way: the sum need not fit into 64 bits. False: the item is no number. */
-bool kv_item_add(struct bytes item, __int128 *sum);
-void kv_item_put_number(struct buf *item, __int128 sum);
 
 #endif

@@ -45,6 +45,15 @@ static enum status find_oldest(struct kv_run *run, const struct kv_key *k, struc
     }
 }
 
+enum status stream_find_first(struct kv_run *run, struct kv_key *k)
+{
+    struct oldest o = {.ids = kv_temp(run)};
+    enum status st = k->head.count != 0 ? find_oldest(run, k, &o) : ST_OK;
+    if (st != ST_OK) return st;
+    k->head.stream.first = o.found ? o.next : ZERO;
+    return o.found == (k->head.count != 0) ? ST_OK : ST_CORRUPT;
+}
+
 /* Deletes the oldest entries, `most` of them at most. *out_more: others should go as well. */
 static enum status trim(struct kv_run *run, struct kv_key *k, const struct kv_trim *t, uint64_t most,
                         uint64_t *out_deleted, bool *out_more)
@@ -82,8 +91,10 @@ static const char *choose_id(struct kv_run *run, const struct kv_stream *s, uint
     struct kv_id next = s->last;
     if (how == KV_ID_DEALT) { /* ops of one MULTI have one timestamp, and as many are taken by it as it has ops */
         struct kv_id made = KV_DEALT_ID(hlc_ms(run->view->ts), run->view->ts & (hlc_from_ms(1) - 1), id->seq);
-        *id = made;
-        if (kv_id_compare(made, s->last) <= 0) *id = (struct kv_id){s->last.ms, s->last.seq + KV_PLACE_MASK + 1};
+        /* The last id may be from before the stream had parts, and name another place. */
+        uint64_t counter = (s->last.seq >> KV_PLACE_BITS) + 1;
+        struct kv_id behind = KV_DEALT_ID(s->last.ms + (counter >> (64 - KV_PLACE_BITS)), counter, id->seq);
+        *id = kv_id_compare(made, s->last) > 0 ? made : behind;
         return NULL;
     }
     if (!stream_id_next(&next)) return "ERR The stream has exhausted the last possible ID, unable to add more items";
@@ -218,13 +229,7 @@ enum status kv_op_xdel(struct kv_run *run)
     if (deleted == 0) return kv_int(run, 0);
     if ((uint64_t)deleted > k.head.count) return ST_CORRUPT;
     k.head.count -= (uint64_t)deleted;
-    if (first) {
-        struct oldest o = {.ids = kv_temp(run)};
-        if (k.head.count != 0) st = find_oldest(run, &k, &o);
-        if (st == ST_OK && o.found != (k.head.count != 0)) st = ST_CORRUPT;
-        if (st != ST_OK) return st;
-        s->first = o.found ? o.next : ZERO;
-    }
+    if (first && (st = stream_find_first(run, &k)) != ST_OK) return st;
     kv_store(run, &k, &k.head);
     return kv_int(run, deleted);
 }

@@ -55,6 +55,8 @@ enum status stream_scan(struct kv_run *run, struct bytes prefix, struct kv_id fi
 enum status stream_entries(struct kv_run *run, const struct kv_key *k, struct kv_id first, struct kv_id last,
                            bool reverse, stream_each each, void *ctx);
 enum status stream_has(struct kv_run *run, const struct kv_key *k, struct kv_id id, bool *out);
+/* Sets the head's first id, which may be too low: entries were deleted. */
+enum status stream_find_first(struct kv_run *run, struct kv_key *k);
 /* The id after, and before; false: there is none. */
 bool stream_id_next(struct kv_id *id);
 
@@ -89,6 +91,9 @@ struct stream_group {
 enum status stream_group_get(struct kv_run *run, const struct kv_key *k, struct bytes name, struct stream_group *out);
 bool stream_group_decode(struct bytes name, struct bytes value, struct stream_group *out);
 void stream_group_put(struct kv_run *run, const struct kv_key *k, const struct stream_group *g);
+void stream_group_del(struct kv_run *run, const struct kv_key *k, struct bytes name); /* its row alone */
+/* Appends all groups, by name: name lp, value lp. */
+enum status stream_groups_copy(struct kv_run *run, const struct kv_key *k, struct buf *out);
 /* Calls each for all groups, by name. each must not call the view. */
 enum status stream_groups(struct kv_run *run, const struct kv_key *k,
                           bool (*each)(void *ctx, struct bytes name, struct bytes value), void *ctx);
@@ -106,6 +111,8 @@ enum status stream_consumer_get(struct kv_run *run, const struct kv_key *k, cons
                                 struct bytes name, struct stream_consumer *out);
 /* One that is new is counted in the group, which has to be put, too. */
 void stream_consumer_put(struct kv_run *run, const struct kv_key *k, struct stream_group *g, struct stream_consumer *c);
+void stream_consumer_del(struct kv_run *run, const struct kv_key *k, struct stream_group *g,
+                         struct bytes name); /* likewise */
 bool stream_consumer_decode(struct bytes name, struct bytes value, struct stream_consumer *out);
 enum status stream_consumers(struct kv_run *run, const struct kv_key *k, const struct stream_group *g,
                              bool (*each)(void *ctx, struct bytes name, struct bytes value), void *ctx);

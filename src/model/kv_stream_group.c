@@ -121,11 +121,7 @@ static enum status end_consumer(struct kv_run *run, const struct kv_key *k, stru
         stream_consumer_put(run, k, g, c);
         return ST_OK;
     }
-    stream_row(run, k, STREAM_CONSUMER, &run->row);
-    buf_put_be64(&run->row, g->number);
-    buf_put_bytes(&run->row, c->name);
-    run->view->del(run->view->ctx, buf_view(&run->row));
-    g->consumers--;
+    stream_consumer_del(run, k, g, c->name);
     return ST_OK;
 }
 
@@ -162,9 +158,7 @@ enum status kv_op_xgroup_destroy(struct kv_run *run)
         stream_group_put(run, &k, &g);
         result_array(run->out, 1);
     } else {
-        stream_row(run, &k, STREAM_GROUP, &run->row);
-        buf_put_bytes(&run->row, name);
-        run->view->del(run->view->ctx, buf_view(&run->row));
+        stream_group_del(run, &k, name);
     }
     kv_store(run, &k, &k.head);
     return kv_int(run, g.consumers == 0);

@@ -214,6 +214,12 @@ void stream_group_put(struct kv_run *run, const struct kv_key *k, const struct s
     run->view->put(run->view->ctx, buf_view(&run->row), buf_view(value));
 }
 
+void stream_group_del(struct kv_run *run, const struct kv_key *k, struct bytes name)
+{
+    group_row(run, k, name);
+    run->view->del(run->view->ctx, buf_view(&run->row));
+}
+
 struct names {
     bool (*each)(void *ctx, struct bytes name, struct bytes value);
     void *ctx;
@@ -244,6 +250,11 @@ enum status stream_groups(struct kv_run *run, const struct kv_key *k,
     struct buf *prefix = kv_temp(run);
     stream_row(run, k, STREAM_GROUP, prefix);
     return scan_names(run, prefix, &(struct names){.each = each, .ctx = ctx});
+}
+
+enum status stream_groups_copy(struct kv_run *run, const struct kv_key *k, struct buf *out)
+{
+    return stream_groups(run, k, keep_row, out);
 }
 
 int64_t stream_distance(const struct kv_head *h, struct kv_id id)
@@ -302,6 +313,14 @@ void stream_consumer_put(struct kv_run *run, const struct kv_key *k, struct stre
     consumer_prefix(run, k, g, &run->row);
     buf_put_bytes(&run->row, c->name);
     run->view->put(run->view->ctx, buf_view(&run->row), bytes_of(value, sizeof value));
+}
+
+void stream_consumer_del(struct kv_run *run, const struct kv_key *k, struct stream_group *g, struct bytes name)
+{
+    consumer_prefix(run, k, g, &run->row);
+    buf_put_bytes(&run->row, name);
+    run->view->del(run->view->ctx, buf_view(&run->row));
+    g->consumers--;
 }
 
 enum status stream_consumers(struct kv_run *run, const struct kv_key *k, const struct stream_group *g,

@@ -13,7 +13,8 @@
 
 struct kv_bench {
     struct memory_view m;
-    hlc_t ts; /* of the next op */
+    hlc_t ts;      /* of the next op */
+    uint16_t slot; /* … with OP_PLACED */
     struct buf body, result, text;
     enum status status;
 };
@@ -23,6 +24,13 @@ static inline void bench_init(struct kv_bench *b, uint32_t slot_lo, uint32_t slo
     memset(b, 0, sizeof *b);
     memory_view_init(&b->m, 1, slot_lo, slot_hi);
     b->ts = hlc_from_ms(1000000);
+}
+
+static inline void bench_init_by(struct kv_bench *b, uint32_t table, struct partitioner by)
+{
+    bench_init(b, 0, SLOTS);
+    memory_view_deinit(&b->m);
+    memory_view_init_by(&b->m, table, by);
 }
 
 static inline void bench_deinit(struct kv_bench *b)
@@ -36,7 +44,8 @@ static inline void bench_deinit(struct kv_bench *b)
 /* Runs b->body as an op and returns its result as text, "status NAME" if it did not end ST_OK. */
 static inline const char *bench_run(struct kv_bench *b, uint16_t opcode, uint8_t flags)
 {
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .flags = flags, .body = buf_view(&b->body)};
+    struct op op = {
+        .semantics = OP_SEMANTICS, .opcode = opcode, .flags = flags, .slot = b->slot, .body = buf_view(&b->body)};
     buf_clear(&b->result);
     buf_clear(&b->text);
     b->status = memory_view_run(&b->m, &op, b->ts, &b->result);

@@ -157,6 +157,7 @@ enum status op_run(const struct op *op, struct op_view *view, struct buf *out)
     struct op_counters counters = *view->counters;
     struct partitioner by = view->by;
     enum status st;
+    if (by.kind != PLACED) view->round_robin = by.kind == DEALT;
     view->by = op_partitioner(op, by);
     if (op->opcode == OPCODE_WRITE_SET) {
         st = write_set_run(op, view, out);

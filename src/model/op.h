@@ -126,6 +126,7 @@ struct op_view {
     void *ctx;
     uint32_t table;
     struct partitioner by;       /* the table's: where its keys lie */
+    bool round_robin;            /* the table is; op_run sets it, for `by` then is that of the op's place */
     const struct point *lo, *hi; /* the partition: [lo, hi) */
     const struct point *mark;    /* where it is being split; NULL: it is not */
     hlc_t ts;                    /* of this op: unique in the partition; reads: the read timestamp */

@@ -56,8 +56,8 @@ struct flight {
 /* Does a request fit its table as it is now? */
 enum fit {
     FITS,
-    KEYS_APART,        /* its keys do not lie together any more */
-    OTHER_REPLICATION, /* it is for a multi table, or not for one */
+    KEYS_APART, /* its keys do not lie together any more */
+    OTHER_KIND, /* it is for a place, and the table has none, or the other way round */
 };
 
 struct aim {
@@ -112,7 +112,7 @@ void flight_dispatch(struct flight *f);
 
 void flight_answer_anew(struct flight *f, void (*put)(struct buf *out));
 void gate_put_apart(struct buf *out);
-void gate_put_other_replication(struct buf *out);
+void flight_end_other_kind(struct flight *f);
 /* The point is in another partition now, unless that was said by a plan that is older than what is known: an answer that comes late
  * does not lead back. */
 bool flight_follow(struct flight *f, uint64_t partition_id, uint64_t gained);

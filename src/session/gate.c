@@ -152,10 +152,9 @@ static enum fit aim(const struct gate *g, struct request *r)
     r->rows = r->of_rows != 0 ? r->of_rows : t != NULL ? t->rows : r->table;
     r->consistency.inherited = r->rows != r->table;
     if (r->of_rows != 0 || r->rows == r->table || r->kind == REQUEST_WAIT) return FITS;
-    bool placed = r->op_flags & OP_PLACED;
-    if (placed != is_dealt(t->is.by)) return OTHER_REPLICATION;
-    if (placed) return FITS;
+    if (r->op_flags & OP_PLACED) return is_dealt(t->is.by) ? FITS : OTHER_KIND;
     struct aim a = gate_aim_at(&(struct op){.opcode = r->opcode, .body = buf_view(&r->body)}, t->is.by);
+    if (t->is.by.kind == EVERYWHERE || (t->is.by.kind == DEALT && a.found)) return OTHER_KIND;
     if (a.found) r->at = a.at;
     return a.apart ? KEYS_APART : FITS;
 }

@@ -79,8 +79,8 @@ struct request {
 };
 
 void gate_submit(struct gate *g, struct request *r);
-/* What an error begins with that an op gets which is for a multi table, and its table is none any more, or the other way round. */
-#define GATE_OTHER_REPLICATION "TRYAGAIN"
+/* With ST_MOVED: the table has become a multi or a round-robin table, or has ceased to be, so that the op is not one for it. Ask anew. */
+#define GATE_OTHER_KIND "the table's replication or partitioning has just been changed: ask again"
 /* A request that names a sealed key is not executed. ST_DENIED: the key is salted, and its door knew. Else ST_MOVED: ask again. */
 #define GATE_KEY_SALTED \
     "a key is salted, and can only be used alone, by the commands of its type: TABLE UNSALT makes it whole again"

@@ -51,17 +51,18 @@ static void put_again(struct buf *out)
     result_error(out, "TRYAGAIN the table is being repartitioned: ask again in a moment, from the beginning");
 }
 
-void gate_put_other_replication(struct buf *out)
+void flight_end_other_kind(struct flight *f)
 {
-    result_error(out, GATE_OTHER_REPLICATION " not executed: the table's replication has just been changed: ask again");
+    flight_body_back(f);
+    flight_finish(f, ST_MOVED, (struct bytes){0}, GATE_OTHER_KIND);
 }
 
 /* As on_handed_over, where the successor has other ops: whoever asked has to ask anew, once this node knows the table as it is. */
-static void on_other_replication(struct flight *f, uint32_t rows)
+static void on_other_kind(struct flight *f, uint32_t rows)
 {
     const struct catalog_table *t = catalog_table(f->gate->catalog, f->request->table);
     if (rows != 0 && t != NULL && t->rows == rows) {
-        flight_answer_anew(f, gate_put_other_replication);
+        flight_end_other_kind(f);
         return;
     }
     if (link_linked(&f->order)) link_remove(&f->order); /* so that it gets another number */
@@ -84,8 +85,8 @@ static void on_handed_over(struct flight *f, struct bytes result)
     f->unknown = false;
     f->sends = 0;
     memset(f->open_tags, 0, sizeof f->open_tags);
-    if (r->op_flags & OP_PLACED || by.kind == EVERYWHERE) {
-        on_other_replication(f, rows);
+    if (r->op_flags & OP_PLACED || is_dealt(by)) {
+        on_other_kind(f, rows);
         return;
     }
     bool ok = op_decode(buf_view(&f->op), &op);

@@ -185,7 +185,8 @@ void flight_dispatch(struct flight *f)
     uint64_t now = env_now_ns(g->env);
     if (flight_end_if_gone(f) || end_if_session_lost(f) || end_if_disallowed(f)) return;
     if (f->misfit != FITS) {
-        flight_answer_anew(f, f->misfit == KEYS_APART ? gate_put_apart : gate_put_other_replication);
+        if (f->misfit == KEYS_APART) flight_answer_anew(f, gate_put_apart);
+        else flight_end_other_kind(f);
         return;
     }
     if (!copy_some(f)) {

@@ -275,9 +275,7 @@ static void end(struct flight *f)
     char text[200];
     if (f->kind == RECONCILES && all && !m->stopped) answer(f, ST_OK, "", false);
     if (f->handed_over && m->stopped) answer(f, ST_UNAVAILABLE, "the node is stopping", false);
-    if (f->handed_over)
-        answer(f, ST_INVALID,
-               GATE_OTHER_REPLICATION " not executed: the table's replication has just been changed: ask again", true);
+    if (f->handed_over) answer(f, ST_INVALID, "TRYAGAIN not executed: " GATE_OTHER_KIND, true);
     if (f->kind == WRITES && has != 0) {
         snprintf(text, sizeof text, "%u of %u replicas have it, fewer than were asked for; it will reach the others",
                  has, f->members.count);

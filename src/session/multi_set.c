@@ -78,14 +78,7 @@ struct request multi_set_request(const struct multi_set *s, unsigned replica, en
                             .done = done};
 }
 
-bool multi_set_handed_over(const struct request *r)
-{
-    const size_t n = sizeof GATE_OTHER_REPLICATION - 1;
-    struct reader in = reader_of(r->result);
-    struct result v;
-    return r->status == ST_OK && result_next(&in, &v) && v.tag == 'e' && v.bytes.n >= n &&
-           memcmp(v.bytes.p, GATE_OTHER_REPLICATION, n) == 0;
-}
+bool multi_set_handed_over(const struct request *r) { return r->status == ST_MOVED; }
 
 bool multi_next_here(struct gate *g, bool (*wanted)(const struct table_definition *d), struct multi_cursor *at)
 {

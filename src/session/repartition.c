@@ -16,6 +16,7 @@
  *   CHANGE    the catalog: the two change places. This decides it
  *   TELL      givers: GONE, so that nodes that have not heard of it yet find the way
  *   SETTLE    takers: NONE. They are partitions as others are
+ *   TIDY      takers that have gathered the parts of streams: their notes are forgotten
  *   SETTLED   the catalog: they may be split and merged
  *   AFTER     nobody asks the givers any more: they are dropped
  *
@@ -26,18 +27,22 @@
  *
  * A multi table's partitions are its replicas. One that takes over has each record taken by all replicas of the key's set. One that gives has
  * the first replica of each set gather what the others have: they give to that one, and it alone to the takers; in REST it begins once they
- * have nothing left. Paxos registers can't be merged while they are in use, so there each replica gives to the takers. */
+ * have nothing left. Paxos registers can't be merged while they are in use, so there each replica gives to the takers.
+ *
+ * The takers of a round-robin table are its places, and each has its share of every record (model/kv_deal.h). */
 #include "session/repartition.h"
 
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv_build.h"
+#include "model/kv_deal.h"
 #include "model/kv_handover.h"
 #include "model/result.h"
 #include "table/replica_sets.h"
 
 #define GIVE_BYTES    (64u << 10) /* of records in one answer, about */
+#define SHARES_BYTES  (1u << 20)  /* … and times the places of a round-robin table, as each may get them all */
 #define LITTLE        64          /* records of a pass: the rest is given while clients wait */
 #define COPYING_MAX   2           /* givers at work at a time, beside clients */
 #define GIVING_MAX    64          /* … while clients wait */
@@ -63,6 +68,7 @@ enum step {
     STEP_CHANGE,
     STEP_TELL,
     STEP_SETTLE,
+    STEP_TIDY,
     STEP_SETTLED,
     STEP_AFTER,
     STEP_UNDO,
@@ -139,7 +145,7 @@ static void submit(struct call *c, uint32_t rows, const struct point *at, uint16
                    void (*done)(struct request *r))
 {
     bool read = opcode == KV_GIVE || opcode == KV_LACKS, givers = rows == c->job->givers_rows;
-    bool placed = rows != TABLE_CATALOG && (givers ? c->job->from : c->job->by).kind == EVERYWHERE;
+    bool placed = rows != TABLE_CATALOG && (givers ? c->job->from.kind == EVERYWHERE : is_dealt(c->job->by));
     c->request = (struct request){.kind = read ? REQUEST_READ : REQUEST_WRITE,
                                   .table = rows == TABLE_CATALOG ? rows : c->job->table,
                                   .of_rows = rows,
@@ -185,7 +191,7 @@ static void round_answered(struct request *r)
         go(k);
         return;
     }
-    if (k->step == STEP_FORGET) {
+    if (k->step == STEP_FORGET || k->step == STEP_TIDY) {
         if (first.number != 0) k->next--; /* there may be more */
     } else if (first.tag != 'a' || !result_next(&in, &state) || !result_next(&in, &ts)) {
         k->failed = true; /* a clock that is behind: again in a moment */
@@ -225,14 +231,18 @@ static bool told_takers(struct table_keys *k, enum handover_state state, hlc_t a
     return k->next == k->taker_count && k->running == 0;
 }
 
-static bool forgotten(struct table_keys *k)
+/* The notes of all givers, or of all takers. */
+static bool forgotten(struct table_keys *k, bool givers)
 {
-    while (k->next < k->giver_count && k->running == 0 && !k->failed) {
-        struct giver *g = &k->givers[k->next++];
-        kv_build_forget(&new_body(&g->call, k)->request.body, k->run, 0);
-        submit(&g->call, k->givers_rows, &g->at, KV_FORGET, round_answered);
+    size_t count = givers ? k->giver_count : k->taker_count;
+    while (k->next < count && k->running == 0 && !k->failed) {
+        size_t i = k->next++;
+        struct call *c = givers ? &k->givers[i].call : &k->takers[i];
+        kv_build_forget(&new_body(c, k)->request.body, k->run, 0);
+        submit(c, givers ? k->givers_rows : k->takers_rows, givers ? &k->givers[i].at : &k->takers_at[i], KV_FORGET,
+               round_answered);
     }
-    return k->next == k->giver_count && k->running == 0;
+    return k->next == count && k->running == 0;
 }
 
 /* ---- giving and taking ---- */
@@ -283,6 +293,14 @@ static void given(struct giver *g)
 
 static void send_records(struct call *c, uint16_t opcode);
 
+static void drop_records(struct call *c, uint64_t count)
+{
+    struct reader rest = reader_of(buf_view(&c->records));
+    for (c->count -= count; count != 0; count--) reader_lp(&rest);
+    memmove(c->records.p, rest.p, reader_left(&rest));
+    c->records.n = reader_left(&rest);
+}
+
 static void taken(struct request *r)
 {
     struct call *c = CONTAINER_OF(r, struct call, request);
@@ -290,7 +308,11 @@ static void taken(struct request *r)
     struct reader in;
     struct result first;
     bool asked = r->opcode == KV_LACKS, ok = answered(c, &in, &first);
-    if (ok && asked && first.number != 0) {
+    bool more = ok && (asked ? first.number != 0 : (uint64_t)first.number < c->count);
+    if (more && c->job->abandoned) {
+        c->job->failed = true; /* the notes of what was not taken stay */
+    } else if (more) {
+        if (!asked) drop_records(c, (uint64_t)first.number);
         send_records(c, KV_TAKE);
         return;
     }
@@ -327,7 +349,7 @@ static void takers_of(const struct giver *g, struct bytes record, size_t *out_lo
         lo = (size_t)sets_of_slot(k->by, at.slot) * sets_replicas(k->by);
         hi = lo + (MUTATION("one_replica_takes") ? 1 : sets_replicas(k->by));
     }
-    while (hi - lo > 1 && k->by.kind != EVERYWHERE) {
+    while (hi - lo > 1 && !is_dealt(k->by)) {
         size_t mid = lo + (hi - lo) / 2;
         if (point_compare(&k->takers_at[mid], &at) <= 0) lo = mid;
         else hi = mid;
@@ -394,6 +416,7 @@ static void take(struct giver *g, struct reader *in, uint64_t count)
         takers_of(g, record.bytes, &lo, &hi);
         for (size_t t = lo; t < hi; t++) {
             if (k->registers) handover_put_register(&g->takes[t].records, record.bytes, replica_of(g));
+            else if (k->by.kind == DEALT) kv_deal_share(&g->takes[t].records, record.bytes, k->by, (uint32_t)t);
             else buf_put_lp(&g->takes[t].records, record.bytes);
             g->takes[t].count++;
         }
@@ -490,7 +513,8 @@ static void give_part(struct giver *g)
     g->busy = true;
     g->call.giver = g;
     g->began_ns = env_now_ns(k->driver->env);
-    kv_build_give(&new_body(&g->call, k)->request.body, g->noted, GIVE_BYTES, buf_view(&g->cursor));
+    uint64_t bytes = k->by.kind == DEALT ? MIN(SHARES_BYTES / k->taker_count, GIVE_BYTES) : GIVE_BYTES;
+    kv_build_give(&new_body(&g->call, k)->request.body, g->noted, bytes, buf_view(&g->cursor));
     submit(&g->call, k->givers_rows, &g->at, KV_GIVE, gave);
 }
 
@@ -708,10 +732,11 @@ static bool advance(struct table_keys *k)
     case STEP_CHANGE: done = recorded(k, REPARTITION_DONE); break;
     case STEP_TELL: done = told_givers(k, HANDOVER_GONE); break;
     case STEP_SETTLE: done = told_takers(k, HANDOVER_NONE, 0); break;
+    case STEP_TIDY: done = k->from.kind != DEALT || forgotten(k, false); break;
     case STEP_SETTLED: done = recorded(k, REPARTITION_SETTLED); break;
     case STEP_AFTER: done = true; break;
     case STEP_UNDO: done = told_givers(k, HANDOVER_NONE); break;
-    case STEP_FORGET: done = forgotten(k); break;
+    case STEP_FORGET: done = forgotten(k, true); break;
     case STEP_DROP: k->abandoned = recorded(k, REPARTITION_NONE); return false;
     }
     if (!done || k->failed) return false;
@@ -783,6 +808,14 @@ static struct point *points_of(const struct catalog *c, uint32_t rows, size_t *o
     return points;
 }
 
+static struct point *places_of(struct partitioner by, size_t *out_count)
+{
+    struct point *points = mem_alloc(by.argument * sizeof *points);
+    *out_count = by.argument;
+    for (uint32_t i = 0; i < by.argument; i++) points[i] = point_of_slot(dealt_slot(by, i));
+    return points;
+}
+
 static void begin(struct repartitioner *d, const struct catalog *c, const struct catalog_table *successor)
 {
     const struct catalog_table *t = catalog_table(c, successor->successor_of);
@@ -791,7 +824,8 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     k->left = successor->repartition >= REPARTITION_DONE;
     const struct catalog_table *giver = k->left ? successor : t, *taker = k->left ? t : successor;
     struct point *givers_at = points_of(c, giver->rows, &k->giver_count);
-    k->takers_at = points_of(c, taker->rows, &k->taker_count);
+    k->takers_at = taker->is.by.kind == DEALT ? places_of(taker->is.by, &k->taker_count)
+                                              : points_of(c, taker->rows, &k->taker_count);
     k->driver = d;
     k->table = t->id;
     k->successor = successor->id;

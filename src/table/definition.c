@@ -521,6 +521,13 @@ void definition_lay_out(struct table_definition *d, unsigned sets)
     d->partitions = sets_places(d->by);
 }
 
+void definition_deal(struct table_definition *d)
+{
+    uint32_t most = d->by.argument != 0 ? d->by.argument : TABLE_PARTITIONS_MAX;
+    d->partitions = MIN(d->partitions, most);
+    if (d->by.argument == 0) d->by.argument = dealt_places(d->partitions);
+}
+
 static bool is_laid_out(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->by.argument != 0; }
 
 #define ALTERABLE \

@@ -133,6 +133,8 @@ enum status definition_limits_fit(const struct table_definition *d, struct error
 enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err);
 /* Fixes the replica sets of a multi table. From then on `partitions` counts the catalog's: one for each replica of each set. */
 void definition_lay_out(struct table_definition *d, unsigned sets);
+/* Of a new table whose keys have parts: it gets its places, unless they were said, and no more partitions than these. */
+void definition_deal(struct table_definition *d);
 /* Does its number of replicas fit its replication and its quorums? ST_INVALID; with replicas 0 that is not known yet. */
 enum status definition_replicas_fit(const struct table_definition *d, struct error *err);
 /* May these be changed in a table that is there? ST_UNSUPPORTED names the first that may not. */

@@ -23,6 +23,10 @@ bool resp_dealt_one(struct resp_conn *c, const struct command *command, const st
 /* The result of a command of this connection: if it is an id, reads go as far as that. */
 void resp_dealt_added(struct resp_conn *c, struct reader result);
 
+/* Of a request that was refused, for its table has become round-robin or has ceased to be. True: it is an XADD, and now one for the table
+ * as it is. */
+bool resp_dealt_redirect(struct resp_conn *c, struct request *r);
+
 /* All others; nothing is pending on the connection. */
 void resp_dealt(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 

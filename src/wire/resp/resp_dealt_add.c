@@ -7,6 +7,7 @@
  *   TRIM   if it is its turn, the whole stream is trimmed. The entry is added: nothing that fails now changes the answer */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "model/catalog.h"
 #include "model/result.h"
 #include "wire/resp/resp_dealt.h"
 
@@ -41,6 +42,22 @@ struct point dealt_next(struct resp_conn *c, struct bytes key)
 }
 
 bool dealt_is_led(const struct resp_conn *c, uint32_t place) { return neighbours_of(c, place).led; }
+
+bool resp_dealt_redirect(struct resp_conn *c, struct request *r)
+{
+    const struct catalog_table *t = gate_table(c->door->gate, r->table);
+    bool dealt = t != NULL && t->is.by.kind == DEALT;
+    if (r->opcode != KV_XADD || t == NULL || dealt == ((r->op_flags & OP_PLACED) != 0)) return false;
+    struct reader body = reader_of(buf_view(&r->body));
+    struct bytes key = reader_lp(&body);
+    uint32_t place = dealt ? (uint32_t)(hash64(key, 0) % t->is.by.argument) : 0;
+    if (!kv_rebuild_xadd(&r->body, dealt, place)) return false;
+    r->op_flags ^= OP_PLACED;
+    if (dealt) r->at = point_of_slot(dealt_slot(t->is.by, place));
+    else place_of(t->is.by, key, &r->at);
+    resp_conn_wrote_table(c, r->table);
+    return true;
+}
 
 #define TRIM_MOST 16u /* entries that a trim deletes at most, for each XADD that shares it */
 

@@ -203,7 +203,9 @@ static void group_result(struct resp_job *j, size_t number, struct bytes encoded
 static bool group_missed(struct resp_job *j, size_t number)
 {
     const struct take *t = (struct take *)j;
-    return t->unordered && t->phase == LOOK;
+    if (!j->moved) return t->unordered && t->phase == LOOK;
+    /* What was taken has to be told. */
+    return t->keys[t->key].fresh && (t->stream_count != 0 || (t->phase == TAKE && t->list.count + j->running != 0));
 }
 
 static void fill_await(struct resp_job *j, size_t at, struct request *r)

@@ -242,7 +242,7 @@ static bool follow_missed(struct resp_job *j, size_t number)
 {
     struct follow *f = (struct follow *)j;
     bool none = !f->merging && f->answers == 1 && kv_id_compare(f->closed, KV_ID_MAX) == 0; /* not one has answered */
-    if (!f->unordered || j->cmd->conn == NULL || none) return false;
+    if (!f->unordered || j->moved || j->cmd->conn == NULL || none) return false;
     f->places[f->asked[number % f->by.argument]].out = false;
     one_answered(f);
     return true;

@@ -193,6 +193,15 @@ bool resp_conn_look(struct resp_conn *c)
     return resp_level_check(c);
 }
 
+/* Has the table been repartitioned since the connection looked? What is pending then is ordered by places that are no more. */
+static bool repartitioned(const struct resp_conn *c)
+{
+    const struct catalog_table *t = c->table_epoch != gate_epoch(c->door->gate) ? gate_table(c->door->gate, c->table)
+                                                                                : NULL;
+    struct partitioner by = t != NULL ? definition_keys_by(&t->is) : c->by;
+    return (by.kind != c->by.kind || by.argument != c->by.argument) && !MUTATION("pipeline_overtakes_cutover");
+}
+
 /* True: the error is written. */
 static bool beyond_limits(struct resp_conn *c, const struct demands *d)
 {
@@ -301,6 +310,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
+    if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;
     if (c->txn != NULL && resp_txn_queues(command)) {
@@ -316,7 +326,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return !c->again;
     }
     bool begun = execute_data(c, command, argv, argc);
-    if (command->flags & COMMAND_BLOCKING && resp_conn_blocked(c) && !c->reply_skip) resp_salt_keep(c, argv, argc);
+    bool waits = command->flags & COMMAND_BLOCKING && resp_conn_blocked(c);
+    if ((waits || (begun && c->barrier && c->by.kind == DEALT)) && !c->reply_skip) resp_salt_keep(c, argv, argc);
     return begun;
 }
 

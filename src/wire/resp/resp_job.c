@@ -103,6 +103,7 @@ static void on_part_done(struct request *r)
     if (r->status == ST_OK && j->cmd->conn != NULL) resp_receipt_add(&j->cmd->receipt, r);
     j->executed += r->status == ST_OK && r->kind == REQUEST_WRITE;
     j->result_whole = r->result_whole;
+    j->moved = r->status == ST_MOVED;
     if (r->status == ST_OK) part_executed(j, p->number, r->result);
     else if (j->missed == NULL || !j->missed(j, p->number)) resp_job_fail(j, r->status, r->err.text);
     j->result_whole = NULL;

@@ -28,6 +28,7 @@ struct resp_job {
     size_t executed, refused, unknown; /* parts, by their outcome; executed: writes */
     struct error first;                /* of the first part that failed */
     struct point seen_hi;              /* request.seen_hi of the part whose result is given */
+    bool moved;                        /* during `missed`: not executed, for sure, as its key is elsewhere now */
     bool seen_before;                  /* … and request.seen_before */
     struct buf *result_whole;          /* … and request.result_whole, during `result` only */
     struct buf error;                  /* an error result or message that is the reply; empty: none */

@@ -298,7 +298,7 @@ static void put_result(struct buf *out, int proto, const struct request *r)
 /* The reply of a command, or of one of its group: `results` then stands at it, else it is NULL. */
 static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
 {
-    if (c->by.kind == DEALT || cmd->on_parts) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
+    if (r->op_flags & OP_PLACED) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
     struct buf *out = resp_cmd_out(cmd);
     if (cmd->receipt.number != 0) {
         if (r->status == ST_OK) resp_receipt_add(&cmd->receipt, r);
@@ -370,6 +370,16 @@ static bool part_group(struct resp_conn *c, struct resp_cmd *first, const struct
     return true;
 }
 
+/* An XADD whose table has become round-robin, or has ceased to be, is sent on. Those behind it will be, too, and may go together. */
+static bool redirect(struct resp_conn *c, struct resp_cmd *cmd)
+{
+    if (cmd->on_parts || !resp_dealt_redirect(c, &cmd->request)) return false;
+    for (struct resp_cmd *next = c->slots->buckets[cmd->bucket].head; next != NULL; next = next->next)
+        if (!next->on_parts && resp_dealt_redirect(c, &next->request)) next->alone = false;
+    submit(cmd);
+    return true;
+}
+
 static void on_done(struct request *r)
 {
     struct resp_cmd *cmd = CONTAINER_OF(r, struct resp_cmd, request), *next;
@@ -398,6 +408,7 @@ static void on_done(struct request *r)
     /* Anything but an array answers the whole group. */
     bool each = cmd->group != NULL && r->status == ST_OK && result_next(&results, &head) && head.tag == 'a';
     if (!each && part_group(c, cmd, &head)) return;
+    if (r->status == ST_MOVED && redirect(c, cmd)) return;
     for (struct resp_cmd *member = cmd; member != NULL; member = next) {
         next = member->group;
         member->group = NULL;
