@@ -259,6 +259,28 @@ static void test_what_the_parent_said_of_the_forgotten(void **state)
 #endif
 }
 
+/* The catalog has the child, and one store has yet to apply the split: it finds out once that the child can't be opened. */
+static void test_late_store_does_not_try_again_and_again(void **state)
+{
+    struct rig g;
+    rig_init(&g, 1, 20 * NS_PER_MS, 100);
+    unsigned late = (leader_of(&g, PARENT) + 1) % g.c->count;
+    struct host *h = host_of(&g, late);
+    host_replica(h, PARENT)->installing = true; /* nothing is applied meanwhile */
+    assert_true(admin_split_at(g.c, PARENT, SLOT));
+    world_run(g.w, 5 * NS_PER_S);
+    assert_true(catalog_has(g.c->servers[late].node->shards[0].saved, CHILD));
+    for (int i = 0; i < 20000; i++) {
+        world_run(g.w, 10 * NS_PER_US);
+        assert_int_equal(host_opening(h), 0);
+    }
+    assert_false(has_child(&g, late));
+    host_replica(h, PARENT)->installing = false;
+    assert_true(ends_well(&g));
+    assert_true(has_child(&g, late));
+    rig_deinit(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +291,7 @@ int main(void)
         cmocka_unit_test(test_leader_that_does_not_apply),
         cmocka_unit_test(test_child_begins_at_the_present),
         cmocka_unit_test(test_a_retry_is_known_to_the_child),
+        cmocka_unit_test(test_late_store_does_not_try_again_and_again),
         cmocka_unit_test(test_what_the_parent_said_of_the_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

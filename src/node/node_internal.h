@@ -148,6 +148,7 @@ struct replica *shard_replica(struct shard *s, uint64_t partition_id);
 void shard_tick_soon(struct shard *s);
 
 /* shard_replicas.c */
+void shard_replica_refused(void *shard, uint64_t partition_id); /* as host_options.refused */
 void shard_reconcile_replicas(struct shard *s); /* again with each tick, until `reconciled` and `freed` */
 void shard_clean_stores(struct shard *s);       /* of what a crash has left; likewise, until `cleaned` */
 

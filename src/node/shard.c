@@ -262,15 +262,6 @@ static void on_catalog_row(void *ctx, struct bytes row, struct bytes value)
     if (s->node->control != NULL) control_row(s->node->control, row, value);
 }
 
-/* Ticks come soon until all that is wanted here is. */
-static void on_refused(void *ctx)
-{
-    struct shard *s = ctx;
-    s->looked_epoch = 0;
-    s->reconciled = false;
-    shard_tick_soon(s);
-}
-
 static void on_host_failed(void *ctx, enum status st, const char *text)
 {
     struct shard *s = ctx;
@@ -336,7 +327,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .accept_loss = n->options.accept_loss,
                                    .changed = on_replica_changed,
                                    .failed = on_host_failed,
-                                   .refused = on_refused,
+                                   .refused = shard_replica_refused,
                                    .doubted = on_doubted,
                                    .outdated = on_outdated,
                                    .term_ended = on_term_ended,

@@ -253,6 +253,17 @@ void shard_reconcile_replicas(struct shard *s)
     if (!s->reconciled || !s->freed) shard_tick_soon(s);
 }
 
+/* Ticks come soon until all that is wanted here is. */
+void shard_replica_refused(void *shard, uint64_t partition_id)
+{
+    struct shard *s = shard;
+    if (s->saved != NULL && catalog_has(s->saved, partition_id))
+        map_set(&s->again, partition_id, (void *)(uintptr_t)LEFT_REPLICAS);
+    else s->looked_epoch = 0; /* a child that only its parent names yet */
+    s->reconciled = false;
+    shard_tick_soon(s);
+}
+
 static bool spec_of(void *ctx, uint64_t partition_id, struct replica_spec *out)
 {
     const struct shard *s = ctx;

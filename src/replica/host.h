@@ -85,7 +85,7 @@ struct host_options {
     void (*changed)(void *ctx, struct replica *r);
     void (*failed)(void *ctx, enum status st, const char *text);
     /* A replica could not be opened yet: others have its slots, which are to be split, or to go. Ask again. */
-    void (*refused)(void *ctx);
+    void (*refused)(void *ctx, uint64_t partition_id);
     /* A store of that node no longer supports this one: its lease ran out. NULL: nobody asks. */
     void (*doubted)(void *ctx, uint64_t node_id);
     /* That node was turned away for its catalog, which is of that epoch: it needs this node's. */
@@ -117,7 +117,8 @@ void host_step_down_all(struct host *h, const char *reason);
 /* Opens a replica that exists on disk, or makes an empty one. first_config is given for the first replica of a new partition
  * only: it is that partition's first configuration. ST_NOT_READY: it is being opened, beside the loop and in the order asked
  * for; the rows of an earlier replica go first. If it can't be, `failed` or `refused` say so. ST_EXISTS: another replica of the
- * partition is here: drop it. ST_BUSY: ask again, one is being dropped. Ask for those with lower slots first. */
+ * partition is here: drop it. ST_BUSY: ask again, one is being dropped, or what it was refused for is still so. Ask for
+ * those with lower slots first. */
 struct replica_spec {
     uint64_t partition_id, replica_id;
     uint32_t table;

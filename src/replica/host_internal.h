@@ -374,6 +374,7 @@ struct host {
     struct map replays;       /* gate and lane: (node << 16 | shard) << 1 | bulk → struct replay of its requests */
     struct map dropping;      /* partition id → its former replica, until its rows are gone */
     struct map openings;      /* partition id → struct opening (host_open.c) */
+    struct map kept_out;      /* partition id → the one that had its slots when it was to be opened, as a pointer */
     struct list open_queue;
     unsigned opens_out; /* of them: being read */
     struct map

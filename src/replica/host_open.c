@@ -17,8 +17,9 @@
 #include "replica/loss.h"
 #include "table/place.h"
 
-#define OPENS_MAX  16u
-#define READ_BYTES (1u << 20) /* of entries, at a time */
+#define OPENS_MAX    16u
+#define KEPT_OUT_MAX 131072u
+#define READ_BYTES   (1u << 20) /* of entries, at a time */
 
 struct opening {
     struct env_job job;
@@ -250,6 +251,24 @@ struct replica *host_in_the_way(const struct replica *r, const struct point *lo,
     return NULL;
 }
 
+/* A store that is behind with its splits is asked for their children again and again. Were each one read, and all replicas searched
+ * each time, it would fall further behind. So it notes who is in the way; that only saves work, and may be forgotten. */
+static void note_kept_out(struct host *h, uint64_t partition_id, const struct replica *by)
+{
+    if (h->kept_out.count >= KEPT_OUT_MAX)
+        map_deinit(&h->kept_out); /* those of dropped tables are not asked for again */
+    map_set(&h->kept_out, partition_id, (void *)(uintptr_t)by->partition_id);
+}
+
+static bool still_kept_out(struct host *h, const struct replica_spec *spec)
+{
+    uint64_t id = (uintptr_t)map_get(&h->kept_out, spec->partition_id);
+    const struct replica *by = id != 0 && spec->from_split ? map_get(&h->replicas, id) : NULL;
+    if (by != NULL && point_compare(&by->lo, &spec->hi) < 0 && point_compare(&spec->lo, &by->hi) < 0) return true;
+    map_remove(&h->kept_out, spec->partition_id);
+    return false;
+}
+
 /* Its log is whole, with all its votes, but the rows that it goes on from have to come from its leader. */
 static void begin_without_rows(struct replica *r, const struct log_replica *on_disk, const char *why)
 {
@@ -333,9 +352,11 @@ static enum status begin_anew(struct host *h, struct replica *r, const struct re
     if (from_the_first && !set_aside) r->hi = first_hi;
     else if (!set_aside) r->by_snapshot = spec->reshaped || !point_equal(&r->hi, &first_hi);
     const struct replica *other = spec->from_split || set_aside ? host_in_the_way(r, &r->lo, &r->hi) : NULL;
-    if (other != NULL && !MUTATION("split_child_opened_empty"))
+    if (other != NULL && !MUTATION("split_child_opened_empty")) {
+        note_kept_out(h, r->partition_id, other);
         return error_set(err, ST_BUSY, "partition %llu still has slots of partition %llu here",
                          (unsigned long long)other->partition_id, (unsigned long long)r->partition_id);
+    }
     if (set_aside) {
         begin_without_rows(r, on_disk, "its rows were in a damaged engine, which was set aside");
         if (MUTATION("empty_engine_serves")) r->stopped = r->fenced = false;
@@ -379,10 +400,11 @@ static void open_failed(struct opening *o)
     struct host *h = o->host;
     struct error err = o->err;
     enum status st = o->status;
+    uint64_t partition_id = o->spec.partition_id;
     replica_free(o->replica);
     opening_end(o);
     if (h->closing || st == ST_STOPPED) return;
-    if (st == ST_BUSY) h->options.refused(h->options.ctx); /* its slots are not free yet: it is asked for again */
+    if (st == ST_BUSY) h->options.refused(h->options.ctx, partition_id); /* its slots are not free yet */
     else host_fail(h, st, err.text);
 }
 
@@ -514,6 +536,9 @@ enum status host_open_replica(struct host *h, const struct replica_spec *spec, s
         return error_set(err, ST_EXISTS, "partition %llu has replica %llu here", (unsigned long long)spec->partition_id,
                          (unsigned long long)here);
     if (here != 0) return r != NULL ? ST_OK : ST_NOT_READY;
+    if (still_kept_out(h, spec))
+        return error_set(err, ST_BUSY, "another partition still has slots of partition %llu here",
+                         (unsigned long long)spec->partition_id);
     o = mem_zalloc(sizeof *o);
     o->host = h;
     o->spec = *spec;
@@ -589,6 +614,7 @@ struct replica *host_add_child(struct host *h, const struct replica_spec *spec, 
     ASSERT(map_get(&h->replicas, spec->partition_id) == NULL && map_get(&h->dropping, spec->partition_id) == NULL);
     uint64_t next, last;
     forget(h, spec->partition_id);
+    map_remove(&h->kept_out, spec->partition_id);
     struct replica *r = replica_new(h, spec);
     uint64_t session;
     r->applied = r->applied_term = 1; /* as raft_state says of new groups */
@@ -626,6 +652,7 @@ void host_open_deinit(struct host *h)
         opening_free(o);
     }
     map_deinit(&h->openings);
+    map_deinit(&h->kept_out);
     for (size_t i = 0; map_each(&h->taken, &i, &id, &value);) mem_free(value);
     map_deinit(&h->taken);
 }
