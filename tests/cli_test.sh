@@ -526,6 +526,23 @@ if start --data splits --stores 1 --partitions 1; then
     says 'partitioning *range' table create events --partitioning range --partitions 1 --address "$address"
     says 'is being split at "m"' partition split events m --address "$address"
     until_status '"from":"\\"m\\""'
+
+    # A sample is cut into even parts, in whatever order it is; of a large one, or one that is piped, a part is sent.
+    printf '%s\r\n' pear apple fig date cherry kiwi >fruit
+    says 'partitions *3' table create fruit --partitioning range --sample fruit --partitions 3 --address "$address"
+    comes 'fruit +""–"d" .*fruit +"d"–"k" .*fruit +"k"– ' status --all --address "$address"
+    awk 'BEGIN { for (i = 0; i < 200000; i++) printf "%02d\n", i * 7 % 100 }' >short
+    says 'partitions *2' table create short --partitioning range --sample short --partitions 2 --address "$address"
+    says 'partitions *2' table create piped --partitioning range --sample <(seq -w 0 199999) --partitions 2 --address "$address"
+    comes 'piped +""–"(09[5-9]|10[0-4])[0-9]*" ' status --all --address "$address"
+    expect 1 'say into how many partitions' table create t --partitioning range --sample fruit --address "$address"
+    expect 1 'say one of them' table create t --partitioning range --sample fruit --split-at m --address "$address"
+    expect 1 'are for range tables' table create t --sample fruit --partitions 2 --address "$address"
+    expect 1 "'missing' has no keys, or can't be read" table create t --partitioning range --sample missing --address "$address"
+    printf 'a\n\xff\n' >binary
+    expect 1 "'binary', line 2: .*not UTF-8" table create t --partitioning range --sample binary --partitions 2 --address "$address"
+    body='{"name":"web","partitioning":"range","partitions":2,"sample":["z","a"]}' answers ' 200 .*"partitions":2' POST /api/tables
+    body='{"name":"t","partitioning":"range","partitions":2,"sample":[1]}' answers ' 400 .*lists of texts' POST /api/tables
     stop
     if start --data splits; then
         says '500' query --address "127.0.0.1:$port" DBSIZE

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/status.h"
@@ -203,23 +204,50 @@ static json_t *key_list(char *text)
 
 #define SAMPLE_BYTES (192u << 10) /* what the node takes */
 
-/* Of a large file lines are left out evenly, so that what is sent is a sample of it. NULL: the error is printed. */
+static size_t bytes_in_list(const json_t *key) { return json_dumpb(key, NULL, 0, JSON_ENCODE_ANY) + 1; }
+
+/* Takes the list, and returns about half of it. */
+static json_t *thin_out(json_t *list, struct rng *rng, size_t *bytes)
+{
+    json_t *kept = json_array(), *key;
+    size_t i;
+    json_array_foreach(list, i, key)
+    {
+        if (rng_chance(rng, 2)) json_array_append(kept, key);
+        else *bytes -= bytes_in_list(key);
+    }
+    json_decref(list);
+    return kept;
+}
+
+/* Of a large file a sample is sent: lines are left out by lot, as their order may have a period. NULL: the error is printed. */
 static json_t *read_sample(const char *path)
 {
     FILE *f = fopen(path, "r");
     json_t *list = json_array();
-    char line[1024];
-    long size = f != NULL && fseek(f, 0, SEEK_END) == 0 ? ftell(f) : 0;
-    unsigned long every = (unsigned long)size / SAMPLE_BYTES + 1, number = 0;
-    if (f != NULL) rewind(f);
-    while (f != NULL && fgets(line, sizeof line, f) != NULL) {
-        line[strcspn(line, "\r\n")] = 0;
-        if (number++ % every == 0) json_array_append_new(list, json_string(line));
+    struct rng rng;
+    char *line = NULL;
+    size_t cap = 0, bytes = 0;
+    uint64_t one_in = 1, number = 0;
+    bool text = true;
+    rng_init(&rng, 1);
+    while (f != NULL && text && getline(&line, &cap, f) > 0) {
+        json_t *key = json_stringn(line, strcspn(line, "\r\n"));
+        number++;
+        text = key != NULL;
+        if (text && rng_chance(&rng, one_in)) {
+            bytes += bytes_in_list(key);
+            json_array_append(list, key);
+        }
+        json_decref(key);
+        for (; bytes > SAMPLE_BYTES; one_in *= 2) list = thin_out(list, &rng, &bytes);
     }
+    free(line);
     if (f != NULL) fclose(f);
-    if (json_array_size(list) != 0) return list;
+    if (text && json_array_size(list) != 0) return list;
     json_decref(list);
-    cli_error("'%s' has no keys, or can't be read: one a line are wanted", path);
+    if (!text) cli_error("'%s', line %" PRIu64 ": the key is not UTF-8", path, number);
+    else cli_error("'%s' has no keys, or can't be read: one a line are wanted", path);
     return NULL;
 }
 

@@ -661,12 +661,15 @@ static int by_point(const void *a, const void *b) { return point_compare(a, b); 
 /* So many borders that they cut the sorted sample into even parts, each as short as its neighbours allow. */
 static void cut_sample(struct table_borders *b, uint32_t parts)
 {
-    size_t n = 0;
+    size_t n = 0, first = 0, end = 0; /* a run of equal keys, which can't be parted: it is cut at its nearer end */
     struct point *cuts = mem_alloc((parts + 1) * sizeof *cuts);
     if (b->count != 0) qsort(b->at, b->count, sizeof *b->at, by_point);
-    for (uint32_t i = 1; i < parts; i++) {
+    for (uint32_t i = 1; i < parts && b->count != 0; i++) {
         size_t k = b->count * i / parts;
-        if (k == 0 || k >= b->count || point_equal(&b->at[k - 1], &b->at[k])) continue;
+        while (end <= k)
+            for (first = end; end < b->count && point_equal(&b->at[first], &b->at[end]);) end++;
+        k = end < b->count && (first == 0 || end - k < k - first) ? end : first;
+        if (k == 0) continue;
         cuts[n] = point_between(&b->at[k - 1], &b->at[k]);
         n += n == 0 || point_compare(&cuts[n - 1], &cuts[n]) < 0;
     }

@@ -333,6 +333,10 @@ static void test_borders(void **state)
         {"k4 k1 k3 k2", "key", 2, "\"k3\" "},
         {"apple ant bee bear", "key", 2, "\"b\" "}, /* short: nothing lies between */
         {"k k k k", "key", 3, ""},
+        {"a a a b b b b c", "key", 2, "\"b\" "}, /* equal keys stay together, on the nearer side */
+        {"a b b b b c c c", "key", 2, "\"c\" "},
+        {"a a a a a b", "key", 2, "\"b\" "},
+        {"a/1 a/2 a/3 b/1 b/2 b/3 c/1 c/2", "until:/", 3, "\"b\" \"c\" "},
         {"a b c d", "key", 4, "\"b\" \"c\" \"d\" "},
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
