@@ -532,32 +532,61 @@ static void test_tenants(void **state)
     bed_deinit(&b);
 }
 
+static void create_numbered_shops(struct bed *b, const char *table)
+{
+    struct table_definition d;
+    definition_init(&d);
+    assert_int_equal(definition_name(&d, bytes_str(table), NULL), ST_OK);
+    d.by = (struct partitioner){DIRECTORY_FIRST, 6};
+    d.partitions = 1;
+    catalog_op_table_create(&b->body, &d, NULL, 0);
+    assert_int_not_equal(run(b, CATALOG_TABLE_CREATE)[0], '-');
+}
+
+static void assign_numbered(struct bed *b, bool assigned, unsigned first, unsigned count)
+{
+    struct buf names = {0};
+    char name[16];
+    for (unsigned k = 0; k < count; k++) {
+        snprintf(name, sizeof name, "%06u", first + k);
+        buf_put_lp(&names, bytes_str(name));
+    }
+    catalog_op_assign(&b->body, BYTES_LIT("shops"), 0, assigned, "", count, buf_view(&names));
+    assert_int_not_equal(run(b, CATALOG_ASSIGN)[0], '-');
+    buf_deinit(&names);
+}
+
+/* The limit is for all tables together, and counts only those that are assigned now. */
+static void test_tenants_at_the_limit(void **state)
+{
+    static const char *const refusal =
+        "-DENIED with these, 24577 tenants had partitions of their own: there may be 24576";
+    struct bed b;
+    bed_init(&b);
+    create_numbered_shops(&b, "shops");
+    create_numbered_shops(&b, "stalls");
+    for (unsigned n = 0; n < CATALOG_TENANTS_MAX - 1; n += CATALOG_ASSIGN_MAX)
+        assign_numbered(&b, true, n, MIN(CATALOG_ASSIGN_MAX, CATALOG_TENANTS_MAX - 1 - n));
+    assert_string_equal(assign(&b, "shops", 0, true, "first1 second"), refusal);
+    assert_int_not_equal(assign(&b, "shops", 0, true, "first1")[0], '-'); /* nothing of the refused change is there */
+    assert_string_equal(assign(&b, "stalls", 0, true, "second"), refusal);
+    assign_numbered(&b, false, 0, 1);
+    assert_int_not_equal(assign(&b, "stalls", 0, true, "second")[0], '-');
+    assert_string_equal(assign(&b, "shops", 0, true, "000000"), refusal);
+    bed_deinit(&b);
+}
+
 /* Who comes and goes leaves no more behind than there may be tenants. */
 static void test_tenants_come_and_go(void **state)
 {
     struct bed b;
-    struct table_definition d;
     struct catalog *copies[4];
-    struct buf names = {0};
-    char name[16];
     bed_init(&b);
-    definition_init(&d);
-    assert_int_equal(definition_name(&d, BYTES_LIT("shops"), NULL), ST_OK);
-    d.by = (struct partitioner){DIRECTORY_FIRST, 6};
-    d.partitions = 1;
-    catalog_op_table_create(&b.body, &d, NULL, 0);
-    run(&b, CATALOG_TABLE_CREATE);
+    create_numbered_shops(&b, "shops");
     unsigned rounds = CATALOG_TENANTS_MAX / CATALOG_ASSIGN_MAX + 3;
     for (unsigned i = 0; i < rounds; i++) {
-        buf_clear(&names);
-        for (unsigned k = 0; k < CATALOG_ASSIGN_MAX; k++) {
-            snprintf(name, sizeof name, "%06u", i * CATALOG_ASSIGN_MAX + k);
-            buf_put_lp(&names, bytes_str(name));
-        }
-        for (int on = 1; on >= 0; on--) {
-            catalog_op_assign(&b.body, BYTES_LIT("shops"), 0, on, "", CATALOG_ASSIGN_MAX, buf_view(&names));
-            assert_int_not_equal(run(&b, CATALOG_ASSIGN)[0], '-');
-        }
+        assign_numbered(&b, true, i * CATALOG_ASSIGN_MAX, CATALOG_ASSIGN_MAX);
+        assign_numbered(&b, false, i * CATALOG_ASSIGN_MAX, CATALOG_ASSIGN_MAX);
         if (i == 1) copies[0] = load(&b);
         if (i + 3 == rounds) copies[1] = load(&b);
     }
@@ -567,7 +596,6 @@ static void test_tenants_come_and_go(void **state)
     check_copies(&b, copies, 2);
     catalog_unref(copies[0]);
     catalog_unref(copies[1]);
-    buf_deinit(&names);
     bed_deinit(&b);
 }
 
@@ -922,6 +950,7 @@ int main(void)
         cmocka_unit_test(test_first_members),
         cmocka_unit_test(test_tenants_in_places),
         cmocka_unit_test(test_tenants),
+        cmocka_unit_test(test_tenants_at_the_limit),
         cmocka_unit_test(test_tenants_come_and_go),
         cmocka_unit_test(test_losses),
         cmocka_unit_test(test_lower_bounds_of_losses),
