@@ -17,10 +17,10 @@
 #include "env/real.h"
 #include "store/engine.h"
 
-enum { BUFFER_BYTES = 8 << 20, FILE_BYTES = 512 << 10, ROW_BYTES = 1024, FILES_COMPACTED = 12, FILES_HURRIED = 18 };
+enum { BUFFER_BYTES = 16 << 20, FILE_BYTES = 512 << 10, ROW_BYTES = 1024, FILES_COMPACTED = 12, FILES_HURRIED = 18 };
 
 static struct engine *engine;
-static atomic_uint rests;
+static atomic_uint rests, pieces; /* pieces: of flushes */
 static atomic_bool allowed, held;
 
 static void count_rest(struct env *env, unsigned factor)
@@ -29,7 +29,11 @@ static void count_rest(struct env *env, unsigned factor)
     while (atomic_load(&held)) usleep(1000);
 }
 
-static bool may_rest(void *ctx) { return atomic_load(&allowed); }
+static bool may_rest(void *ctx)
+{
+    atomic_fetch_add(&pieces, 1);
+    return atomic_load(&allowed);
+}
 
 /* Rows that do not compress, from the same first key on each time: files overlap. */
 static void write_rows(uint64_t bytes)
@@ -111,6 +115,31 @@ static void flushes(void)
     assert_int_equal(rests, 1);
 }
 
+static void finish_ingest(void *ingest) { ASSERT(engine_ingest_finish(ingest, NULL) == ST_OK); }
+
+/* An ingest flushes twice: while writes go on, and then, while they are refused, what they wrote meanwhile. */
+static void ingests(void)
+{
+    struct engine_ingest *ingest;
+    uint64_t key = 1;
+    allowed = true;
+    make_files(1);
+    unsigned of_one_flush = rests;
+
+    assert_int_equal(engine_ingest_new(engine, &ingest, NULL), ST_OK);
+    assert_int_equal(engine_ingest_add(ingest, bytes_of(&key, sizeof key), BYTES_LIT("new"), NULL), ST_OK);
+    rests = pieces = 0;
+    held = true;
+    write_rows(FILE_BYTES);
+    struct env_thread *ingester = env_real_thread_new("ingester", finish_ingest, ingest);
+    await_rest();
+    write_rows(FILE_BYTES); /* too few for a flush to be behind */
+    held = false;
+    env_real_thread_join(ingester);
+    assert_true(pieces >= of_one_flush + 8);
+    assert_int_equal(rests, of_one_flush);
+}
+
 static void compactions(void)
 {
     held = true;
@@ -123,11 +152,13 @@ static void compactions(void)
 }
 
 static void flushes_rest_if_allowed_and_not_behind(void **state) { with_engine(flushes); }
+static void flushes_do_not_rest_while_an_ingest_refuses_writes(void **state) { with_engine(ingests); }
 static void compactions_rest_until_files_pile_up(void **state) { with_engine(compactions); }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(flushes_rest_if_allowed_and_not_behind),
+                                       cmocka_unit_test(flushes_do_not_rest_while_an_ingest_refuses_writes),
                                        cmocka_unit_test(compactions_rest_until_files_pile_up)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
