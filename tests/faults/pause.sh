@@ -23,5 +23,13 @@ for seconds in "${pauses[@]}"; do
     writes_go_on 15 || fail "no writes after node $who went on"
 done
 load_end
+
+status_says() { "$cairn" status --address "${address[0]}" >"$work/status.log"; grep -qE "$1" "$work/status.log"; }
+is_down() { status_says "^ +- node ${id[2]} is down: no answer to node (${id[0]}|${id[1]})\$" && grep -qE "^ +${id[2]} +${address[2]} +down " "$work/status.log"; }
+is_up() { status_says "^ +${id[2]} +${address[2]} +up " && ! grep -q "node ${id[2]} is down" "$work/status.log"; }
+kill -STOP "${pid[2]}"
+wait_until 60 is_down || fail "cairn status does not say that a stopped node is down, and why"
+kill -CONT "${pid[2]}"
+wait_until 60 is_up || fail "cairn status does not say that the node is up again"
 scrub_ok
 pass "the main leader stopped: longest gap in writes $(IFS=,; echo "${gaps[*]}" | sed 's/,/, /g'): $load_figures"
