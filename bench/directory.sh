@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # directory.sh - assigns many tenants of one directory table on three nodes, and times until each has a partition of its own.
+# Then a key of each is written through one node and read through another.
 # SPDX-License-Identifier: Apache-2.0
 #
 #   bench/directory.sh [THOUSANDS]       20
@@ -20,4 +21,24 @@ for ((partitions = 1; partitions <= thousands * 2000; )); do # one for each tena
     partitions=$("$cairn" table show shops "${at[@]}" | awk '$1 == "partitions" {print $2}')
     echo "$SECONDS s: $partitions partitions"
     ((SECONDS < 3600)) || fail "tenants still share partitions"
+done
+apart=$("$cairn" table tenants shops "${at[@]}" | grep -cE ' 1 +done ')
+((apart == thousands * 1000)) || fail "$apart tenants are listed with a partition of their own"
+
+for_each_tenant() { # TEXT, in which & is the tenant
+    for ((i = 0; i < thousands; i++)); do printf '%s\n' "t$i-"{000..999}; done | sed "s/.*/$1/"
+}
+ask() { # NODE: sends the commands of the input, and prints what is answered, without lengths
+    local fd
+    exec {fd}<>"/dev/tcp/${address[$1]/://}"
+    { echo 'TABLE USE shops' && cat && echo QUIT; } <&0 >&$fd &
+    timeout 600 cat <&$fd | tr -d '\r' | sed '1d; $d; /^\$[0-9]/d'
+    exec {fd}>&-
+}
+for_each_tenant 'SET &:key of-&' | ask 1 | diff - <(for_each_tenant +OK) >"$work/writes.log" || fail "writes have failed"
+echo "$SECONDS s: a key of each tenant is written"
+for_each_tenant 'GET &:key' | ask 2 | diff - <(for_each_tenant 'of-&') >"$work/reads.log" || fail "reads differ"
+echo "$SECONDS s: … and read"
+for i in 0 1 2; do
+    echo "node $i: $(ps -o times=,rss= -p "${pid[i]}" | awk '{printf "%d s of processor time, %d MiB resident", $1, $2 / 1024}')"
 done
