@@ -36,14 +36,16 @@ done
 phase_begin() {
     echo "$1 …" >&2
     phase=$1 cpu_before=$(head -1 /proc/stat)
-    "${load[@]}" --clients 512 --rate "$rate" --duration 1h >"$work/phase.json" 2>"$work/bench.log" &
+    local file
+    file=$(mktemp -p /dev/shm) && exec {answers}<>"$file" && rm "$file" || fail "no room for a log" # not on the nodes' disk
+    "${load[@]}" --clients 512 --rate "$rate" --duration 1h --log "/dev/fd/$answers" >"$work/phase.json" 2>"$work/bench.log" &
     load_pid=$!
     started+=("$load_pid")
 }
 phase_end() {
     kill -INT "$load_pid"
     wait "$load_pid" || fail "$phase: a request failed: $(tail -n 1 "$work/bench.log") $(grep -o '"first_error.*' "$work/phase.json")"
-    printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" >>"$work/phases"
+    printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" "/dev/fd/$answers" >>"$work/phases"
     echo >>"$work/phases"
 }
 rest() { # NAME SECONDS
@@ -56,21 +58,31 @@ rests_unfelt() (
     chrt --idle -p 0 $BASHPID && rests
 )
 # The target is about p99 before. That varies, so it is also compared with the lower of before and afterwards.
+# The host of a virtual machine may stop all of it again and again. That sets the p99 of every phase, and would hide what moves add. The load
+# sees it, for its requests are sent late: so p99 is told also of those requests alone that were due well apart from such a stall.
 report() {
     python3 - "$work/phases" <<'EOF'
 import json, sys
-phases = [line.split("\t")[:4] for line in open(sys.argv[1])][1:]  # the first warms up
+phases = [line.split("\t")[:5] for line in open(sys.argv[1])][1:]  # the first warms up
 first, last = (json.loads(phases[i][3])["all"]["p99_us"] for i in (0, -1))
-print("| | seconds | requests | failed | p50 ms | p99 ms | times before | times the lower | p99.9 ms | longest ms | CPU stolen |")
-print("| --- " * 11 + "|")
-for name, before, after, result in phases:
+def between_stalls(log):
+    answers = [tuple(map(int, line.split())) for line in open(log)]
+    stalled = {ms for due, late, _ in answers if late >= 5000 for ms in (due // 1000, (due + late) // 1000)}
+    near = {ms + d for ms in stalled for d in range(-20, 31)}
+    times = sorted(took for due, _, took in answers if due // 1000 not in near)
+    return len(times) / len(answers), times[len(times) * 99 // 100] if times else float("nan")
+calm = [between_stalls(phase[4]) for phase in phases]
+print("| | seconds | requests | failed | p50 ms | p99 ms | times before | times the lower | p99.9 ms | longest ms | CPU stolen "
+      "| between stalls | p99 ms there | times before |")
+print("| --- " * 14 + "|")
+for (name, before, after, result, _), (share, p99) in zip(phases, calm):
     r = json.loads(result)
     a = r["all"]
     ticks = [int(y) - int(x) for x, y in zip(before.split()[1:9], after.split()[1:9])]
     ms = lambda k: f'{a[k] / 1000:.2f}'
     print(f'| {name} | {r["seconds"]:.0f} | {a["count"]:,} | {r["errors"] + r["not_answered"]} | {ms("p50_us")} | {ms("p99_us")} '
           f'| {a["p99_us"] / first:.2f} | {a["p99_us"] / min(first, last):.2f} | {ms("p999_us")} | {ms("max_us")} '
-          f'| {ticks[7] / sum(ticks):.0%} |')
+          f'| {ticks[7] / sum(ticks):.0%} | {share:.0%} | {p99 / 1000:.2f} | {p99 / calm[0][1]:.2f} |')
 EOF
 }
 

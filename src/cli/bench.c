@@ -11,6 +11,7 @@
  * that know the map do. --route leader: a client has one connection, to a node that leads slots, and asks for keys of
  * those, as redis-benchmark --cluster does; the nodes get as many clients as they lead slots. --wait N: a write counts as answered when WAIT N has confirmed it; one WAIT follows the writes
  * that are sent together, which is as often as a client can ask without holding its own writes up. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -37,7 +38,7 @@
 #define DRAWS_MAX      10000 /* of a key that a node leads: there may be none among few keys */
 
 static struct {
-    const char *address, *prefix, *route, *table;
+    const char *address, *prefix, *route, *table, *log;
     uint64_t wait, clients, threads, pipeline, duration_ns, requests, rate, value_size, keys, read_percent, seed;
     bool fill, streams, json, quiet;
 } options;
@@ -66,6 +67,9 @@ static const struct cli_option option_table[] = {
     {"table", CLI_TEXT, &options.table, "NAME", "where the keys are [default]", 0, 0},
     {"prefix", CLI_TEXT, &options.prefix, "TEXT", "of the keys [bench:]", 0, 0},
     {"seed", CLI_NUMBER, &options.seed, "N", "of the choice of keys [1]", 1, 0},
+    {"log", CLI_TEXT, &options.log, "FILE",
+     "a line for each answer, in microseconds: when its request was due; how much later it was sent, and answered", 0,
+     0},
     {"json", CLI_FLAG, &options.json, NULL, "prints the result as JSON", 0, 0},
     {"quiet", CLI_FLAG, &options.quiet, NULL, "no line each second", 0, 0},
 };
@@ -80,7 +84,7 @@ void bench_help(void)
 enum bench_op { READ, WRITE, OPS, CONFIRM = OPS /* a WAIT */ };
 
 struct due {
-    uint64_t start_ns;
+    uint64_t start_ns, sent_ns; /* sent_ns: with --log */
     uint8_t op;
 };
 
@@ -132,6 +136,7 @@ struct pass {
     size_t address_count;
     struct slot_map *map; /* --route map or leader, else NULL */
     bool pinned;          /* --route leader */
+    FILE *log;            /* --log; NULL while filling */
     size_t width;         /* connections of a client */
     _Atomic bool ended;   /* by a signal: what was measured until then counts */
 };
@@ -174,9 +179,10 @@ static struct bytes draw_key(struct bench_client *client, char *text)
 
 static void push(struct bench_conn *c, uint64_t start_ns, uint8_t op)
 {
-    uint32_t size = c->owner->thread->ring_size;
+    const struct thread *t = c->owner->thread;
+    uint32_t size = t->ring_size;
     ASSERT(c->count < size);
-    c->ring[(c->head + c->count++) % size] = (struct due){start_ns, op};
+    c->ring[(c->head + c->count++) % size] = (struct due){start_ns, t->pass->log != NULL ? env_now_ns(t->env) : 0, op};
 }
 
 static void issue(struct bench_client *client, uint64_t start_ns)
@@ -386,6 +392,9 @@ static void on_reply(struct resp_client *client, struct bytes reply)
     struct due due = c->ring[c->head];
     c->head = (c->head + 1) % t->ring_size;
     c->count--;
+    if (t->pass->log != NULL && due.op != CONFIRM)
+        fprintf(t->pass->log, "%" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (due.start_ns - t->start_ns) / 1000,
+                (due.sent_ns - due.start_ns) / 1000, (now - due.start_ns) / 1000);
     if (due.op == CONFIRM) {
         confirm(c, &part, now);
     } else if (part.type == '-') {
@@ -717,7 +726,7 @@ static void set_defaults(void)
     options.address = DEFAULT_ADDRESS;
     options.prefix = "bench:";
     options.route = "any";
-    options.table = NULL;
+    options.table = options.log = NULL;
     options.wait = 0;
     options.clients = 50;
     options.threads = 1;
@@ -754,6 +763,12 @@ int bench_main(int argc, char **argv)
         mem_free(addresses);
         return EXIT_USAGE;
     }
+    FILE *log = options.log != NULL ? fopen(options.log, "w") : NULL;
+    if (options.log != NULL && log == NULL) {
+        cli_error("--log %s: %s", options.log, strerror(errno));
+        mem_free(addresses);
+        return EXIT_FAILED;
+    }
     p.env = env_real_new();
     p.threads = mem_zalloc(options.threads * sizeof *p.threads);
     p.width = 1;
@@ -765,8 +780,13 @@ int bench_main(int argc, char **argv)
     }
     if (code == EXIT_OK && !p.ended) {
         p.pinned = pinned;
+        p.log = log;
         run_pass(&p, false);
         code = finish(&p, false);
+    }
+    if (log != NULL && (ferror(log) | fclose(log)) != 0) {
+        cli_error("--log %s: not all of it could be written", options.log);
+        code = EXIT_FAILED;
     }
     mem_free(p.threads);
     mem_free(p.map);
