@@ -15,10 +15,10 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/plan_test_util.h"
+#include "cluster/testing/least_moved.h"
 #include "cluster/use.h"
 
 enum { TABLE = 2, NODES_MAX = 24, PARTITIONS_MAX = 160, STEPS = 32, CLUSTERS = 300, EVENTS = 8 };
-enum { ZONES_MAX = 5, REGIONS_MAX = 3 };
 
 struct bed {
     struct rng rng;
@@ -72,7 +72,7 @@ static void bed_init(struct bed *b, uint64_t seed)
     *b = (struct bed){.seed = seed, .catalog = catalog_new()};
     struct catalog *c = b->catalog;
     rng_init(&b->rng, seed);
-    b->zones = rng_chance(&b->rng, 2) ? 1 : 2 + (unsigned)rng_below(&b->rng, ZONES_MAX - 1);
+    b->zones = rng_chance(&b->rng, 2) ? 1 : 2 + (unsigned)rng_below(&b->rng, LAYOUT_ZONES_MAX - 1);
     b->loaded = rng_chance(&b->rng, 3);
     c->nodes = mem_zalloc(NODES_MAX * sizeof *c->nodes);
     c->tables = mem_zalloc(sizeof *c->tables);
@@ -224,135 +224,24 @@ static void check_places(struct bed *b)
     }
 }
 
-/* ---- the least that has to be moved ----
- *
- * A placement is a flow of bytes: from each partition to regions, on to their zones, on to their nodes. A byte costs 1 on a node that
- * did not have its partition before the event. The plan's outcome is one such flow. Sending bytes round a cycle of its residual graph
- * leaves each node and each partition with as much as it has; once no cycle has a negative cost, the flow is the cheapest (Klein, 1967).
- * Replicas may be divided in it, so no plan moves less. */
-
-enum {
-    VERTICES = NODES_MAX + PARTITIONS_MAX * (1 + REGIONS_MAX + ZONES_MAX),
-    ARCS = 2 * PARTITIONS_MAX * (REGIONS_MAX + ZONES_MAX + NODES_MAX),
-    NO_ARC = ARCS,
-};
-
-struct flow {
-    struct arc {
-        unsigned from, to;
-        int cost;
-        uint64_t room; /* bytes */
-    } arcs[ARCS];      /* i ^ 1 is the reverse of i */
-    unsigned count;
-    int64_t cost;
-};
-
-/* Replicas of a partition: on an arc, and how many there may be. */
-struct share {
-    unsigned has, least, most;
-};
-
-static void flow_add(struct flow *f, unsigned from, unsigned to, int cost, struct share s, uint64_t bytes)
+static uint32_t nodes_of(const struct catalog_partition *p)
 {
-    assert_in_range(s.has, s.least, s.most);
-    f->arcs[f->count++] = (struct arc){from, to, cost, (s.most - s.has) * bytes};
-    f->arcs[f->count++] = (struct arc){to, from, -cost, (s.has - s.least) * bytes};
-    f->cost += cost * (int64_t)(s.has * bytes);
+    uint32_t nodes = 0;
+    for (size_t i = 0; i < p->count; i++) nodes |= 1u << (store_addr_node(p->replicas[i].store) - 1);
+    return nodes;
 }
 
-/* Of a zone or a region, if the partition is to be in as many of them as it is. */
-static struct share site_share(unsigned has, unsigned copies, unsigned in, unsigned all)
+static uint64_t least_since_event(const struct bed *b)
 {
-    return (struct share){has, in == all, copies - (unsigned)__builtin_popcount(in) + 1};
-}
-
-static bool is_on(const struct bed *b, const struct catalog_partition *p, const struct catalog_node *n)
-{
-    for (size_t i = 0; i < p->count; i++)
-        if (node_of(b, &p->replicas[i]) == n) return true;
-    return false;
-}
-
-/* all: the sites that have any replica. */
-static void flow_add_partition(struct flow *f, const struct bed *b, unsigned at, struct sites all)
-{
-    const struct catalog_partition *p = &b->partitions[at];
-    unsigned source = NODES_MAX + at * (1 + REGIONS_MAX + ZONES_MAX), regions = source + 1,
-             zones = regions + REGIONS_MAX, in_zone[ZONES_MAX] = {0}, in_region[REGIONS_MAX] = {0};
-    uint64_t bytes = b->reports[at].bytes;
-    struct sites in = {0};
-    for (unsigned i = 0; i < b->catalog->node_count; i++) {
-        const struct catalog_node *n = &b->catalog->nodes[i];
-        bool has = is_on(b, p, n);
-        flow_add(f, zones + zone_of(n), i, !is_on(b, &b->before[at], n), (struct share){has, 0, 1}, bytes);
-        if (!has) continue;
-        in_zone[zone_of(n)]++;
-        in_region[region_of(zone_of(n))]++;
-        add_site(&in, n);
-    }
-    for (unsigned z = 0; z < ZONES_MAX; z++)
-        if (all.zones >> z & 1)
-            flow_add(f, regions + region_of(z), zones + z, 0, site_share(in_zone[z], p->count, in.zones, all.zones),
-                     bytes);
-    for (unsigned r = 0; r < REGIONS_MAX; r++)
-        if (all.regions >> r & 1)
-            flow_add(f, source, regions + r, 0, site_share(in_region[r], p->count, in.regions, all.regions), bytes);
-}
-
-/* A vertex on a cycle of the arcs `via`, which lead to each vertex; VERTICES: there is none. */
-static unsigned on_cycle(const struct flow *f, const unsigned *via)
-{
-    unsigned walk[VERTICES] = {0};
-    for (unsigned start = 0; start < NODES_MAX; start++) { /* each cycle passes a node */
-        unsigned v = start;
-        for (; walk[v] == 0 && via[v] != NO_ARC; v = f->arcs[via[v]].from) walk[v] = start + 1;
-        if (walk[v] == start + 1) return v;
-    }
-    return VERTICES;
-}
-
-/* Finds a cycle of negative cost (Bellman-Ford) and sends round it what fits. False: there is none. */
-static bool flow_improve(struct flow *f)
-{
-    int distance[VERTICES] = {0};
-    unsigned via[VERTICES], first;
-    for (unsigned v = 0; v < VERTICES; v++) via[v] = NO_ARC;
-    while ((first = on_cycle(f, via)) == VERTICES) {
-        bool shorter = false;
-        for (unsigned i = 0; i < f->count; i++) {
-            const struct arc *a = &f->arcs[i];
-            if (a->room == 0 || distance[a->from] + a->cost >= distance[a->to]) continue;
-            distance[a->to] = distance[a->from] + a->cost;
-            via[a->to] = i;
-            shorter = true;
-        }
-        if (!shorter) return false;
-    }
-    uint64_t bytes = UINT64_MAX;
-    unsigned v = first;
-    do bytes = MIN(bytes, f->arcs[via[v]].room);
-    while ((v = f->arcs[via[v]].from) != first);
-    do {
-        f->arcs[via[v]].room -= bytes;
-        f->arcs[via[v] ^ 1].room += bytes;
-        f->cost += f->arcs[via[v]].cost * (int64_t)bytes;
-    } while ((v = f->arcs[via[v]].from) != first);
-    return true;
-}
-
-/* The least bytes that give each node as much as it has now, with each partition in as many zones and regions as it is now. */
-static uint64_t least_moved(const struct bed *b)
-{
-    static struct flow f;
-    struct sites all = {0};
+    struct layout l = {.nodes = (unsigned)b->catalog->node_count};
+    struct placed placed[PARTITIONS_MAX];
+    for (unsigned i = 0; i < l.nodes; i++) l.zone_of[i] = (uint8_t)zone_of(&b->catalog->nodes[i]);
+    for (unsigned z = 0; z < LAYOUT_ZONES_MAX; z++) l.region_of[z] = (uint8_t)region_of(z);
     for (size_t i = 0; i < b->partition_count; i++)
-        for (size_t k = 0; k < b->partitions[i].count; k++) add_site(&all, node_of(b, &b->partitions[i].replicas[k]));
-    f.count = 0;
-    f.cost = 0;
-    for (unsigned i = 0; i < b->partition_count; i++) flow_add_partition(&f, b, i, all);
-    while (flow_improve(&f)) continue;
-    assert_in_range(f.cost, 0, b->moved);
-    return (uint64_t)f.cost;
+        placed[i] = (struct placed){b->reports[i].bytes, nodes_of(&b->before[i]), nodes_of(&b->partitions[i])};
+    uint64_t least = least_moved(&l, placed, b->partition_count);
+    assert_in_range(least, 0, b->moved);
+    return least;
 }
 
 /* ---- events ---- */
@@ -413,7 +302,7 @@ static bool happens(struct bed *b, enum event e)
 /* 1.2 times the least, and a partition more: they are moved as a whole. */
 static void check_moved(struct bed *b, const char *event)
 {
-    uint64_t least = least_moved(b), largest = 0;
+    uint64_t least = least_since_event(b), largest = 0;
     for (size_t i = 0; i < b->partition_count; i++) largest = MAX(largest, b->reports[i].bytes);
     /* Growth may make room to exchange a busy replica for an idle one (seed 2644). That evens out load, of which the flow knows nothing. */
     if (b->loaded) least = MAX(least, b->grown);
