@@ -178,6 +178,11 @@ static bool once(struct sim_cluster *c, const char *method, const char *body, co
     return true;
 }
 
+bool admin_drain_node(struct sim_cluster *c, uint64_t node_id, bool force)
+{
+    return once(c, "POST", "", "/api/nodes/drain?id=%" PRIu64 "%s", node_id, force ? "&force=yes" : "");
+}
+
 /* One at a time; with damage about, three others stay. */
 bool admin_drain(struct sim_cluster *c)
 {
@@ -189,14 +194,14 @@ bool admin_drain(struct sim_cluster *c)
     if (x == NULL || x->node_count == 0 || c->mending || cluster_members(c) <= (damage ? 3u : 1u)) return false;
     const struct catalog_node *n = &x->nodes[rng_below(rng, x->node_count)];
     if (n->state != NODE_UP) return false;
-    return once(c, "POST", "", "/api/nodes/drain?id=%" PRIu64 "%s", n->id, rng_chance(rng, 3) ? "&force=yes" : "");
+    return admin_drain_node(c, n->id, rng_chance(rng, 3));
 }
 
 static void undrain(void *ctx)
 {
     struct sim_cluster *c = ctx;
     const struct catalog_node *drained = cluster_drained(c);
-    if (c->disturbing) return;
+    if (c->disturbing || c->left_alone) return;
     if (drained != NULL) once(c, "POST", "", "/api/nodes/undrain?id=%" PRIu64, drained->id);
     /* Whoever is up now may not have heard yet that a node is drained: it is looked for as long as nothing disturbs. */
     world_at(c->world, world_now_ns(c->world) + AGAIN_NS, undrain, c);

@@ -66,6 +66,7 @@ struct sim_cluster {
     uint64_t unheard_node; /* its reports are lost, so it can't ask for a newer catalog; 0: none */
     uint64_t untold_node;  /* newer catalogs that are sent to it are lost; 0: none */
     bool disturbing, planned;
+    bool left_alone; /* balance.c judges it: nobody reads the past, and drains stay */
     uint64_t frames; /* between nodes */
     struct rng frame_rng;
     uint64_t frame_one_in[3]; /* FAULT_FRAME_DROP …: of all frames, while faults happen; 0: none */
@@ -112,6 +113,7 @@ bool admin_split(struct sim_cluster *c);                         /* false: it is
 bool admin_merge_at(struct sim_cluster *c, uint64_t partition_id,
                     bool wanted); /* with the one behind it. False: busy */
 bool admin_merge(struct sim_cluster *c);
+bool admin_drain_node(struct sim_cluster *c, uint64_t node_id, bool force);
 bool admin_drain(struct sim_cluster *c);   /* likewise: drains a node, or takes that back */
 void admin_undrain(struct sim_cluster *c); /* until none is drained any more */
 /* past.c */

@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "sim/balance.h"
 #include "sim/client.h"
 #include "sim/cluster.h"
 #include "sim/detect.h"
@@ -59,6 +60,7 @@ struct totals {
     struct sim_followers_counters followers;
     struct sim_locks_counters locks;
     struct sim_multis_counters multis;
+    struct sim_balance_counters balance;
     struct history_sum histories;
     uint64_t runs, failed, virtual_ns, events;
     double real_s;
@@ -471,6 +473,9 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     struct others others = {streams, tables, levels, followers, locks, multis};
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
                                                                    &t->histories);
+    if (violation == NULL && !o->beyond && cluster_options.trace == NULL &&
+        cluster_options.faults >> FAULT_ADD_NODE & 1)
+        violation = sim_balance_check(cluster, &t->balance);
     if (violation != NULL && sim_cluster_finding(cluster) != NULL)
         violation = sim_cluster_finding(cluster); /* the cause, most likely */
     if (!traced && violation == NULL)
@@ -626,6 +631,12 @@ static void print_totals(const struct totals *t)
            ", closed in vain %" PRIu64 ", closed for at most %" PRIu64 " ms\n",
            t->cluster.repartitioned, t->cluster.strategies_changed, t->cluster.reopened,
            (uint64_t)(t->cluster.closed_ns_max / NS_PER_MS));
+    if (t->balance.rests != 0)
+        printf("balance: reached %" PRIu64 " times, after %.1f s at most; joins %" PRIu64 ", drains %" PRIu64
+               "; moved %" PRIu64 " MiB, at least %" PRIu64
+               " had to be; above 1.2 times by a partition at most: %" PRIu64 " times\n",
+               t->balance.rests, (double)t->balance.took_ns_max / 1e9, t->balance.joins, t->balance.drains,
+               t->balance.moved_bytes >> 20, t->balance.least_bytes >> 20, t->balance.allowed);
     if (t->cluster.beyond_damage != 0)
         printf("beyond the budget: sectors damaged %" PRIu64 ", clusters that served all the same %" PRIu64
                ", that stopped and said so %" PRIu64 "; of these served again after a recovery %" PRIu64 "\n",
@@ -693,6 +704,7 @@ static uint64_t never_happened(const struct run_options *o, const struct totals 
         {"change of strategy under the checked clients", c->strategies_changed, 1000, ALL_FAULTS},
         {"replica that was split", c->splits, 100, 1u << FAULT_SPLIT},
         {"request handed over after a split", c->handed_over, 100, 1u << FAULT_SPLIT},
+        {"drain whose moves were judged", t->balance.drains, 100, 1u << FAULT_ADD_NODE},
         {"replica that was merged", c->merges, 100, 1u << FAULT_MERGE},
     };
     uint64_t missing = 0;
@@ -774,6 +786,9 @@ static void add_share(struct totals *t, const struct totals *share)
     add_u64(&t->followers, &share->followers, sizeof t->followers);
     add_u64(&t->locks, &share->locks, sizeof t->locks);
     add_u64(&t->multis, &share->multis, sizeof t->multis);
+    uint64_t took_ns_max = MAX(t->balance.took_ns_max, share->balance.took_ns_max);
+    add_u64(&t->balance, &share->balance, sizeof t->balance);
+    t->balance.took_ns_max = took_ns_max;
     t->histories.objects += share->histories.objects;
     t->histories.given_up += share->histories.given_up;
     t->histories.steps_most = MAX(t->histories.steps_most, share->histories.steps_most);

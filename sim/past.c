@@ -172,6 +172,7 @@ static void tick(void *ctx)
 {
     struct past *p = ctx;
     struct sim_cluster *c = p->cluster;
+    if (c->left_alone) return;
     struct rng *rng = world_rng(c->world);
     struct heap *was = heap_enter(NULL);
     struct sim_server *s = &c->servers[rng_below(rng, c->count)];

@@ -63,6 +63,9 @@ snapshot_keeps_deleted      snapshots
 snapshot_skips_a_row        snapshots
 zones_ignored               members
 replicas_share_a_node       members
+never_balanced              members
+balance_overshoots          members
+successor_on_fullest        members
 split_without_child         splits
 handover_without_notes      repartitions
 handover_without_closing    repartitions

@@ -298,6 +298,7 @@ struct use_node *use_best(const struct use *u, const struct catalog_partition *q
         if (!use_may_get(n) || n->barred || has_node(q, n->id) || use_is_taken(u, n->id)) continue;
         unsigned rank = 2 * use_crowd(u, q, but, n->zone) + use_is_slow(n);
         double its_price = use_price(n, w, false);
+        if (but != NULL && MUTATION("successor_on_fullest")) its_price = -its_price;
         if (best != NULL && (rank > best_rank || (rank == best_rank && its_price >= best_price))) continue;
         best = n;
         best_rank = rank;
