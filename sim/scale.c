@@ -91,6 +91,39 @@ static bool run_until_whole(struct sim_cluster *c, size_t partitions)
     return false;
 }
 
+/* Has the node that joined last its share? The balancer lets a tenth of a share be, and moves no copy that would turn the tables. */
+static bool has_share(struct sim_cluster *c, unsigned *out_copies, double *out_share)
+{
+    struct catalog_partition p;
+    unsigned all = 0, has = 0;
+    for (struct catalog_at at = {0}; catalog_each(cluster_catalog(c), &at, &p);)
+        for (const struct catalog_replica *m = p.replicas; m < p.replicas + p.count; m++) {
+            all += m->roles != 0;
+            has += m->roles != 0 && store_addr_node(m->store) == c->servers[c->count - 1].node_id;
+        }
+    *out_copies = has;
+    *out_share = (double)all / cluster_members(c);
+    return has + 2 >= 0.9 * *out_share;
+}
+
+/* Until it has its share and all is whole; prints what that took. */
+static bool run_until_shared(struct sim_cluster *c, size_t partitions, const char *what)
+{
+    struct cost from = cost_of(c);
+    uint64_t end = world_now_ns(c->world) + PATIENCE_NS, first_id = cluster_catalog(c)->next_replica;
+    unsigned copies = 0;
+    double share = 0;
+    bool whole, shared = false;
+    while ((whole = run_until_whole(c, partitions)) && !(shared = has_share(c, &copies, &share)) &&
+           world_now_ns(c->world) < end)
+        world_run(c->world, STEP_NS);
+    print_cost(c, what, from);
+    if (whole)
+        printf("%sit has %u copies, a share is %.0f; %" PRIu64 " were made\n", shared ? "" : "VIOLATION: ", copies,
+               share, cluster_catalog(c)->next_replica - first_id);
+    return whole && shared;
+}
+
 /* Copies there are, and the memory of all processes. */
 static void print_memory(const struct sim_cluster *c)
 {
@@ -135,10 +168,12 @@ bool sim_scale(uint64_t seed, unsigned nodes, unsigned partitions)
     print_cost(c, "at rest", from);
     print_memory(c);
 
-    from = cost_of(c);
     server_lose(&c->servers[nodes / 2]);
-    good = good && run_until_whole(c, 2 + partitions);
-    print_cost(c, "a node lost, another one joined", from);
+    good = good && run_until_shared(c, 2 + partitions, "a node lost, another one joined");
+
+    world_run(w, AT_REST_NS);
+    cluster_add(c, NULL);
+    good = good && run_until_shared(c, 2 + partitions, "one more node joined");
 
     struct console console;
     console_init(&console, w, "console", c->addresses[0]);
