@@ -368,8 +368,8 @@ static void hear_opened(struct shard *s, void *unused)
 static void bound_copies(struct shard *s)
 {
     uint64_t rate = s->catalog != NULL ? move_rate(s->catalog) : 0;
-    for (size_t k = 0; k < s->host_count; k++)
-        host_copy_rate(s->hosts[k], rate != 0 ? MAX(rate / MAX(s->copying, 1), 1) : 0);
+    uint32_t sharers = MUTATION("rate_for_each_partition") ? 1 : MAX(s->copying, 1);
+    for (size_t k = 0; k < s->host_count; k++) host_copy_rate(s->hosts[k], rate != 0 ? MAX(rate / sharers, 1) : 0);
 }
 
 static void copy_identity(struct shard *s)
