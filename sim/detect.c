@@ -11,7 +11,7 @@
 #include "sim/net.h"
 #include "sim/world.h"
 
-enum { PORT = 7000, CLOCK_MS = 3000 };
+enum { PORT = 7000, CLOCK_MS = 3000, TRAFFIC_S = 60 };
 #define SLOW_NS      (400 * NS_PER_MS) /* about so long it has no processor; then half as long it has */
 #define FOUND_MAX_NS (120 * NS_PER_S)  /* a fault that is not known by then is not found */
 #define PAUSE_MAX_NS (1500 * NS_PER_MS)
@@ -252,13 +252,14 @@ static void pause_one(void *ctx)
     world_at(d->world, world_now_ns(d->world) + rng_below(rng, 600 * NS_PER_S / d->nodes), pause_one, d);
 }
 
-static void measure_traffic(struct detect *d)
+/* For so long, after as long. */
+static void measure_traffic(struct detect *d, uint64_t seconds)
 {
-    enum { SECONDS = 60 };
+    world_run(d->world, seconds * NS_PER_S);
     uint64_t bytes = world_counters(d->world)->bytes_sent, messages = d->messages;
-    world_run(d->world, SECONDS * NS_PER_S);
-    d->report->bytes += (double)(world_counters(d->world)->bytes_sent - bytes) / SECONDS / d->nodes;
-    d->report->messages += (double)(d->messages - messages) / SECONDS / d->nodes;
+    world_run(d->world, seconds * NS_PER_S);
+    d->report->bytes += (double)(world_counters(d->world)->bytes_sent - bytes) / (double)seconds / d->nodes;
+    d->report->messages += (double)(d->messages - messages) / (double)seconds / d->nodes;
 }
 
 static void count_false_alarms(struct detect *d, uint64_t seconds)
@@ -272,31 +273,49 @@ static void count_false_alarms(struct detect *d, uint64_t seconds)
     net->loss_one_in = 0;
 }
 
-void detect_run(uint64_t seed, unsigned nodes, unsigned trials, uint64_t calm_s, struct detect_report *out)
+static void detect_init(struct detect *d, uint64_t seed, unsigned nodes, struct detect_report *report)
 {
-    ASSERT(nodes >= 3 && out->trials + trials <= DETECT_TRIALS_MAX);
-    out->nodes = nodes;
-    out->seeds++;
-    out->trials += trials;
-    struct detect d = {.world = world_new(seed), .nodes = nodes, .report = out};
-    d.servers = mem_zalloc((nodes + 1) * sizeof *d.servers);
-    d.ids = mem_alloc(nodes * sizeof *d.ids);
+    *d = (struct detect){.world = world_new(seed), .nodes = nodes, .report = report};
+    report->nodes = nodes;
+    report->seeds++;
+    d->servers = mem_zalloc((nodes + 1) * sizeof *d->servers);
+    d->ids = mem_alloc(nodes * sizeof *d->ids);
     for (unsigned i = 1; i <= nodes; i++) {
         char host[16];
         snprintf(host, sizeof host, "n%u", i);
-        d.ids[i - 1] = i;
-        d.servers[i] = (struct server){.detect = &d, .id = i, .machine = world_node_new(d.world, host)};
-        snprintf(d.servers[i].address, sizeof d.servers[i].address, "%s:%u", host, PORT);
+        d->ids[i - 1] = i;
+        d->servers[i] = (struct server){.detect = d, .id = i, .machine = world_node_new(d->world, host)};
+        snprintf(d->servers[i].address, sizeof d->servers[i].address, "%s:%u", host, PORT);
     }
-    for (unsigned i = 1; i <= nodes; i++) world_start(d.servers[i].machine, 1, start, &d.servers[i]);
-    world_run(d.world, 60 * NS_PER_S);
-    measure_traffic(&d);
+    for (unsigned i = 1; i <= nodes; i++) world_start(d->servers[i].machine, 1, start, &d->servers[i]);
+}
+
+static void detect_deinit(struct detect *d)
+{
+    mem_free(d->servers);
+    mem_free(d->ids);
+    world_free(d->world);
+}
+
+void detect_run(uint64_t seed, unsigned nodes, unsigned trials, uint64_t calm_s, struct detect_report *out)
+{
+    struct detect d;
+    ASSERT(nodes >= 3 && out->trials + trials <= DETECT_TRIALS_MAX);
+    out->trials += trials;
+    detect_init(&d, seed, nodes, out);
+    measure_traffic(&d, TRAFFIC_S);
     count_false_alarms(&d, calm_s);
     for (enum detect_fault f = 0; f < DETECT_FAULTS; f++)
         for (unsigned i = 0; i < trials; i++) try_fault(&d, f);
-    mem_free(d.servers);
-    mem_free(d.ids);
-    world_free(d.world);
+    detect_deinit(&d);
+}
+
+void detect_traffic(uint64_t seed, unsigned nodes, uint64_t seconds, struct detect_report *out)
+{
+    struct detect d;
+    detect_init(&d, seed, nodes, out);
+    measure_traffic(&d, seconds);
+    detect_deinit(&d);
 }
 
 /* ---- the table ---- */
@@ -374,6 +393,16 @@ void detect_print(struct detect_report *r, unsigned count, FILE *out)
     print_figure("messages a node gets in a second", r, count, messages, out);
 }
 
+static void print_ceiling(uint64_t seed)
+{
+    static const unsigned nodes[] = {100, 300, 600, 1000};
+    static struct detect_report r[ARRAY_COUNT(nodes)];
+    for (size_t i = 0; i < ARRAY_COUNT(nodes); i++) detect_traffic(seed, nodes[i], TRAFFIC_S, &r[i]);
+    print_head("at rest, one seed", r, ARRAY_COUNT(r), stdout);
+    print_figure("bytes a node sends in a second", r, ARRAY_COUNT(r), bytes, stdout);
+    print_figure("messages a node gets in a second", r, ARRAY_COUNT(r), messages, stdout);
+}
+
 int detect_main(uint64_t seed, unsigned seeds)
 {
     static const struct {
@@ -393,6 +422,7 @@ int detect_main(uint64_t seed, unsigned seeds)
     detect_print(reports, ARRAY_COUNT(runs), stdout);
     printf("\nMedian and worst of the trials: %u, %u and %u of each fault, in clusters of %u seeds.\n",
            reports[0].trials, reports[1].trials, reports[2].trials, seeds);
+    print_ceiling(seed);
     if (!ok)
         printf(
             "VIOLATION: a fault was not found, a healthy node was called down, or one that recovered was not called up again\n");

@@ -48,6 +48,8 @@ struct detect_report {
 
 /* Adds a cluster's trials to the report, which begins as zeroes. calm_s: of virtual time, for false alarms. */
 void detect_run(uint64_t seed, unsigned nodes, unsigned trials, uint64_t calm_s, struct detect_report *out);
+/* Likewise only bytes and messages: for so many seconds, after as many. */
+void detect_traffic(uint64_t seed, unsigned nodes, uint64_t seconds, struct detect_report *out);
 void detect_print(struct detect_report *reports, unsigned count,
                   FILE *out); /* as a table in Markdown; sorts the times */
 /* `cairn sim --detect`; at most DETECT_SEEDS_MAX seeds */

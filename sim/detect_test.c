@@ -33,8 +33,20 @@ static void test_faults_are_found(void **state)
     assert_true(many.bytes < 2 * few.bytes);
 }
 
+/* In its first seconds a large cluster opens a connection for nearly every ping, which is the most that one can cost. */
+static void test_traffic_has_a_ceiling(void **state)
+{
+    static struct detect_report many, most;
+    detect_traffic(1, 300, 3, &many);
+    detect_traffic(1, 1000, 3, &most);
+    print_message("a node and second: %.0f bytes of 300 nodes, %.0f of 1000\n", many.bytes, most.bytes);
+    assert_true(most.messages < 1.05 * many.messages);
+    assert_true(most.bytes < 1.05 * many.bytes);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults_are_found)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults_are_found),
+                                       cmocka_unit_test(test_traffic_has_a_ceiling)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
