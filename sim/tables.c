@@ -70,6 +70,7 @@ struct owner {
     bool limited;       /* it may be full */
     bool changing;      /* it was to be repartitioned: what was last shown may be wrong */
     uint64_t id, epoch; /* of the table; 0: not known */
+    uint64_t shown_epoch, gone_epoch; /* the latest that was shown under its name: of any table, of one that is gone */
     struct key keys[KEYS];
     unsigned key, checked;
     int64_t value;
@@ -313,6 +314,7 @@ static void begin_anew(struct owner *o)
     memset(o->own, 0, sizeof o->own);
     o->vague = o->going_on = false;
     o->id = o->epoch = 0;
+    o->gone_epoch = o->shown_epoch;
     o->may_be_gone = o->limited = false;
     o->checked = 0;
 }
@@ -369,7 +371,8 @@ static void on_table_answer(struct owner *o, const struct answer *a)
 {
     bool missing = a->type == '-' && strstr(a->text, "there is no table") != NULL;
     bool later = a->type == '-' && strstr(a->text, "being repartitioned") != NULL;
-    later = later || (a->type == '*' && (uint64_t)a->id < o->id); /* a node that is cut off shows what it knew */
+    /* A node that is cut off shows what it knew. */
+    later = later || (a->type == '*' && ((uint64_t)a->id < o->id || (uint64_t)a->epoch <= o->gone_epoch));
     if (later || (a->type == '-' && (starts(a->text, "UN") || starts(a->text, "OVER")))) return; /* again */
     if (o->state == OWNER_MAKE) {
         if (a->type == '-' && strstr(a->text, "there is a table") == NULL) found(o, "it can't be made: ", a->text);
@@ -392,6 +395,7 @@ static void on_table_answer(struct owner *o, const struct answer *a)
         if ((uint64_t)a->id != o->id) begin_anew(o);
         o->id = (uint64_t)a->id;
         o->epoch = (uint64_t)a->epoch;
+        o->shown_epoch = MAX(o->shown_epoch, o->epoch);
         o->ordered = a->ordered;
         o->directory = a->directory;
         if (o->state == OWNER_LOOK) o->state = OWNER_WORK;
