@@ -159,14 +159,14 @@ static bool drop_gone(struct host *h, const struct catalog *c)
 
 static bool known_table(void *ctx, uint32_t table) { return catalog_table_of_rows(ctx, table) != NULL; }
 
-/* While no replica of a dropped table is open. False: it has to be done again. */
+/* While no replica of a dropped table is open. False: a store is busy, and shard_clean_stores has to try again. */
 static bool drop_left_over(struct shard *s, struct catalog *c)
 {
-    bool all = true, any = c->dropped_count != 0 && !MUTATION("dropped_rows_stay"); /* else no table ever was */
-    for (size_t k = 0; any && k < s->host_count; k++) all &= host_drop_tables(s->hosts[k], known_table, c);
+    bool any = c->dropped_count != 0 && !MUTATION("dropped_rows_stay"), done = true;
+    for (size_t k = 0; any && k < s->host_count; k++) done &= host_drop_tables(s->hosts[k], known_table, c);
     s->swept = true;
-    s->swept_gone = all ? catalog_gone(c) : UINT64_MAX;
-    return all;
+    s->swept_gone = done ? catalog_gone(c) : UINT64_MAX;
+    return done;
 }
 
 /* A stranded replica is opened as the only member of the partition that it was. */

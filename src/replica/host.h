@@ -165,7 +165,7 @@ size_t host_log_replicas(const struct host *h, uint64_t replica_id, bool *out_kn
 bool host_drop_strangers(struct host *h, bool (*known)(void *ctx, uint64_t replica_id), void *ctx);
 
 /* Rows that a crash left of tables that were dropped meanwhile. At the start, while no replica of those is open; reads one row of
- * each table, and blocks while it drops. An error fails the store. False: the engine is busy, ask again. */
+ * each table, and blocks while it drops. An error fails the store. False: the engine is busy, call it again. */
 bool host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), void *ctx);
 
 /* In the text of a failure that the next start repairs. */
