@@ -20,6 +20,14 @@ static void overfull(struct log *l, bool is)
          l->dir, is, l->stats.needed_bytes, log_total_bytes(l), l->limits.bytes_max);
 }
 
+/* The next segment would take the log over its bound. If the oldest is garbage it leaves now, to become that one: else every other
+ * segment would be a new file, and another one removed for it, both of which hold up the syncs of the same disk. */
+static bool is_wanted_again(const struct log *l, const struct log_segment *s, uint64_t total)
+{
+    return l->pool == NULL && list_empty(&l->leaving) && s->live_bytes == 0 && s->bytes == l->limits.segment_bytes &&
+           total + s->bytes > l->limits.bytes_max;
+}
+
 /* Going round must end: what is copied will come to the front again. So a segment that is mostly garbage is always
  * taken, another one only if, since the last time round, a quarter of the log was newly written or became garbage. A
  * segment full of needed entries does not hold up the garbage behind it. */
@@ -28,7 +36,8 @@ static bool worth_it(struct log *l)
     const struct log_segment *s = l->segments[0];
     uint64_t total = log_total_bytes(l);
     overfull(l, l->stats.needed_bytes >= l->limits.bytes_max / 4 * 3);
-    if (total <= l->limits.bytes_max || l->segment_count < 2 || s == NULL) return false;
+    if (l->segment_count < 2 || s == NULL) return false;
+    if (total <= l->limits.bytes_max) return is_wanted_again(l, s, total);
     if (s->stuck_live != 0 && s->live_bytes >= s->stuck_live) return false;
     /* An entry larger than segments ever grow costs much to copy, and is soon given up: it stays while the rest fits. */
     if (s->live_bytes > 2 * l->limits.segment_bytes && total - s->live_bytes <= l->limits.bytes_max) return false;
