@@ -31,21 +31,41 @@ for _ in $(seq "$(nproc)"); do
     disown $!
 done
 
+# A file that is not on the nodes' disk, and goes with this script.
+new_log() { # VARIABLE
+    local file fd
+    file=$(mktemp -p /dev/shm) && exec {fd}<>"$file" && rm "$file" || fail "no room for a log"
+    printf -v "$1" /dev/fd/%d "$fd"
+}
+
+# The host of a virtual machine may stop all of it again and again. That sets the p99 of every phase, and would hide what moves add. So a
+# witness that no node can keep from running notes when it oversleeps, and p99 is told also of the requests that were due well apart from that.
+chrt --fifo 1 true || skip "it takes a real-time priority"
+new_log stalls
+chrt --fifo 1 python3 -u -c 'import time
+now = lambda: time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000000
+last = now()
+while True:
+    time.sleep(0.002)
+    was, last = last, now()
+    if last - was >= 7: print(was, last)' >"$stalls" &
+started+=($!)
+disown $!
+
 # Each phase has a load of its own, which lasts until the phase is over. There are so many connections that no request has to wait for
 # one, or a moment's delay would stay with all that follow.
 phase_begin() {
     echo "$1 …" >&2
     phase=$1 cpu_before=$(head -1 /proc/stat)
-    local file
-    file=$(mktemp -p /dev/shm) && exec {answers}<>"$file" && rm "$file" || fail "no room for a log" # not on the nodes' disk
-    "${load[@]}" --clients 512 --rate "$rate" --duration 1h --log "/dev/fd/$answers" >"$work/phase.json" 2>"$work/bench.log" &
+    new_log answers
+    "${load[@]}" --clients 512 --rate "$rate" --duration 1h --log "$answers" >"$work/phase.json" 2>"$work/bench.log" &
     load_pid=$!
     started+=("$load_pid")
 }
 phase_end() {
     kill -INT "$load_pid"
     wait "$load_pid" || fail "$phase: a request failed: $(tail -n 1 "$work/bench.log") $(grep -o '"first_error.*' "$work/phase.json")"
-    printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" "/dev/fd/$answers" >>"$work/phases"
+    printf '%s\t' "$phase" "$cpu_before" "$(head -1 /proc/stat)" "$(tr -d '\n' <"$work/phase.json")" "$answers" >>"$work/phases"
     echo >>"$work/phases"
 }
 rest() { # NAME SECONDS
@@ -58,18 +78,16 @@ rests_unfelt() (
     chrt --idle -p 0 $BASHPID && rests
 )
 # The target is about p99 before. That varies, so it is also compared with the lower of before and afterwards.
-# The host of a virtual machine may stop all of it again and again. That sets the p99 of every phase, and would hide what moves add. The load
-# sees it, for its requests are sent late: so p99 is told also of those requests alone that were due well apart from such a stall.
 report() {
-    python3 - "$work/phases" <<'EOF'
+    python3 - "$work/phases" "$stalls" <<'EOF'
 import json, sys
 phases = [line.split("\t")[:5] for line in open(sys.argv[1])][1:]  # the first warms up
 first, last = (json.loads(phases[i][3])["all"]["p99_us"] for i in (0, -1))
+stalls = [tuple(map(int, line.split())) for line in open(sys.argv[2])]
+near = {ms for begin, end in stalls for ms in range(begin - 20, end + 30)}
 def between_stalls(log):
     answers = [tuple(map(int, line.split())) for line in open(log)]
-    stalled = {ms for due, late, _ in answers if late >= 5000 for ms in (due // 1000, (due + late) // 1000)}
-    near = {ms + d for ms in stalled for d in range(-20, 31)}
-    times = sorted(took for due, _, took in answers if due // 1000 not in near)
+    times = sorted(took for due, took in answers if due // 1000 not in near)
     return len(times) / len(answers), times[len(times) * 99 // 100] if times else float("nan")
 calm = [between_stalls(phase[4]) for phase in phases]
 print("| | seconds | requests | failed | p50 ms | p99 ms | times before | times the lower | p99.9 ms | longest ms | CPU stolen "

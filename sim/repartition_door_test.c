@@ -123,11 +123,12 @@ static const char *const deals[][2] = {
 
 static void test_no_xadd_is_refused(void **state)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(deals); i++) {
+    static const char *const adds[] = {"XADD s%u * f v\r\n", "XADD s%u MAXLEN 50 * currency $\r\n"};
+    for (size_t i = 0; i < ARRAY_COUNT(adds) * ARRAY_COUNT(deals); i++) {
         struct desk d;
         desk_init(&d, 1, 1);
-        desk_expect(&d, 0, deals[i][0], "OK");
-        assert_true(pipelines_go_on(&d, deals[i][1], "XADD s%u * f v\r\n", is_an_id));
+        desk_expect(&d, 0, deals[i % 2][0], "OK");
+        assert_true(pipelines_go_on(&d, deals[i % 2][1], adds[i / 2], is_an_id));
     }
 }
 

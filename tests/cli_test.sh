@@ -217,7 +217,7 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
     expect 1 "'list'.*line 2 has no field name" load --deb822 list --address "$address"
     says '"all":..count":100,' bench --address "$address" --requests 100 --clients 2 --json --quiet
     says 'all  *7 ' bench --address "$address" --requests 7 --clients 1 --quiet --log answers
-    if [[ $(grep -cE '^[0-9]+ [0-9]+ [0-9]+$' answers) == 7 ]]; then good; else bad "cairn bench --log" "$(cat answers)"; fi
+    if [[ $(grep -cE '^[0-9]+ [0-9]+$' answers) == 7 ]]; then good; else bad "cairn bench --log" "$(cat answers)"; fi
     expect 1 '--log /dev/full: not all of it' bench --address "$address" --requests 1 --clients 1 --quiet --log /dev/full
     says 'filled 50 keys.*reads' bench --address "$address" --requests 100 --keys 50 --fill --clients 2 --quiet
     says '"route":"map".*"errors":0' bench --address "$address" --requests 100 --clients 2 --pipeline 4 --route map --json --quiet

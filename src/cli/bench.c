@@ -68,8 +68,8 @@ static const struct cli_option option_table[] = {
     {"prefix", CLI_TEXT, &options.prefix, "TEXT", "of the keys [bench:]", 0, 0},
     {"seed", CLI_NUMBER, &options.seed, "N", "of the choice of keys [1]", 1, 0},
     {"log", CLI_TEXT, &options.log, "FILE",
-     "a line for each answer, in microseconds: when its request was due; how much later it was sent, and answered", 0,
-     0},
+     "a line for each answer, in microseconds: when its request was due, since this machine was started, and how long it took",
+     0, 0},
     {"json", CLI_FLAG, &options.json, NULL, "prints the result as JSON", 0, 0},
     {"quiet", CLI_FLAG, &options.quiet, NULL, "no line each second", 0, 0},
 };
@@ -84,7 +84,7 @@ void bench_help(void)
 enum bench_op { READ, WRITE, OPS, CONFIRM = OPS /* a WAIT */ };
 
 struct due {
-    uint64_t start_ns, sent_ns; /* sent_ns: with --log */
+    uint64_t start_ns;
     uint8_t op;
 };
 
@@ -179,10 +179,9 @@ static struct bytes draw_key(struct bench_client *client, char *text)
 
 static void push(struct bench_conn *c, uint64_t start_ns, uint8_t op)
 {
-    const struct thread *t = c->owner->thread;
-    uint32_t size = t->ring_size;
+    uint32_t size = c->owner->thread->ring_size;
     ASSERT(c->count < size);
-    c->ring[(c->head + c->count++) % size] = (struct due){start_ns, t->pass->log != NULL ? env_now_ns(t->env) : 0, op};
+    c->ring[(c->head + c->count++) % size] = (struct due){start_ns, op};
 }
 
 static void issue(struct bench_client *client, uint64_t start_ns)
@@ -393,8 +392,7 @@ static void on_reply(struct resp_client *client, struct bytes reply)
     c->head = (c->head + 1) % t->ring_size;
     c->count--;
     if (t->pass->log != NULL && due.op != CONFIRM)
-        fprintf(t->pass->log, "%" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (due.start_ns - t->start_ns) / 1000,
-                (due.sent_ns - due.start_ns) / 1000, (now - due.start_ns) / 1000);
+        fprintf(t->pass->log, "%" PRIu64 " %" PRIu64 "\n", due.start_ns / 1000, (now - due.start_ns) / 1000);
     if (due.op == CONFIRM) {
         confirm(c, &part, now);
     } else if (part.type == '-') {

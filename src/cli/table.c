@@ -232,8 +232,10 @@ static json_t *read_sample(const char *path)
     bool text = true;
     rng_init(&rng, 1);
     while (f != NULL && text && getline(&line, &cap, f) > 0) {
-        json_t *key = json_stringn(line, strcspn(line, "\r\n"));
+        size_t n = strcspn(line, "\r\n");
         number++;
+        if (n == 0) continue;
+        json_t *key = json_stringn(line, n);
         text = key != NULL;
         if (text && rng_chance(&rng, one_in)) {
             bytes += bytes_in_list(key);
@@ -243,6 +245,7 @@ static json_t *read_sample(const char *path)
         for (; bytes > SAMPLE_BYTES; one_in *= 2) list = thin_out(list, &rng, &bytes);
     }
     free(line);
+    if (f != NULL && ferror(f)) json_array_clear(list); /* its beginning alone is no sample */
     if (f != NULL) fclose(f);
     if (text && json_array_size(list) != 0) return list;
     json_decref(list);

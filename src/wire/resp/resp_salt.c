@@ -80,7 +80,8 @@ void resp_salt_keep(struct resp_conn *c, const struct bytes *argv, size_t argc)
     ASSERT(c->barrier && kept->n == 0);
     for (size_t i = 0; i < argc; i++) {
         bytes += argv[i].n + 16;
-        if (bytes > BUF_KEEP || bytes_equal(argv[i], BYTES_LIT("$"))) return; /* a later "$" would pass over entries */
+        if (bytes > BUF_KEEP) return;
+        if (c->block != NULL && bytes_equal(argv[i], BYTES_LIT("$"))) return; /* later it would pass over entries */
     }
     resp_put_array(kept, argc);
     for (size_t i = 0; i < argc; i++) resp_put_bulk(kept, argv[i]);

@@ -24,7 +24,8 @@ void resp_salt_leave(struct resp_conn *c); /* nothing if it is on its own table 
 /* A request for parts has ended. That their table was dropped means that the key was unsalted. */
 void resp_salt_ended(struct request *r);
 
-/* A command that blocks is woken by the seal of its stream, on any table. It is kept while it runs, so that … */
+/* A command that blocks is woken by the seal of its stream, on any table; one on the parts of streams may meet a cutover. If it is short
+ * it is kept while it runs, so that … */
 void resp_salt_keep(struct resp_conn *c, const struct bytes *argv, size_t argc);
 /* … having ended with that status and executed nothing, it can go back to the front of the input. True: it has, and needs no reply. */
 bool resp_salt_again(struct resp_conn *c, enum status st);
