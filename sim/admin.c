@@ -61,8 +61,8 @@ static void answered(void *ctx, int status, struct bytes body, const char *why_n
         else ended(a, REMOVAL_NONE);
         break;
     case 0:
-    case 503:
-    case 504: again(a, AGAIN_NS); break;
+    case 504: a->target->removal_unknown = true; /* fall through */
+    case 503: again(a, AGAIN_NS); break;
     default:
         if (c->finding[0] == 0)
             snprintf(c->finding, sizeof c->finding, "the removal of %s was answered %d: %.*s", a->target->host, status,

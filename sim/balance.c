@@ -6,6 +6,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "cluster/control_internal.h"
 #include "cluster/testing/least_moved.h"
 #include "cluster/use.h"
 #include "model/catalog_set.h"
@@ -179,6 +180,19 @@ static bool moved_little(const struct census *first, const struct census *last, 
     return moved <= bound + largest;
 }
 
+/* Does meta remember so much load that it may be a reason to move? The least that has to be moved knows only of bytes. */
+static bool remembers_load(const struct sim_cluster *c)
+{
+    uint64_t us = 0;
+    struct plan_report r;
+    for (const struct sim_server *s = c->servers; s < c->servers + c->count; s++) {
+        const struct replica *meta = s->ready && !s->gone ? replica_on(s, PARTITION_META) : NULL;
+        for (size_t at = 0; meta != NULL && replica_leads(meta) && leads_each(&s->node->control->reports, &at, &r);)
+            us += r.busy;
+    }
+    return (double)us > USE_BUSY_SLACK * USE_BUSY_US;
+}
+
 /* ---- one change, until all rests ---- */
 
 static bool is_settled(struct sim_cluster *c, const struct census *s, char *why, size_t size)
@@ -195,11 +209,13 @@ static const char *come_to_rest(struct sim_cluster *c, const char *since, struct
     char why[200] = "";
     uint64_t began = world_now_ns(c->world), busy_ns = began;
     struct census first = census_take(c, NULL), last = census_take(c, NULL);
+    bool loaded = false;
     while (world_now_ns(c->world) < busy_ns + REST_NS && busy_ns <= began + SOON_NS && c->finding[0] == 0) {
         world_run(c->world, STEP_NS);
         struct census now = census_take(c, &last);
         bool anew = now.reshapes || now.borders != last.borders, copies = now.next_replica != last.next_replica;
         if (!is_settled(c, &now, why, sizeof why) || anew || copies) busy_ns = world_now_ns(c->world);
+        loaded = loaded || (copies && remembers_load(c));
         if (anew || copies) snprintf(why, sizeof why, "copies are still being made");
         mem_free(last.units);
         last = now;
@@ -208,7 +224,9 @@ static const char *come_to_rest(struct sim_cluster *c, const char *since, struct
         first = census_take(c, NULL);
         for (size_t i = 0; i < last.count; i++) last.units[i].made = 0;
     }
-    bool soon = busy_ns <= began + SOON_NS, good = soon && moved_little(&first, &last, counters, why, sizeof why);
+    bool soon = busy_ns <= began + SOON_NS,
+         good = soon && (loaded || moved_little(&first, &last, counters, why, sizeof why));
+    counters->loaded += loaded;
     mem_free(first.units);
     mem_free(last.units);
     counters->rests++;

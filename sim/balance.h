@@ -15,6 +15,7 @@ struct sim_balance_counters {
     uint64_t rests, joins, drains; /* that were judged */
     uint64_t moved_bytes, least_bytes;
     uint64_t allowed; /* rests that kept the bound only thanks to the one partition more */
+    uint64_t loaded;  /* times that what was moved was not judged: load was remembered */
     uint64_t took_ns_max;
 };
 

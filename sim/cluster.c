@@ -119,6 +119,7 @@ static void on_failed(void *ctx, enum status st, const char *text)
     c->counters.node_failures++;
     diag(DIAG_WARN, "sim.node_failed node=%s status=%s why=\"%s\"", s->host, status_name(st), text);
     bool storage = st == ST_IO || st == ST_DISK_FULL;
+    if (st == ST_DENIED && s->removal == REMOVAL_NONE && s->removal_unknown) s->removal = REMOVAL_DONE;
     bool removed = st == ST_DENIED && s->removal != REMOVAL_NONE;
     if (st == ST_VERSION && s->damaged) st = ST_CORRUPT; /* the number of the format rotted */
     bool expected = (storage && s->storage_faults != 0) || (st == ST_CORRUPT && s->damaged) || removed ||
@@ -758,6 +759,34 @@ bool sim_cluster_said(struct sim_cluster *c)
 
 /* ---- agreement ---- */
 
+/* Of an entry that was being applied when a crash came, rows may be there: they are written again when it is applied. Without a
+ * leader nobody knows whether it is to be, and a damaged log may not have it any more. */
+static bool may_be_cut_short(const struct replica *r)
+{
+    struct raft_view raft;
+    raft_view(r->raft, &raft);
+    return raft.leader == 0 && (raft.last_index > r->applied || raft.suspect);
+}
+
+/* … which are elements of an incarnation that no applied entry has made. */
+static bool has_early_rows(struct replica *r)
+{
+    struct row_ranges ranges;
+    bool has = false;
+    row_ranges_init(&ranges, r->table, &r->lo, &r->hi);
+    for (const struct row_range *at = ranges.at; at < ranges.at + ranges.n; at++) {
+        struct engine_iter *it = engine_iter_new(r->host->engine, NULL, buf_view(&at->lo), buf_view(&at->hi),
+                                                 ENGINE_DISK);
+        struct row_parts p;
+        for (engine_iter_first(it); engine_iter_valid(it); engine_iter_next(it))
+            has = has ||
+                  (row_parse(engine_iter_key(it), &p) && p.space == SPACE_ELEMENT && p.incarnation > r->applied_ts);
+        engine_iter_free(it);
+    }
+    row_ranges_deinit(&ranges);
+    return has;
+}
+
 /* Are the counters what the rows say, and do all rows hang together? */
 static void check_rows(struct sim_server *s, struct replica *r)
 {
@@ -774,12 +803,7 @@ static void check_rows(struct sim_server *s, struct replica *r)
                            .get = disk_view_get,
                            .get_front = disk_view_get,
                            .scan = disk_view_scan};
-    struct raft_view raft;
-    raft_view(r->raft, &raft);
-    /* Of an entry that was being applied when a crash came, rows may be there: they are written again when it is applied. Without a
-     * leader nobody knows whether it is to be, and a damaged log may not have it any more. */
-    bool cut_short = raft.leader == 0 && (raft.last_index > r->applied || raft.suspect);
-    if (r->table == TABLE_CATALOG || r->stopped || r->installing || r->running_off || cut_short) return;
+    if (r->table == TABLE_CATALOG || r->stopped || r->installing || r->running_off || may_be_cut_short(r)) return;
     if (kv_check(&view, &err) != ST_OK && s->cluster->finding[0] == 0)
         snprintf(s->cluster->finding, sizeof s->cluster->finding,
                  "%s: partition %" PRIu64 " at entry %" PRIu64 ": %.200s", s->host, r->partition_id, r->applied,
@@ -808,6 +832,7 @@ static size_t read_copies(struct sim_server *s, struct copy *out, size_t max)
                 struct copy *c = &out[n];
                 if (rebuild_has_no_rows(r)) continue; /* it says so, and serves nothing */
                 if (host_checksum(r, &c->applied, &c->hash, &c->rows, &err) != ST_OK) continue;
+                if (may_be_cut_short(r) && has_early_rows(r)) continue;
                 c->partition_id = replica_partition(r);
                 c->host = s->host;
                 check_rows(s, r);

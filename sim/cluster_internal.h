@@ -28,6 +28,7 @@ struct sim_server {
     bool lost;              /* … with its disk; perhaps a successor has its machine now */
     bool revived, in_place; /* in_place: on the machine of one that is gone */
     enum sim_removal removal;
+    bool removal_unknown;    /* one was asked for and not answered: it may take effect after a later one was refused */
     unsigned storage_faults; /* calls that fail */
     bool damaged;            /* sectors that rot */
     bool fetch_catalog;      /* its copy of the catalog is damaged: at the next start it is taken away */

@@ -634,9 +634,10 @@ static void print_totals(const struct totals *t)
     if (t->balance.rests != 0)
         printf("balance: reached %" PRIu64 " times, after %.1f s at most; joins %" PRIu64 ", drains %" PRIu64
                "; moved %" PRIu64 " MiB, at least %" PRIu64
-               " had to be; above 1.2 times by a partition at most: %" PRIu64 " times\n",
+               " had to be; above 1.2 times by a partition at most: %" PRIu64 " times; not judged, for load: %" PRIu64
+               "\n",
                t->balance.rests, (double)t->balance.took_ns_max / 1e9, t->balance.joins, t->balance.drains,
-               t->balance.moved_bytes >> 20, t->balance.least_bytes >> 20, t->balance.allowed);
+               t->balance.moved_bytes >> 20, t->balance.least_bytes >> 20, t->balance.allowed, t->balance.loaded);
     if (t->cluster.beyond_damage != 0)
         printf("beyond the budget: sectors damaged %" PRIu64 ", clusters that served all the same %" PRIu64
                ", that stopped and said so %" PRIu64 "; of these served again after a recovery %" PRIu64 "\n",

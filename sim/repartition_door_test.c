@@ -80,7 +80,7 @@ static bool pipelines_go_on(struct desk *d, const char *repartition, const char 
         for (unsigned i = 0; i < NODES; i++)
             for (char *line = talks[i].answer, *end; (end = strchr(line, '\n')) != NULL;) {
                 good = good && is_next(line, &counts[i]);
-                memmove(line, end + 1, strlen(end));
+                memmove(line, end + 1, strlen(end + 1) + 1);
             }
     }
     for (unsigned i = 0; i < NODES; i++) good = good && counts[i] == sent;

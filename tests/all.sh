@@ -62,6 +62,7 @@ fuzzers() { find src sim -name '*_fuzz.c' | xargs -n 1 basename -s .c | sort; }
 sim_seeds() {
     build/cairn sim --seeds "${CAIRN_SIM_SEEDS:-300}" --jobs "$jobs" || return 1
     build/cairn sim --profile tables --seed 74 || return 1 # rows of a dropped table are swept while a worker has the engine
+    build/cairn sim --profile paxos --seed 5 || return 1 # a replica was moved for its zone while another of its set was about to leave
     build/cairn sim --profile levels --seed 79 # a write error that is planted just before a node is lost: beyond the fault budget
 }
 sim_losses() { build/cairn sim --profile losses --seeds 100 --jobs "$jobs"; }

@@ -895,6 +895,9 @@ static void stay_apart(struct planning *p, const struct catalog_table *t, const 
             if (planned[k].to->id == other.id) catalog_partition_copy(&other, planned[k].to);
         p->set_moves = p->set_moves || other.count != 1 || !plan_all_there(p->in, &other) || catalog_joins(c, &other);
         for (size_t i = 0; i < other.count; i++) {
+            const struct use_node *holder = holder_of(p, &other.replicas[i]);
+            p->set_moves = p->set_moves || holder == NULL ||
+                           !holder->stays; /* where that goes decides what is best for this */
             use_take(&p->use, node_of(&other.replicas[i]));
             if (other.id > q->id || !has_node(q, node_of(&other.replicas[i]))) continue;
             struct use_node *both = holder_of(p, &other.replicas[i]);

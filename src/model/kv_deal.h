@@ -15,7 +15,7 @@
 #include "model/op.h"
 
 /* Appends (lp) what that place of a round-robin table gets of the record. */
-void kv_deal_share(struct buf *records, struct bytes record, struct partitioner by, uint32_t place);
+void kv_deal_share(struct buf *records, struct bytes encoded, struct partitioner by, uint32_t place);
 
 /* ---- for the ops of kv_handover.h ---- */
 
@@ -25,9 +25,9 @@ struct kv_run;
  * *out_refusal: NULL, or why no round-robin table can have the key. */
 enum status kv_deal_give(struct kv_run *run, struct partitioner by, struct bytes rows, struct buf *out,
                          const char **out_refusal);
-bool kv_deal_well_formed(struct bytes record);
+bool kv_deal_well_formed(struct bytes encoded);
 /* How many timestamps it takes at most, beside one for the key; 0 for other records. */
-uint64_t kv_deal_timestamps(struct bytes record);
+uint64_t kv_deal_timestamps(struct bytes encoded);
 /* *bytes_left: what the op may still go through. To take back what one of several sources gave it goes through the whole stream.
  * *out_taken false: that was not enough, and the record has to come again. */
 enum status kv_deal_take(struct kv_run *run, struct bytes record, size_t *bytes_left, bool *out_taken);
