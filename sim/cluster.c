@@ -769,22 +769,11 @@ static bool may_be_cut_short(const struct replica *r)
 }
 
 /* … which are elements of an incarnation that no applied entry has made. */
-static bool has_early_rows(struct replica *r)
+static bool is_early_row(void *replica, struct bytes key, struct bytes value)
 {
-    struct row_ranges ranges;
-    bool has = false;
-    row_ranges_init(&ranges, r->table, &r->lo, &r->hi);
-    for (const struct row_range *at = ranges.at; at < ranges.at + ranges.n; at++) {
-        struct engine_iter *it = engine_iter_new(r->host->engine, NULL, buf_view(&at->lo), buf_view(&at->hi),
-                                                 ENGINE_DISK);
-        struct row_parts p;
-        for (engine_iter_first(it); engine_iter_valid(it); engine_iter_next(it))
-            has = has ||
-                  (row_parse(engine_iter_key(it), &p) && p.space == SPACE_ELEMENT && p.incarnation > r->applied_ts);
-        engine_iter_free(it);
-    }
-    row_ranges_deinit(&ranges);
-    return has;
+    const struct replica *r = replica;
+    struct row_parts p;
+    return row_parse(key, &p) && p.space == SPACE_ELEMENT && p.incarnation > r->applied_ts;
 }
 
 /* Are the counters what the rows say, and do all rows hang together? */
@@ -831,8 +820,9 @@ static size_t read_copies(struct sim_server *s, struct copy *out, size_t max)
                 struct error err = {0};
                 struct copy *c = &out[n];
                 if (rebuild_has_no_rows(r)) continue; /* it says so, and serves nothing */
-                if (host_checksum(r, &c->applied, &c->hash, &c->rows, &err) != ST_OK) continue;
-                if (may_be_cut_short(r) && has_early_rows(r)) continue;
+                if (host_checksum(r, may_be_cut_short(r) ? is_early_row : NULL, &c->applied, &c->hash, &c->rows,
+                                  &err) != ST_OK)
+                    continue;
                 c->partition_id = replica_partition(r);
                 c->host = s->host;
                 check_rows(s, r);

@@ -213,9 +213,10 @@ bool request_decode(struct bytes in, struct request_head *out);
 void reply_encode(const struct reply_head *p, struct buf *out);
 bool reply_decode(struct bytes in, struct reply_head *out);
 
-/* The rows of a replica as applied so far: index, hash and count. Blocking; for checks. */
-enum status host_checksum(struct replica *r, uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows,
-                          struct error *err);
+/* The rows of a replica as applied so far: index, hash and count. Blocking; for checks.
+ * skip: NULL, or which rows are left out. */
+enum status host_checksum(struct replica *r, bool (*skip)(void *replica, struct bytes key, struct bytes value),
+                          uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows, struct error *err);
 
 /* Makes a copy of the engine as it is now, all that was applied included, in a directory that must not exist. done runs once, on
  * the loop, perhaps within the call. ST_BUSY: the engine refuses writes just now. */

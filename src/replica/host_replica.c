@@ -351,8 +351,8 @@ bool host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), 
     return st != ST_BUSY;
 }
 
-enum status host_checksum(struct replica *r, uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows,
-                          struct error *err)
+enum status host_checksum(struct replica *r, bool (*skip)(void *replica, struct bytes key, struct bytes value),
+                          uint64_t *out_applied, uint64_t *out_hash, uint64_t *out_rows, struct error *err)
 {
     struct host *h = r->host;
     struct row_ranges rows;
@@ -360,7 +360,7 @@ enum status host_checksum(struct replica *r, uint64_t *out_applied, uint64_t *ou
     enum status st = rows_flush(h->rows, err);
     if (st == ST_OK) {
         struct engine_snapshot *s = engine_snapshot_take(h->engine);
-        st = host_hash_rows(h->engine, s, &rows, NULL, NULL, out_hash, out_rows, err);
+        st = host_hash_rows(h->engine, s, &rows, skip, r, out_hash, out_rows, err);
         engine_snapshot_release(h->engine, s);
         *out_applied = r->applied;
     }
