@@ -634,9 +634,11 @@ comes 'Nothing to do now.*Moves rest' rebalance --explain --address "$address"
 says 'all moves go on' moves resume --address "$address"
 comes '"id":2,[^}]*"copies":4' status --json --address "$address"
 says '"held": \[[^0-9]*3[^0-9]*\]' moves --json --address "$address"
+comes '^Nothing moves.*Held' moves --address "$address"
+says '"id":3,"table":1,[^[]*\[\{[^}]*"node":1,[^}]*\}\]' status --json --address "$address" # the one that node 2 lacks
 says 'partition 3 may move' moves resume 3 --address "$address"
 says 'copying has no bound' moves rate 0 --address "$address"
-comes '"id":2,[^}]*"copies":4' status --json --address "$address"
+comes '"id":2,[^}]*"copies":5' status --json --address "$address"
 comes '^Nothing moves.$' moves --address "$address"
 expect 1 'no copy of partition 2 is being moved' moves cancel 2 --address "$address"
 says '"yes"' query --address "127.0.0.1:$((port + 11))" GET kept
