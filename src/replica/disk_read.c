@@ -21,8 +21,7 @@
 #include "replica/disk_view.h"
 #include "replica/host_internal.h"
 
-#define KEPT_NS       (200 * NS_PER_MS) /* who has not come for a part by then goes no further */
-#define LOOKED_AT_MAX 1024              /* replicas, to find the next partition among them */
+#define KEPT_NS (200 * NS_PER_MS) /* who has not come for a part by then goes no further */
 
 struct disk_read {
     struct env_job job;
@@ -184,11 +183,11 @@ static bool still_holds(const struct disk_read *d)
            point_equal(&d->hi, replica_serves_to(r));
 }
 
-/* Who has that point of the table, if he is here and is asked as r is; NULL: nobody, or there are too many to look at. */
+/* Who has that point of the table, if he is here and is asked as r is; NULL: nobody. */
 static struct replica *find_owner(struct replica *r, const struct point *at)
 {
     if (point_in(at, &r->lo, replica_serves_to(r))) return r;
-    struct replica *q = r->host->replicas.count <= LOOKED_AT_MAX ? replica_heir(r, at) : NULL;
+    struct replica *q = replica_heir(r, at);
     return q != NULL && !q->stopped && !q->installing && replica_leads(q) == replica_leads(r) ? q : NULL;
 }
 

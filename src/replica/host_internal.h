@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include "base/id_queue.h"
+#include "base/intervals.h"
 #include "base/map.h"
 #include "model/catalog_loss.h"
 #include "replica/host.h"
@@ -237,11 +238,11 @@ struct replica {
     struct kept_point
         mark; /* where it is being split: what ops change behind it is counted apart; in slot 0: it is not */
     uint64_t plan_epoch, mark_index; /* split.c: the newest plan applied, and the entry of its MARK */
-    uint64_t gained;      /* the epoch of the plan by which it last got places; 0: those that it was founded with */
-    uint64_t into;        /* it is closed, and this partition is to take it over (merge.c); 0: it is open */
-    hlc_t split_ts;       /* of the first split on the way from a founded partition to this one; 0: none */
-    uint64_t split_index; /* of the last SPLIT, MERGE, CLOSE or lone MARK applied that is not durable yet; 0: none */
-    uint64_t heir;        /* a partition to which a part went, found last (replica_heir) */
+    uint64_t gained;        /* the epoch of the plan by which it last got places; 0: those that it was founded with */
+    uint64_t into;          /* it is closed, and this partition is to take it over (merge.c); 0: it is open */
+    hlc_t split_ts;         /* of the first split on the way from a founded partition to this one; 0: none */
+    uint64_t split_index;   /* of the last SPLIT, MERGE, CLOSE or lone MARK applied that is not durable yet; 0: none */
+    struct interval *slots; /* in host.slots; NULL: they are not known yet */
     struct windows windows;
     struct buf applied_config; /* as of applied, encoded; empty: none yet */
     struct long_run *long_run; /* an entry whose rows are being written, some a turn */
@@ -376,9 +377,8 @@ struct host {
     struct map openings;      /* partition id → struct opening (host_open.c) */
     struct map kept_out;      /* partition id → the one that had its slots when it was to be opened, as a pointer */
     struct list open_queue;
-    unsigned opens_out; /* of them: being read */
-    struct map
-        taken; /* table → a bit for each slot that a replica here has, or had; the first one for an ordered table */
+    unsigned opens_out;     /* of them: being read */
+    struct intervals slots; /* of the replicas (host_slots.c) */
     struct {
         uint64_t from, to;
     } merged[MERGED_MAX]; /* partitions taken over here lately, and by whom: for those who still ask for them */
@@ -654,9 +654,10 @@ static inline bool replica_has_others(const struct replica *r)
 {
     return r->by.kind == EVERYWHERE && sets_replicas(r->by) > 1;
 }
+void host_takes_slots(struct replica *r); /* r->lo or r->hi has changed, or is known now */
 /* Another replica here that has some of these slots of r's table, or whose rows are still being dropped from them; NULL: none. */
-void host_takes_slots(struct replica *r); /* it has others than before */
-struct replica *host_in_the_way(const struct replica *r, const struct point *lo, const struct point *hi);
+struct replica *host_in_the_way(struct replica *r, const struct point *lo, const struct point *hi);
+bool host_is_opening(const struct replica *r);
 /* Removes the rows of r's table in [lo, hi), through the table of rows. */
 void host_delete_rows(const struct replica *r, const struct point *lo, const struct point *hi);
 /* As engine_checksum, over all rows of a partition. */

@@ -30,7 +30,6 @@ struct opening {
     struct replica *replica;          /* being made, from when it left the queue */
     bool dropped;                     /* it is no member any more */
     bool forgotten;                   /* a split has made it meanwhile: this is to end without a word */
-    bool loaded;                      /* its rows have been read: its slots are those that they say */
     /* what the worker read */
     enum status status;
     struct error err;
@@ -192,67 +191,14 @@ static void accept_loss(struct host *h, struct replica *r, struct raft_state *st
     r->damage_text = NULL;
 }
 
-static bool overlaps(const struct replica *q, const struct replica *r, const struct point *lo, const struct point *hi)
+bool host_is_opening(const struct replica *r)
 {
-    return q != r && q->table == r->table && point_compare(&q->lo, hi) < 0 && point_compare(lo, &q->hi) < 0;
+    const struct opening *o = map_get(&r->host->openings, r->partition_id);
+    return o != NULL && o->replica == r;
 }
 
-/* The bits in host.taken of an interval. */
-static void bits_of(const struct point *lo, const struct point *hi, uint32_t *first, uint32_t *end)
-{
-    bool ordered = lo->slot >= SLOT_ORDERED;
-    *first = ordered ? 0 : lo->slot;
-    *end = ordered ? 1 : hi->slot;
-}
-
-/* The bits of [first, end) in the word that has the first. */
-static uint64_t word_mask(uint32_t first, uint32_t end)
-{
-    return UINT64_MAX >> (64 - MIN(end - first, 64u)) << first % 64;
-}
-
-void host_takes_slots(struct replica *r)
-{
-    uint32_t first, end;
-    uint64_t *bits = map_get(&r->host->taken, r->table);
-    if (bits == NULL) {
-        bits = mem_zalloc(SLOTS / 8);
-        map_set(&r->host->taken, r->table, bits);
-    }
-    bits_of(&r->lo, &r->hi, &first, &end);
-    for (uint32_t s = first; s < end; s = (s | 63) + 1) bits[s / 64] |= word_mask(s, end);
-}
-
-/* Most slots were never anyone else's here: then there is no need to ask all. */
-static bool never_taken(const struct host *h, uint32_t table, const struct point *lo, const struct point *hi)
-{
-    uint32_t first, end;
-    const uint64_t *bits = map_get(&h->taken, table);
-    uint64_t taken = 0;
-    bits_of(lo, hi, &first, &end);
-    for (uint32_t s = first; bits != NULL && s < end; s = (s | 63) + 1) taken |= bits[s / 64] & word_mask(s, end);
-    return taken == 0;
-}
-
-struct replica *host_in_the_way(const struct replica *r, const struct point *lo, const struct point *hi)
-{
-    const struct host *h = r->host;
-    const struct map *maps[] = {&h->replicas, &h->dropping};
-    uint64_t id;
-    void *value;
-    if (never_taken(h, r->table, lo, hi)) return NULL;
-    for (size_t m = 0; m < ARRAY_COUNT(maps); m++)
-        for (size_t i = 0; map_each(maps[m], &i, &id, &value);)
-            if (overlaps(value, r, lo, hi)) return value;
-    for (size_t i = 0; map_each(&h->openings, &i, &id, &value);) {
-        const struct opening *o = value; /* its slots are known once its rows have been read */
-        if (o->loaded && overlaps(o->replica, r, lo, hi)) return o->replica;
-    }
-    return NULL;
-}
-
-/* A store that is behind with its splits is asked for their children again and again. Were each one read, and all replicas searched
- * each time, it would fall further behind. So it notes who is in the way; that only saves work, and may be forgotten. */
+/* A store that is behind with its splits is asked for their children again and again. Were each one read each time, it would
+ * fall further behind. So it notes who is in the way; that only saves work, and may be forgotten. */
 static void note_kept_out(struct host *h, uint64_t partition_id, const struct replica *by)
 {
     if (h->kept_out.count >= KEPT_OUT_MAX)
@@ -495,7 +441,6 @@ static void rows_read(struct env_job *job)
     if (o->status == ST_OK && o->replica->applied == 0) o->status = begin_anew(h, o->replica, &o->spec, &o->err);
     if (o->status == ST_OK) o->status = open_raft(h, o->replica, &o->spec, &o->next, &o->last, &o->err);
     if (o->status == ST_CORRUPT) engine_set_damaged(h->engine, o->err.text); /* or it has lost what it had flushed */
-    o->loaded = true;
     host_takes_slots(o->replica);
     if (o->status != ST_OK) open_failed(o);
     else load_entries(o);
@@ -653,6 +598,4 @@ void host_open_deinit(struct host *h)
     }
     map_deinit(&h->openings);
     map_deinit(&h->kept_out);
-    for (size_t i = 0; map_each(&h->taken, &i, &id, &value);) mem_free(value);
-    map_deinit(&h->taken);
 }

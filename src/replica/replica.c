@@ -231,6 +231,7 @@ void replica_free(struct replica *r)
     near_free(r);
     prefetch_forget_all(r);
     disk_read_forget(r);
+    intervals_remove(&r->host->slots, r->slots);
     raft_free(r->raft);
     windows_deinit(&r->windows);
     buf_deinit(&r->applied_config);
@@ -387,7 +388,7 @@ static bool take_ready(struct replica *r)
         host_send_raft(h, r, &ready.after[i], !MUTATION("reply_before_fsync"));
     for (size_t i = 0; i < ready.fetch_count; i++) {
         if (ready.fetches[i].kind == RAFT_FETCH_ENTRIES) fetch_entries(r, &ready.fetches[i]);
-        else snapshot_start(r, ready.fetches[i].to, false);
+        else snapshot_start(r, ready.fetches[i].to);
     }
     replica_serve_reads(r, ready.reads, ready.read_count);
     return ready.role_changed || ready.persist_from <= ready.persist_to || ready.vote_changed ||

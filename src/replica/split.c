@@ -93,18 +93,6 @@ bool replica_reshaped(const struct replica *r)
     return r->gained != 0 || !point_equal(&r->hi, &first_hi);
 }
 
-struct replica *replica_heir(struct replica *r, const struct point *at)
-{
-    struct replica *q = host_replica(r->host, r->heir);
-    if (q != NULL && has_point(q, r->table, at)) return q;
-    for (size_t i = 0; host_each_replica(r->host, &i, &q);)
-        if (has_point(q, r->table, at)) {
-            r->heir = q->partition_id;
-            return q;
-        }
-    return NULL;
-}
-
 /* ---- counting what is behind the point ---- */
 
 struct split_count {
@@ -449,7 +437,6 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     else windows_copy(&begins.windows, &r->windows);
     struct replica *child = host_add_child(h, &spec, &begins, &err);
     if (child == NULL) return err.status;
-    r->heir = child->partition_id;
     if (replica_leads(r)) {
         child->born_ns = host_now(h);
         raft_campaign(child->raft, child->born_ns);
@@ -471,6 +458,7 @@ enum status split_apply(struct replica *r, const struct entry *e)
     char text[POINT_TEXT_MAX];
     struct op_counters counters = divide_counters(r, &s);
     r->hi = s.at;
+    host_takes_slots(r);
     r->mark_index = 0;
     r->split_index = e->index;
     buf_clear(&queues(r)->history_at);
