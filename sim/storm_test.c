@@ -48,8 +48,8 @@ static void count_lost(void *ctx, unsigned node, const char *line)
 static void storm_init(struct storm *s, uint64_t seed, uint32_t window)
 {
     *s = (struct storm){.w = world_new(seed)};
-    s->c = sim_cluster_new(s->w, &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = PARTITIONS});
-    s->c->base.limits.elections_max = window;
+    s->c = sim_cluster_new(s->w, &(struct sim_cluster_options){
+                                     .nodes = NODES, .shards = 1, .partitions = PARTITIONS, .elections_max = window});
     s->c->base.limits.scrub_ns = 0;
     world_run(s->w, 240 * NS_PER_S);
     char why[200] = "";

@@ -179,6 +179,11 @@ void raft_snapshot_want(struct raft *r, struct raft_peer *p)
     p->fetching = false;
 }
 
+static bool needs_snapshot(const struct raft *r, const struct raft_peer *p)
+{
+    return p->next <= r->log.base_index || (p->next - 1 != 0 && raft_log_term(&r->log, p->next - 1) == 0);
+}
+
 /* Sends one append from p->next; with entries, or empty. False: nothing was sent (they must be fetched, or wait for
  * their lane, or a snapshot is needed). */
 static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
@@ -186,7 +191,7 @@ static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
     struct entry *entries[256]; /* more go in the next append */
     uint32_t count = 0;
     uint64_t bytes = 0;
-    if (p->next <= r->log.base_index || (p->next - 1 != 0 && raft_log_term(&r->log, p->next - 1) == 0)) {
+    if (needs_snapshot(r, p)) {
         raft_snapshot_want(r, p);
         return false;
     }
@@ -207,10 +212,16 @@ static bool send_next(struct raft *r, struct raft_peer *p, bool empty)
     return true;
 }
 
-/* An empty append after what was sent (or at the next guess), to hear how far the peer is. */
+/* An empty append after what was sent (or at the next guess), to hear how far the peer is. A snapshot is made only for a peer that
+ * refuses one: a silent peer may be dead, or not there yet, and would hold up the snapshots of others. */
 static void append_probe(struct raft *r, struct raft_peer *p)
 {
     ASSERT(p->state != PEER_SNAPSHOT);
+    if (needs_snapshot(r, p) && !MUTATION("snapshots_for_the_silent")) {
+        p->state = PEER_PROBE;
+        p->next = r->log.last_index + 1;
+        raft_inflight_clear(p);
+    }
     send_next(r, p, true);
 }
 

@@ -677,8 +677,8 @@ void scrub_tick(struct replica *r);
 void request_on_frame(struct host *h, const struct mesh_frame *f);
 void request_tick(struct host *h, uint64_t now); /* tells other nodes' gates what is being worked at */
 /* snapshot.c */
-bool snapshot_sends(const struct replica *r);                    /* rows to any member */
-void snapshot_start(struct replica *r, uint64_t to, bool heard); /* heard: it has just asked, not by raft */
+bool snapshot_sends(const struct replica *r);        /* rows to any member */
+void snapshot_start(struct replica *r, uint64_t to); /* for a member that was just heard from */
 void snapshot_on_chunk(struct host *h, const struct mesh_frame *f);
 void snapshot_on_ack(struct host *h, const struct mesh_frame *f);
 void snapshot_tick(struct replica *r, uint64_t now);

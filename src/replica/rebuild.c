@@ -174,7 +174,7 @@ void rebuild_asked(struct replica *r, uint64_t by, uint64_t applied, bool wants)
     }
     r->unfit[at].replica_id = by;
     r->unfit[at].until_ns = host_now(r->host) + UNFIT_NS;
-    if (wants && r->applied >= applied && r->applied_term != 0) snapshot_start(r, by, true);
+    if (wants && r->applied >= applied && r->applied_term != 0) snapshot_start(r, by);
 }
 
 void rebuild_sent(struct replica *r, uint64_t to)

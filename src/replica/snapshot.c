@@ -34,7 +34,6 @@ enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED };
 
 #define PROBE_NS NS_PER_S
 #define IDLE_NS  (10 * NS_PER_S)
-#define GONE_NS  (2 * NS_PER_S)   /* who is silent for so long gets none: others wait, and he may not be there yet */
 #define RATE_NS  (2 * NS_PER_S)   /* what is told as the rate is that of the last one or two of these */
 #define HELD_NS  (600 * NS_PER_S) /* then a copy that rests is given up: files and log entries are kept for it */
 
@@ -291,19 +290,17 @@ static void put_header(struct replica *r, struct buf *out)
     buf_deinit(&window);
 }
 
-void snapshot_start(struct replica *r, uint64_t to, bool heard)
+void snapshot_start(struct replica *r, uint64_t to)
 {
     struct host *h = r->host;
     struct error err = {0};
     struct raft_view view;
     raft_view(r->raft, &view);
     const struct raft_member *m = raft_config_find(view.config, to);
-    struct raft_progress p;
     for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next)
         if (s->to == to) return;
-    bool gone = !heard && raft_peer_progress(r->raft, to, &p) && host_now(h) > p.last_active_ns + GONE_NS;
     bool held = r->copies_held && m != NULL && m->roles == RAFT_LEARNER;
-    if (m == NULL || gone || held || r->stopped || r->running_off || r->applied_config.n == 0 ||
+    if (m == NULL || held || r->stopped || r->running_off || r->applied_config.n == 0 ||
         h->snapshots >= h->limits.snapshots_max || rows_flush(h->rows, &err) != ST_OK) {
         raft_snapshot_ended(r->raft, host_now(h), to, false); /* it asks again after a while */
         return;
