@@ -3,14 +3,20 @@
 # Then a key of each is written through one node and read through another.
 # SPDX-License-Identifier: Apache-2.0
 #
-#   bench/directory.sh [THOUSANDS]       20
+#   bench/directory.sh [THOUSANDS] [away]      20; away: the third node is dead meanwhile, and its catching up is timed
 source "$(dirname "$0")/../tests/faults/lib.sh"
-thousands=${1:-20}
+thousands=${1:-20} away=${2:-}
 begin directory
-node_options=(--shards 1)
+node_options=(--shards 1 --replace-after 2h)
 cluster_start 3
 at=(--address "${address[0]}")
+healthy() { [[ $("$cairn" status "${at[@]}") == *Healthy.* ]]; }
 "$cairn" table create shops --partitioning directory "${at[@]}" >/dev/null || fail "no table"
+if [[ -n $away ]]; then
+    wait_whole 60 0 1 2
+    node_kill 2 KILL
+    sleep 3
+fi
 SECONDS=0
 for ((i = 0; i < thousands; i++)); do
     "$cairn" table assign shops "t$i-"{000..999} --no-wait "${at[@]}" >/dev/null || fail "tenants were refused"
@@ -24,6 +30,18 @@ for ((partitions = 1; partitions <= thousands * 2000; )); do # one for each tena
 done
 apart=$("$cairn" table tenants shops "${at[@]}" | grep -cE ' 1 +done ')
 ((apart == thousands * 1000)) || fail "$apart tenants are listed with a partition of their own"
+
+if [[ -n $away ]]; then
+    node_start 2
+    back=$SECONDS
+    for ((installed = 0; installed < partitions; )); do
+        sleep 10
+        installed=$(grep -c snapshot.installed "$work/node-2.log")
+        echo "$((SECONDS - back)) s after its start: the third node has installed $installed snapshots"
+        ((SECONDS < 3600)) || fail "it has not caught up"
+    done
+    wait_until 60 healthy || fail "the cluster is not healthy"
+fi
 
 for_each_tenant() { # TEXT, in which & is the tenant
     for ((i = 0; i < thousands; i++)); do printf '%s\n' "t$i-"{000..999}; done | sed "s/.*/$1/"

@@ -215,18 +215,26 @@ void print_nodes(const struct cluster *c)
     }
 }
 
-/* The copy that leads, as its own node tells. */
-static const json_t *leading(const struct cluster *c, uint64_t partition)
+static void find_leaders(struct cluster *c)
 {
-    const json_t *best = NULL;
     size_t k;
     json_t *r;
     for (size_t i = 0; i < c->count; i++) json_array_foreach(json_object_get(c->nodes[i].status, "replicas"), k, r)
         {
-            if (num(r, "partition") != partition || strcmp(text(r, "role"), "leader") != 0) continue;
-            if (best == NULL || num(r, "term") > num(best, "term")) best = r; /* a deposed one may not know it yet */
+            const json_t *other = map_get(&c->leaders, num(r, "partition")); /* a deposed one may not know it yet */
+            if (strcmp(text(r, "role"), "leader") == 0 && (other == NULL || num(r, "term") > num(other, "term")))
+                map_set(&c->leaders, num(r, "partition"), r);
         }
-    return best;
+}
+
+static const json_t *leading(const struct cluster *c, uint64_t partition) { return map_get(&c->leaders, partition); }
+
+static bool omits_replicas(const struct asked *a) { return a != NULL && num(a->status, "replicas_omitted") != 0; }
+
+/* A node lists only so many of its copies: for the others, the word of the node that was asked first counts. */
+static bool is_led(const struct cluster *c, const json_t *p)
+{
+    return leading(c, num(p, "id")) != NULL || omits_replicas(asked_of(c, num(p, "leader_node")));
 }
 
 static void print_copies(const json_t *partition, const json_t *lead, uint64_t leader_node)
@@ -306,7 +314,7 @@ static void print_partitions(const struct cluster *c)
     json_array_foreach(partitions, i, p)
     {
         const json_t *lead = leading(c, num(p, "id"));
-        if (all || num(p, "table") == 0 || lead == NULL || num(p, "voters") < num(p, "voters_wanted") ||
+        if (all || num(p, "table") == 0 || !is_led(c, p) || num(p, "voters") < num(p, "voters_wanted") ||
             json_object_get(p, "split") != NULL || json_object_get(p, "merge") != NULL)
             print_partition(c, p, lead);
         else hidden++;
@@ -343,6 +351,7 @@ static void print_tables(const struct cluster *c)
     json_array_foreach(tables, i, t)
     {
         uint64_t count = 0, led = 0, keys = 0, keys_before = 0, led_before = 0;
+        bool untold = false;
         char name[80], db[16], replicas[16], number[32], text_of_keys[40];
         json_array_foreach(partitions, k, p)
         {
@@ -354,13 +363,14 @@ static void print_tables(const struct cluster *c)
                 keys_before = keys;
                 led_before = led;
             }
-            if (lead != NULL) led = led_before + 1;
+            if (is_led(c, p)) led = led_before + 1;
+            untold = untold || (lead == NULL && is_led(c, p));
             keys = MAX(keys, keys_before + num(lead, "keys"));
         }
         /* Nobody who answers knows how many there are in a partition without a leader. */
         snprintf(text_of_keys, sizeof text_of_keys, "%s%s%s",
-                 led == 0 && count != 0 ? "?" : cli_thousands(keys, number), led != 0 && led != count ? "+" : "",
-                 has_parts(t) ? " parts" : "");
+                 led == 0 && count != 0 ? "?" : cli_thousands(keys, number),
+                 untold || (led != 0 && led != count) ? "+" : "", has_parts(t) ? " parts" : "");
         const char *which = json_object_get(t, "parts-of") != NULL       ? " (salted key)"
                             : json_object_get(t, "successor-of") == NULL ? ""
                             : json_is_true(json_object_get(t, "former")) ? " (former)"
@@ -600,7 +610,7 @@ static size_t print_leaderless(const struct cluster *c, size_t n)
     json_t *p;
     json_array_foreach(json_object_get(c->seen, "partitions"), i, p)
     {
-        if (leading(c, num(p, "id")) != NULL) continue;
+        if (is_led(c, p)) continue;
         enum prospect is = prospect_of(c, p);
         if (++counts[is] > SAME_MAX) continue;
         n = problem(n);
@@ -610,6 +620,39 @@ static size_t print_leaderless(const struct cluster *c, size_t n)
     if (counts[NO_MAJORITY] == 0) return n;
     n = problem(n);
     printf("for those without a majority, start the nodes that are down; if they are lost for good: cairn recover\n");
+    return n;
+}
+
+/* Of the listed partitions, those in which the node votes though the leader's log can't bring it up to date. */
+static void count_behind(const json_t *lead, struct map *behind)
+{
+    size_t i;
+    json_t *f;
+    json_array_foreach(json_object_get(lead, "followers"), i, f)
+    {
+        if (strcmp(text(f, "role"), "voter") != 0 || num(f, "match") + 1 >= num(lead, "first_index")) continue;
+        map_set(behind, num(f, "node"), (void *)((uintptr_t)map_get(behind, num(f, "node")) + 1));
+    }
+}
+
+/* A node that is back answers long before it has all its copies again. */
+static size_t print_catching_up(const struct cluster *c, size_t n)
+{
+    struct map behind = {0};
+    uint64_t id;
+    void *lead;
+    bool more = false;
+    char number[32];
+    for (size_t i = 0; map_each(&c->leaders, &i, &id, &lead);) count_behind(lead, &behind);
+    for (size_t i = 0; i < c->count; i++) more = more || omits_replicas(&c->nodes[i]);
+    for (const struct asked *a = c->nodes; a < c->nodes + c->count; a++) {
+        uint64_t count = (uintptr_t)map_get(&behind, a->id);
+        if (a->status == NULL || count == 0) continue;
+        n = problem(n);
+        printf("node %" PRIu64 " has yet to catch up on %s%s of its copies: until then, stop no other node\n", a->id,
+               more ? "at least " : "", cli_thousands(count, number));
+    }
+    map_deinit(&behind);
     return n;
 }
 
@@ -655,7 +698,7 @@ static size_t print_problems(const struct cluster *c)
                    num(o, "store"), a->id, num(o, "scrub_mismatches"));
         }
     }
-    n = print_leaderless(c, n);
+    n = print_catching_up(c, print_leaderless(c, n));
     uint64_t behind = 0, few = 0;
     json_array_foreach(partitions, i, p)
     {
@@ -680,17 +723,19 @@ static size_t print_problems(const struct cluster *c)
     return and_more(n, few, "partitions have too few copies");
 }
 
-void print_status(const struct cluster *c)
+void print_status(struct cluster *c)
 {
     json_t *node;
     size_t i, members = 0;
     json_array_foreach(json_object_get(c->seen, "nodes"), i, node) members += !is_removed(node);
     printf("Cluster %.8s: %zu nodes, %zu partitions\n\n", text(c->seen, "cluster"), members,
            json_array_size(json_object_get(c->seen, "partitions")));
+    find_leaders(c);
     print_nodes(c);
     print_tables(c);
     print_partitions(c);
     if (print_problems(c) == 0) printf("\nHealthy.\n");
+    map_deinit(&c->leaders);
 }
 
 int status_main(int argc, char **argv)

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "base/map.h"
 #include "cli/cli.h"
 #include "node/page_read.h"
 
@@ -25,6 +26,7 @@ struct cluster {
     json_t *seen; /* the status of the node that was asked first */
     struct asked *nodes;
     size_t count, missing;
+    struct map leaders; /* within print_status: partition id → the copy that leads, as its own node tells */
 };
 int load_cluster(const char *address, struct cluster *c); /* the exit code; an error was printed */
 void ask_all(struct cluster *c, const char *path);        /* once */
@@ -34,7 +36,7 @@ bool has_parts(const json_t *table); /* round-robin or salted: each key lies in 
 #define INTERVAL_TEXT_MAX 64
 int interval_text(const json_t *partition, char out[INTERVAL_TEXT_MAX]);
 void print_nodes(const struct cluster *c);
-void print_status(const struct cluster *c); /* all that cairn status says */
+void print_status(struct cluster *c); /* all that cairn status says */
 /* Asks whoever decides or knows: this node, and whoever is named instead: that may move while it is asked. NULL: an error was printed. */
 json_t *ask_leader(const char *first, const char *method, const char *path);
 

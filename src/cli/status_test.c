@@ -12,7 +12,7 @@
 
 #include "cli/status.h"
 
-static const char *printed_of(const struct cluster *c)
+static const char *printed_of(struct cluster *c)
 {
     static char printed[4096];
     FILE *file = tmpfile();
@@ -98,9 +98,48 @@ static void test_partitions_without_a_leader(void **state)
     }
 }
 
+/* Node 1 has this page; node 2 answers, and says nothing; node 3 does not answer. */
+static const char *status_of_page(const char *replicas, int omitted)
+{
+    char page[2000];
+    struct asked nodes[] = {{.id = 1}, {.id = 2}, {.id = 3}};
+    snprintf(page, sizeof page,
+             "{'health':{'ready':true},'tables':[{'id':1}],'partitions':[{'id':2,'table':1,'leader_node':1}],"
+             "'replicas':[%s],'replicas_omitted':%d}",
+             replicas, omitted);
+    for (char *at = page; (at = strchr(at, '\'')) != NULL;) *at = '"';
+    struct cluster c = {.seen = json_loads(page, 0, NULL), .nodes = nodes, .count = ARRAY_COUNT(nodes)};
+    nodes[0].status = c.seen;
+    nodes[1].status = json_pack("{s:{s:b}}", "health", "ready", 1);
+    const char *printed = printed_of(&c);
+    json_decref(nodes[1].status);
+    json_decref(c.seen);
+    return printed;
+}
+
+#define LEADS(follower) "{'partition':2,'role':'leader','first_index':10,'followers':[{" follower "}]}"
+
+static void test_a_node_that_catches_up(void **state)
+{
+    const char *behind = "node 2 has yet to catch up on 1 of its copies";
+    assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter','match':8"), 0), behind));
+    assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter'"), 0), behind));
+    assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter'"), 5), "catch up on at least 1 of"));
+    assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter','match':9"), 0), "Healthy."));
+    assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'learner'"), 0), "Healthy."));
+    assert_null(strstr(status_of_page(LEADS("'node':3,'role':'voter'"), 0), "catch up"));
+}
+
+static void test_a_leader_that_is_not_listed(void **state)
+{
+    assert_non_null(strstr(status_of_page("", 0), "partition 2 has no leader"));
+    assert_non_null(strstr(status_of_page("", 1), "Healthy."));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node),
-                                       cmocka_unit_test(test_partitions_without_a_leader)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_removed_node), cmocka_unit_test(test_a_node_that_catches_up),
+        cmocka_unit_test(test_a_leader_that_is_not_listed), cmocka_unit_test(test_partitions_without_a_leader)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
