@@ -135,8 +135,8 @@ static int change(const char *path, const char *who, const char *what)
 
 static int steer(const char *verb, const char *id)
 {
-    char path[80], said[200];
-    uint64_t number;
+    char path[80], said[200], back[120];
+    uint64_t number = 0;
     if (id != NULL && !parse_number(id, &number)) {
         cli_error("'%.40s' is no partition: cairn moves lists them by number", id);
         return EXIT_USAGE;
@@ -145,8 +145,11 @@ static int steer(const char *verb, const char *id)
     snprintf(path, sizeof path, "/api/moves/%s%s%.20s", verb, id != NULL ? "?id=" : "", id != NULL ? id : "");
     if (id != NULL) snprintf(said, sizeof said, "partition %.20s ", id);
     else snprintf(said, sizeof said, "all moves ");
+    snprintf(back, sizeof back,
+             "goes back to the copies it had, and keeps them: cairn moves resume %" PRIu64 " lets it move again",
+             number);
     return change(path, said,
-                  cancel  ? "goes back to the copies it had, and keeps them: cairn moves resume lets it move again"
+                  cancel  ? back
                   : pause ? (id != NULL ? "rests: its copies stay as they are" : "rest: copies stay as they are")
                           : (id != NULL ? "may move" : "go on, but those of partitions that are held"));
 }

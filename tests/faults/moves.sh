@@ -63,7 +63,7 @@ sleep 2 # without a bound it would be done by now
 wait_until 20 shows "$paused" || fail "a move went on while all were paused"
 
 # The new node does not lead a partition that it is still being given: it sends on to the leader.
-ask 3 moves cancel "$partition" && said "partition $partition goes back" || fail "the move is not cancelled"
+ask 3 moves cancel "$partition" && said "partition $partition goes back.*cairn moves resume $partition lets" || fail "the move is not cancelled"
 ask 1 moves resume || fail "moves are not resumed"
 wait_until 90 rests || fail "the moves do not end"
 wait_until 20 shows '^Nothing moves' && said "^Held.*: partition $partition " || fail "the partition is not held"
