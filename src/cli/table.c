@@ -434,11 +434,17 @@ static size_t in_state(const json_t *answer, char **names, int count, const char
 /* Until they are split off and have moved. False: the error is printed. */
 static bool follow_tenants(const char *name, char **names, int count)
 {
-    for (;; usleep(LOOK_MS * 1000)) {
+    for (bool said = false;; usleep(LOOK_MS * 1000)) {
         json_t *answer = ask_tenants(name);
         if (answer == NULL) return false;
         size_t stuck = in_state(answer, names, count, "lacks-nodes");
-        size_t left = in_state(answer, names, count, "splitting") + in_state(answer, names, count, "moving");
+        size_t moving = in_state(answer, names, count, "moving");
+        size_t left = in_state(answer, names, count, "splitting") + moving;
+        if (!said && moving != 0 && json_is_true(json_object_get(answer, "moves_paused"))) {
+            printf("waiting, as all moves are paused: cairn moves resume\n");
+            fflush(stdout);
+            said = true;
+        }
         json_decref(answer);
         if (left != 0) continue;
         if (stuck != 0)

@@ -16,15 +16,30 @@ static bool names_a_node_twice(const char *ids)
     return false;
 }
 
+/* The first of them that is no node, or one that is leaving; NULL: there is none such. */
+static const char *first_missing(const struct catalog *maps, const char *ids)
+{
+    for (const char *at = ids; at != NULL; at = strchr(at, ',')) {
+        at += *at == ',';
+        const struct catalog_node *n = catalog_node(maps, strtoull(at, NULL, 10));
+        if (n == NULL || n->state != NODE_UP) return at;
+    }
+    return NULL;
+}
+
 /* True: there is no such place, or it can't have all copies, and why is the result. */
 static bool refuse_on(struct change *c, const struct catalog *maps, const struct catalog_table *t, const char *on)
 {
     unsigned nodes = catalog_nodes_on(maps, on), named = 0;
     for (const char *at = on; strncmp(on, "nodes:", 6) == 0 && at != NULL; at = strchr(at + 1, ',')) named++;
+    const char *missing = named != 0 ? first_missing(maps, on + 6) : NULL;
     if (strncmp(on, "zone:", 5) != 0 && strncmp(on, "region:", 7) != 0 && named == 0)
         result_error(c->out, "INVALID '%s' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any", on);
     else if (named != 0 && names_a_node_twice(on + 6))
         result_error(c->out, "INVALID %s names a node twice: each copy needs a node of its own", on);
+    else if (missing != NULL)
+        result_error(c->out, "NOTFOUND %s: there is no node '%.*s', or it is leaving: see cairn node list", on,
+                     (int)strcspn(missing, ","), missing);
     else if (nodes == 0 || nodes < named)
         result_error(c->out, "NOTFOUND %s: there is no such node, or it is leaving: see cairn node list", on);
     else if (t->is.replicas == TABLE_ON_ALL_NODES)
@@ -67,8 +82,7 @@ static bool refuse_assign(struct change *c, struct catalog *maps, const struct c
 {
     size_t all = 0;
     if (!is_directory(t->is.by)) {
-        result_error(c->out, "DENIED table '%s' has no directory of tenants: its partitioning is not directory",
-                     t->is.name);
+        result_error(c->out, "DENIED " TENANT_NO_DIRECTORY, t->is.name);
         return true;
     }
     if (on[0] != 0 && strcmp(on, "any") != 0 && refuse_on(c, maps, t, on)) return true;

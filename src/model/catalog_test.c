@@ -644,7 +644,7 @@ static void test_tenants_in_places(void **state)
     } cases[] = {
         {"east", "-INVALID 'east' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any"},
         {"zone:north", "-NOTFOUND zone:north: there is no such node, or it is leaving: see cairn node list"},
-        {"nodes:2,9", "-NOTFOUND nodes:2,9: there is no such node, or it is leaving: see cairn node list"},
+        {"nodes:2,9", "-NOTFOUND nodes:2,9: there is no node '9', or it is leaving: see cairn node list"},
         {"nodes:1,2,1", "-INVALID nodes:1,2,1 names a node twice: each copy needs a node of its own"},
         {"zone:west", "-DENIED zone:west: that is 1 node, and table 'shops' has 2 copies of each partition"},
         {"zone:east", NULL},

@@ -9,7 +9,7 @@
  * POST   /api/repartition       as POST /api/tables: changes how a table that is there is partitioned, while it is used
  * DELETE /api/repartition?name=NAME   gives that up
  * GET    /api/tenants?name=NAME {"tenants": [{"tenant", "partitions"} …]}: those of a directory table that have partitions of their
- *                               own; 0: one is being split off still
+ *                               own; 0: one is being split off still. And "moves_paused": true, if all moves are paused
  * POST   /api/tenants           {"name": NAME, "tenants": [TENANT, …], "on": PLACE, "if-epoch": N}   gives them some
  * DELETE /api/tenants           the same: takes them away
  * POST   /api/salted            {"name": NAME, "key": KEY, "parts": N, "as": "counter", "set" or "stream", "if-epoch": N}   salts a key;
@@ -22,6 +22,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "cluster/move.h"
 #include "node/node_pages.h"
 #include "session/table_change.h"
 
@@ -138,6 +139,12 @@ static void answer_tenants(struct shard *s, struct http_exchange *x, const struc
     struct buf body = {0};
     struct json j = {&body, false};
     struct catalog_own tenant;
+    if (!is_directory(t->is.by)) {
+        char why[200];
+        snprintf(why, sizeof why, TENANT_NO_DIRECTORY, t->is.name);
+        answer_error(x, 409, why);
+        return;
+    }
     json_begin_object(&j, NULL);
     json_begin_array(&j, "tenants");
     for (size_t i = 0; gate_each_tenant(s->gate, t, &i, &tenant);) {
@@ -149,6 +156,7 @@ static void answer_tenants(struct shard *s, struct http_exchange *x, const struc
         json_end_object(&j);
     }
     json_end_array(&j);
+    if (moves_held(s->catalog)) json_put_bool(&j, "moves_paused", true);
     json_end_object(&j);
     buf_put_u8(&body, '\n');
     http_answer(x, 200, JSON_TYPE, buf_view(&body));

@@ -710,7 +710,12 @@ enum status borders_of(const struct table_definition *d, struct bytes keys, uint
         }
         point_show(&b.at[i - 1], text[0]);
         point_show(&b.at[i], text[1]);
-        st = error_set(err, ST_INVALID, "split-at has to rise: %.90s comes before %.90s", text[0], text[1]);
+        if (point_compare(&b.at[i - 1], &b.at[i]) == 0)
+            st = error_set(err, ST_INVALID, "split-at cuts twice at %.90s", text[0]);
+        else
+            st = error_set(err, ST_INVALID,
+                           "split-at has to rise, and keys sort by their bytes: put %.90s before %.90s", text[1],
+                           text[0]);
     }
     if (st == ST_OK) *out = b;
     else borders_deinit(&b);

@@ -12,7 +12,8 @@
 #include "base/status.h"
 #include "table/place.h"
 
-#define TENANT_ON_MAX 80u /* bytes that say where its copies are to be (catalog_tenant) */
+#define TENANT_ON_MAX       80u /* bytes that say where its copies are to be (catalog_tenant) */
+#define TENANT_NO_DIRECTORY "table '%s' has no directory of tenants: its partitioning is not directory"
 
 /* Where the keys of the tenant of this name begin. */
 enum status tenant_named(struct partitioner by, struct bytes name, struct point *out_lo, struct error *err);

@@ -348,6 +348,10 @@ static void tenants(struct table_job *j, struct buf *out)
         put_no_table(j, out);
         return;
     }
+    if (!is_directory(t->is.by)) {
+        resp_put_errorf(out, "ERR " TENANT_NO_DIRECTORY, t->is.name);
+        return;
+    }
     for (size_t i = 0; gate_each_tenant(g, t, &i, &tenant);) n++;
     resp_put_map(out, j->cmd->proto, n);
     for (size_t i = 0; gate_each_tenant(g, t, &i, &tenant);) {
