@@ -35,6 +35,7 @@
 #define SPREAD_NS  (30 * NS_PER_S)
 #define REPORT_NS  (10 * NS_PER_S) /* between lines about what is waited for */
 #define STOP_NS    (25 * NS_PER_S)
+#define WORDS_MAX  4096
 #define ANSWER_MAX (16u << 20)
 
 enum phase { FOUND, JOIN, SPREAD, RUN, STOP };
@@ -45,6 +46,7 @@ struct child {
     pid_t pid;       /* 0: not running */
     char address[32], dir[400];
     bool started, healthy, asking;
+    bool removed;     /* from the cluster: it has ended for good */
     char reason[200]; /* why it is not healthy */
 };
 
@@ -191,21 +193,31 @@ static bool can_start(const struct local *l)
     return true;
 }
 
-/* The last line that the node printed: why it ended. */
-static void last_words(const struct child *c, char *out, size_t max)
+/* The end of what the node printed, which says why it ended. Returns the last line. */
+static const char *last_words(const struct child *c, char text[WORDS_MAX])
 {
-    char path[500], text[4096];
-    snprintf(out, max, "it left no word");
+    char path[500];
+    size_t n = 0;
     snprintf(path, sizeof path, "%s/log.txt", c->dir);
     FILE *f = fopen(path, "r");
-    if (f == NULL) return;
-    if (fseek(f, -(long)sizeof text + 1, SEEK_END) != 0) rewind(f);
-    size_t n = fread(text, 1, sizeof text - 1, f);
-    fclose(f);
+    if (f != NULL) {
+        if (fseek(f, -(long)WORDS_MAX + 1, SEEK_END) != 0) rewind(f);
+        n = fread(text, 1, WORDS_MAX - 1, f);
+        fclose(f);
+    }
     while (n != 0 && (text[n - 1] == '\n' || text[n - 1] == 0)) n--;
     text[n] = 0;
-    char *line = n != 0 ? memrchr(text, '\n', n) : NULL;
-    if (n != 0) snprintf(out, max, "%s", line != NULL ? line + 1 : text);
+    if (n == 0) return "it left no word";
+    const char *line = memrchr(text, '\n', n);
+    return line != NULL ? line + 1 : text;
+}
+
+/* It has read that in the catalog, or was told when it came back. Events of its other threads may follow that line. */
+static bool says_removed(const struct child *c, const char *words)
+{
+    char told[64];
+    snprintf(told, sizeof told, "node %u was removed from", c->number);
+    return strstr(words, "this node was removed from") != NULL || strstr(words, told) != NULL;
 }
 
 /* ---- processes ---- */
@@ -297,7 +309,7 @@ static void fail(struct local *l)
 static void on_end(struct child *c, int status)
 {
     struct local *l = c->local;
-    char words[700], how[64];
+    char words[WORDS_MAX], how[64];
     pid_t pid = c->pid;
     c->pid = 0;
     c->healthy = false;
@@ -305,9 +317,16 @@ static void on_end(struct child *c, int status)
     if (WIFSIGNALED(status)) snprintf(how, sizeof how, "signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
     else snprintf(how, sizeof how, "exit code %d", WEXITSTATUS(status));
     if (l->phase == STOP && WIFEXITED(status) && WEXITSTATUS(status) == 0) return;
-    last_words(c, words, sizeof words);
-    cli_error("node %u (process %d, %s) ended with %s. Last line of %s/log.txt: %s", c->number, (int)pid, c->address,
-              how, c->dir, words);
+    const char *last = last_words(c, words);
+    c->removed = WIFEXITED(status) && says_removed(c, words);
+    if (c->removed) {
+        printf("node %u (%s) was removed from the cluster, and has ended\n", c->number, c->address);
+        fflush(stdout);
+        if (l->running == 0 && l->phase != STOP) fail(l);
+        return;
+    }
+    cli_error("node %u (process %d, %s) ended with %s. Last line of %s/log.txt: %.700s", c->number, (int)pid,
+              c->address, how, c->dir, last);
     if (l->phase == STOP) {
         l->failed = l->failed || !l->kill_sent;
     } else if (l->phase < RUN) {
@@ -351,7 +370,7 @@ static bool all_healthy(struct local *l)
     bool all = true;
     for (unsigned i = 0; i < l->count; i++) {
         struct child *c = &l->children[i];
-        if (!c->started) continue;
+        if (!c->started || c->removed) continue;
         all = all && c->healthy;
         if (c->healthy || c->asking || c->pid == 0) continue;
         c->asking = true;
@@ -371,11 +390,19 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
     json_decref(answer);
 }
 
+/* Whom to ask, and to tell people of. */
+static const struct child *first_member(const struct local *l)
+{
+    const struct child *c = l->children;
+    while (c->removed && c->number < l->count) c++;
+    return c;
+}
+
 static void ask_spread(struct local *l)
 {
     if (l->asking_status) return;
     l->asking_status = true;
-    http_call(l->loop, l->children[0].address, "GET", "/status.json", (struct bytes){0}, ANSWER_MAX, 2 * NS_PER_S,
+    http_call(l->loop, first_member(l)->address, "GET", "/status.json", (struct bytes){0}, ANSWER_MAX, 2 * NS_PER_S,
               on_status, l);
 }
 
@@ -386,7 +413,8 @@ static void report_waiting(struct local *l)
     l->reported_ns = now;
     for (unsigned i = 0; i < l->count; i++) {
         const struct child *c = &l->children[i];
-        if (c->started && !c->healthy) printf("waiting for node %u (%s): %s\n", c->number, c->address, c->reason);
+        if (c->started && !c->healthy && !c->removed)
+            printf("waiting for node %u (%s): %s\n", c->number, c->address, c->reason);
     }
     fflush(stdout);
 }
@@ -394,14 +422,16 @@ static void report_waiting(struct local *l)
 static void print_table(struct local *l)
 {
     char took[32];
-    printf("%u node%s ready after %s%s\n\n  node  address            process   data and log\n", l->count,
-           l->count == 1 ? "" : "s", cli_time(env_now_ns(l->env) - l->started_ns, took),
+    printf("%u node%s ready after %s%s\n\n  node  address            process   data and log\n", l->running,
+           l->running == 1 ? "" : "s", cli_time(env_now_ns(l->env) - l->started_ns, took),
            l->spread ? "" : " (copies are still being made: see cairn status)");
     for (unsigned i = 0; i < l->count; i++)
-        printf("  %4u  %-18s %-9d %s\n", i + 1, l->children[i].address, (int)l->children[i].pid, l->children[i].dir);
+        if (!l->children[i].removed)
+            printf("  %4u  %-18s %-9d %s\n", i + 1, l->children[i].address, (int)l->children[i].pid,
+                   l->children[i].dir);
     printf("\nConnect to any of them: redis-cli -p %u. Look: %s status --address %s\nCtrl-C stops all nodes; the "
            "same command%s starts them again with their data.\n",
-           l->port, program_invocation_name, l->children[0].address, without_fresh());
+           l->port + first_member(l)->number - 1, program_invocation_name, first_member(l)->address, without_fresh());
     fflush(stdout);
 }
 
