@@ -56,6 +56,15 @@ comes() {
     done
     good
 }
+# written PATTERN FILE: what runs in the background has written that, within 60 s
+written() {
+    local until=$((SECONDS + 60))
+    until grep -qE "$1" "$2"; do
+        ((SECONDS < until)) || { bad "no match of '$1' in $2:" "$(cat "$2")"; return 1; }
+        sleep 0.05
+    done
+    good
+}
 
 # http METHOD PATH [HEADER …]: status line and body from $port, without headers
 http() {
@@ -704,6 +713,44 @@ for _ in $(seq 200); do
     sleep 0.05
 done
 if [[ -n $children ]] && ((!alive)); then good; else bad "nodes end with a killed cairn local" "$children"; fi
+
+# ---- what waits for paused moves says so; a node that is removed has not crashed ----
+address=127.0.0.1:$((port + 31))
+: >local.out
+"$cairn" local --nodes 4 --port $((port + 30)) --dir leaving -- --partitions 2 >local.out 2>&1 &
+node=$!
+if written Ctrl-C local.out; then
+    says 'is there' table create shops --partitioning directory --partitions 1 --address "$address"
+    says '1 tenant with' table assign shops acme --on nodes:1,2,3 --address "$address"
+    comes '"acme:"–"acme;"' status --address "$address"
+    acme=$(awk '/"acme:"–"acme;"/ { print $1 }' out)
+    says 'all moves rest' moves pause --address "$address"
+    : >assign.out
+    timeout 100 "$cairn" table assign shops acme --on nodes:2,3,4 --address "$address" >assign.out 2>&1 &
+    assign=$!
+    written 'all moves are paused: cairn moves resume' assign.out
+    says rests moves pause "$acme" --address "$address"
+    for i in 30 31 32 33; do comes 'All moves are paused.*Held' moves --address "127.0.0.1:$((port + i))"; done
+    comes "by itself.*are paused: cairn moves resume.*partition $acme while that is held: cairn moves resume $acme" \
+        node decommission 1 --address "$address"
+    comes '"id":1,[^}]*"state":"removed"' status --json --address "127.0.0.1:$((port + 30))" # by its own word too
+    # Its version is known: it was asked, so what it leads is known too.
+    comes " removed [- ]*100 [0-9].*node 1 keeps its copies .*: cairn moves resume.*cairn moves resume $acme" \
+        status --address "$address"
+    says 'all moves go on' moves resume --address "$address"
+    says 'may move' moves resume "$acme" --address "$address"
+    wait $assign && [[ $(grep -c paused assign.out) == 1 ]] && good || bad 'assign says once why it waits' "$(cat assign.out)"
+    written '^node 1 .* was removed from the cluster' local.out
+    stop
+    if grep -qE 'exit code|bring it back' local.out; then bad 'a removed node has not crashed' "$(cat local.out)"; else good; fi
+    : >local.out
+    "$cairn" local --nodes 4 --port $((port + 30)) --dir leaving >local.out 2>&1 &
+    node=$!
+    written '^node 1 .* was removed from the cluster' local.out
+    written Ctrl-C local.out
+    comes OK query --address "$address" SET kept yes
+    stop
+fi
 
 printf '%d passed, %d failed\n' $passed $failed
 exit $((failed != 0))

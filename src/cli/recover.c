@@ -247,8 +247,9 @@ static int look(struct look *l)
     ask_all(&l->cluster, RECOVER_PATH);
     json_t **statuses = mem_zalloc((l->cluster.count + 1) * sizeof *statuses);
     size_t n = 0;
-    for (size_t i = 0; i < l->cluster.count; i++)
-        if (l->cluster.nodes[i].status != NULL) statuses[n++] = l->cluster.nodes[i].status;
+    for (size_t i = 0; i < l->cluster.count; i++) /* no partition is to go on from a node that was removed */
+        if (l->cluster.nodes[i].status != NULL && !l->cluster.nodes[i].removed)
+            statuses[n++] = l->cluster.nodes[i].status;
     recover_plan_make(&l->plan, statuses, n);
     mem_free(statuses);
     return EXIT_OK;

@@ -42,7 +42,11 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
 {
     struct asked *a = ctx;
     if (status == 200) a->status = json_loadb((const char *)body.p, body.n, 0, NULL);
-    else snprintf(a->why_not, sizeof a->why_not, "%s", why_not != NULL ? why_not : "it refused");
+    else if (!a->removed) snprintf(a->why_not, sizeof a->why_not, "%s", why_not != NULL ? why_not : "it refused");
+    if (a->removed && num(a->status, "node") != a->id) { /* a new node has its address */
+        json_decref(a->status);
+        a->status = NULL;
+    }
     if (--a->cluster->missing == 0) env_real_loop_stop(a->cluster->loop);
 }
 
@@ -58,8 +62,8 @@ void ask_all(struct cluster *c, const char *path)
     json_array_foreach(nodes, i, n)
     {
         struct asked *a = &c->nodes[c->count++];
-        *a = (struct asked){.cluster = c, .id = num(n, "id")};
-        if (is_removed(n)) continue;
+        *a = (struct asked){.cluster = c, .id = num(n, "id"), .removed = is_removed(n)};
+        if (a->removed && num(n, "copies") == 0) continue;
         if (a->id == num(c->seen, "node") && strcmp(path, STATUS_PATH) == 0) {
             a->status = json_incref(c->seen);
             continue;
@@ -435,17 +439,43 @@ static size_t print_health(const struct cluster *c, uint64_t node_id, size_t n)
     return n;
 }
 
+/* What people asked for that keeps the copies of a leaving node where they are. */
+static size_t print_kept(const struct cluster *c, uint64_t node_id, size_t n)
+{
+    uint64_t held = 0;
+    size_t i;
+    json_t *p;
+    if (json_is_true(json_object_get(c->seen, "moves_paused"))) {
+        n = problem(n);
+        printf("node %" PRIu64 " keeps its copies while all moves are paused: cairn moves resume\n", node_id);
+    }
+    json_array_foreach(json_object_get(c->seen, "partitions"), i, p)
+    {
+        if (!json_is_true(json_object_get(p, "held")) ||
+            find(json_object_get(p, "replicas"), "node", node_id) == NULL || ++held > SAME_MAX)
+            continue;
+        n = problem(n);
+        printf("node %" PRIu64 " keeps its copy of partition %" PRIu64
+               " while that is held: cairn moves resume %" PRIu64 "\n",
+               node_id, num(p, "id"), num(p, "id"));
+    }
+    return and_more(n, held, "of its partitions are held: cairn moves lists them");
+}
+
 /* Until its partitions have left it behind, a removed node counts toward their majorities. */
-static size_t print_removed(const struct cluster *c, size_t n)
+static size_t print_leaving(const struct cluster *c, size_t n)
 {
     json_t *node;
     size_t i;
     json_array_foreach(json_object_get(c->seen, "nodes"), i, node)
     {
-        if (!is_removed(node) || num(node, "copies") == 0) continue;
-        n = problem(n);
-        printf("node %" PRIu64 " is removed, but still a member of %" PRIu64 " partitions\n", num(node, "id"),
-               num(node, "copies"));
+        if (num(node, "copies") == 0) continue;
+        if (is_removed(node)) {
+            n = problem(n);
+            printf("node %" PRIu64 " is removed, but still a member of %" PRIu64 " partitions\n", num(node, "id"),
+                   num(node, "copies"));
+        }
+        if (is_removed(node) || json_is_true(json_object_get(node, "draining"))) n = print_kept(c, num(node, "id"), n);
     }
     return n;
 }
@@ -616,7 +646,7 @@ static size_t print_leaderless(const struct cluster *c, size_t n)
 static size_t print_problems(const struct cluster *c)
 {
     json_t *p, *partitions = json_object_get(c->seen, "partitions"), *o;
-    size_t i, k, n = print_removed(c, print_losses(c, print_table_problems(c, 0)));
+    size_t i, k, n = print_leaving(c, print_losses(c, print_table_problems(c, 0)));
     for (i = 0; i < c->count; i++) {
         const struct asked *a = &c->nodes[i];
         const json_t *health = json_object_get(a->status, "health");

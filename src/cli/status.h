@@ -17,6 +17,7 @@
 struct asked {
     struct cluster *cluster;
     uint64_t id;
+    bool removed;   /* it is asked while it has copies, as it may lead them; it need not answer */
     json_t *status; /* the page; NULL: no answer */
     char why_not[200];
 };

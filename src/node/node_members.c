@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cluster/explain.h"
+#include "cluster/move.h"
 #include "model/result.h"
 #include "node/node_pages.h"
 
@@ -37,6 +38,7 @@ struct members_errand {
     bool force;
     int status;
     char text[600], address[300]; /* address: who decides, if not this node */
+    char kept[240];               /* ends the text: what keeps the node's copies where they are */
     struct buf page;              /* the answer, if it is 200 */
 };
 
@@ -95,7 +97,7 @@ static void proposed(struct request *r)
     else if (result.tag == 'e')
         done(e, 409, "node %llu was not %s: %.*s", id, state->did, (int)MIN(result.bytes.n, 300u),
              (const char *)result.bytes.p);
-    else done(e, 200, "%s", state->now);
+    else done(e, 200, "%s%s", state->now, e->kept);
 }
 
 static void ask_leader(struct shard *s, struct members_errand *e)
@@ -118,6 +120,26 @@ static void ask_leader(struct shard *s, struct members_errand *e)
 
 /* ---- states ---- */
 
+static void note_kept(const struct catalog *c, struct members_errand *e)
+{
+    unsigned long long copies = 0, held = 0, first = 0;
+    struct catalog_partition p;
+    int n = 0;
+    for (struct catalog_at at = {0}; catalog_each(c, &at, &p);)
+        for (size_t k = 0; k < p.count; k++) {
+            if (store_addr_node(p.replicas[k].store) != e->node_id) continue;
+            copies++;
+            if (p.held && held++ == 0) first = p.id;
+        }
+    if (copies != 0 && moves_held(c))
+        n = snprintf(e->kept, sizeof e->kept,
+                     ". But it keeps its copies while all moves are paused: cairn moves resume");
+    if (held != 0)
+        snprintf(e->kept + n, sizeof e->kept - (size_t)n,
+                 ". %s it keeps its copy of partition %llu while that is held: cairn moves resume %llu%s",
+                 n != 0 ? "And" : "But", first, first, held > 1 ? " (cairn moves lists more such)" : "");
+}
+
 static void change_state(struct shard *s, struct members_errand *e)
 {
     struct control *c = s->node->control;
@@ -125,12 +147,13 @@ static void change_state(struct shard *s, struct members_errand *e)
     const struct catalog_node *target = catalog_node(catalog, e->node_id);
     unsigned long long id = e->node_id;
     struct error err = {0};
+    if (e->state->to != NODE_UP) note_kept(catalog, e);
     if (target == NULL && !control_knows_all(c)) {
         done(e, 503, "whether there is a node %llu is not known yet: ask again", id);
     } else if (target == NULL) {
         done(e, 404, "there is no node %llu: cairn node list shows them", id);
     } else if (target->state == e->state->to) {
-        done(e, 200, "it was %s before", e->state->did);
+        done(e, 200, "it was %s before%s", e->state->did, e->kept);
     } else if (e->state->to != NODE_UP && control_may_leave(c, id, e->state->to, e->force, &err) != ST_OK) {
         done(e, 409, "node %llu %s now: %s", id, e->state->may_not, err.text);
     } else {

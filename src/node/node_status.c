@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/map.h"
+#include "cluster/move.h"
 #include "model/catalog_loss.h"
 #include "node/node_pages.h"
 #include "table/place.h"
@@ -152,7 +153,7 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
         put_use(j, r, n->id);
         json_put_u64(j, "stores", n->stores);
         json_put_bool(j, "self", n->id == s->node_id);
-        if (h != NULL) put_health_of(j, h);
+        if (h != NULL && n->state != NODE_REMOVED) put_health_of(j, h); /* to its own detector a removed node is up */
         else json_put_text(j, "state", n->state != NODE_REMOVED ? "up" : "removed");
         json_end_object(j);
     }
@@ -208,6 +209,7 @@ static void put_partitions(struct json *j, struct shard *s, const struct leaders
             json_put_u64(j, "at_ms", p->recovered.at_ms);
             json_end_object(j);
         }
+        if (p->held) json_put_bool(j, "held", true);
         if (catalog_joins(c, p)) json_put_bool(j, "joins", true); /* it has not all keys yet that it should */
         if (p->split.at.slot != 0) {
             json_begin_object(j, "split");
@@ -455,6 +457,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     json_put_u64(&j, "memory_bytes", process.resident_bytes);
     json_put_u64(&j, "catalog_epoch", s->catalog != NULL ? s->catalog->epoch : 0);
     json_put_bool(&j, "meta_leads", r->meta_leads);
+    json_put_bool(&j, "moves_paused", s->catalog != NULL && moves_held(s->catalog));
     leaders_init(&leaders, s, r);
     put_health(&j, s, r, &leaders);
     put_load(&j, s, r);
