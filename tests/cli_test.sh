@@ -56,6 +56,15 @@ comes() {
     done
     good
 }
+# written PATTERN FILE: what runs in the background has written that, within 60 s
+written() {
+    local until=$((SECONDS + 60))
+    until grep -qE "$1" "$2"; do
+        ((SECONDS < until)) || { bad "no match of '$1' in $2:" "$(cat "$2")"; return 1; }
+        sleep 0.05
+    done
+    good
+}
 
 # http METHOD PATH [HEADER …]: status line and body from $port, without headers
 http() {
@@ -385,12 +394,16 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     says 'acme  *1  done.*initech  *1  done' table tenants shops --address "$at"
     expect 1 'tenant "acme" has partitions of its own already: nothing was changed' table assign shops new acme --address "$at"
     expect 1 "'moon' is no place: say zone:NAME" table assign shops new --on moon --address "$at"
-    expect 1 'nodes:7: there is no such node' table assign shops new --on nodes:7 --address "$at"
+    expect 1 "nodes:1,7: there is no node '7'" table assign shops new --on nodes:1,7 --address "$at"
     expect 1 'nodes:1: that is 1 node, and table .* has 3 copies' table assign shops acme --on nodes:1 --address "$at"
     expect 1 "has the delimiter '/' in it" table assign shops a/b --address "$at"
     expect 1 "'' is none" table assign shops '' --address "$at"
     expect 2 'argument 4 is not UTF-8' table assign shops new $'\xff' --address "$at"
     expect 1 "table 'default' has no directory" table assign default acme --address "$at"
+    expect 1 "table 'default' has no directory" table tenants default --address "$at"
+    [[ $("$cairn" query --address "$at" TABLE TENANTS default) == *"ERR table 'default' has no directory"* ]] && good || bad 'TABLE TENANTS default'
+    expect 1 'keys sort by their bytes: put "c14" before "c5"' table create t --partitioning range --split-at c5,c14 --address "$at"
+    expect 1 'split-at cuts twice at "c5"' table create t --partitioning range --split-at c5,c5 --address "$at"
     expect 1 "there is no table 'nobody'" table assign nobody acme --address "$at"
     expect 1 "split-at '' is where the table begins" table create log --partitioning range --split-at ,a --address "$at"
     expect 1 "4 parts of a key can't lie in 8 partitions" table create likes --partitioning salted-sets:4 --partitions 8 --address "$at"
@@ -700,6 +713,44 @@ for _ in $(seq 200); do
     sleep 0.05
 done
 if [[ -n $children ]] && ((!alive)); then good; else bad "nodes end with a killed cairn local" "$children"; fi
+
+# ---- what waits for paused moves says so; a node that is removed has not crashed ----
+address=127.0.0.1:$((port + 31))
+: >local.out
+"$cairn" local --nodes 4 --port $((port + 30)) --dir leaving -- --partitions 2 >local.out 2>&1 &
+node=$!
+if written Ctrl-C local.out; then
+    says 'is there' table create shops --partitioning directory --partitions 1 --address "$address"
+    says '1 tenant with' table assign shops acme --on nodes:1,2,3 --address "$address"
+    comes '"acme:"–"acme;"' status --address "$address"
+    acme=$(awk '/"acme:"–"acme;"/ { print $1 }' out)
+    says 'all moves rest' moves pause --address "$address"
+    : >assign.out
+    timeout 100 "$cairn" table assign shops acme --on nodes:2,3,4 --address "$address" >assign.out 2>&1 &
+    assign=$!
+    written 'all moves are paused: cairn moves resume' assign.out
+    says rests moves pause "$acme" --address "$address"
+    for i in 30 31 32 33; do comes 'All moves are paused.*Held' moves --address "127.0.0.1:$((port + i))"; done
+    comes "by itself.*are paused: cairn moves resume.*partition $acme while that is held: cairn moves resume $acme" \
+        node decommission 1 --address "$address"
+    comes '"id":1,[^}]*"state":"removed"' status --json --address "127.0.0.1:$((port + 30))" # by its own word too
+    # Its version is known: it was asked, so what it leads is known too.
+    comes " removed [- ]*100 [0-9].*node 1 keeps its copies .*: cairn moves resume.*cairn moves resume $acme" \
+        status --address "$address"
+    says 'all moves go on' moves resume --address "$address"
+    says 'may move' moves resume "$acme" --address "$address"
+    wait $assign && [[ $(grep -c paused assign.out) == 1 ]] && good || bad 'assign says once why it waits' "$(cat assign.out)"
+    written '^node 1 .* was removed from the cluster' local.out
+    stop
+    if grep -qE 'exit code|bring it back' local.out; then bad 'a removed node has not crashed' "$(cat local.out)"; else good; fi
+    : >local.out
+    "$cairn" local --nodes 4 --port $((port + 30)) --dir leaving >local.out 2>&1 &
+    node=$!
+    written '^node 1 .* was removed from the cluster' local.out
+    written Ctrl-C local.out
+    comes OK query --address "$address" SET kept yes
+    stop
+fi
 
 printf '%d passed, %d failed\n' $passed $failed
 exit $((failed != 0))
