@@ -99,7 +99,7 @@ static bool follow_part(struct resp_job *j, struct request *r)
         if (++first.seq == 0) first.ms++;
     }
     /* The parts are as long as one another, nearly: so much of each will do, mostly. */
-    uint64_t share = (f->count - f->found) / f->by.argument * 2 + 4;
+    uint64_t share = MIN((f->count - f->found) / f->by.argument, CHUNK_ENTRIES) * 2 + 4;
     kv_build_xpart(&r->body, name_of(f, k), f->reverse, first, last, MIN(share, CHUNK_ENTRIES), CHUNK_BYTES);
     dealt_ask(r, f->by, i, KV_XPART, OP_READ);
     if (f->unordered) r->timeout_ns = DEALT_UNREACHED_NS;

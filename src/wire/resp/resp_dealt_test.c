@@ -144,6 +144,22 @@ static void test_ranges(void **state)
     }
 }
 
+/* Without COUNT the limit is the highest number, of which few places have a large share each. */
+static void test_range_of_few_places(void **state)
+{
+    static const char *const few[] = {"round-robin:2", "round-robin:3"};
+    for (size_t i = 0; i < ARRAY_COUNT(few); i++) {
+        struct bed b;
+        struct fake_stream *s = begin_as(&b, true, few[i]);
+        for (size_t n = 1; n <= 12; n++) {
+            add(&b, s, 1);
+            assert_int_equal(ids_of(&b, s, "xrange s - +\r\n").n, n);
+        }
+        bed_close(&b);
+        fake_stream_free(s);
+    }
+}
+
 /* While a reader asks the places one by one, entries come to one that it has asked and then to one that it has not: it must not be
  * given the second, for the first has a lower id and would be passed over. */
 static void test_closed(void **state)
@@ -685,6 +701,7 @@ int main(void)
         cmocka_unit_test(test_pipeline_uses_all_places),
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_closed),
+        cmocka_unit_test(test_range_of_few_places),
         cmocka_unit_test(test_blocks),
         cmocka_unit_test(test_groups),
         cmocka_unit_test(test_whole_and_refused),
