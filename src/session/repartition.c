@@ -310,7 +310,9 @@ static void taken(struct request *r)
     bool asked = r->opcode == KV_LACKS, ok = answered(c, &in, &first);
     bool more = ok && (asked ? first.number != 0 : (uint64_t)first.number < c->count);
     if (more && c->job->abandoned) {
-        c->job->failed = true; /* the notes of what was not taken stay */
+        diag(DIAG_INFO, "repartition.cut_short table=%u noted=%d", c->job->table, g->noted);
+        /* The notes of what was not taken stay, and the giver is not told that it has given all. */
+        if (!MUTATION("partly_taken_counts_as_given")) c->job->failed = true;
     } else if (more) {
         if (!asked) drop_records(c, (uint64_t)first.number);
         send_records(c, KV_TAKE);
