@@ -1,13 +1,17 @@
 /* repartition_streams_test.c - streams are dealt and gathered on slow machines: nothing is lost, and who waits says why.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
 #include "session/repartition.h"
 #include "sim/console_test_util.h"
 #include "sim/disk.h"
 #include "sim/talk_test_util.h"
 
 enum {
-    STREAMS = 500, /* one GIVE has them all; a TAKE gets through a quarter */
-    SEEDS = 4,     /* even ones deal, odd ones gather */
+    STREAMS = 500,              /* one GIVE has them all; a TAKE gets through a quarter */
+    VALUE_BYTES = 2000,         /* at most */
+    GIVER = PARTITION_META + 2, /* behind the default table's */
+    SEEDS = 4,                  /* even ones deal, odd ones gather */
 };
 
 struct bed {
@@ -75,7 +79,7 @@ static void run_until(struct bed *b, bool (*reached)(struct bed *b))
 /* It does not wait for the answer. */
 static void add(struct bed *b, unsigned stream, const char *value)
 {
-    char line[100];
+    char line[VALUE_BYTES + 40];
     snprintf(line, sizeof line, "XADD s%u * f %s\r\n", stream, value);
     world_enter(world_node(b->d.g.w, world_node_count(b->d.g.w)));
     env_stream_write(b->talks[0].stream, bytes_str(line));
@@ -171,9 +175,111 @@ static void test_deposed_with_notes(void **state)
     assert_true(lossy != 0);
 }
 
+/* ---- what keeps it from ending ---- */
+
+static const char *why_it_waits(struct bed *b)
+{
+    const struct catalog_table *next = catalog_successor(cluster_catalog(b->d.g.c), desk_table(&b->d, "t"));
+    return next != NULL ? next->refused : "";
+}
+
+static bool names_the_limit(struct bed *b) { return strstr(why_it_waits(b), "repartition-pause") != NULL; }
+static bool names_the_writers(struct bed *b) { return strstr(why_it_waits(b), "write less") != NULL; }
+
+static void allow_pause(struct bed *b, uint64_t ns)
+{
+    for (unsigned i = 0; i < NODES; i++) b->d.g.c->servers[i].node->shards[0].options.repartition_pause_ns = ns;
+}
+
+static void ends_with_all_entries(struct bed *b)
+{
+    run_until(b, is_done);
+    run_until(b, all_added);
+    run(b, NS_PER_S);
+    assert_int_equal(strtoul(console_ask(&b->d.at[0], "XLEN s0", 1), NULL, 10), b->sent);
+    rig_deinit(&b->d.g);
+}
+
+/* A commit takes longer than the driver waits for one during the cutover. */
+static bool advises_on_very_slow_disks(uint64_t seed)
+{
+    struct bed b;
+    begin(&b, seed, ways[0][0]);
+    add(&b, 0, "first");
+    run_until(&b, all_added);
+    syncs_take(&b, 350 * NS_PER_MS);
+    console_send(&b.d.at[1], ways[0][1], 1);
+    run_until(&b, names_the_limit);
+    allow_pause(&b, strtoull(strrchr(why_it_waits(&b), ' '), NULL, 10) * NS_PER_MS);
+    ends_with_all_entries(&b);
+    return true;
+}
+
+static void test_very_slow_disks(void **state)
+{
+    assert_true(advises_on_very_slow_disks(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("repartition_always_hurries", advises_on_very_slow_disks, 1));
+#endif
+}
+
+/* One stream gets `per_s` entries a second until the table names the writers. `before`: the entries that it has at first. */
+static void outrun(struct bed *b, uint64_t seed, unsigned before, unsigned per_s)
+{
+    char value[VALUE_BYTES + 1] = {0};
+    memset(value, 'v', VALUE_BYTES);
+    begin(b, seed, ways[0][0]);
+    while (b->sent < before) add(b, 0, value);
+    run_until(b, all_added);
+    syncs_take(b, 60 * NS_PER_MS);
+    console_send(&b->d.at[1], ways[0][1], 1);
+    while (!names_the_writers(b)) {
+        assert_true(b->sent < before + 25 * per_s);
+        for (unsigned i = 0; i < per_s / 100; i++) add(b, 0, value);
+        run(b, 10 * NS_PER_MS);
+    }
+}
+
+/* When the writer has stopped, what is in the way is the slow disks. */
+static void catches_up(struct bed *b)
+{
+    for (unsigned s = 0; s < 300 && !names_the_limit(b); s++) run(b, NS_PER_S);
+    assert_true(names_the_limit(b));
+    allow_pause(b, 2 * NS_PER_S);
+    ends_with_all_entries(b);
+}
+
+static bool tells_of_an_endless_first_pass(uint64_t seed)
+{
+    struct bed b;
+    outrun(&b, seed, 400, 300);
+    assert_int_equal(replica_on(b.driver, GIVER)->counters.handover.state, HANDOVER_NOTING);
+    catches_up(&b);
+    return true;
+}
+
+static void test_a_stream_grows_faster_than_it_is_copied(void **state)
+{
+    assert_true(tells_of_an_endless_first_pass(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("repartition_silently_behind", tells_of_an_endless_first_pass, 1));
+#endif
+}
+
+/* Each pass is a single record then, and a short rehearsal. */
+static void test_notes_pile_up(void **state)
+{
+    struct bed b;
+    outrun(&b, 1, 1, 100);
+    assert_int_equal(replica_on(b.driver, GIVER)->counters.handover.state, HANDOVER_GIVEN);
+    catches_up(&b);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_deposed_in_the_first_pass),
-                                       cmocka_unit_test(test_deposed_with_notes)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_deposed_in_the_first_pass), cmocka_unit_test(test_deposed_with_notes),
+        cmocka_unit_test(test_very_slow_disks), cmocka_unit_test(test_a_stream_grows_faster_than_it_is_copied),
+        cmocka_unit_test(test_notes_pile_up)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

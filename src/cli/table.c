@@ -343,7 +343,7 @@ static int follow(const char *name)
 {
     char path[200];
     snprintf(path, sizeof path, "/api/tables?name=%s", name);
-    for (bool said = false;;) {
+    for (char said[24] = "";;) { /* how the last reason began: numbers further on may change all the time */
         struct cluster c = {0};
         json_t *t = ask("GET", path, NULL);
         if (t == NULL) return EXIT_FAILED;
@@ -358,9 +358,9 @@ static int follow(const char *name)
             json_decref(t);
             return given_up ? EXIT_FAILED : EXIT_OK;
         }
-        if (!said && text(t, "waits")[0] != 0) {
+        if (text(t, "waits")[0] != 0 && strncmp(text(t, "waits"), said, sizeof said - 1) != 0) {
             printf("\r%s\n", text(t, "waits"));
-            said = true;
+            snprintf(said, sizeof said, "%s", text(t, "waits"));
         }
         if (isatty(STDOUT_FILENO) && load_cluster(options.address, &c) == EXIT_OK) {
             ask_all(&c, STATUS_PATH);

@@ -378,6 +378,7 @@ struct giving {
     uint64_t bytes_max;
     struct buf *records, *notes, *next;
     uint64_t record_count, note_count;
+    bool behind;  /* the next element of a key, which did not fit, is one that was noted */
     bool refused; /* a key can't be given: why is the result */
 };
 
@@ -478,6 +479,19 @@ static bool elements_each(void *ctx, struct bytes row, struct bytes value)
     return !e->more;
 }
 
+/* Who gives a key whole, and has come to elements that were written meanwhile, runs after its clients. */
+static enum status see_if_behind(struct giving *g, const struct point *at, uint64_t incarnation, struct bytes rest)
+{
+    struct op_view *v = g->run->view;
+    struct bytes time;
+    struct buf *row = kv_temp(g->run);
+    element_note_row(row, v, NOTE_ELEMENT, at, incarnation);
+    buf_put_bytes(row, rest);
+    enum status st = v->get(v->ctx, buf_view(row), &time);
+    g->behind = g->behind || st == ST_OK;
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 /* A key with all of its elements, or as many as fit: then *out_more, and it goes on there. `row`: where the key was met. */
 static enum status give_whole(struct giving *g, struct bytes row, struct bytes key, struct bytes head, bool *out_more)
 {
@@ -498,6 +512,7 @@ static enum status give_whole(struct giving *g, struct bytes row, struct bytes k
             lo = buf_view(from);
         }
         enum status st = v->scan(v->ctx, lo, hi, false, elements_each, &e);
+        if (st == ST_OK && e.more) st = see_if_behind(g, &at, incarnation, buf_view(e.next));
         if (st != ST_OK) return st;
         *out_more = e.more;
         if (e.more) put_cursor(g->next, row, incarnation, buf_view(e.next));
@@ -673,6 +688,7 @@ static enum status give_key(struct giving *g, struct bytes row, struct bytes not
     } else {
         struct buf *record = begin_record(g, key, there ? 0 : HANDOVER_ABSENT, buf_view(head));
         st = incarnation != 0 ? give_elements(g, record, &place, incarnation, &all) : ST_OK;
+        g->behind = g->behind || !all;
         if (st == ST_OK) st = give_rows(g, key, record);
     }
     if (st != ST_OK) return st;
@@ -726,13 +742,13 @@ enum status kv_op_give(struct kv_run *run)
     if (st == ST_OK) st = noted ? give_noted(&g) : give_all(&g);
     run->view->by = g.by;
     if (st != ST_OK || g.refused) return st;
-    result_array(run->out, 3);
+    result_array(run->out, 4);
     result_bulk(run->out, buf_view(g.next));
     result_array(run->out, g.record_count);
     buf_put_bytes(run->out, buf_view(g.records));
     result_array(run->out, g.note_count);
     buf_put_bytes(run->out, buf_view(g.notes));
-    return ST_OK;
+    return kv_int(run, g.behind);
 }
 
 /* ---- taking ---- */

@@ -7,7 +7,9 @@
  *                      above u64              array: the state, the op's time. 0: not yet, for its time is not above `above`.
  *                                             Who was GIVEN or CLOSED and is told NOTING is GIVEN: it goes on where it was
  *            GIVE      noted u8, bytes_max u64, cursor…        array: bulk cursor to go on (empty: it has come round), array of
- *                                                              records, array of notes that are done with once these are taken.
+ *                                                              records, array of notes that are done with once these are taken,
+ *                                                              and 1 if it is behind: it left out elements that clients have
+ *                                                              changed, for want of room (earlier builds do not say).
  *                                                              noted 0: all keys in their order; 1: what has changed
  *            FORGET    run u64, varint count, count × lp note  number forgotten: those not renewed meanwhile. None given: any
  *                                                              FORGET_MAX of them, for a handover that was given up

@@ -164,7 +164,7 @@ static bool step(struct world *w, bool noted, uint64_t *out_count)
     struct buf answer = {0};
     buf_put_bytes(&answer, buf_view(&w->from.result));
     struct reader r = reader_of(buf_view(&answer));
-    assert_true(result_next(&r, &all) && all.count == 3 && result_next(&r, &next) && result_next(&r, &list));
+    assert_true(result_next(&r, &all) && all.count == 4 && result_next(&r, &next) && result_next(&r, &list));
     buf_clear(&w->cursor);
     buf_put_bytes(&w->cursor, next.bytes);
     for (uint64_t i = 0; i < list.count; i++) {

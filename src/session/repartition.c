@@ -50,10 +50,13 @@
 #define REOPENED_NS   (500 * NS_PER_MS)
 #define LULL_NS       (50 * NS_PER_MS)
 #define TELL_NS       (300 * NS_PER_MS) /* for an answer: nobody waits for a partition that is down while others are closed */
+#define BEHIND_NS     (10 * NS_PER_S) /* so long a giver is behind its clients before the table says so */
 #define FINAL_COMMITS 4 /* once the cutover can't be aborted: CHANGE, TELL, a client's refused write and its retry */
 #define QUIET_TRIES   8 /* cutovers put off before the table says why it waits */
 #define RUNS_PER_TERM (1u << 20)
 #define REFUSED       "DENIED " /* what GIVE answers for a key that can't be given */
+#define BEHIND \
+    "copying has not caught up with what clients write to a large key, so the cutover waits. If that lasts, have them write less for a while"
 
 enum step {
     STEP_CONFIRM,
@@ -95,6 +98,8 @@ struct giver {
     uint64_t pass, last_pass; /* records of this pass, and of the one before */
     uint64_t complete;        /* records of this pass that left nothing of their keys to give */
     uint64_t began_ns;        /* the last GIVE */
+    uint64_t behind_ns;       /* since when it leaves out elements that clients have changed; 0: it does not */
+    bool pass_behind;         /* … and it did in this pass */
     struct env_timer rest;
     struct buf cursor, notes; /* notes: lp each, done with once the records are taken */
     uint64_t note_count;
@@ -115,6 +120,8 @@ struct table_keys {
     struct giver *givers;
     struct call *takers; /* with their first points */
     struct point *takers_at;
+    struct call report; /* tells the catalog that a giver is behind */
+    bool reported;      /* … and that has been sent */
     size_t giver_count, taker_count, next, running;
     bool going, failed, abandoned, left; /* left: the two have changed places */
     hlc_t closed_ts;
@@ -141,6 +148,13 @@ static void go(struct table_keys *k);
 
 /* ---- requests ---- */
 
+/* Outside of the cutover nobody is in a hurry, and on slow machines a short timeout would fail each try. */
+static uint64_t timeout_of(const struct table_keys *k, uint16_t opcode)
+{
+    bool hurries = (k->step >= STEP_CLOSE && k->step <= STEP_TELL) || MUTATION("repartition_always_hurries");
+    return opcode == KV_HANDOVER && hurries ? MAX(TELL_NS, k->driver->pause_max_ns / 2) : 0;
+}
+
 static void submit(struct call *c, uint32_t rows, const struct point *at, uint16_t opcode,
                    void (*done)(struct request *r))
 {
@@ -153,8 +167,7 @@ static void submit(struct call *c, uint32_t rows, const struct point *at, uint16
                                   .opcode = opcode,
                                   .op_flags = (read ? OP_READ : 0) | (placed ? OP_PLACED : 0),
                                   .body = c->request.body,
-                                  .timeout_ns = opcode == KV_HANDOVER ? MAX(TELL_NS, c->job->driver->pause_max_ns / 2)
-                                                                      : 0,
+                                  .timeout_ns = timeout_of(c->job, opcode),
                                   .done = done};
     c->job->running++;
     gate_submit(c->job->driver->gate, &c->request);
@@ -243,6 +256,40 @@ static bool forgotten(struct table_keys *k, bool givers)
                round_answered);
     }
     return k->next == count && k->running == 0;
+}
+
+/* ---- clients that write faster than it is given ---- */
+
+/* As of their last GIVEs: one that waits for its turn may have caught up with the next. */
+static bool is_behind(const struct table_keys *k)
+{
+    for (const struct giver *g = k->givers; g < k->givers + k->giver_count; g++)
+        if (g->behind_ns != 0 && g->began_ns >= g->behind_ns + BEHIND_NS)
+            return !MUTATION("repartition_silently_behind");
+    return false;
+}
+
+static void report_answered(struct request *r)
+{
+    struct table_keys *k = CONTAINER_OF(r, struct table_keys, report.request);
+    k->running--;
+    k->reported = r->status == ST_OK;
+    go(k);
+}
+
+/* Of a GIVE's answer. A key that is given whole and grows meanwhile may keep its pass from ever ending, so this can't wait for PROBE. */
+static void track_behind(struct giver *g, bool behind)
+{
+    struct table_keys *k = g->call.job;
+    if (behind && g->behind_ns == 0) g->behind_ns = g->began_ns;
+    g->pass_behind = g->pass_behind || behind;
+    if (!behind && !(g->noted && (g->pass_behind || g->cursor.n != 0))) g->behind_ns = 0;
+    if (g->cursor.n == 0) g->pass_behind = false;
+    if (k->reported || k->step != STEP_COPY || k->abandoned || !is_behind(k)) return;
+    k->reported = true;
+    catalog_op_repartition_step(&new_body(&k->report, k)->request.body, k->successor, REPARTITION_FILLING, k->run);
+    buf_put_bytes(&k->report.request.body, BYTES_LIT(BEHIND));
+    submit(&k->report, TABLE_CATALOG, &(struct point){0}, CATALOG_REPARTITION_STEP, report_answered);
 }
 
 /* ---- giving and taking ---- */
@@ -441,7 +488,7 @@ static void gave(struct request *r)
     struct giver *g = c->giver;
     struct table_keys *k = c->job;
     struct reader in;
-    struct result first = {0}, next, records, notes, note;
+    struct result first = {0}, next, records, notes, note, behind;
     bool ok = answered(c, &in, &first) && result_next(&in, &next) && result_next(&in, &records);
     if (first.tag == 'e' && first.bytes.n > sizeof REFUSED && memcmp(first.bytes.p, REFUSED, sizeof REFUSED - 1) == 0) {
         refuse(g, bytes_of(first.bytes.p + sizeof REFUSED - 1, first.bytes.n - sizeof REFUSED + 1));
@@ -463,6 +510,7 @@ static void gave(struct request *r)
         buf_put_lp(&g->notes, note.bytes);
         g->complete += handover_note_ends_key(note.bytes);
     }
+    track_behind(g, result_next(&in, &behind) && behind.number != 0);
     if (g->taking == 0) given(g);
 }
 
@@ -620,7 +668,10 @@ static bool recorded(struct table_keys *k, enum repartition how)
     struct call *c = &k->takers[0];
     if (k->next == 1 || k->running != 0 || k->failed) return k->next == 1;
     catalog_op_repartition_step(&new_body(c, k)->request.body, k->successor, how, k->run);
-    if (k->step == STEP_PROBE && k->in_vain >= QUIET_TRIES) say_why_it_waits(k, &c->request.body);
+    if (k->step == STEP_PROBE && k->in_vain >= QUIET_TRIES && !is_behind(k)) {
+        say_why_it_waits(k, &c->request.body);
+        k->reported = false;
+    }
     submit(c, TABLE_CATALOG, &(struct point){0}, CATALOG_REPARTITION_STEP, catalog_answered);
     return false;
 }
@@ -762,6 +813,7 @@ static void job_free(struct table_keys *k)
     }
     for (size_t t = 0; t < k->taker_count; t++) buf_deinit(&k->takers[t].request.body);
     link_remove(&k->link);
+    buf_deinit(&k->report.request.body);
     buf_deinit(&k->reason);
     mem_free(k->givers);
     mem_free(k->takers);
