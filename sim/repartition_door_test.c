@@ -121,15 +121,29 @@ static const char *const deals[][2] = {
     {"TABLE CREATE t PARTITIONING round-robin:4 PARTITIONS 2\r\nTABLE USE t",
      "TABLE REPARTITION t PARTITIONING range"}};
 
-static void test_no_xadd_is_refused(void **state)
+static bool takes_every_xadd(uint64_t seed)
 {
     static const char *const adds[] = {"XADD s%u * f v\r\n", "XADD s%u MAXLEN 50 * currency $\r\n"};
+    bool good = true;
     for (size_t i = 0; i < ARRAY_COUNT(adds) * ARRAY_COUNT(deals); i++) {
         struct desk d;
-        desk_init(&d, 1, 1);
+        desk_init(&d, seed, 1);
         desk_expect(&d, 0, deals[i % 2][0], "OK");
-        assert_true(pipelines_go_on(&d, deals[i % 2][1], adds[i / 2], is_an_id));
+        good = pipelines_go_on(&d, deals[i % 2][1], adds[i / 2], is_an_id) && good;
     }
+    return good;
+}
+
+/* In most seeds a command that was built for the former partitions is submitted when the node knows the new ones. */
+static void test_no_xadd_is_refused(void **state)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++) assert_true(takes_every_xadd(seed));
+#ifdef CAIRN_MUTATIONS
+    bool seen = false;
+    for (uint64_t seed = 1; seed <= 10 && !seen; seed++)
+        seen = caught("misfit_waits_for_its_point", takes_every_xadd, seed);
+    assert_true(seen);
+#endif
 }
 
 static void test_readers_wait_on(void **state)

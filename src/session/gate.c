@@ -238,7 +238,14 @@ bool flight_find_place(struct flight *f)
     if (is_agreed_on(g, r)) return false; /* it came before the table was known here: it will be asked again */
     f->misfit = (uint8_t)aim(g, r);
     uint64_t id;
-    if (!catalog_route(g->catalog, r->rows, &r->at, &id, &f->gained)) return false;
+    struct catalog_partition any;
+    if (f->misfit == OTHER_KIND && !MUTATION("misfit_waits_for_its_point")) {
+        /* It ends without being sent. Its point is of the former partitions, and may be in none of these. */
+        if (!catalog_each_of(g->catalog, r->rows, &(struct catalog_at){0}, &any)) return false;
+        id = any.id;
+    } else if (!catalog_route(g->catalog, r->rows, &r->at, &id, &f->gained)) {
+        return false;
+    }
     f->place = gate_place(g, id);
     flight_encode_op(f);
     return true;
