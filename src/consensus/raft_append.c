@@ -382,6 +382,8 @@ void raft_append_advance(struct raft *r, struct raft_peer *p, uint64_t match)
 static void on_refused(struct raft *r, struct raft_peer *p, const struct raft_message *m)
 {
     bool current = p->state == PEER_PROBE ? m->index == p->next - 1 : m->index > p->match;
+    /* The probe moves with the log's end: a peer that is slower than compaction refuses only earlier ones. */
+    current = current || (m->index > p->match && m->hint < r->log.base_index);
     if (p->state == PEER_SNAPSHOT || !current) return; /* an answer to an append before the one under way */
     uint64_t next = raft_log_find_term(&r->log, MIN(m->hint, m->index), m->hint_term) + 1;
     if (next > m->index && m->index > 0) next = m->index;
