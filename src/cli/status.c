@@ -219,13 +219,14 @@ void print_nodes(const struct cluster *c)
     }
 }
 
-static void find_leaders(struct cluster *c)
+static void index_copies(struct cluster *c)
 {
     size_t k;
     json_t *r;
     for (size_t i = 0; i < c->count; i++) json_array_foreach(json_object_get(c->nodes[i].status, "replicas"), k, r)
         {
             const json_t *other = map_get(&c->leaders, num(r, "partition")); /* a deposed one may not know it yet */
+            map_set(&c->listed, num(r, "replica"), r);
             if (strcmp(text(r, "role"), "leader") == 0 && (other == NULL || num(r, "term") > num(other, "term")))
                 map_set(&c->leaders, num(r, "partition"), r);
         }
@@ -238,7 +239,9 @@ static bool omits_replicas(const struct asked *a) { return a != NULL && num(a->s
 /* A node lists only so many of its copies: for the others, the word of the node that was asked first counts. */
 static bool is_led(const struct cluster *c, const json_t *p)
 {
-    return leading(c, num(p, "id")) != NULL || omits_replicas(asked_of(c, num(p, "leader_node")));
+    const json_t *said = find(json_object_get(p, "replicas"), "node", num(p, "leader_node"));
+    return leading(c, num(p, "id")) != NULL ||
+           (omits_replicas(asked_of(c, num(p, "leader_node"))) && map_get(&c->listed, num(said, "replica")) == NULL);
 }
 
 static void print_copies(const json_t *partition, const json_t *lead, uint64_t leader_node)
@@ -653,7 +656,7 @@ static size_t print_leaderless(const struct cluster *c, size_t n)
     return n;
 }
 
-/* Of the listed partitions, those in which the node votes though the leader's log can't bring it up to date. */
+/* Counts by node the voters that the leader's log can't bring up to date. Nodes list such partitions first. */
 static void count_behind(const json_t *lead, struct map *behind)
 {
     size_t i;
@@ -760,11 +763,12 @@ void print_status(struct cluster *c)
     json_array_foreach(json_object_get(c->seen, "nodes"), i, node) members += !is_removed(node);
     printf("Cluster %.8s: %zu nodes, %zu partitions\n\n", text(c->seen, "cluster"), members,
            json_array_size(json_object_get(c->seen, "partitions")));
-    find_leaders(c);
+    index_copies(c);
     print_nodes(c);
     print_tables(c);
     print_partitions(c);
     if (print_problems(c) == 0) printf("\nHealthy.\n");
+    map_deinit(&c->listed);
     map_deinit(&c->leaders);
 }
 

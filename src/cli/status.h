@@ -27,7 +27,8 @@ struct cluster {
     json_t *seen; /* the status of the node that was asked first */
     struct asked *nodes;
     size_t count, missing;
-    struct map leaders; /* within print_status: partition id → the copy that leads, as its own node tells */
+    struct map listed;  /* within print_status: replica id → the copy, as its own node tells */
+    struct map leaders; /* … partition id → the one that leads */
 };
 int load_cluster(const char *address, struct cluster *c); /* the exit code; an error was printed */
 void ask_all(struct cluster *c, const char *path);        /* once */

@@ -103,10 +103,11 @@ static const char *status_of_page(const char *replicas, int omitted)
 {
     char page[2000];
     struct asked nodes[] = {{.id = 1}, {.id = 2}, {.id = 3}};
-    snprintf(page, sizeof page,
-             "{'health':{'ready':true},'tables':[{'id':1}],'partitions':[{'id':2,'table':1,'leader_node':1}],"
-             "'replicas':[%s],'replicas_omitted':%d}",
-             replicas, omitted);
+    snprintf(
+        page, sizeof page,
+        "{'health':{'ready':true},'tables':[{'id':1}],'partitions':[{'id':2,'table':1,'leader_node':1,'replicas':[{'node':1,'replica':7}]}],"
+        "'replicas':[%s],'replicas_omitted':%d}",
+        replicas, omitted);
     for (char *at = page; (at = strchr(at, '\'')) != NULL;) *at = '"';
     struct cluster c = {.seen = json_loads(page, 0, NULL), .nodes = nodes, .count = ARRAY_COUNT(nodes)};
     nodes[0].status = c.seen;
@@ -134,6 +135,7 @@ static void test_a_leader_that_is_not_listed(void **state)
 {
     assert_non_null(strstr(status_of_page("", 0), "partition 2 has no leader"));
     assert_non_null(strstr(status_of_page("", 1), "Healthy."));
+    assert_null(strstr(status_of_page("{'partition':2,'replica':7,'role':'follower'}", 1), "Healthy."));
 }
 
 int main(void)

@@ -75,6 +75,7 @@ static void add_replica(struct report_shard *out, struct replica *r, uint16_t st
                                  .last_ms = hlc_ms(info.raft.last_ts),
                                  .fenced = info.fenced,
                                  .no_rows = info.no_rows,
+                                 .voter_behind = replica_has_voter_behind(r),
                                  .suspect = info.raft.suspect,
                                  .barred = info.raft.barred,
                                  .stopped = info.stopped};
@@ -87,9 +88,22 @@ static void add_replica(struct report_shard *out, struct replica *r, uint16_t st
     add_followers(p, r, &info, now);
 }
 
-static void fill_stores(struct shard *s, struct report_shard *out, size_t replicas_max)
+enum which { ANY, BEHIND, NOT_BEHIND };
+
+static void add_replicas(struct shard *s, struct report_shard *out, size_t count_max, enum which which)
 {
     uint64_t now = env_now_ns(s->node->env);
+    struct replica *r;
+    for (size_t k = 0; k < s->host_count; k++)
+        for (size_t at = 0;
+             s->hosts[k] != NULL && out->replica_count < count_max && host_each_replica(s->hosts[k], &at, &r);)
+            if (which == ANY || replica_has_voter_behind(r) == (which == BEHIND))
+                add_replica(out, r, (uint16_t)(s->index + k * s->node->shard_count), now);
+}
+
+static void fill_stores(struct shard *s, struct report_shard *out, enum report_scope scope)
+{
+    size_t replicas_max = scope == REPORT_EACH_REPLICA ? SIZE_MAX : REPORT_REPLICAS_MAX;
     size_t total = 0, at;
     struct replica *r;
     for (size_t k = 0; k < s->host_count; k++)
@@ -105,9 +119,10 @@ static void fill_stores(struct shard *s, struct report_shard *out, size_t replic
         p->store = store;
         p->failed = host_failed(s->hosts[k]);
         host_stats(s->hosts[k], &p->stats);
-        for (at = 0; out->replica_count < total && host_each_replica(s->hosts[k], &at, &r);)
-            add_replica(out, r, store, now);
     }
+    bool chooses = out->replicas_omitted != 0 && scope != REPORT_METRICS; /* it looks at each: not again and again */
+    if (chooses) add_replicas(s, out, total, BEHIND);
+    add_replicas(s, out, total, chooses ? NOT_BEHIND : ANY);
 }
 
 static void add_load(void *ctx, struct replica *r)
@@ -261,7 +276,7 @@ static void fill_part(struct shard *s, void *arg)
         fill_meta(s, p->scope, &p->report);
     }
     if (p->scope != REPORT_HEALTH) {
-        fill_stores(s, &p->shard, p->scope == REPORT_EACH_REPLICA ? SIZE_MAX : REPORT_REPLICAS_MAX);
+        fill_stores(s, &p->shard, p->scope);
         fill_peers(s, &p->shard);
         fill_load(s, &p->shard);
     }

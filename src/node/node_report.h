@@ -4,7 +4,7 @@
  * Purpose:    node_report visits the shards, each writes its own part, and done gets them all, on the shard that asked.
  * Ownership:  the report is freed after done.
  * Threading:  call from a shard's thread; no shard sees another's part before it is finished.
- * Bounds:     REPORT_REPLICAS_MAX replicas of a shard, the others are counted, unless all are asked for; of loads the REPORT_LOADS_MAX greatest. */
+ * Bounds:     REPORT_REPLICAS_MAX replicas of a shard, first those with a voter that is behind; the others are counted, unless all are asked for; of loads the REPORT_LOADS_MAX greatest. */
 #ifndef CAIRN_NODE_NODE_REPORT_H
 #define CAIRN_NODE_NODE_REPORT_H
 
@@ -35,7 +35,7 @@ struct report_replica {
     struct op_counters counters;
     uint64_t lease_left_ns;
     uint64_t last_term, last_ms; /* of the last entry in the log */
-    bool suspect, barred, stopped, fenced, no_rows;
+    bool suspect, barred, stopped, fenced, no_rows, voter_behind;
     char stopped_text[160];
     uint32_t rebuilds;
     bool lost;               /* damaged, and the only copy */

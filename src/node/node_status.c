@@ -83,16 +83,6 @@ static unsigned voters_of(const struct leaders *l, const struct catalog_partitio
     return n;
 }
 
-/* Has a partition that is led here a voter that the log can't bring up to date, or that has not answered? */
-static bool has_voter_behind(const struct report_replica *p)
-{
-    for (size_t i = 0; i < p->follower_count; i++) {
-        const struct report_follower *f = &p->followers[i];
-        if (f->known && (f->roles & RAFT_VOTER) && f->match + 1 < p->first_index) return true;
-    }
-    return false;
-}
-
 static void put_health(struct json *j, struct shard *s, const struct node_report *r, const struct leaders *l)
 {
     size_t leaderless = 0, under = 0, stopped = 0, behind = 0;
@@ -105,7 +95,7 @@ static void put_health(struct json *j, struct shard *s, const struct node_report
     for (uint16_t i = 0; i < r->shard_count; i++)
         for (size_t k = 0; k < r->shards[i].replica_count; k++) {
             stopped += r->shards[i].replicas[k].stopped;
-            behind += has_voter_behind(&r->shards[i].replicas[k]);
+            behind += r->shards[i].replicas[k].voter_behind;
         }
     json_begin_object(j, "health");
     json_put_bool(j, "ready", r->unhealthy[0] == 0);

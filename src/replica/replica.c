@@ -472,6 +472,19 @@ bool replica_peer_progress(const struct replica *r, uint64_t replica_id, struct 
     return raft_peer_progress(r->raft, replica_id, out);
 }
 
+bool replica_has_voter_behind(const struct replica *r)
+{
+    struct raft_view view;
+    struct raft_progress p;
+    if (!replica_leads(r)) return false;
+    raft_view(r->raft, &view);
+    for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++)
+        if ((m->roles & RAFT_VOTER) && m->replica_id != r->replica_id &&
+            raft_peer_progress(r->raft, m->replica_id, &p) && p.match + 1 < view.first_index)
+            return true;
+    return false;
+}
+
 void replica_info(const struct replica *r, struct replica_info *out)
 {
     *out = (struct replica_info){.partition_id = r->partition_id,
