@@ -273,12 +273,13 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
         n=$("$cairn" query --address "$address" --raw CLIENT LIST | grep -c ' name=held[0-9] ')
         if [[ $n == 10 ]]; then good; else bad "CLIENT LIST" "$n of 10 connections"; fi
     done
-    says 10 query --address "$address" CLIENT KILL TYPE normal
+    says 'integer. 1[01]$' query --address "$address" CLIENT KILL TYPE normal # the last query's may not have ended yet
     says 'integer. 0' query --address "$address" CLIENT KILL ADDR 127.0.0.1:1
     n=0
     for i in 0 1 2 3 4 5 6 7 8 9; do
         fd=held$i
-        read -r -t 5 _ <&"${!fd}" || n=$((n + 1))
+        read -r -t 5 _ <&"${!fd}"
+        (($? == 1)) && n=$((n + 1)) # above 128: nothing came in time
         eval "exec {held$i}>&-"
     done
     if [[ $n == 10 ]]; then good; else bad "CLIENT KILL" "$n of 10 connections ended"; fi
@@ -625,11 +626,7 @@ fi
 # ---- cairn local ----
 "$cairn" local --nodes 2 --port $((port + 10)) --dir local -- --partitions 4 >local.out 2>&1 &
 node=$!
-for _ in $(seq 600); do
-    grep -q 'Ctrl-C' local.out && break
-    kill -0 $node 2>/dev/null || break
-    sleep 0.05
-done
+written Ctrl-C local.out
 if grep -q '2 nodes ready' local.out; then good; else bad "local --nodes 2" "$(cat local.out local/node-*/log.txt)"; fi
 says 'OK' query --address "127.0.0.1:$((port + 11))" SET kept yes
 
@@ -660,9 +657,9 @@ says '"yes"' query --address "127.0.0.1:$((port + 11))" GET kept
 expect 1 'no node answers' hot --address 127.0.0.1:1
 nodes=127.0.0.1:$((port + 10)),127.0.0.1:$((port + 11))
 says 'nothing has to be done' hot --address "127.0.0.1:$((port + 10))"
-"$cairn" bench --address "$nodes" --keys 100000 --read-percent 100 --pipeline 16 --duration 16s --quiet >cold.out 2>&1 &
+"$cairn" bench --address "$nodes" --keys 100000 --read-percent 100 --pipeline 16 --duration 60s --quiet >cold.out 2>&1 &
 cold=$!
-"$cairn" bench --address "$nodes" --keys 1 --prefix $'planted\e[31m:' --read-percent 100 --pipeline 16 --duration 16s --quiet >hot.out 2>&1 &
+"$cairn" bench --address "$nodes" --keys 1 --prefix $'planted\e[31m:' --read-percent 100 --pipeline 16 --duration 60s --quiet >hot.out 2>&1 &
 hot=$!
 SECONDS=0
 until "$cairn" hot --json --address "127.0.0.1:$((port + 11))" | grep -q '"keys":\[{"key":"planted' || ((SECONDS > 10)); do sleep 0.2; done
@@ -677,8 +674,8 @@ says OK query --address "127.0.0.1:$((port + 10))" SET visits 41
 expect 1 'there is no such key yet' table salt default nobody --address "127.0.0.1:$((port + 10))"
 expect 1 'not salted: it is a string, not a set' table salt default visits --as set --address "127.0.0.1:$((port + 10))"
 says 'the counter is salted, in 2 parts' table salt default visits --parts 2 --address "127.0.0.1:$((port + 11))"
-says 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
-says 'default \(salted key\) .* 2 parts of "visits"' status --address "127.0.0.1:$((port + 10))"
+comes 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
+comes 'default \(salted key\) .* 2 parts of "visits"' status --address "127.0.0.1:$((port + 10))"
 says 'integer' query --address "127.0.0.1:$((port + 10))" INCR visits
 says 'the key is whole again' table unsalt default visits --address "127.0.0.1:$((port + 10))"
 says '"42"' query --address "127.0.0.1:$((port + 11))" GETDEL visits
@@ -696,11 +693,7 @@ expect 1 "'local' was made with --port $((port + 10))" local --nodes 2 --port $(
 : >local.out
 "$cairn" local --nodes 2 --port $((port + 10)) --dir local >local.out 2>&1 &
 node=$!
-for _ in $(seq 600); do
-    grep -q 'Ctrl-C' local.out && break
-    kill -0 $node 2>/dev/null || break
-    sleep 0.05
-done
+written Ctrl-C local.out
 says '"yes"' query --address "127.0.0.1:$((port + 10))" GET kept
 children=$(sed -nE 's/^ +[12] +127\.0\.0\.1:[0-9]+ +([0-9]+) .*/\1/p' local.out)
 kill -KILL "$node" # its nodes end with it
@@ -730,7 +723,7 @@ if written Ctrl-C local.out; then
     assign=$!
     written 'all moves are paused: cairn moves resume' assign.out
     says rests moves pause "$acme" --address "$address"
-    for i in 30 31 32 33; do comes 'All moves are paused.*Held' moves --address "127.0.0.1:$((port + i))"; done
+    for i in 30 31 32 33; do comes '"moves_paused":true.*"held":true' status --json --address "127.0.0.1:$((port + i))"; done
     comes "by itself.*are paused: cairn moves resume.*partition $acme while that is held: cairn moves resume $acme" \
         node decommission 1 --address "$address"
     comes '"id":1,[^}]*"state":"removed"' status --json --address "127.0.0.1:$((port + 30))" # by its own word too
@@ -744,11 +737,11 @@ if written Ctrl-C local.out; then
     stop
     if grep -qE 'exit code|bring it back' local.out; then bad 'a removed node has not crashed' "$(cat local.out)"; else good; fi
     : >local.out
-    "$cairn" local --nodes 4 --port $((port + 30)) --dir leaving >local.out 2>&1 &
+    "$cairn" local --nodes 5 --port $((port + 30)) --dir leaving >local.out 2>&1 &
     node=$!
     written '^node 1 .* was removed from the cluster' local.out
     written Ctrl-C local.out
-    comes OK query --address "$address" SET kept yes
+    comes OK query --address "127.0.0.1:$((port + 34))" SET kept yes # it has joined, though the founder is gone
     stop
 fi
 

@@ -220,6 +220,14 @@ static bool says_removed(const struct child *c, const char *words)
     return strstr(words, "this node was removed from") != NULL || strstr(words, told) != NULL;
 }
 
+/* Whom to ask, to join, and to tell people of. */
+static const struct child *first_member(const struct local *l)
+{
+    const struct child *c = l->children;
+    while (c->removed && c->number < l->count) c++;
+    return c;
+}
+
 /* ---- processes ---- */
 
 static char **environment_of(char *follow, size_t max)
@@ -276,7 +284,7 @@ static bool start(struct child *c)
     for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) argv[n++] = fixed[i];
     if (c->number != 1) {
         argv[n++] = "--join";
-        argv[n++] = l->children[0].address;
+        argv[n++] = l->children[first_member(l) != c ? first_member(l)->number - 1 : 0].address;
     }
     for (int i = 0; i < l->setting_count; i++) argv[n++] = l->settings[i];
     argv[n] = NULL;
@@ -388,14 +396,6 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
     json_t *missing = json_object_get(json_object_get(answer, "health"), "under_replicated");
     l->spread = json_is_integer(missing) && json_integer_value(missing) == 0 && json_array_size(nodes) >= l->count;
     json_decref(answer);
-}
-
-/* Whom to ask, and to tell people of. */
-static const struct child *first_member(const struct local *l)
-{
-    const struct child *c = l->children;
-    while (c->removed && c->number < l->count) c++;
-    return c;
 }
 
 static void ask_spread(struct local *l)

@@ -56,7 +56,7 @@
 #define RUNS_PER_TERM (1u << 20)
 #define REFUSED       "DENIED " /* what GIVE answers for a key that can't be given */
 #define BEHIND \
-    "copying has not caught up with what clients write to a large key, so the cutover waits. If that lasts, have them write less for a while"
+    "copying fell behind what clients write to a large key, and the cutover waits for it. If they still write as much, have them write less for a while"
 
 enum step {
     STEP_CONFIRM,
