@@ -655,6 +655,7 @@ void host_free(struct host *h)
     host_open_deinit(h);
     due_deinit(h);
     id_queue_deinit(&h->unflushed);
+    id_queue_deinit(&h->kept_logs);
     map_deinit(&h->replicas);
     uint64_t gate;
     void *replay;

@@ -4,6 +4,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "replica/host_internal.h"
 #include "table/place.h"
 
@@ -87,19 +88,26 @@ bool host_log_pressed(const struct host *h)
     return log.needed_bytes >= keep_bytes(h);
 }
 
-/* The log may lose what the engine has on disk and no live follower needs from it. */
+/* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
+ * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. */
+static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
+{
+    uint64_t through = MIN(MIN(r->durable_applied, r->applied), r->retain_index);
+    if (view->role != RAFT_LEADER || host_log_pressed(r->host)) return through;
+    for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
+        struct raft_progress p;
+        bool votes = m->roles != RAFT_LEARNER && !MUTATION("log_not_kept_for_the_unheard");
+        if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting)
+            through = MIN(through, p.match);
+    }
+    return through;
+}
+
 static void compact(struct host *h, struct replica *r)
 {
     struct raft_view view;
     raft_view(r->raft, &view);
-    uint64_t through = MIN(r->durable_applied, r->applied);
-    if (r->retain_index < through) through = r->retain_index;
-    if (view.role == RAFT_LEADER && !host_log_pressed(h))
-        for (size_t i = 0; i < view.config->count; i++) {
-            struct raft_progress p;
-            if (raft_peer_progress(r->raft, view.config->members[i].replica_id, &p) && p.match > 0 && !p.snapshotting)
-                through = MIN(through, p.match);
-        }
+    uint64_t through = needless_through(r, &view);
     if (through < view.first_index) return;
     log_compact(h->log, r->replica_id, through);
     raft_compacted(r->raft, through);
@@ -149,14 +157,6 @@ static void flush_done(struct env_job *job)
     flush_free(f);
 }
 
-/* Can a flush make any of its log superfluous? A quiet replica's is already. */
-static bool has_news(const struct replica *r)
-{
-    struct raft_view view;
-    raft_view(r->raft, &view);
-    return r->durable_applied < r->applied || view.first_index <= r->applied;
-}
-
 /* What was deleted counts until the engine has compacted it, which may be long after the last write. So a partition whose size
  * could prevent a merge is measured with every flush. */
 static bool is_large(const struct replica *r)
@@ -165,11 +165,28 @@ static bool is_large(const struct replica *r)
     return bound != 0 && r->bytes >= bound / 4;
 }
 
+/* A flush looks only at logs that it can shorten: while a node is down, all the others are kept for it, and may be many. */
 void host_note_unflushed(struct replica *r)
 {
-    if (r->unflushed || !(has_news(r) || is_large(r))) return;
-    r->unflushed = true;
-    id_queue_push(&r->host->unflushed, r->partition_id);
+    struct raft_view view;
+    if (r->unflushed) return;
+    raft_view(r->raft, &view);
+    bool has_entries = view.first_index <= r->applied;
+    r->unflushed = r->durable_applied < r->applied || is_large(r) ||
+                   (has_entries && needless_through(r, &view) >= view.first_index);
+    if (r->unflushed) id_queue_push(&r->host->unflushed, r->partition_id);
+    else if (has_entries) id_queue_push(&r->host->kept_logs, r->partition_id);
+}
+
+/* When the log needs their room, or when most of them are of replicas that have gone. */
+static void review_kept_logs(struct host *h)
+{
+    if (!host_log_pressed(h) && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
+    if (MUTATION("kept_logs_forgotten")) return;
+    for (size_t n = id_queue_count(&h->kept_logs); n != 0; n--) {
+        struct replica *r = host_replica(h, id_queue_pop(&h->kept_logs));
+        if (r != NULL) host_note_unflushed(r);
+    }
 }
 
 static void flush_step(struct flush_job *f)
@@ -192,6 +209,7 @@ static void start_flush(struct host *h)
 {
     if (h->flushing || h->failed) return;
     host_write_rows(h);
+    review_kept_logs(h);
     struct flush_job *f = mem_zalloc(sizeof *f);
     f->host = h;
     f->wanted = h->flush_wanted;

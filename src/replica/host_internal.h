@@ -397,6 +397,7 @@ struct host {
     char failed_text[300];
     bool closing;
     struct id_queue unflushed; /* partitions whose log a flush may shorten */
+    struct id_queue kept_logs; /* … and those whose log it could not, as a follower needed it */
     struct list loaded;        /* replicas that have counted requests lately */
     bool flushing, flush_wanted;
     bool cleaned;                    /* host_clean has looked through the store */
