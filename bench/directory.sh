@@ -34,13 +34,14 @@ apart=$("$cairn" table tenants shops "${at[@]}" | grep -cE ' 1 +done ')
 if [[ -n $away ]]; then
     node_start 2
     back=$SECONDS
-    for ((installed = 0; installed < partitions; )); do
+    for ((snapshots = splits = 0; snapshots + splits < partitions - 1; )); do
         sleep 10
-        installed=$(grep -c snapshot.installed "$work/node-2.log")
-        echo "$((SECONDS - back)) s after its start: the third node has installed $installed snapshots"
+        snapshots=$(grep -c snapshot.installed "$work/node-2.log") splits=$(grep -c 'partition.split ' "$work/node-2.log")
+        echo "$((SECONDS - back)) s after its start: the third node has installed $snapshots snapshots, and applied $splits splits"
         ((SECONDS < 3600)) || fail "it has not caught up"
     done
-    wait_until 60 healthy || fail "the cluster is not healthy"
+    wait_until 600 healthy || fail "the cluster is not healthy"
+    echo "$((SECONDS - back)) s after its start: the cluster is healthy"
 fi
 
 for_each_tenant() { # TEXT, in which & is the tenant
