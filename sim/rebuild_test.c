@@ -267,7 +267,7 @@ struct sending {
 static void start_snapshot(void *ctx)
 {
     struct sending *s = ctx;
-    snapshot_start(s->leader, s->to, true);
+    snapshot_start(s->leader, s->to);
 }
 
 /* A snapshot that was taken before the fence is too old when it arrives. The leader must go on knowing that the replica is fenced. */

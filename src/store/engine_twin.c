@@ -32,7 +32,7 @@ enum {
     ROTTEN_ONE_IN = 16,   /* keys that are in the bad block, if there is one … */
     COMPACT_ONE_IN = 200, /* … and writes at which a compaction has met it */
     BUFFERS_MAX = 3,
-    TAKE_TRIES_MAX = 1000,
+    TAKE_TRIES_MAX = 1000000, /* syncs: longer than a stall of the disk, which may end for the others first */
     REWRITE_BYTES = 64 << 10,
     REWRITE_SHARE = 1 << 10, /* bytes that rewrites by chance cost a flush, on average and at most */
 };
