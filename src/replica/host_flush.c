@@ -183,9 +183,11 @@ static void review_kept_logs(struct host *h)
 {
     if (!host_log_pressed(h) && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
     if (MUTATION("kept_logs_forgotten")) return;
-    for (size_t n = id_queue_count(&h->kept_logs); n != 0; n--) {
+    for (size_t i = 0, n = id_queue_count(&h->kept_logs); i < n; i++) {
         struct replica *r = host_replica(h, id_queue_pop(&h->kept_logs));
-        if (r != NULL) host_note_unflushed(r);
+        if (r == NULL) continue;
+        if (i < FLUSH_STEP) compact(h, r); /* before those of busy partitions, whose followers are alive */
+        host_note_unflushed(r);
     }
 }
 
