@@ -32,6 +32,16 @@ static void press_logs(struct desk *d)
     for (unsigned i = 0; i < AWAY; i++) host_of(&d->g, i)->limits.keep_entries_bytes = 0;
 }
 
+/* What cairn status goes by. */
+static unsigned said_behind(struct desk *d)
+{
+    unsigned n = 0;
+    struct replica *r;
+    for (unsigned i = 0; i < AWAY; i++)
+        for (size_t at = 0; host_each_replica(host_of(&d->g, i), &at, &r);) n += replica_has_voter_behind(r);
+    return n;
+}
+
 static bool catches_up(uint64_t seed, bool logs_kept)
 {
     struct desk d;
@@ -49,11 +59,13 @@ static bool catches_up(uint64_t seed, bool logs_kept)
     if (!logs_kept) press_logs(&d);
     split_for_tenants(&d);
     desk_run(&d, 60);
+    bool said = said_behind(&d) >= PARTITIONS - 1;
     server_start(&d.g.c->servers[AWAY]);
     for (; seconds < PATIENCE_S && !sim_cluster_whole(d.g.c, why, sizeof why); seconds++) desk_run(&d, 1);
     bool whole = sim_cluster_whole(d.g.c, why, sizeof why);
     printf("seed %" PRIu64 ": %" PRIu64 " snapshots in %u s. %s\n", seed, installed(&d), seconds, whole ? "" : why);
-    bool good = whole && (logs_kept || installed(&d) >= PARTITIONS) && sim_cluster_agrees(d.g.c, stdout);
+    bool good = said && whole && said_behind(&d) == 0 && (logs_kept || installed(&d) >= PARTITIONS) &&
+                sim_cluster_agrees(d.g.c, stdout);
     world_free(d.g.w);
     return good;
 }

@@ -273,7 +273,7 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
         n=$("$cairn" query --address "$address" --raw CLIENT LIST | grep -c ' name=held[0-9] ')
         if [[ $n == 10 ]]; then good; else bad "CLIENT LIST" "$n of 10 connections"; fi
     done
-    says 'integer. 1[01]$' query --address "$address" CLIENT KILL TYPE normal # the last query's may not have ended yet
+    says 'integer. 10$' query --address "$address" CLIENT KILL TYPE normal
     says 'integer. 0' query --address "$address" CLIENT KILL ADDR 127.0.0.1:1
     n=0
     for i in 0 1 2 3 4 5 6 7 8 9; do
@@ -674,8 +674,8 @@ says OK query --address "127.0.0.1:$((port + 10))" SET visits 41
 expect 1 'there is no such key yet' table salt default nobody --address "127.0.0.1:$((port + 10))"
 expect 1 'not salted: it is a string, not a set' table salt default visits --as set --address "127.0.0.1:$((port + 10))"
 says 'the counter is salted, in 2 parts' table salt default visits --parts 2 --address "127.0.0.1:$((port + 11))"
-comes 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
-comes 'default \(salted key\) .* 2 parts of "visits"' status --address "127.0.0.1:$((port + 10))"
+says 'salted +"visits": a counter in 2 parts' table show default --address "127.0.0.1:$((port + 10))"
+says 'default \(salted key\) .* 2 parts of "visits"' status --address "127.0.0.1:$((port + 10))"
 says 'integer' query --address "127.0.0.1:$((port + 10))" INCR visits
 says 'the key is whole again' table unsalt default visits --address "127.0.0.1:$((port + 10))"
 says '"42"' query --address "127.0.0.1:$((port + 11))" GETDEL visits
