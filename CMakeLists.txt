@@ -31,7 +31,7 @@ option(CAIRN_LTO "Optimise the binary at link time (gcc)" OFF)
 if(CAIRN_LTO)
   add_compile_options(-flto=auto)
   add_link_options(-flto=auto -O2)
-  set_source_files_properties(sim/fiber.c PROPERTIES COMPILE_OPTIONS -fno-lto) # its assembly defines and calls symbols
+  set_source_files_properties(sim/world/fiber.c PROPERTIES COMPILE_OPTIONS -fno-lto) # its assembly defines and calls symbols
   set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
   set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
 endif()

@@ -14,8 +14,8 @@
 
 #include "base/mem.h"
 #include "base/status.h"
-#include "model/kv_build.h"
-#include "replica/hot.h"
+#include "model/kv/kv_build.h"
+#include "replica/load/hot.h"
 
 enum { KEYS = 1000000, TOP = 20, SAMPLES = 150000, SAMPLE_NS = 520000 }; /* just below what is looked at at most */
 

@@ -21,8 +21,8 @@
 
 #include "base/mem.h"
 #include "env/real.h"
-#include "store/log.h"
-#include "store/log_format.h"
+#include "store/log/log.h"
+#include "store/log/log_format.h"
 
 enum { ENTRY_BYTES = 256, ROUNDS_MAX = 31, PLAIN_BYTES = 8 << 20, UNDER_WAY_MAX = 4 };
 enum { APPEND, REWRITE, LOG, THREAD, WAITING, KINDS };

@@ -13,8 +13,8 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "env/env.h"
-#include "model/catalog.h"
-#include "model/memory_view.h"
+#include "model/catalog/catalog.h"
+#include "model/view/memory_view.h"
 
 enum { KEYS = 1 << 17, KEY_BYTES = 18, KEY_NUMBERS = 1000000, ROUNDS = 5 };
 

@@ -24,10 +24,10 @@
 #include "cli/reply.h"
 #include "cli/resp_client.h"
 #include "env/real.h"
-#include "model/kv_build.h"
+#include "model/kv/kv_build.h"
 #include "model/op.h"
 #include "model/result.h"
-#include "replica/disk_view.h"
+#include "replica/serve/disk_view.h"
 
 enum { VALUE_BYTES = 100, PASSES = 3, DEEP = 256, CACHE_BYTES = 32 << 20 };
 

@@ -7,15 +7,15 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "model/catalog_set.h"
-#include "model/kv_check.h"
-#include "replica/disk_view.h"
-#include "replica/host_internal.h"
-#include "session/repartition.h"
+#include "model/catalog/catalog_set.h"
+#include "model/kv/kv_check.h"
+#include "replica/host/host_internal.h"
+#include "replica/serve/disk_view.h"
+#include "session/admin/repartition.h"
+#include "sim/check/raft_trace.h"
 #include "sim/cluster_internal.h"
-#include "sim/heap.h"
 #include "sim/profile.h"
-#include "sim/raft_trace.h"
+#include "sim/world/heap.h"
 #include "table/place.h"
 
 const char *sim_fault_name(enum sim_fault f)

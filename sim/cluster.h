@@ -13,8 +13,8 @@
 
 #include <stdio.h>
 
-#include "sim/raft_watch.h"
-#include "sim/world.h"
+#include "sim/check/raft_watch.h"
+#include "sim/world/world.h"
 
 /* Over a run, those that are gone included; … */
 #define SIM_NODES_MAX   310

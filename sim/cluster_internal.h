@@ -5,11 +5,11 @@
 
 #include "node/node.h"
 #include "node/node_internal.h"
+#include "sim/check/raft_watch.h"
 #include "sim/cluster.h"
-#include "sim/disk.h"
 #include "sim/moves.h"
-#include "sim/net.h"
-#include "sim/raft_watch.h"
+#include "sim/world/disk.h"
+#include "sim/world/net.h"
 #include "wire/http/http.h"
 
 enum sim_removal { REMOVAL_NONE, REMOVAL_WANTED, REMOVAL_DONE };

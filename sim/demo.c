@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "sim/cluster_internal.h"
-#include "sim/console.h"
-#include "sim/net.h"
+#include "sim/workload/console.h"
+#include "sim/world/net.h"
 
 enum { CP, STALE, AP, TABLES };
 enum { WAY_MS = 25, WRITES = 10 }; /* from one node to another; writes of which the mean is told */

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "cluster/watch.h"
-#include "replica/host.h"
-#include "sim/net.h"
-#include "sim/world.h"
+#include "cluster/watch/watch.h"
+#include "replica/host/host.h"
+#include "sim/world/net.h"
+#include "sim/world/world.h"
 
 enum { PORT = 7000, CLOCK_MS = 3000, TRAFFIC_S = 60 };
 #define SLOW_NS      (400 * NS_PER_MS) /* about so long it has no processor; then half as long it has */

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/diag.h"
 #include "base/mem.h"
-#include "replica/host_internal.h"
+#include "replica/host/host_internal.h"
 #include "sim/cluster_internal.h"
 #include "sim/profile.h"
 

@@ -10,8 +10,8 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "model/catalog.h"
-#include "replica/host_internal.h"
+#include "model/catalog/catalog.h"
+#include "replica/host/host_internal.h"
 #include "sim/cluster_internal.h"
 
 struct elected {

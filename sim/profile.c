@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#include "replica/host.h"
-#include "sim/levels.h"
+#include "replica/host/host.h"
 #include "sim/moves.h"
+#include "sim/workload/levels.h"
 
 const char *sim_profile_name(enum sim_profile p)
 {

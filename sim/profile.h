@@ -9,9 +9,9 @@
 #ifndef CAIRN_SIM_PROFILE_H
 #define CAIRN_SIM_PROFILE_H
 
-#include "sim/client.h"
 #include "sim/cluster.h"
-#include "sim/levels.h"
+#include "sim/workload/client.h"
+#include "sim/workload/levels.h"
 
 enum sim_profile {
     PROFILE_NONE,

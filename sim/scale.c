@@ -7,8 +7,8 @@
 
 #include "base/mem.h"
 #include "sim/cluster_internal.h"
-#include "sim/console.h"
-#include "sim/world_internal.h"
+#include "sim/workload/console.h"
+#include "sim/world/world_internal.h"
 
 #define PARTITIONS_A_TABLE 1000u
 #define STEP_NS            (500 * NS_PER_MS)

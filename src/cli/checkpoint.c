@@ -7,7 +7,7 @@
 
 #include "cli/cli.h"
 #include "env/real.h"
-#include "node/checkpoint.h"
+#include "node/recover/checkpoint.h"
 
 #define MAKE_NS (600 * NS_PER_S) /* it flushes first */
 

@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "cli/status.h"
-#include "replica/hot.h"
+#include "replica/load/hot.h"
 
 #define HOT_PATH     "/hot.json"
 #define SHOWN        10 /* lines of each table */

@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 #include "cli/status.h"
-#include "node/recover_plan.h"
+#include "node/recover/recover_plan.h"
 
 #define SHOWN    40 /* partitions */
 #define WORD     "lost"

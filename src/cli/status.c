@@ -13,7 +13,7 @@
 #include "base/units.h"
 #include "cli/status.h"
 #include "env/real.h"
-#include "model/catalog_loss.h"
+#include "model/catalog/catalog_loss.h"
 #include "node/settings.h"
 #include "wire/http/http.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/map.h"
 #include "cli/cli.h"
-#include "node/page_read.h"
+#include "node/admin/page_read.h"
 
 #define STATUS_PATH "/status.json"
 

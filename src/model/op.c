@@ -12,9 +12,9 @@
 #include "model/op.h"
 
 #include "base/mutation.h"
-#include "model/kv_handover.h"
-#include "model/op_overlay.h"
+#include "model/kv/move/kv_handover.h"
 #include "model/result.h"
+#include "model/view/op_overlay.h"
 #include "table/place.h"
 
 static const struct op_model *model_of(uint16_t opcode)

@@ -4,10 +4,10 @@
  * The input is a list of ops, each with its length (u16). None may crash, write a row outside the partition, break the
  * invariants of kv_check, answer what result_check refuses, or give another result when reads are not ready at first. */
 #include "base/mem.h"
-#include "model/kv_build.h"
-#include "model/kv_check.h"
-#include "model/memory_view.h"
+#include "model/kv/kv_build.h"
+#include "model/kv/kv_check.h"
 #include "model/result.h"
+#include "model/view/memory_view.h"
 #include "table/place.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "model/kv_test_util.h"
+#include "model/kv/kv_test_util.h"
 
 static void test_encoding(void **state)
 {

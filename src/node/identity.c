@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "replica/host.h"
+#include "replica/host/host.h"
 
 #define MAGIC  0x44495243u /* "CRID" */
 #define FORMAT 1

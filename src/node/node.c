@@ -6,9 +6,9 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "node/checkpoint.h"
 #include "node/node_internal.h"
-#include "session/repartition.h"
+#include "node/recover/checkpoint.h"
+#include "session/admin/repartition.h"
 #include "table/place.h"
 
 void node_options_default(struct node_options *o)

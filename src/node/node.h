@@ -12,8 +12,8 @@
 
 #include "env/env.h"
 #include "mesh/mesh.h"
-#include "model/catalog.h"
-#include "replica/host.h"
+#include "model/catalog/catalog.h"
+#include "replica/host/host.h"
 
 struct node;
 

@@ -4,12 +4,12 @@
 #define CAIRN_NODE_NODE_INTERNAL_H
 
 #include "base/id_queue.h"
-#include "cluster/control.h"
+#include "cluster/control/control.h"
 #include "mesh/mesh.h"
 #include "node/identity.h"
 #include "node/node.h"
-#include "session/gate.h"
-#include "session/salter.h"
+#include "session/admin/salter.h"
+#include "session/gate/gate.h"
 #include "wire/http/http.h"
 #include "wire/port.h"
 #include "wire/resp/resp_door.h"

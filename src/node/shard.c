@@ -5,11 +5,11 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "cluster/move.h"
-#include "model/catalog_loss.h"
+#include "cluster/control/move.h"
+#include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
-#include "node/salvage.h"
-#include "session/repartition.h"
+#include "node/recover/salvage.h"
+#include "session/admin/repartition.h"
 #include "table/place.h"
 
 #define TICK_NS  (50 * NS_PER_MS)

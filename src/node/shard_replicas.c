@@ -2,10 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/catalog_set.h"
+#include "model/catalog/catalog_set.h"
 #include "node/node_internal.h"
-#include "node/salvage.h"
-#include "replica/takeover.h"
+#include "node/recover/salvage.h"
+#include "replica/repair/takeover.h"
 #include "table/replica_sets.h"
 
 static struct host *host_of(struct shard *s, store_addr_t store)

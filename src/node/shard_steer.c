@@ -1,11 +1,11 @@
 /* shard_steer.c - steps a shard's leaders toward what the catalog wants: members, splits, merges, recovery.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
-#include "cluster/move.h"
+#include "cluster/control/move.h"
 #include "node/node_internal.h"
-#include "replica/in_sync.h"
-#include "replica/loss.h"
-#include "replica/takeover.h"
+#include "replica/repair/in_sync.h"
+#include "replica/repair/loss.h"
+#include "replica/repair/takeover.h"
 
 #define STEER_MAX    1024u /* partitions of shard.steer looked at in a tick */
 #define TRANSFER_MAX 128u  /* … and of shard.transfer */

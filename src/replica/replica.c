@@ -8,9 +8,9 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "replica/host_internal.h"
-#include "replica/in_sync.h"
-#include "replica/loss.h"
+#include "replica/host/host_internal.h"
+#include "replica/repair/in_sync.h"
+#include "replica/repair/loss.h"
 #include "table/place.h"
 
 #define TRANSFER_AGAIN_NS (3 * NS_PER_S) /* between attempts to hand leadership over */

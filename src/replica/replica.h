@@ -16,9 +16,9 @@
 #include "base/bytes.h"
 #include "base/list.h"
 #include "base/status.h"
-#include "consensus/raft.h"
+#include "consensus/raft/raft.h"
 #include "model/op.h"
-#include "replica/load.h"
+#include "replica/load/load.h"
 #include "table/level.h"
 
 struct host;

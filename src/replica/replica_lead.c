@@ -4,11 +4,11 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/kv_build.h"
-#include "model/kv_seal.h"
+#include "model/kv/kv_build.h"
+#include "model/kv/move/kv_seal.h"
 #include "model/result.h"
-#include "replica/host_internal.h"
-#include "replica/loss.h"
+#include "replica/host/host_internal.h"
+#include "replica/repair/loss.h"
 
 #define EVALUATE_TRIES_MAX 64
 #define READ_FETCHES       4 /* of single rows for one read; then a worker reads all that it needs */

@@ -5,9 +5,9 @@
  * Reads look at applied rows without changing them; what they find becomes ordinary ops, applied by every replica alike, each
  * bounded. One round of each kind is under way at a time; a counter of zero costs nothing. */
 #include "base/mem.h"
-#include "model/kv_build.h"
+#include "model/kv/kv_build.h"
 #include "model/result.h"
-#include "replica/host_internal.h"
+#include "replica/host/host_internal.h"
 #include "table/place.h"
 
 #define FOUND_MAX   64   /* slots or incarnations of one look */

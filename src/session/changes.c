@@ -14,9 +14,9 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/catalog.h"
-#include "model/kv_build.h"
-#include "model/kv_changes.h"
+#include "model/catalog/catalog.h"
+#include "model/kv/kv_build.h"
+#include "model/kv/kv_changes.h"
 #include "model/result.h"
 
 #define PARTS_AT_ONCE  64u

@@ -15,7 +15,7 @@
 #ifndef CAIRN_SESSION_CHANGES_H
 #define CAIRN_SESSION_CHANGES_H
 
-#include "session/gate.h"
+#include "session/gate/gate.h"
 
 struct changes;
 

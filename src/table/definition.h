@@ -10,7 +10,7 @@
 #define CAIRN_TABLE_DEFINITION_H
 
 #include "base/status.h"
-#include "consensus/raft.h"
+#include "consensus/raft/raft.h"
 #include "table/level.h"
 #include "table/paxos_sizes.h"
 #include "table/place.h"

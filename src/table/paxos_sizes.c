@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "consensus/paxos.h"
+#include "consensus/paxos/paxos.h"
 
 enum { SIZE_MOST = 9 }; /* one digit */
 

@@ -34,7 +34,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/status.h"
-#include "sim/history.h"
+#include "sim/check/history.h"
 
 #define CLIENTS_MAX     256
 #define ADDRESSES_MAX   16

@@ -5,7 +5,7 @@
 #ifndef CAIRN_WIRE_RESP_COMMAND_BUILD_H
 #define CAIRN_WIRE_RESP_COMMAND_BUILD_H
 
-#include "model/kv_build.h"
+#include "model/kv/kv_build.h"
 #include "wire/resp/command.h"
 
 #define BUILD(name)      static enum status name(const struct bytes *argv, size_t argc, struct command_op *out)

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/status.h"
-#include "wire/resp/cmd_door.h"
+#include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command.h"
 
 static void test_every_command_is_found(void **state)

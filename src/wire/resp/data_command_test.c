@@ -11,7 +11,7 @@
 #include <cmocka.h>
 #include <stdlib.h>
 
-#include "model/kv_check.h"
+#include "model/kv/kv_check.h"
 #include "model/result_text_test_util.h"
 #include "wire/resp/data_script_test_util.h"
 

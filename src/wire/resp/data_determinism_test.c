@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "model/kv_check.h"
+#include "model/kv/kv_check.h"
 #include "wire/resp/data_random_test_util.h"
 
 #define REPLICAS 3

@@ -4,9 +4,9 @@
 #define CAIRN_WIRE_RESP_DATA_TEST_UTIL_H
 
 #include "base/mem.h"
-#include "model/kv_build.h"
-#include "model/memory_view.h"
+#include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "model/view/memory_view.h"
 #include "wire/resp/command.h"
 
 struct data {

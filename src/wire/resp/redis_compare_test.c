@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "model/kv_check.h"
+#include "model/kv/kv_check.h"
 #include "wire/resp/data_random_test_util.h"
 #include "wire/resp/data_script_test_util.h"
 #include "wire/resp/redis_server_test_util.h"

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "model/op.h"
 #include "model/result.h"
-#include "wire/resp/resp_salt.h"
+#include "wire/resp/spread/resp_salt.h"
 
 enum block_state { BLOCK_PREPARE, BLOCK_TRY, BLOCK_WAIT };
 

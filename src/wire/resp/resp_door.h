@@ -8,7 +8,7 @@
 #ifndef CAIRN_WIRE_RESP_RESP_DOOR_H
 #define CAIRN_WIRE_RESP_RESP_DOOR_H
 
-#include "session/gate.h"
+#include "session/gate/gate.h"
 #include "wire/budget.h"
 #include "wire/resp/resp_parse.h"
 

@@ -2,14 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
 #include "table/place.h"
-#include "wire/resp/cmd_door.h"
+#include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
-#include "wire/resp/resp_dealt.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
-#include "wire/resp/resp_multi.h"
-#include "wire/resp/resp_salt.h"
 #include "wire/resp/resp_txn.h"
+#include "wire/resp/spread/resp_dealt.h"
+#include "wire/resp/spread/resp_multi.h"
+#include "wire/resp/spread/resp_salt.h"
 
 bool resp_command_keys(const struct command *command, const struct bytes *argv, size_t argc, size_t *out_first,
                        size_t *out_last, size_t *out_step)

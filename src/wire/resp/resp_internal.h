@@ -9,9 +9,9 @@
 #define CAIRN_WIRE_RESP_RESP_INTERNAL_H
 
 #include "base/list.h"
-#include "model/catalog.h"
-#include "model/kv_build.h"
-#include "session/gate.h"
+#include "model/catalog/catalog.h"
+#include "model/kv/kv_build.h"
+#include "session/gate/gate.h"
 #include "wire/resp/command.h"
 #include "wire/resp/resp_door.h"
 #include "wire/resp/resp_level.h"

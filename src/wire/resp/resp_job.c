@@ -6,12 +6,12 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "model/kv_build.h"
+#include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
-#include "wire/resp/resp_dealt.h"
 #include "wire/resp/resp_memory.h"
-#include "wire/resp/resp_salt.h"
+#include "wire/resp/spread/resp_dealt.h"
+#include "wire/resp/spread/resp_salt.h"
 
 #define FLUSH_ROWS 4096u /* rows one FLUSH op deletes */
 

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "wire/resp/cmd_door.h"
+#include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_internal.h"
 
 #define AHEAD_MS 1500u /* a token's time may be so far ahead of this node's wall clock: writes are stamped above it */

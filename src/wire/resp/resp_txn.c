@@ -4,7 +4,7 @@
 
 #include "base/large.h"
 #include "base/mem.h"
-#include "model/kv_build.h"
+#include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"

@@ -1,0 +1,33 @@
+/* console.h - a Redis client in the simulated world that is told what to send: for demonstrations and scripted tests.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: the caller's memory, which must outlive the world; nothing to release. */
+#ifndef CAIRN_SIM_CONSOLE_H
+#define CAIRN_SIM_CONSOLE_H
+
+#include "sim/world/world.h"
+
+enum { CONSOLE_REPLIES_MAX = 4 };
+
+struct console {
+    struct world *world;
+    struct env_loop *loop;
+    struct env_stream *stream;
+    const char *address;
+    struct buf in;
+    char ask[300];
+    unsigned expected, got;
+    char replies[CONSOLE_REPLIES_MAX][300]; /* the texts of each, with blanks between */
+    bool answered;
+    uint64_t wall_ms; /* of the last answer */
+};
+
+/* On a new machine named `host`. The world has to run once before the first command. */
+void console_init(struct console *c, struct world *w, const char *host, const char *address);
+/* `count` inline commands, separated by CR LF. */
+void console_send(struct console *c, const char *commands, unsigned count);
+/* Runs the world until all are answered; returns the last reply, or "no answer". */
+const char *console_wait(struct console *c);
+const char *console_ask(struct console *c, const char *commands, unsigned count); /* both */
+
+#endif

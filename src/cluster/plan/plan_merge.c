@@ -1,0 +1,209 @@
+/* plan_merge.c - decides which neighbours become one partition, and what comes next of a merge that is wanted.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/plan/plan_merge.h"
+
+#include "base/mutation.h"
+#include "cluster/control/leads.h"
+#include "cluster/control/move.h"
+#include "cluster/plan/plan_colocate.h"
+
+#define MERGES_AT_ONCE 2
+
+/* ---- a merge that is wanted ---- */
+
+static struct catalog_replica *copy_on(struct catalog_partition *q, store_addr_t store)
+{
+    for (size_t i = 0; i < q->count; i++)
+        if (q->replicas[i].store == store && q->replicas[i].roles != 0) return &q->replicas[i];
+    return NULL;
+}
+
+/* Is one on its way out there? No other can come before its node has freed it. */
+static bool is_leaving(const struct catalog_partition *q, store_addr_t store)
+{
+    for (size_t i = 0; i < q->count; i++)
+        if (q->replicas[i].store == store && q->replicas[i].roles == 0) return true;
+    return false;
+}
+
+/* A copy that is not beside one of the left partition's, on this node if there is one. */
+static struct catalog_replica *copy_elsewhere(struct catalog_partition *q, struct catalog_partition *left,
+                                              uint64_t node)
+{
+    struct catalog_replica *found = NULL;
+    for (size_t i = 0; i < q->count; i++) {
+        struct catalog_replica *m = &q->replicas[i];
+        if (m->roles == 0 || copy_on(left, m->store) != NULL) continue;
+        if (found == NULL || store_addr_node(m->store) == node) found = m;
+    }
+    return found;
+}
+
+/* The right one's next step toward the stores of the left one: a copy there, in one change with one that goes. Where the left one
+ * has learners, each keeps its number of voters: a merge needs copies side by side, whatever their roles. */
+static bool approach(struct catalog_partition *q, struct catalog_partition left)
+{
+    bool all_vote = left.count <= TABLE_REPLICAS_MAX;
+    for (size_t i = 0; i < left.count; i++) {
+        store_addr_t store = left.replicas[i].store;
+        struct catalog_replica *there = copy_on(q, store);
+        if (there != NULL && (there->roles == RAFT_VOTER || !all_vote)) continue;
+        if (there != NULL) {
+            there->roles = RAFT_VOTER;
+            return true;
+        }
+        if (q->count == RAFT_MEMBERS_MAX || is_leaving(q, store)) return false;
+        struct catalog_replica *leaves = copy_elsewhere(q, &left, store_addr_node(store));
+        uint8_t roles = all_vote ? RAFT_VOTER : leaves != NULL ? leaves->roles : RAFT_LEARNER;
+        if (leaves != NULL) leaves->roles = 0;
+        q->replicas[q->count++] = (struct catalog_replica){.store = store, .roles = roles};
+        return true;
+    }
+    struct catalog_replica *leaves = copy_elsewhere(q, &left, 0);
+    for (size_t i = 0; leaves != NULL && leaves->roles == RAFT_VOTER && i < left.count; i++) {
+        struct catalog_replica *heir = copy_on(q, left.replicas[i].store);
+        if (heir == NULL || heir->roles != RAFT_LEARNER) continue;
+        heir->roles = RAFT_VOTER;
+        break;
+    }
+    if (leaves != NULL) leaves->roles = 0;
+    return leaves != NULL;
+}
+
+bool plan_merge_next(const struct plan_input *in, const struct catalog_partition *p, bool late, struct plan_merge *out)
+{
+    struct catalog_partition right;
+    bool known = p->merge.takes && catalog_partition(in->catalog, p->merge.with, &right);
+    struct plan_report reports[2];
+    const struct plan_report *r = leads_get(in->reports, p->id, &reports[0]),
+                             *of_right = leads_get(in->reports, p->merge.with, &reports[1]);
+    bool there = plan_all_there(in, p);
+    *out = (struct plan_merge){0};
+    if (!known || r == NULL || r->hi.slot == 0) return false;
+    if (p->merge.epoch == 0) {
+        out->right = right;
+        bool stuck = !plan_settled(&right, of_right) && plan_wants_lost(in, &right); /* plan_next has to repair it */
+        if (!there || stuck) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
+        else if (!catalog_all_stay(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
+                 !plan_settled(&right, of_right))
+            return false; /* plan_next sees to that, and groups to the rest */
+        else if (catalog_side_by_side(p, &right)) out->step = MERGE_BEGIN;
+        else return !right.held && !moves_held(in->catalog) && approach(&out->right, *p);
+    } else if (point_compare(&r->hi, &p->hi) > 0) {
+        out->step = MERGE_HAPPENED;
+    } else if (p->merge.withdrawn != 0) {
+        if (r->plan_epoch < p->merge.withdrawn) return false;
+        out->step = MERGE_NEVER;
+    } else if (late || !there) { /* nobody has the right one's keys meanwhile */
+        out->step = MERGE_WITHDRAW;
+    }
+    return out->step != 0;
+}
+
+/* ---- who should be merged ---- */
+
+/* Clients of a partition that is being merged would wait for that node's disk. */
+static bool on_slow_node(const struct plan_input *in, const struct catalog_partition *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (in->health(in->ctx, store_addr_node(p->replicas[i].store)) == PLAN_SLOW) return true;
+    return false;
+}
+
+bool plan_may_merge(const struct plan_input *in, const struct catalog_partition *p, const struct plan_report *r)
+{
+    return plan_at_rest(p, r) && !p->held && r->leader != 0 && !on_slow_node(in, p);
+}
+
+static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
+
+static bool are_small(const struct plan_input *in, const struct catalog_partition *left,
+                      const struct catalog_partition *right, const struct plan_bounds *split)
+{
+    struct plan_report reports[2];
+    const struct plan_report *a = leads_get(in->reports, left->id, &reports[0]),
+                             *b = leads_get(in->reports, right->id, &reports[1]);
+    if (!plan_may_merge(in, left, a) || !plan_may_merge(in, right, b)) return false;
+    /* What was deleted stays in the engine's files until a compaction, which an idle store never makes. */
+    uint64_t keys = a->keys + b->keys, bytes = keys != 0 ? a->bytes + b->bytes : 0;
+    return below_half(keys, split->keys) && below_half(a->load + b->load, split->load) &&
+           (below_half(bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
+}
+
+/* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */
+static bool all_are_small(const struct plan_input *in, const struct plan_followers *followers,
+                          const struct catalog_partition *left, const struct catalog_partition *right,
+                          const struct plan_bounds *split)
+{
+    const struct catalog *c = in->catalog;
+    struct catalog_partition twins[2];
+    if (!are_small(in, left, right, split)) return false;
+    if (MUTATION("base_merged_alone")) return true;
+    for (size_t i = 0; i < followers->count; i++) {
+        const struct catalog_table *t = followers->tables[i];
+        if (!catalog_twin(c, t, left, &twins[0]) || !catalog_twin(c, t, right, &twins[1]) ||
+            !are_small(in, &twins[0], &twins[1], split))
+            return false;
+    }
+    return true;
+}
+
+static bool has_former_tenants(const struct catalog *c, const struct catalog_table *t)
+{
+    size_t i, end;
+    catalog_tenants_of(c, t->id, &i, &end);
+    while (i < end && c->tenants->items[i].assigned) i++;
+    return i < end && is_directory(t->is.by);
+}
+
+static bool may_rejoin(const struct plan_input *in, const struct catalog_table *t, const struct catalog_partition *left,
+                       const struct catalog_partition *right)
+{
+    return catalog_former_border(in->catalog, t, &right->lo) && plan_all_there(in, left) && plan_all_there(in, right);
+}
+
+static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *split, bool of_tenants,
+                         struct plan_pair *out, size_t max)
+{
+    const struct catalog *c = in->catalog;
+    struct catalog_partition p, next;
+    struct plan_followers followers = {0};
+    size_t n = 0;
+    if (c->map.merged >= 2 * MERGES_AT_ONCE || moves_held(c)) return 0;
+    for (size_t t = 0; t < c->table_count; t++) {
+        const struct catalog_table *table = &c->tables[t];
+        if (of_tenants && !has_former_tenants(c, table)) continue;
+        size_t count = catalog_count_of(c, table->rows);
+        if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table) || catalog_base(c, table) != NULL)
+            continue;
+        plan_followers_find(&followers, c, table);
+        size_t spare = count - MAX(table->is.partitions, 1);
+        for (struct catalog_at at = {0}; c->map.merged != 0 && catalog_each_of(c, table->rows, &at, &p);)
+            spare -= MIN(spare, p.merge.takes);
+        struct catalog_at at = {0};
+        bool more = catalog_each_of(c, table->rows, &at, &p);
+        while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
+            if (next.by_hand || (of_tenants && !may_rejoin(in, table, &p, &next)) ||
+                !all_are_small(in, &followers, &p, &next, split) || catalog_tenant_border(c, table, &next.lo)) {
+                catalog_partition_copy(&p, &next);
+                continue;
+            }
+            out[n++] = (struct plan_pair){p.id, next.id, p.epoch};
+            spare--;
+            more = catalog_each_of(c, table->rows, &at, &p); /* each is in one pair */
+        }
+    }
+    plan_followers_deinit(&followers);
+    return n;
+}
+
+size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
+{
+    return split->keys != 0 || split->bytes != 0 ? find_pairs(in, split, false, out, max) : 0;
+}
+
+size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
+                          size_t max)
+{
+    return MUTATION("unassigned_not_merged") ? 0 : find_pairs(in, split, true, out, max);
+}

@@ -1,0 +1,601 @@
+/* node_http.c - the HTTP names that a node answers: health, status, metrics, admin.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * GET  /health              200, or 503 with the reason; JSON
+ * GET  /metrics             Prometheus
+ * GET  /status.json          with ?replicas=all of all copies here, however many there are
+ * GET  /hot.json            the keys and partitions that this node is asked for most
+ * POST /api/nodes/drain?id=N, /api/nodes/undrain?id=N, /api/nodes/decommission?id=N   node_members.c
+ * GET  /api/rebalance       what is planned next, and why not more
+ * GET  /moves.json          copies of partitions that come and go, of partitions led here
+ * POST /api/moves/pause[?id=N], /api/moves/resume[?id=N], /api/moves/cancel?id=N, /api/moves/rate?bytes=N   node_moves.c
+ * POST /api/recover/meta?replica=N, POST /api/recover   node_recover.c
+ * GET  /api/key?key=K[&table=NAME][&consistency=LEVEL]    node_keys.c
+ * GET, POST, PATCH, DELETE /api/tables; POST, DELETE /api/repartition    node_tables.c
+ * GET  /api/tables/NAME/changes   node_changes.c
+ * POST /api/partitions/split?id=N[&slot=S | &key=K] or ?table=NAME&key=K, POST /api/partitions/unsplit?id=N
+ * POST /api/partitions/merge?id=N, POST /api/partitions/unmerge?id=N
+ * GET  /api/checkpoints, POST /api/checkpoints   lists them, makes one
+ * GET  /api/settings, POST /api/settings?name=…&value=…
+ * What changes something is refused if it may come from a web page of another site (http_guard.h).
+ * Errors are {"error": "…"}: what is wrong and what to do. */
+#include <stdio.h>
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/units.h"
+#include "model/kv/kv_build.h"
+#include "model/result.h"
+#include "node/admin/node_pages.h"
+#include "node/recover/checkpoint.h"
+#include "node/settings.h"
+#include "table/place.h"
+#include "wire/http/http_guard.h"
+
+#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
+#define CHANGE_NS    (5 * NS_PER_S)
+
+void answer_error_at(struct http_exchange *x, int status, const char *text, const char *address)
+{
+    struct buf body = {0};
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "error", text);
+    if (address != NULL) json_put_text(&j, "address", address);
+    json_end_object(&j);
+    buf_put_u8(&body, '\n');
+    http_answer(x, status, JSON_TYPE, buf_view(&body));
+    buf_deinit(&body);
+}
+
+void answer_error(struct http_exchange *x, int status, const char *text) { answer_error_at(x, status, text, NULL); }
+
+/* ---- pages made of a report ---- */
+
+struct page {
+    struct http_exchange *exchange;
+    void (*render)(struct shard *s, const struct node_report *r, struct buf *out);
+    const char *type;
+};
+
+static void page_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    struct page *p = ctx;
+    struct buf body = {0};
+    if (s->gate == NULL) {
+        answer_error(p->exchange, 503, "the node is stopping");
+    } else {
+        p->render(s, r, &body);
+        http_answer(p->exchange, 200, p->type, buf_view(&body));
+    }
+    buf_deinit(&body);
+    mem_free(p);
+}
+
+static void get_page(struct shard *s, struct http_exchange *x, enum report_scope scope, const char *type,
+                     void (*render)(struct shard *s, const struct node_report *r, struct buf *out))
+{
+    struct page *p = mem_zalloc(sizeof *p);
+    *p = (struct page){x, render, type};
+    node_report(s, scope, page_reported, p);
+}
+
+static void get_status(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    char replicas[8];
+    bool each = http_query(r->query, "replicas", replicas, sizeof replicas) && strcmp(replicas, "all") == 0;
+    get_page(s, x, each ? REPORT_EACH_REPLICA : REPORT_ALL, JSON_TYPE, page_status);
+}
+
+static void get_hot(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    get_page(s, x, REPORT_ALL, JSON_TYPE, page_hot);
+}
+
+static void get_moves(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    get_page(s, x, REPORT_ALL, JSON_TYPE, page_moves);
+}
+
+static void get_metrics(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    get_page(s, x, REPORT_METRICS, METRICS_TYPE, page_metrics);
+}
+
+static void health_reported(void *ctx, struct shard *s, const struct node_report *r)
+{
+    struct buf body = {0};
+    struct json j = {&body, false};
+    bool good = r->unhealthy[0] == 0;
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "status", good ? "ok" : "unavailable");
+    if (!good) json_put_text(&j, "reason", r->unhealthy);
+    json_put_u64(&j, "node", s->node_id);
+    json_put_text(&j, "version", CAIRN_VERSION);
+    json_end_object(&j);
+    buf_put_u8(&body, '\n');
+    http_answer(ctx, good ? 200 : 503, JSON_TYPE, buf_view(&body));
+    buf_deinit(&body);
+}
+
+static void get_health(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    node_report(s, REPORT_HEALTH, health_reported, x);
+}
+
+/* ---- a change of the catalog ---- */
+
+/* On the shard that was asked: any gate finds meta's leader. */
+struct catalog_change {
+    struct request request;
+    struct http_exchange *exchange;
+    struct buf answer;
+};
+
+static void change_proposed(struct request *r)
+{
+    struct catalog_change *c = CONTAINER_OF(r, struct catalog_change, request);
+    struct reader in = reader_of(r->result);
+    struct result result;
+    char text[400];
+    buf_deinit(&r->body);
+    if (r->status == ST_OUTCOME_UNKNOWN) {
+        answer_error(c->exchange, 504, "whether the catalog was changed is not known yet: look at cairn status");
+    } else if (r->status != ST_OK) {
+        snprintf(text, sizeof text, "nothing was changed: %s. Ask again", r->err.text);
+        answer_error(c->exchange, 503, text);
+    } else if (!result_next(&in, &result) || result.tag == 'e') {
+        snprintf(text, sizeof text, "nothing was changed: %.*s", (int)MIN(result.bytes.n, 300u),
+                 (const char *)result.bytes.p);
+        answer_error(c->exchange, 409, text);
+    } else {
+        http_answer(c->exchange, 200, JSON_TYPE, buf_view(&c->answer));
+    }
+    buf_deinit(&c->answer);
+    mem_free(c);
+}
+
+void change_catalog(struct shard *s, struct http_exchange *x, uint16_t opcode, struct buf *op, struct buf *answer)
+{
+    struct catalog_change *c = mem_zalloc(sizeof *c);
+    buf_put_u8(answer, '\n');
+    *c = (struct catalog_change){.exchange = x, .answer = *answer};
+    c->request = (struct request){.kind = REQUEST_WRITE,
+                                  .table = TABLE_CATALOG,
+                                  .opcode = opcode,
+                                  .timeout_ns = CHANGE_NS,
+                                  .done = change_proposed,
+                                  .body = *op};
+    gate_submit(s->gate, &c->request);
+}
+
+/* ---- splits and merges ---- */
+
+/* The middle of an ordered partition, of which its leader knows. */
+struct middle {
+    struct request request;
+    struct shard *shard;
+    struct http_exchange *exchange;
+    uint64_t partition_id, epoch;
+};
+
+/* On the shard that was asked: any gate finds meta's leader. In slot 0: it is withdrawn. */
+static void propose_split(struct shard *s, struct http_exchange *x, uint64_t partition_id, uint64_t epoch,
+                          const struct point *at)
+{
+    struct buf op = {0}, answer = {0};
+    struct json j = {&answer, false};
+    json_begin_object(&j, NULL);
+    json_put_u64(&j, "partition", partition_id);
+    if (at->slot != 0) put_point(&j, "slot", "at", at);
+    json_end_object(&j);
+    catalog_op_split(&op, epoch, partition_id, at, true);
+    change_catalog(s, x, CATALOG_SPLIT, &op, &answer);
+}
+
+static void middle_answered(struct request *r)
+{
+    struct middle *m = CONTAINER_OF(r, struct middle, request);
+    struct reader in = reader_of(r->result);
+    struct result result = {0};
+    if (r->status == ST_OK && result_next(&in, &result) && result.tag == 'b') {
+        struct point at = kv_found_point(&result);
+        propose_split(m->shard, m->exchange, m->partition_id, m->epoch, &at);
+    } else {
+        answer_error(m->exchange, r->status == ST_OK ? 409 : 503,
+                     r->status == ST_OK ? "nothing was changed: all keys of the partition lie together, or it has none"
+                                        : "nothing was changed: the partition does not answer. Ask again");
+    }
+    buf_deinit(&r->body);
+    mem_free(m);
+}
+
+/* p is split where the keys of `rows` in its interval are halved. */
+static void find_middle(struct shard *s, struct http_exchange *x, uint32_t rows, const struct catalog_partition *p)
+{
+    struct middle *m = mem_zalloc(sizeof *m);
+    *m = (struct middle){.shard = s, .exchange = x, .partition_id = p->id, .epoch = p->epoch};
+    m->request = (struct request){.kind = REQUEST_READ,
+                                  .table = catalog_table_of_rows(s->catalog, rows)->id,
+                                  .of_rows = rows,
+                                  .at = p->lo,
+                                  .opcode = KV_MIDDLE,
+                                  .op_flags = OP_READ,
+                                  .timeout_ns = CHANGE_NS,
+                                  .done = middle_answered};
+    gate_submit(s->gate, &m->request);
+}
+
+/* ?id=N[&slot=S | &key=K], or ?table=NAME&key=K. False: the answer is given. */
+static bool named_partition(struct shard *s, struct http_exchange *x, struct bytes query, bool wanted,
+                            struct point *out_at, struct catalog_partition *out)
+{
+    char text[200], key[300];
+    uint64_t id = 0, slot = 0;
+    const struct catalog_table *t = NULL;
+    bool there = false;
+    bool by_slot = http_query(query, "slot", text, sizeof text), by_key = http_query(query, "key", key, sizeof key);
+    bool good = !by_slot || (parse_number(text, &slot) && slot != 0 && slot < SLOTS);
+    *out_at = point_of_slot((uint32_t)slot);
+    if (s->catalog == NULL) {
+        answer_error(x, 503, "nothing was changed: the node has no catalog yet. Ask again");
+        return false;
+    }
+    if (good && by_key && http_query(query, "table", text, sizeof text)) {
+        t = catalog_table_named(s->catalog, bytes_str(text));
+        if (t == NULL) {
+            answer_error(x, 404, "there is no such table: cairn table list names them");
+            return false;
+        }
+        place_of(t->is.by, bytes_str(key), out_at);
+        there = catalog_partition_of(s->catalog, t->rows, out_at, out);
+    } else if (good && http_query(query, "id", text, sizeof text) && parse_number(text, &id)) {
+        there = catalog_partition(s->catalog, id, out);
+        t = there ? catalog_table_of_rows(s->catalog, out->table) : NULL;
+        if (by_key && t != NULL) place_of(t->is.by, bytes_str(key), out_at);
+    } else {
+        answer_error(x, 400,
+                     wanted
+                         ? "say which partition: POST /api/partitions/split?id=N, and &slot=S or &key=K if the new one "
+                           "is not to begin in the middle; or ?table=NAME&key=K"
+                         : "say which partition: POST /api/partitions/unsplit?id=N");
+        return false;
+    }
+    snprintf(text, sizeof text, "there is no partition %llu: cairn status lists them", (unsigned long long)id);
+    if (!there) answer_error(x, 404, text);
+    return there;
+}
+
+/* A colocated table has the borders of its base: they are changed there. False: the answer is given. */
+static bool go_to_base(struct shard *s, struct http_exchange *x, struct catalog_partition *p)
+{
+    struct catalog_partition twin;
+    const struct catalog_table *base = plan_base(s->catalog, p->table);
+    if (base == NULL) return true;
+    if (!catalog_twin(s->catalog, base, p, &twin)) {
+        answer_error(x, 409,
+                     "nothing was changed: the partition is still taking the borders of the table that it is "
+                     "colocated with. Try again in a moment");
+        return false;
+    }
+    catalog_partition_copy(p, &twin);
+    return true;
+}
+
+static void change_split(struct shard *s, struct http_exchange *x, const struct http_request *r, bool wanted)
+{
+    struct point at;
+    struct catalog_partition p;
+    if (!named_partition(s, x, r->query, wanted, &at, &p)) return;
+    uint32_t rows = p.table;
+    if (!go_to_base(s, x, &p)) return;
+    if (!wanted) at = (struct point){0};
+    if (wanted && at.slot == 0 && p.lo.slot == SLOT_ORDERED) {
+        find_middle(s, x, rows, &p);
+        return;
+    }
+    if (wanted && at.slot == 0) at = point_of_slot(p.lo.slot + (p.hi.slot - p.lo.slot) / 2u);
+    propose_split(s, x, p.id, p.epoch, &at);
+}
+
+static void post_split(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change_split(s, x, r, true);
+}
+
+static void post_unsplit(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change_split(s, x, r, false);
+}
+
+static void change_merge(struct shard *s, struct http_exchange *x, const struct http_request *r, bool wanted)
+{
+    char text[32];
+    uint64_t id;
+    struct point unused;
+    if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id)) {
+        answer_error(x, 400, "say which partition: id=N, the one before the border that is to go");
+        return;
+    }
+    struct catalog_partition p, next;
+    if (!named_partition(s, x, r->query, wanted, &unused, &p) || !go_to_base(s, x, &p)) return;
+    struct buf op = {0}, answer = {0};
+    struct json j = {&answer, false};
+    json_begin_object(&j, NULL);
+    json_put_u64(&j, "partition", p.id);
+    if (catalog_next_partition(s->catalog, &p, &next)) json_put_u64(&j, "with", next.id);
+    json_end_object(&j);
+    catalog_op_merge(&op, p.epoch, p.id, wanted ? MERGE_WANT : MERGE_WITHDRAW);
+    change_catalog(s, x, CATALOG_MERGE, &op, &answer);
+}
+
+static void post_merge(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change_merge(s, x, r, true);
+}
+
+static void post_unmerge(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    change_merge(s, x, r, false);
+}
+
+/* ---- checkpoints ---- */
+
+/* Travels: the shard that was asked → shard 0 → back. */
+struct checkpoint_request {
+    struct http_exchange *exchange;
+    struct shard *asker;
+    struct env_worker *worker; /* lists only */
+    struct env_job job;
+    struct checkpoint_list list;
+    enum status status;
+    char text[400], dir[600];
+};
+
+static void checkpoint_answer(struct shard *s, void *arg)
+{
+    struct checkpoint_request *c = arg;
+    if (s->gate == NULL) {
+        answer_error(c->exchange, 503, "the node is stopping");
+    } else if (c->status == ST_OK) {
+        struct buf body = {0};
+        struct json j = {&body, false};
+        json_begin_object(&j, NULL);
+        json_put_text(&j, "checkpoint", c->dir);
+        json_end_object(&j);
+        buf_put_u8(&body, '\n');
+        http_answer(c->exchange, 200, JSON_TYPE, buf_view(&body));
+        buf_deinit(&body);
+    } else {
+        answer_error(c->exchange, c->status == ST_BUSY ? 503 : c->status == ST_OVERLOADED ? 409 : 500, c->text);
+    }
+    mem_free(c);
+    node_leave(s->node);
+}
+
+static void checkpoint_made(void *ctx, enum status st, const char *dir, const char *text)
+{
+    struct checkpoint_request *c = ctx;
+    c->status = st;
+    snprintf(c->text, sizeof c->text, "no checkpoint was made: %.300s", text);
+    snprintf(c->dir, sizeof c->dir, "%s", dir);
+    node_on_shard(c->asker->node, c->asker->index, checkpoint_answer, c);
+}
+
+static void checkpoint_make(struct shard *s, void *arg) { checkpoint_begin(s->node, checkpoint_made, arg); }
+
+static void post_checkpoint(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    if (!node_enter(s->node)) {
+        answer_error(x, 503, "the node is stopping");
+        return;
+    }
+    struct checkpoint_request *c = mem_zalloc(sizeof *c);
+    c->exchange = x;
+    c->asker = s;
+    node_on_shard(s->node, 0, checkpoint_make, c);
+}
+
+static void list_run(struct env_job *job)
+{
+    struct checkpoint_request *c = CONTAINER_OF(job, struct checkpoint_request, job);
+    struct error err = {0};
+    c->status = checkpoint_find(c->asker->node->env, c->asker->node->dir, &c->list, &err);
+    memcpy(c->text, err.text, sizeof c->text);
+}
+
+static void list_answer(struct shard *s, void *arg)
+{
+    struct checkpoint_request *c = arg;
+    if (s->gate == NULL || c->status != ST_OK) {
+        answer_error(c->exchange, s->gate == NULL ? 503 : 500, s->gate == NULL ? "the node is stopping" : c->text);
+    } else {
+        struct buf body = {0};
+        struct json j = {&body, false};
+        json_begin_object(&j, NULL);
+        json_begin_array(&j, "checkpoints");
+        for (size_t i = 0; i < c->list.count; i++) json_put_text(&j, NULL, c->list.names[i]);
+        json_end_array(&j);
+        json_put_u64(&j, "half", c->list.half);
+        json_put_u64(&j, "max", CHECKPOINTS_MAX);
+        json_end_object(&j);
+        buf_put_u8(&body, '\n');
+        http_answer(c->exchange, 200, JSON_TYPE, buf_view(&body));
+        buf_deinit(&body);
+    }
+    env_worker_free(c->worker);
+    mem_free(c);
+    node_leave(s->node);
+}
+
+static void list_done(struct env_job *job)
+{
+    struct checkpoint_request *c = CONTAINER_OF(job, struct checkpoint_request, job);
+    node_on_shard(c->asker->node, c->asker->index, list_answer, c); /* not from within the worker that is to be freed */
+}
+
+static void get_checkpoints(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    if (!node_enter(s->node)) {
+        answer_error(x, 503, "the node is stopping");
+        return;
+    }
+    struct checkpoint_request *c = mem_zalloc(sizeof *c);
+    c->exchange = x;
+    c->asker = s;
+    c->status = ST_STOPPED;
+    c->worker = env_worker_new(s->node->env, "list", 1);
+    c->job = (struct env_job){.run = list_run, .done = list_done};
+    env_worker_submit(c->worker, s->loop, &c->job);
+}
+
+/* ---- settings ---- */
+
+static void get_settings(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct buf body = {0};
+    struct json j = {&body, false};
+    const char *name;
+    char value[512];
+    json_begin_object(&j, NULL);
+    for (size_t at = 0; node_config_get(s, at, &name, value, sizeof value); at++) {
+        const struct setting *row = setting_find(name);
+        if (row != NULL && strcmp(row->name, name) == 0) json_put_text(&j, name, value);
+    }
+    json_end_object(&j);
+    buf_put_u8(&body, '\n');
+    http_answer(x, 200, JSON_TYPE, buf_view(&body));
+    buf_deinit(&body);
+}
+
+static void post_settings(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    char name[64], value[300];
+    struct error err = {0};
+    if (!http_query(r->query, "name", name, sizeof name) || !http_query(r->query, "value", value, sizeof value)) {
+        answer_error(x, 400,
+                     "say what to set: POST /api/settings?name=NAME&value=VALUE; GET /api/settings lists the names");
+        return;
+    }
+    enum status st = node_config_set(s, name, value, &err);
+    if (st == ST_OK) get_settings(s, x, r);
+    else answer_error(x, st == ST_NOT_FOUND ? 404 : 400, err.text);
+}
+
+/* ---- routes ---- */
+
+static const struct {
+    const char *path, *method;
+    void (*handle)(struct shard *s, struct http_exchange *x, const struct http_request *r);
+} routes[] = {
+    {"/health", "GET", get_health},
+    {"/metrics", "GET", get_metrics},
+    {"/status.json", "GET", get_status},
+    {"/hot.json", "GET", get_hot},
+    {"/api/nodes/decommission", "POST", members_post},
+    {"/api/nodes/drain", "POST", members_post},
+    {"/api/nodes/undrain", "POST", members_post},
+    {"/api/rebalance", "GET", rebalance_get},
+    {"/moves.json", "GET", get_moves},
+    {"/api/moves/pause", "POST", moves_pause},
+    {"/api/moves/resume", "POST", moves_resume},
+    {"/api/moves/cancel", "POST", moves_cancel},
+    {"/api/moves/rate", "POST", moves_rate},
+    {"/api/recover/meta", "POST", recover_meta},
+    {"/api/recover", "POST", recover_rest},
+    {"/api/settings", "GET", get_settings},
+    {"/api/settings", "POST", post_settings},
+    {"/api/key", "GET", key_get},
+    {"/api/tables", "GET", tables_get},
+    {"/api/tables", "POST", tables_post},
+    {"/api/tables", "PATCH", tables_patch},
+    {"/api/tables", "DELETE", tables_delete},
+    {"/api/repartition", "POST", tables_repartition},
+    {"/api/repartition", "DELETE", tables_cancel},
+    {"/api/tenants", "GET", tenants_get},
+    {"/api/tenants", "POST", tenants_post},
+    {"/api/tenants", "DELETE", tenants_delete},
+    {"/api/salted", "POST", salted_post},
+    {"/api/salted", "DELETE", salted_delete},
+    {"/api/partitions/split", "POST", post_split},
+    {"/api/partitions/unsplit", "POST", post_unsplit},
+    {"/api/partitions/merge", "POST", post_merge},
+    {"/api/partitions/unmerge", "POST", post_unmerge},
+    {"/api/checkpoints", "POST", post_checkpoint},
+    {"/api/checkpoints", "GET", get_checkpoints},
+};
+
+static void not_allowed(struct http_exchange *x, struct bytes path)
+{
+    char allow[64] = "", text[160];
+    for (size_t i = 0; i < ARRAY_COUNT(routes); i++) {
+        if (!bytes_equal(path, bytes_str(routes[i].path))) continue;
+        size_t n = strlen(allow);
+        snprintf(allow + n, sizeof allow - n, "%s%s", n != 0 ? ", " : "", routes[i].method);
+    }
+    http_header(x, "Allow", allow);
+    snprintf(text, sizeof text, "this name takes %s", allow);
+    answer_error(x, 405, text);
+}
+
+static bool address_has_host(const char *address, struct bytes host)
+{
+    char text[HTTP_FIELD_MAX + 1];
+    snprintf(text, sizeof text, "%.*s", (int)MIN(host.n, (size_t)HTTP_FIELD_MAX), (const char *)host.p);
+    return address[0] != 0 && bytes_equal_nocase(http_host_name(bytes_str(address)), text);
+}
+
+/* The names that nodes listen on or are told to be known by. */
+static bool known_host(void *ctx, struct bytes host)
+{
+    struct shard *s = ctx;
+    bool found = address_has_host(s->node->listen, host) || address_has_host(s->node->advertise, host);
+    for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count && !found; i++)
+        found = address_has_host(s->catalog->nodes[i].address, host);
+    return found;
+}
+
+/* false: the answer is given. */
+static bool may_change(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct error err = {0};
+    enum status st = http_guard(r, known_host, s, &err);
+    if (st != ST_OK) answer_error(x, st == ST_INVALID ? 415 : 403, err.text);
+    return st == ST_OK;
+}
+
+/* /api/tables/NAME/changes */
+static bool names_changes(struct bytes path, struct bytes *out_table)
+{
+    const struct bytes before = BYTES_LIT("/api/tables/"), behind = BYTES_LIT("/changes");
+    if (path.n <= before.n + behind.n || memcmp(path.p, before.p, before.n) != 0) return false;
+    *out_table = bytes_of(path.p + before.n, path.n - before.n - behind.n);
+    return memcmp(path.p + path.n - behind.n, behind.p, behind.n) == 0;
+}
+
+void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
+{
+    struct shard *s = ctx;
+    struct bytes table;
+    bool known = false, head = strcmp(r->method, "HEAD") == 0;
+    if (!head && strcmp(r->method, "GET") != 0 && !may_change(s, x, r)) return;
+    for (size_t i = 0; i < ARRAY_COUNT(routes); i++) {
+        if (!bytes_equal(r->path, bytes_str(routes[i].path))) continue;
+        known = true;
+        if (strcmp(r->method, routes[i].method) != 0 && !(head && strcmp(routes[i].method, "GET") == 0)) continue;
+        if (routes[i].handle == key_get && !may_change(s, x, r))
+            return; /* what clients keep here is not for other sites */
+        routes[i].handle(s, x, r);
+        return;
+    }
+    if (names_changes(r->path, &table) && (head || strcmp(r->method, "GET") == 0)) {
+        if (!may_change(s, x, r)) return; /* nor are its keys */
+        changes_get(s, x, r, table);
+        return;
+    }
+    if (known) not_allowed(x, r->path);
+    else
+        answer_error(
+            x, 404,
+            "there is no such name: /health, /status.json, /hot.json, /moves.json, /metrics and /api/settings are there");
+}

@@ -1,0 +1,582 @@
+/* replica_apply.c - applies committed entries in order: runs their ops on a stage, then puts all their rows at once.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * An entry whose rows are not in memory waits until they are fetched; the other replicas go on. What can't be applied (an
+ * unknown version, a damaged row) stops the replica, never the op. */
+#include <stdio.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "model/result.h"
+#include "replica/host/host_internal.h"
+#include "replica/serve/disk_view.h"
+#include "table/place.h"
+
+/* What an entry has done so far, so that it can be undone. Running it touches nothing else of the replica but its outcome
+ * windows, so that a worker can do it. */
+struct applying {
+    struct replica *r;
+    struct stage *stage;
+    struct buf *results;
+    struct write_results room;   /* for those */
+    struct op_counters counters; /* as they will be */
+    struct op *ops;              /* those already run: ids to undo or settle */
+    size_t ran;
+    uint32_t *ends; /* of each result in results */
+    uint64_t duplicates, forgotten;
+    hlc_t last_ts;
+    uint64_t *budget;       /* op_view's; NULL: anything may be gone through */
+    struct op_parts *parts; /* op_view's, if the entry has one op */
+};
+
+static void undo(struct applying *a)
+{
+    for (size_t i = 0; i < a->ran; i++)
+        if (a->ops[i].flags & OP_HAS_ID) windows_undo(&a->r->windows, a->ops[i].session, a->ops[i].sequence);
+    stage_clear(a->stage);
+}
+
+static void applying_deinit(struct applying *a)
+{
+    mem_free(a->ops);
+    mem_free(a->ends);
+    write_results_deinit(&a->room);
+}
+
+void replica_forgot_session(void *ctx, uint64_t session)
+{
+    struct replica *r = ctx;
+    struct buf key = {0}, id = {0};
+    buf_put_be64(&id, session);
+    row_system(&key, r->partition_id, SYSTEM_WINDOW, buf_view(&id));
+    rows_delete(r->host->rows, buf_view(&key));
+    map_remove(&queues(r)->windows_dirty, session);
+    buf_deinit(&key);
+    buf_deinit(&id);
+}
+
+static void settle(struct applying *a, const struct entry *e)
+{
+    struct replica *r = a->r;
+    for (size_t i = 0; i < a->ran; i++) {
+        if (!(a->ops[i].flags & OP_HAS_ID)) continue;
+        map_set(&queues(r)->windows_dirty, a->ops[i].session, r);
+        windows_settle(&r->windows, a->ops[i].session, a->ops[i].resolved, e->ts);
+    }
+    windows_evict(&r->windows, replica_forgot_session, r);
+}
+
+enum window_answer replica_outcome(const struct replica *r, const struct op *op, struct buf *out)
+{
+    struct bytes known;
+    if (!(op->flags & OP_HAS_ID) || MUTATION("window_ignored")) return WINDOW_NEW;
+    enum window_answer answer = windows_find(&r->windows, op->session, op->sequence, op->since, &known);
+    if (answer == WINDOW_KNOWN) buf_put_bytes(out, known);
+    if (answer == WINDOW_FORGOTTEN) result_forgotten(out, r->windows.forgotten);
+    if (answer == WINDOW_TOO_OLD)
+        result_error(out, "UNKNOWN the outcome of this write is not kept any more: its id is too old");
+    return answer;
+}
+
+/* Runs one op, or finds its outcome in the window. On ST_OK exactly one result has been appended. */
+static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
+{
+    struct replica *r = a->r;
+    struct buf *results = a->results;
+    size_t at = results->n;
+    if (r->into != 0) { /* its neighbour takes over what there was when it was closed, outcomes included */
+        result_moved(results);
+        op->flags &= (uint8_t)~OP_HAS_ID;
+        return ST_OK;
+    }
+    enum window_answer before = replica_outcome(r, op, results);
+    if (before != WINDOW_NEW) {
+        a->duplicates += before == WINDOW_KNOWN;
+        a->forgotten += before == WINDOW_FORGOTTEN;
+        op->flags &= (uint8_t)~OP_HAS_ID; /* nothing to undo or settle */
+        return ST_OK;
+    }
+    struct op_view view;
+    struct point mark = kept_point(&r->mark);
+    stage_view(a->stage, true, &view);
+    view.table = r->table;
+    view.by = r->by;
+    view.lo = &r->lo;
+    view.hi = &r->hi;
+    view.mark = mark.slot != 0 ? &mark : NULL;
+    view.ts = ts;
+    view.counters = &a->counters;
+    view.keep_history = a->counters.retention_ms != 0;
+    view.budget = a->budget;
+    view.parts = a->parts;
+    if (a->budget != NULL) hold_watch(r, &view); /* else a worker runs it */
+    enum status st = write_results_run(&a->room, op, &view, results);
+    if (st == ST_STALE) {
+        /* A key of another partition: there was a split between proposal and this. Every replica sees the same, and it is no
+         * outcome: the op goes to the other partition under the same id. */
+        results->n = at;
+        result_moved(results);
+        op->flags &= (uint8_t)~OP_HAS_ID;
+        st = ST_OK;
+    }
+    if (st != ST_OK) {
+        results->n = at;
+        return st;
+    }
+    /* 'V' (conflict) changed nothing and is evaluated again under the same id: not an outcome. */
+    if (op->flags & OP_HAS_ID) {
+        if (results->p[at] == 'V' || MUTATION("window_ignored")) op->flags &= (uint8_t)~OP_HAS_ID;
+        else windows_add(&r->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
+    }
+    return ST_OK;
+}
+
+static enum status run_each_op(struct applying *a, const struct entry *e)
+{
+    struct reader in = reader_of(entry_data(e));
+    uint64_t count = reader_varint(&in);
+    if (in.failed || count == 0 || count > reader_left(&in)) return ST_CORRUPT;
+    if (count != 1) a->parts = NULL;
+    a->stage->stable = entry_data(e);
+    a->stage->fresh = e->ts;
+    a->counters = a->r->counters;
+    a->ops = mem_alloc(count * sizeof *a->ops);
+    a->ends = mem_alloc(count * sizeof *a->ends);
+    hlc_t ts = e->ts;
+    buf_clear(a->results);
+    for (uint64_t i = 0; i < count; i++) {
+        struct bytes encoded = reader_lp(&in);
+        if (in.failed || !op_decode(encoded, &a->ops[i])) return ST_CORRUPT;
+        enum status st = run_op(a, &a->ops[i], ts);
+        if (st != ST_OK) return st;
+        ts += op_timestamps(&a->ops[i]);
+        a->ends[i] = (uint32_t)a->results->n;
+        a->ran++;
+    }
+    a->last_ts = ts - 1;
+    return reader_done(&in) ? ST_OK : ST_CORRUPT;
+}
+
+/* Runs an entry's ops; what they did is in `a`, to be committed or undone. */
+static enum status run_ops(struct applying *a, const struct entry *e)
+{
+    enum status st = run_each_op(a, e);
+    write_results_built(&a->room, a->results);
+    return st;
+}
+
+static void commit_ops(struct applying *a, const struct entry *e)
+{
+    struct replica *r = a->r;
+    a->stage->cold = !replica_leads(r);
+    a->stage->brief = r->table == TABLE_CATALOG; /* each node has a copy of the catalog (control.h) */
+    await_changed(r, a->stage);
+    stage_commit(a->stage);
+    bool handed_over = r->counters.handover.state != a->counters.handover.state;
+    r->counters = a->counters;
+    if (handed_over) await_handed_over(r);
+    if (handed_over) hold_forget_all(r, true); /* others have heard the holders meanwhile */
+    settle(a, e);
+    r->last_ts = MAX(r->last_ts, a->last_ts);
+    r->host->stats.ops_applied += a->ran;
+    r->host->stats.duplicates_answered += a->duplicates;
+    r->host->stats.forgotten_refused += a->forgotten;
+    replica_answer_entry(r, e, a->results, a->ends, a->ran);
+}
+
+static enum status apply_ops(struct replica *r, const struct entry *e)
+{
+    uint64_t budget = r->host->limits.turn_budget;
+    struct applying a = {.r = r,
+                         .stage = &r->host->stage,
+                         .results = &r->host->results,
+                         .room = replica_results_for(r, e),
+                         .budget = &budget};
+    enum status st = run_ops(&a, e);
+    if (st == ST_OK) commit_ops(&a, e);
+    else undo(&a);
+    applying_deinit(&a);
+    buf_clear_keep(a.results, HOST_BUFFER_KEEP);
+    return st;
+}
+
+static void fetched(void *ctx)
+{
+    struct replica *r = ctx;
+    r->jobs--;
+    r->fetching = false;
+    if (!r->dropped) host_wake(r);
+}
+
+/* Brings what the entry misses into memory: at first all that it names once more, as rows may have been evicted since. */
+static void fetch_missing(struct replica *r, const struct entry *e)
+{
+    struct host *h = r->host;
+    struct bytes lo = buf_view(&h->stage.missing), hi = buf_view(&h->stage.missing_hi);
+    enum status st = hi.n == 0 ? rows_fetch(h->rows, lo, fetched, r)
+                               : rows_fetch_range(h->rows, lo, hi, h->limits.rows_bytes_max / 2, fetched, r);
+    if (st != ST_OK) return; /* the host's tick wakes whoever has entries to apply */
+    r->fetching = true;
+    r->jobs++;
+    h->stats.apply_fetches++;
+    if (r->fetch_tries++ == 0) prefetch_again(r, e);
+}
+
+/* ---- an entry that takes long ----
+ *
+ * What an entry reads may not stay in memory until all of it is there, or be more than a turn has time for: a worker runs it then,
+ * on the engine, which has all that was applied. Nothing else changes the partition's rows meanwhile.
+ *
+ * What it writes may be large, too. That is mostly elements of incarnations that the entry itself makes, a new long string's pieces
+ * or a copied hash's fields, and nobody can see these before the heads that name them are there. So they may go to the engine
+ * before the rest of the entry, a bounded number a turn; with the last of them goes the rest, as always. What writes more than its
+ * body says is run in parts (op_parts), so that one part of it is in memory at a time. If the process ends in between, the entry is
+ * applied again and writes the same rows; no op sees what is left of the first time (stage.fresh). Nobody may look at the
+ * partition's rows as a whole meanwhile: that is what running_off and host.checkpoints are for. */
+
+struct long_run {
+    struct env_job job;
+    struct applying a;
+    struct entry *e;
+    struct disk_view disk;
+    struct stage stage;
+    struct buf results;
+    struct op_parts parts;
+    enum status status; /* ST_BUSY: one more part was run; ST_OVERLOADED: it waits for memory for its results */
+    size_t at;          /* rows of the stage seen to */
+    bool early;         /* rows were written before the rest, or are about to be: counted in host.long_runs */
+};
+
+static bool applied_entry(struct replica *r, const struct entry *e, enum status st);
+
+static struct long_run *long_new(struct replica *r, const struct entry *e)
+{
+    struct long_run *o = mem_zalloc(sizeof *o);
+    o->e = entry_ref((struct entry *)e);
+    stage_init(&o->stage, r->host->rows);
+    o->a = (struct applying){.r = r, .stage = &o->stage, .results = &o->results, .room = replica_results_for(r, e)};
+    r->fetching = r->running_off = true;
+    r->jobs++;
+    return o;
+}
+
+/* The replica goes on without it; what it did was committed or undone. */
+static void long_free(struct long_run *o)
+{
+    struct replica *r = o->a.r;
+    r->long_run = NULL;
+    r->fetching = r->running_off = false;
+    r->jobs--;
+    r->host->long_runs -= o->early;
+    applying_deinit(&o->a);
+    stage_deinit(&o->stage);
+    disk_view_deinit(&o->disk);
+    buf_deinit(&o->results);
+    buf_deinit(&o->parts.at);
+    entry_unref(o->e);
+    mem_free(o);
+}
+
+void replica_long_abandon(struct replica *r)
+{
+    if (r->long_run == NULL) return;
+    undo(&r->long_run->a);
+    long_free(r->long_run);
+}
+
+/* Nothing of it was decided, or all of it is in the stage. */
+static void long_end(struct long_run *o)
+{
+    struct replica *r = o->a.r;
+    struct entry *e = entry_ref(o->e);
+    enum status st = o->status;
+    if (st == ST_OK) commit_ops(&o->a, e);
+    else undo(&o->a);
+    long_free(o);
+    if (applied_entry(r, e, st) && r->partition_id == 1) r->host->options.changed(r->host->options.ctx, r);
+    entry_unref(e);
+}
+
+/* Drops what was run, to run the entry again, or its next part. */
+static void long_rewind(struct long_run *o)
+{
+    struct applying *a = &o->a;
+    undo(a);
+    applying_deinit(a);
+    *a = (struct applying){.r = a->r, .stage = a->stage, .results = a->results, .room = a->room, .parts = a->parts};
+    o->at = 0;
+}
+
+static void long_work(struct env_job *job)
+{
+    struct long_run *o = CONTAINER_OF(job, struct long_run, job);
+    o->status = run_ops(&o->a, o->e);
+}
+
+static void long_worked(struct env_job *job)
+{
+    struct long_run *o = CONTAINER_OF(job, struct long_run, job);
+    struct replica *r = o->a.r;
+    struct host *h = r->host;
+    if (r->dropped || r->stopped || h->closing) {
+        undo(&o->a);
+        long_free(o);
+    } else if (o->status == ST_OVERLOADED) {
+        long_rewind(o);
+        r->long_run = o;
+    } else if (o->status == ST_BUSY || (o->status == ST_OK && stage_bytes(&o->stage) > h->limits.put_bytes_per_turn)) {
+        r->long_run = o; /* its rows are put some at a time */
+    } else {
+        long_end(o);
+    }
+    if (!r->dropped) host_wake(r);
+}
+
+static void long_submit(struct long_run *o)
+{
+    struct host *h = o->a.r->host;
+    o->job = (struct env_job){.run = long_work, .done = long_worked};
+    o->status = ST_STOPPED; /* unless it runs */
+    o->a.r->long_run = NULL;
+    env_worker_submit(h->readers, h->loop, &o->job);
+}
+
+/* Has a worker run the entry. */
+static void run_off(struct replica *r, const struct entry *e)
+{
+    struct host *h = r->host;
+    struct error err = {0};
+    if (rows_flush(h->rows, &err) != ST_OK) return; /* the engine is busy: again at the next tick */
+    struct long_run *o = long_new(r, e);
+    o->disk.engine = h->engine;
+    o->stage.base_get = o->stage.base_get_front = disk_view_get;
+    o->stage.base_scan = disk_view_scan;
+    o->stage.base_ctx = &o->disk;
+    replica_working_at(r, e);
+    o->parts.bytes_max = h->limits.part_bytes;
+    o->a.parts = &o->parts;
+    h->stats.applied_off++;
+    long_submit(o);
+}
+
+/* Runs an entry that holds much here, and puts its rows some at a time. ST_BUSY: it is under way, or has to wait. */
+static enum status run_large(struct replica *r, const struct entry *e)
+{
+    struct host *h = r->host;
+    struct error err = {0};
+    /* What is written from now on holds nothing of this entry but its elements: the outcome windows, for one, already do. */
+    if (rows_flush(h->rows, &err) != ST_OK) return ST_BUSY;
+    uint64_t budget = h->limits.turn_budget;
+    struct long_run *o = long_new(r, e);
+    o->a.budget = &budget;
+    o->status = run_ops(&o->a, e);
+    o->a.budget = NULL;
+    if (o->status != ST_OK) {
+        enum status st = o->status;
+        buf_clear(&h->stage.missing);
+        buf_clear(&h->stage.missing_hi);
+        buf_put_bytes(&h->stage.missing, buf_view(&o->stage.missing));
+        buf_put_bytes(&h->stage.missing_hi, buf_view(&o->stage.missing_hi));
+        undo(&o->a);
+        long_free(o);
+        return st;
+    }
+    r->long_run = o;
+    h->stats.applied_slowly++;
+    host_wake(r);
+    return ST_BUSY;
+}
+
+/* Some more of its rows; after the last of them the rest of the entry, or its next part. */
+static void long_step(struct replica *r)
+{
+    struct host *h = r->host;
+    struct long_run *o = r->long_run;
+    struct error err = {0};
+    if (r->dropped || r->stopped || h->failed) {
+        replica_long_abandon(r);
+        return;
+    }
+    if (o->status == ST_OVERLOADED) {
+        if (write_results_reserve(&o->a.room)) long_submit(o); /* else the tick wakes */
+        return;
+    }
+    if (!o->early) {
+        if (h->checkpoints != 0) return; /* the tick wakes */
+        o->early = true;
+        h->long_runs++;
+    }
+    enum status st = stage_put_early(&o->stage, h->limits.put_bytes_per_turn, &o->at, &err);
+    if (st == ST_BUSY) return;
+    if (st != ST_OK) {
+        host_fail(h, st, err.text);
+        return;
+    }
+    host_wake(r);
+    if (o->at < o->stage.count) return;
+    if (o->status == ST_OK) {
+        long_end(o);
+        return;
+    }
+    long_rewind(o);
+    long_submit(o);
+}
+
+static void apply_config(struct replica *r, const struct entry *e)
+{
+    struct raft_config config;
+    if (!raft_config_decode(entry_data(e), &config)) {
+        replica_stop(r, "entry %llu holds a configuration that can't be read", (unsigned long long)e->index);
+        return;
+    }
+    replica_set_applied_config(r, &config);
+    /* To take over after a restart it has to know that this was committed, which only its rows tell. */
+    if (config.acks != RAFT_ACKS_MAJORITY) host_flush_soon(r->host);
+    r->host->options.changed(r->host->options.ctx, r);
+}
+
+/* The entry was run, with this outcome. True: it is applied. */
+static bool applied_entry(struct replica *r, const struct entry *e, enum status st)
+{
+    ASSERT(e->index == r->applied + 1);
+    if (st == ST_VERSION)
+        replica_stop(r, "entry %llu has ops of a version this build does not know: upgrade this node",
+                     (unsigned long long)e->index);
+    else if (st == ST_CORRUPT)
+        replica_fence(r, "entry %llu can't be read, or met a row that can't", (unsigned long long)e->index);
+    else if (st != ST_OK) host_fail(r->host, st, "reading rows failed");
+    if (st != ST_OK || r->stopped) return false;
+    r->applied = e->index;
+    r->applied_term = e->term;
+    r->applied_ts = MAX(r->applied_ts, MAX(e->ts, r->last_ts));
+    r->last_ts = r->applied_ts;
+    r->applied_dirty = true;
+    host_applied(r);
+    r->fetch_tries = 0;
+    prefetch_applied(r);
+    hlc_see(&r->host->clock, r->applied_ts);
+    raft_applied(r->raft, r->applied);
+    return true;
+}
+
+static bool apply_entry(struct replica *r, const struct entry *e)
+{
+    enum status st = ST_OK;
+    if (r->applied == 0) { /* the catalog knows of splits that are still to come here */
+        r->hi = kept_point(&r->first_hi);
+        host_takes_slots(r);
+    }
+    switch (e->kind) {
+    case ENTRY_NOOP: break;
+    case ENTRY_CONF: apply_config(r, e); break;
+    case ENTRY_OPS: st = e->size > r->host->limits.put_bytes_per_turn ? run_large(r, e) : apply_ops(r, e); break;
+    case ENTRY_SCRUB:
+        if (!scrub_apply(r, e)) return false;
+        break;
+    case ENTRY_MARK:
+        if (!split_apply_mark(r, e, &st)) return false;
+        break;
+    case ENTRY_SPLIT: st = split_apply(r, e); break;
+    case ENTRY_CLOSE: st = merge_apply_close(r, e) ? ST_OK : ST_CORRUPT; break;
+    case ENTRY_MERGE:
+        if (!merge_apply(r, e, &st)) return false;
+        break;
+    default: st = ST_VERSION; break;
+    }
+    if (st == ST_BUSY) return false;
+    if (st == ST_TOO_LARGE || st == ST_OVERLOADED) { /* for one turn; or it has to wait for memory */
+        run_off(r, e);
+        return false;
+    }
+    if (st == ST_NOT_READY) {
+        if (r->fetch_tries < r->host->limits.apply_fetches_max) fetch_missing(r, e);
+        else run_off(r, e);
+        return false;
+    }
+    return applied_entry(r, e, st);
+}
+
+struct apply_read {
+    struct log_read read;
+    struct replica *replica;
+};
+
+static void take_entries(struct replica *r, struct log_read *read)
+{
+    struct queues *qs = queues(r);
+    if (r->dropped) return;
+    if (read->status != ST_OK || read->count == 0) {
+        replica_stop(r, "entry %llu can't be read from the log (%s)", (unsigned long long)read->lo,
+                     status_name(read->status));
+        return;
+    }
+    qs->read_entries = mem_copy(read->entries, read->count * sizeof *read->entries);
+    qs->read_count = read->count;
+    qs->read_at = 0;
+    memset(read->entries, 0, read->count * sizeof *read->entries);
+    host_wake(r);
+}
+
+static void read_done(struct log_read *read)
+{
+    struct apply_read *a = CONTAINER_OF(read, struct apply_read, read);
+    a->replica->jobs--;
+    a->replica->reading = false;
+    take_entries(a->replica, read);
+    log_read_release(read);
+    mem_free(a);
+}
+
+void replica_forget_read(struct replica *r)
+{
+    struct queues *qs = r->queues;
+    if (qs == NULL) return;
+    for (; qs->read_at < qs->read_count; qs->read_at++) entry_unref(qs->read_entries[qs->read_at]);
+    mem_free(qs->read_entries);
+    qs->read_entries = NULL;
+    qs->read_count = qs->read_at = 0;
+}
+
+/* The next entry to apply, borrowed; NULL: it is being read from the log. */
+static const struct entry *next_entry(struct replica *r, uint64_t commit)
+{
+    struct queues *qs = queues(r);
+    uint64_t index = r->applied + 1;
+    while (qs->read_at < qs->read_count && qs->read_entries[qs->read_at]->index < index)
+        entry_unref(qs->read_entries[qs->read_at++]);
+    if (qs->read_at < qs->read_count && qs->read_entries[qs->read_at]->index == index)
+        return qs->read_entries[qs->read_at];
+    const struct entry *e = raft_entry_peek(r->raft, index);
+    if (e != NULL || r->reading) return e;
+    replica_forget_read(r);
+    struct apply_read *a = mem_zalloc(sizeof *a);
+    *a = (struct apply_read){
+        .replica = r,
+        .read = {.replica_id = r->replica_id, .lo = index, .hi = commit + 1, .bytes_max = 1 << 20, .done = read_done}};
+    r->reading = true;
+    r->jobs++;
+    log_read(r->host->log, &a->read);
+    return NULL;
+}
+
+void replica_apply(struct replica *r)
+{
+    struct host *h = r->host;
+    struct raft_view view;
+    uint64_t bytes = 0;
+    if (r->long_run != NULL) long_step(r);
+    raft_view(r->raft, &view);
+    while (!r->installing && !r->stopped && !h->failed && !r->fetching && r->applied < view.commit) {
+        if (rows_full(h->rows) || bytes >= h->limits.apply_bytes_per_turn) {
+            /* The engine refuses writes, or the turn is long enough: go on in the next one. */
+            if (!rows_full(h->rows)) host_wake(r);
+            return;
+        }
+        const struct entry *e = next_entry(r, view.commit);
+        if (e == NULL || !prefetch_ready(r, e)) return;
+        bytes += e->size + 64;
+        if (!apply_entry(r, e)) return;
+        if (r->partition_id == 1) h->options.changed(h->options.ctx, r);
+    }
+}

@@ -1,0 +1,111 @@
+/* stage_test.c - what ops of an entry see of its rows, and of what lies below.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "model/view/row_tree.h"
+#include "replica/apply/stage.h"
+#include "table/place.h"
+
+static enum status base_get(void *ctx, struct bytes row, struct bytes *out)
+{
+    const struct row_node *n = row_tree_find(ctx, row);
+    if (n == NULL) return ST_NOT_FOUND;
+    *out = n->value;
+    return ST_OK;
+}
+
+static enum status base_scan(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
+                             bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    for (const struct row_node *n = row_tree_first(ctx); n != NULL; n = row_tree_next(n))
+        if (bytes_compare(n->key, lo) >= 0 && bytes_compare(n->key, hi) < 0 && !each(each_ctx, n->key, n->value)) break;
+    return ST_OK;
+}
+
+struct bench {
+    struct row_tree below;
+    struct stage stage;
+    struct op_view view;
+    struct buf row;
+};
+
+static void bench_init(struct bench *b)
+{
+    *b = (struct bench){0};
+    stage_init(&b->stage, NULL);
+    b->stage.base_get = b->stage.base_get_front = base_get;
+    b->stage.base_scan = base_scan;
+    b->stage.base_ctx = &b->below;
+    stage_view(&b->stage, true, &b->view);
+}
+
+static void bench_deinit(struct bench *b)
+{
+    row_tree_deinit(&b->below);
+    stage_deinit(&b->stage);
+    buf_deinit(&b->row);
+}
+
+static struct bytes element(struct bench *b, uint64_t incarnation, const char *rest)
+{
+    buf_clear(&b->row);
+    row_element(&b->row, 1, &(struct point){.slot = 7}, incarnation, bytes_str(rest));
+    return buf_view(&b->row);
+}
+
+static bool count_each(void *ctx, struct bytes row, struct bytes value)
+{
+    ++*(size_t *)ctx;
+    return true;
+}
+
+/* What an entry wrote early, before the process ended, is not there when it is applied again. */
+static void test_left_from_the_first_time(void **state)
+{
+    struct bench b;
+    struct bytes value;
+    size_t seen = 0;
+    bench_init(&b);
+    row_tree_put(&b.below, element(&b, 99, "older"), BYTES_LIT("1"));
+    row_tree_put(&b.below, element(&b, 100, "left"), BYTES_LIT("2"));
+    row_tree_put(&b.below, element(&b, 101, "left"), BYTES_LIT("3"));
+    b.stage.fresh = 100;
+    assert_int_equal(b.view.get(b.view.ctx, element(&b, 99, "older"), &value), ST_OK);
+    assert_int_equal(b.view.get(b.view.ctx, element(&b, 100, "left"), &value), ST_NOT_FOUND);
+    assert_int_equal(b.view.get_front(b.view.ctx, element(&b, 101, "left"), &value), ST_NOT_FOUND);
+    b.view.put(b.view.ctx, element(&b, 101, "left"), BYTES_LIT("new"));
+    assert_int_equal(b.view.get(b.view.ctx, element(&b, 101, "left"), &value), ST_OK);
+    assert_true(bytes_equal(value, BYTES_LIT("new")));
+    assert_int_equal(b.view.scan(b.view.ctx, BYTES_LIT(""), BYTES_LIT("\xff"), false, count_each, &seen), ST_OK);
+    assert_int_equal(seen, 2);
+    stage_clear(&b.stage); /* reads see rows as they are */
+    assert_int_equal(b.view.get(b.view.ctx, element(&b, 100, "left"), &value), ST_OK);
+    bench_deinit(&b);
+}
+
+/* A transaction that sets bit after bit writes the same piece again and again: more than 4 GiB here. */
+static void test_a_row_written_often(void **state)
+{
+    struct bench b;
+    static uint8_t piece[65536];
+    bench_init(&b);
+    for (int i = 0; i < 70000; i++) b.view.put(b.view.ctx, element(&b, 5, "piece"), bytes_of(piece, sizeof piece));
+    assert_true(stage_bytes(&b.stage) < 2 * sizeof piece);
+    b.view.put(b.view.ctx, element(&b, 5, "piece"), BYTES_LIT("short"));
+    struct bytes value;
+    assert_int_equal(b.view.get(b.view.ctx, element(&b, 5, "piece"), &value), ST_OK);
+    assert_true(bytes_equal(value, BYTES_LIT("short")));
+    bench_deinit(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_left_from_the_first_time),
+                                       cmocka_unit_test(test_a_row_written_often)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,298 @@
+/* host_flush.c - flushes the engine in the background, and gives up what the log then no longer needs.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "replica/host/host_internal.h"
+#include "table/place.h"
+
+#define FLUSH_STEP 512u /* replicas whose logs are compacted in one turn of the loop */
+
+struct durable {
+    uint64_t partition_id, replica_id;
+    uint32_t table;
+    struct point lo, hi;
+    uint64_t applied; /* as the engine has it on disk; 0: unknown */
+    uint64_t bytes;
+};
+
+struct flush_job {
+    struct env_job job;
+    struct host *host;
+    struct durable *replicas; /* of this step */
+    size_t count;
+    size_t left;  /* at the front of host.unflushed, for later steps */
+    bool flushed; /* the first step flushes the engine */
+    bool wanted;  /* somebody waits for it */
+    uint64_t ticket;
+    enum status status;
+    struct error err;
+};
+
+/* What a crash now would leave of the replica's applied row. It is read back, not remembered: the log is cut by it. */
+static uint64_t read_durable(struct engine *e, const struct durable *d)
+{
+    struct buf key = {0};
+    struct engine_value value;
+    struct error err = {0};
+    struct replica as_of = {.replica_id = d->replica_id};
+    row_system(&key, d->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
+    if (engine_get_durable(e, buf_view(&key), &value, &err) == ST_OK) {
+        if (replica_load_applied(&as_of, value.bytes, NULL) != ST_OK) as_of.applied = 0;
+        engine_value_release(&value);
+    }
+    keep_point(&as_of.mark, &(struct point){0});
+    buf_deinit(&as_of.applied_config);
+    buf_deinit(&key);
+    return as_of.applied;
+}
+
+uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi)
+{
+    struct row_ranges rows;
+    uint64_t bytes = 0;
+    row_ranges_init(&rows, table, lo, hi);
+    for (unsigned i = 0; i < rows.n; i++)
+        bytes += engine_range_bytes(e, buf_view(&rows.at[i].lo), buf_view(&rows.at[i].hi));
+    row_ranges_deinit(&rows);
+    return bytes;
+}
+
+static void flush_run(struct env_job *job)
+{
+    struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
+    host_take_time(f->host, f->ticket);
+    f->status = f->flushed ? ST_OK : engine_flush(f->host->engine, &f->err);
+    f->flushed = true;
+    for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
+        struct durable *d = &f->replicas[i];
+        d->applied = read_durable(f->host->engine, d);
+        d->bytes = host_range_bytes(f->host->engine, d->table, &d->lo, &d->hi);
+    }
+}
+
+/* What the log may hold of entries for those who lag. */
+static uint64_t keep_bytes(const struct host *h)
+{
+    return MIN(h->limits.keep_entries_bytes, h->limits.log.bytes_max / 4);
+}
+
+/* Not by the size of its files, which stays near the bound however little of them is needed: followers would get snapshots for
+ * ever, each too late for what was given up meanwhile. */
+bool host_log_pressed(const struct host *h)
+{
+    struct log_stats log;
+    log_stats(h->log, &log);
+    return log.needed_bytes >= keep_bytes(h);
+}
+
+/* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
+ * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. */
+static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
+{
+    uint64_t through = MIN(MIN(r->durable_applied, r->applied), r->retain_index);
+    if (view->role != RAFT_LEADER || host_log_pressed(r->host)) return through;
+    for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
+        struct raft_progress p;
+        bool votes = m->roles != RAFT_LEARNER && !MUTATION("log_not_kept_for_the_unheard");
+        if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting)
+            through = MIN(through, p.match);
+    }
+    return through;
+}
+
+static void compact(struct host *h, struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    uint64_t through = needless_through(r, &view);
+    if (through < view.first_index) return;
+    log_compact(h->log, r->replica_id, through);
+    raft_compacted(r->raft, through);
+}
+
+static void flush_free(struct flush_job *f)
+{
+    mem_free(f->replicas);
+    mem_free(f);
+}
+
+static void flush_step(struct flush_job *f);
+
+static void flush_done(struct env_job *job)
+{
+    struct flush_job *f = CONTAINER_OF(job, struct flush_job, job);
+    struct host *h = f->host;
+    h->flushing = false;
+    if (h->closing) {
+        flush_free(f);
+        return;
+    }
+    h->flushed_ns = host_now(h);
+    if (f->status != ST_OK && f->status != ST_STOPPED) host_fail(h, f->status, f->err.text);
+    for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
+        struct replica *r = host_replica(h, f->replicas[i].partition_id);
+        if (r == NULL || r->replica_id != f->replicas[i].replica_id) continue;
+        r->durable_applied = MAX(r->durable_applied, f->replicas[i].applied);
+        if (r->bytes != f->replicas[i].bytes) host_wake(r); /* it is news */
+        r->bytes = f->replicas[i].bytes;
+        if (r->split_index != 0 && r->split_index <= r->durable_applied) {
+            r->split_index = 0;
+            merge_tick(r, h->flushed_ns);          /* clients wait for it */
+            h->options.changed(h->options.ctx, r); /* the catalog may hear of it */
+        }
+        compact(h, r);
+        replica_rest(r);
+        host_note_unflushed(r);
+    }
+    if (f->status == ST_OK && f->left != 0) {
+        flush_step(f);
+        return;
+    }
+    struct log_stats log;
+    log_stats(h->log, &log);
+    h->flushed_needed_bytes = log.needed_bytes;
+    flush_free(f);
+}
+
+/* What was deleted counts until the engine has compacted it, which may be long after the last write. So a partition whose size
+ * could prevent a merge is measured with every flush. */
+static bool is_large(const struct replica *r)
+{
+    uint64_t bound = r->host->limits.split_bytes;
+    return bound != 0 && r->bytes >= bound / 4;
+}
+
+/* A flush looks only at logs that it can shorten: while a node is down, all the others are kept for it, and may be many. */
+void host_note_unflushed(struct replica *r)
+{
+    struct raft_view view;
+    if (r->unflushed) return;
+    raft_view(r->raft, &view);
+    bool has_entries = view.first_index <= r->applied;
+    r->unflushed = r->durable_applied < r->applied || is_large(r) ||
+                   (has_entries && needless_through(r, &view) >= view.first_index);
+    if (r->unflushed) id_queue_push(&r->host->unflushed, r->partition_id);
+    else if (has_entries) id_queue_push(&r->host->kept_logs, r->partition_id);
+}
+
+/* When the log needs their room, or when most of them are of replicas that have gone. */
+static void review_kept_logs(struct host *h)
+{
+    if (!host_log_pressed(h) && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
+    if (MUTATION("kept_logs_forgotten")) return;
+    for (size_t i = 0, n = id_queue_count(&h->kept_logs); i < n; i++) {
+        struct replica *r = host_replica(h, id_queue_pop(&h->kept_logs));
+        if (r == NULL) continue;
+        if (i < FLUSH_STEP) compact(h, r); /* before those of busy partitions, whose followers are alive */
+        host_note_unflushed(r);
+    }
+}
+
+static void flush_step(struct flush_job *f)
+{
+    struct host *h = f->host;
+    for (f->count = 0; f->left != 0 && f->count < FLUSH_STEP; f->left--) {
+        struct replica *r = host_replica(h, id_queue_pop(&h->unflushed));
+        if (r == NULL) continue;
+        r->unflushed = false;
+        f->replicas[f->count++] = (struct durable){r->partition_id, r->replica_id, r->table, r->lo, r->hi};
+    }
+    f->job = (struct env_job){.run = flush_run, .done = flush_done};
+    f->status = ST_STOPPED;
+    h->flushing = true;
+    if (f->wanted) host_submit(h, &f->job);
+    else host_submit_unhurried(h, &f->job, &f->ticket);
+}
+
+static void start_flush(struct host *h)
+{
+    if (h->flushing || h->failed) return;
+    host_write_rows(h);
+    review_kept_logs(h);
+    struct flush_job *f = mem_zalloc(sizeof *f);
+    f->host = h;
+    f->wanted = h->flush_wanted;
+    f->left = id_queue_count(&h->unflushed);
+    f->replicas = mem_alloc(MIN(f->left, FLUSH_STEP) * sizeof *f->replicas);
+    if (!h->engine_busy) h->flush_wanted = false; /* else the rows that it is wanted for are not in the engine yet */
+    flush_step(f);
+}
+
+void host_flush_soon(struct host *h)
+{
+    h->flush_wanted = true; /* with the next tick, which hands the rows to the engine first */
+    host_hurry(h);
+    host_tick_soon(h);
+}
+
+/* Above flush_bytes, so that the engine does not flush by itself: the log would want a flush of its own soon after, which would make a
+ * small file, and twice the files mean twice the compactions. */
+uint64_t host_write_buffer_bytes(const struct host_limits *l) { return MAX(l->flush_bytes / 4 * 5, 1u << 20); }
+
+/* Each flush makes a file, and a number of files has the engine merge them with all that it holds: so there are few, and large
+ * ones. Where few rows are written again and again the log grows and the engine's memory does not; then it is the log that
+ * wants a flush, early enough that no follower loses entries for it. */
+void host_flush_if_due(struct host *h, uint64_t now)
+{
+    uint64_t bytes = engine_unflushed_bytes(h->engine);
+    struct log_stats log;
+    log_stats(h->log, &log);
+    if ((h->flush_wanted && !h->engine_busy) || bytes >= h->limits.flush_bytes ||
+        (bytes > 0 && now > h->flushed_ns + h->limits.flush_ns) ||
+        log.needed_bytes > h->flushed_needed_bytes + keep_bytes(h) / 2 ||
+        (log.needed_bytes >= keep_bytes(h) && now > h->flushed_ns + NS_PER_S))
+        start_flush(h);
+}
+
+/* ---- checkpoints ---- */
+
+struct checkpoint_job {
+    struct env_job job;
+    struct host *host;
+    char dir[700];
+    enum status status;
+    struct error err;
+    void (*done)(void *ctx, enum status st, const struct error *err);
+    void *ctx;
+};
+
+static void checkpoint_run(struct env_job *job)
+{
+    struct checkpoint_job *c = CONTAINER_OF(job, struct checkpoint_job, job);
+    c->status = engine_checkpoint(c->host->engine, c->dir, &c->err);
+}
+
+static void checkpoint_done(struct env_job *job)
+{
+    struct checkpoint_job *c = CONTAINER_OF(job, struct checkpoint_job, job);
+    c->host->checkpoints--;
+    if (c->status == ST_STOPPED) error_set(&c->err, ST_STOPPED, "the store is being closed");
+    c->done(c->ctx, c->status, &c->err);
+    mem_free(c);
+}
+
+void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, enum status st, const struct error *err),
+                     void *ctx)
+{
+    struct error err = {0};
+    enum status st = h->failed || h->closing ? error_set(&err, ST_STOPPED, "store %u has stopped", h->options.store)
+                                             : ST_OK;
+    if (st == ST_OK) st = h->long_runs != 0 ? ST_BUSY : rows_flush(h->rows, &err);
+    if (st == ST_BUSY)
+        error_set(&err, ST_BUSY, "the engine of store %u is too busy just now: try again", h->options.store);
+    if (st == ST_OK && h->repair.aside)
+        st = error_set(&err, ST_BUSY, "store %u is being repaired, and lacks rows: ask another node", h->options.store);
+    if (st != ST_OK) {
+        done(ctx, st, &err);
+        return;
+    }
+    struct checkpoint_job *c = mem_zalloc(sizeof *c);
+    *c = (struct checkpoint_job){.host = h, .status = ST_STOPPED, .done = done, .ctx = ctx};
+    snprintf(c->dir, sizeof c->dir, "%s", dir);
+    h->checkpoints++;
+    c->job = (struct env_job){.run = checkpoint_run, .done = checkpoint_done};
+    host_submit(h, &c->job);
+}

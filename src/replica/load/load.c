@@ -1,0 +1,229 @@
+/* load.c - counts that fade, by partition and by slot, and where to cut.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "replica/load/load.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/status.h"
+
+#define HALVINGS_ALL 64 /* of a 64-bit number: nothing is left */
+
+/* ---- time ---- */
+
+unsigned load_time_pass(struct load_time *t, uint64_t now_ns)
+{
+    if (t->began_ns == 0)
+        t->began_ns = now_ns - now_ns % LOAD_HALVED_NS; /* all at the same times: so they can be compared */
+    if (now_ns - t->began_ns < LOAD_HALVED_NS || now_ns < t->began_ns) return 0;
+    uint64_t steps = (now_ns - t->began_ns) / LOAD_HALVED_NS;
+    t->began_ns += steps * LOAD_HALVED_NS;
+    if (steps >= HALVINGS_ALL) {
+        t->span_ns = LOAD_HALVED_NS; /* what the line below comes to */
+        return HALVINGS_ALL;
+    }
+    for (uint64_t i = 0; i < steps; i++) t->span_ns = (t->span_ns + LOAD_HALVED_NS) / 2;
+    return (unsigned)steps;
+}
+
+uint64_t load_time_rate(const struct load_time *t, uint64_t now_ns, uint64_t count)
+{
+    struct load_time then = *t;
+    unsigned steps = load_time_pass(&then, now_ns);
+    uint64_t ms = (then.span_ns + (now_ns > then.began_ns ? now_ns - then.began_ns : 0)) / NS_PER_MS;
+    count = steps >= HALVINGS_ALL ? 0 : count >> steps;
+    /* In two parts, as a busy time in nanoseconds times 1000 is large. */
+    ms = MAX(ms, 1000);
+    return count / ms * 1000 + count % ms * 1000 / ms;
+}
+
+/* ---- a partition ---- */
+
+void load_pass(struct load *l, uint64_t now_ns)
+{
+    unsigned steps = load_time_pass(&l->time, now_ns);
+    if (steps == 0) return;
+    if (steps >= HALVINGS_ALL) {
+        l->counts = (struct load_counts){0};
+        return;
+    }
+    l->counts.reads >>= steps;
+    l->counts.writes >>= steps;
+    l->counts.write_bytes >>= steps;
+    l->counts.busy_ns >>= steps;
+}
+
+struct load_counts load_rates(const struct load *l, uint64_t now_ns)
+{
+    return (struct load_counts){.reads = load_time_rate(&l->time, now_ns, l->counts.reads),
+                                .writes = load_time_rate(&l->time, now_ns, l->counts.writes),
+                                .write_bytes = load_time_rate(&l->time, now_ns, l->counts.write_bytes),
+                                .busy_ns = load_time_rate(&l->time, now_ns, l->counts.busy_ns)};
+}
+
+/* ---- slots ---- */
+
+void load_slots_deinit(struct load_slots *s)
+{
+    for (size_t i = 0; i < s->count; i++) mem_free(s->tables[i].slots);
+    *s = (struct load_slots){0};
+}
+
+/* Halves all counts; a table whose slots are all at zero gives its place to another. */
+static void slots_pass(struct load_slots *s, uint64_t now_ns)
+{
+    unsigned steps = load_time_pass(&s->time, now_ns);
+    if (steps == 0) return;
+    steps = MIN(steps, 31);
+    for (size_t i = s->count; i-- > 0;) {
+        uint32_t *slots = s->tables[i].slots, any = 0;
+        for (uint32_t k = 0; k < SLOTS; k++) any |= slots[k] >>= steps;
+        if (any != 0) continue;
+        mem_free(slots);
+        s->tables[i] = s->tables[--s->count];
+    }
+}
+
+static struct load_table *find_table(struct load_slots *s, uint32_t table)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->tables[i].table == table) return &s->tables[i];
+    return NULL;
+}
+
+void load_slots_add(struct load_slots *s, uint64_t now_ns, uint32_t table, uint16_t slot, uint64_t reads)
+{
+    ASSERT(slot < SLOTS);
+    slots_pass(s, now_ns);
+    struct load_table *t = find_table(s, table);
+    if (t == NULL) {
+        if (s->count == LOAD_TABLES_MAX) return;
+        t = &s->tables[s->count++];
+        *t = (struct load_table){table, mem_zalloc(SLOTS * sizeof *t->slots)};
+    }
+    t->slots[slot] = (uint32_t)MIN(t->slots[slot] + reads * LOAD_SLOT_UNIT, UINT32_MAX);
+}
+
+const uint32_t *load_slots_peek(struct load_slots *s, uint64_t now_ns, uint32_t table)
+{
+    slots_pass(s, now_ns);
+    const struct load_table *t = find_table(s, table);
+    return t != NULL ? t->slots : NULL;
+}
+
+/* ---- decisions ---- */
+
+static uint64_t sum(const uint32_t *slots, uint32_t lo, uint32_t hi)
+{
+    uint64_t total = 0;
+    for (uint32_t i = lo; slots != NULL && i < hi; i++) total += slots[i];
+    return total;
+}
+
+static uint32_t permille(uint64_t part, uint64_t of) { return (uint32_t)((part * 1000 + of / 2) / of); }
+
+struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi)
+{
+    ASSERT(lo < hi && hi <= SLOTS);
+    struct load_cut out = {.kind = LOAD_CUT_UNKNOWN};
+    uint64_t total = sum(slots, lo, hi), below = 0, best = UINT64_MAX, best_below = 0;
+    uint32_t middle = lo + (hi - lo) / 2, best_far = 0;
+    if (total < (uint64_t)LOAD_CUT_MIN * LOAD_SLOT_UNIT) return out;
+    out.heaviest = lo;
+    /* Most slots have no load. Cuts with the same below them are looked at together, as the one nearest to the middle. */
+    for (uint32_t i = lo, first = lo + 1; i < hi; i++) {
+        if (slots[i] == 0 && i + 1 != hi) continue;
+        if (slots[i] > slots[out.heaviest]) out.heaviest = i;
+        if (first <= i) {
+            uint64_t larger = MAX(below, total - below);
+            uint32_t at = MIN(MAX(middle, first), i), far = at > middle ? at - middle : middle - at;
+            if (larger < best || (larger == best && far < best_far)) {
+                best = larger;
+                best_far = far;
+                best_below = below;
+                out.at = point_of_slot(at);
+            }
+        }
+        below += slots[i];
+        first = i + 1;
+    }
+    out.heaviest_permille = permille(slots[out.heaviest], total);
+    if (hi - lo == 1 || permille(best, total) > LOAD_CUT_MOST) {
+        out.kind = LOAD_CUT_ONE_SLOT;
+        out.at = (struct point){0};
+        return out;
+    }
+    out.kind = LOAD_CUT_AT;
+    out.lower_permille = permille(best_below, total);
+    return out;
+}
+
+/* ---- units ---- */
+
+void load_units_deinit(struct load_units *u)
+{
+    mem_free(u->samples);
+    *u = (struct load_units){0};
+}
+
+void load_units_add(struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *at, uint32_t reads,
+                    uint64_t random)
+{
+    if (u->samples == NULL) u->samples = mem_alloc(LOAD_UNITS * sizeof *u->samples);
+    size_t i = u->count < LOAD_UNITS ? u->count++ : random % LOAD_UNITS;
+    u->samples[i] = (struct load_unit){now_ns, table, reads, *at};
+}
+
+static int by_point(const void *a, const void *b)
+{
+    const struct load_unit *const *x = a, *const *y = b;
+    return point_compare(&(*x)->at, &(*y)->at);
+}
+
+struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                               const struct point *hi)
+{
+    const struct load_unit *found[LOAD_UNITS];
+    struct load_cut out = {.kind = LOAD_CUT_UNKNOWN};
+    uint64_t total = 0, below = 0, best = UINT64_MAX, best_below = 0, unit = 0, heaviest = 0;
+    size_t n = 0, cut = 0;
+    for (size_t i = 0; i < u->count; i++) {
+        const struct load_unit *s = &u->samples[i];
+        if (s->table != table || s->at_ns + LOAD_UNITS_NS < now_ns || !point_in(&s->at, lo, hi)) continue;
+        found[n++] = s;
+        total += s->reads;
+    }
+    if (n < LOAD_UNITS_MIN || total < LOAD_CUT_MIN) return out;
+    qsort(found, n, sizeof *found, by_point);
+    for (size_t i = 0; i < n; i++) {
+        bool border = i != 0 && !point_equal(&found[i - 1]->at, &found[i]->at);
+        if (border && MAX(below, total - below) < best) {
+            best = MAX(below, total - below);
+            best_below = below;
+            cut = i;
+        }
+        unit = border ? found[i]->reads : unit + found[i]->reads;
+        heaviest = MAX(heaviest, unit);
+        below += found[i]->reads;
+    }
+    out.heaviest_permille = permille(heaviest, total);
+    out.kind = LOAD_CUT_ONE_SLOT;
+    if (cut == 0 || permille(best, total) > LOAD_CUT_MOST) return out;
+    out.kind = LOAD_CUT_AT;
+    out.at = point_between(&found[cut - 1]->at, &found[cut]->at);
+    out.lower_permille = permille(best_below, total);
+    return out;
+}
+
+size_t load_heaviest(const uint32_t *slots, uint32_t lo, uint32_t hi, struct load_slot *out, size_t max)
+{
+    uint64_t total = sum(slots, lo, hi);
+    size_t n = 0;
+    for (uint32_t i = lo; total != 0 && i < hi; i++) {
+        if (slots[i] == 0 || (n == max && (n == 0 || slots[i] <= slots[out[n - 1].slot]))) continue;
+        size_t at = n < max ? n++ : n - 1;
+        for (; at > 0 && slots[out[at - 1].slot] < slots[i]; at--) out[at] = out[at - 1];
+        out[at] = (struct load_slot){i, permille(slots[i], total)};
+    }
+    return n;
+}

@@ -1,0 +1,192 @@
+/* load_test.c - rates that fade, and where a partition is cut.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "replica/load/load.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/hash.h"
+#include "base/status.h"
+
+#define BEGIN (1000 * NS_PER_S)
+
+static void test_rates(void **state)
+{
+    struct load l = {0};
+    struct load_counts c = load_rates(&l, BEGIN);
+    assert_int_equal(load_total(&c), 0);
+    /* 100 reads and 10 writes of 50 bytes a second, evenly: the rate is right at any time. */
+    for (uint64_t ms = 0; ms < 60000; ms += 10) {
+        uint64_t now = BEGIN + ms * NS_PER_MS;
+        load_pass(&l, now);
+        l.counts.reads++;
+        l.counts.busy_ns += NS_PER_MS; /* a tenth of the time */
+        if (ms % 100 == 0) l.counts.writes++, l.counts.write_bytes += 50;
+        if (ms < 2000) continue;
+        c = load_rates(&l, now);
+        assert_in_range(c.reads, 95, 105);
+        assert_in_range(c.writes, 9, 11);
+        assert_in_range(c.write_bytes, 450, 550);
+        assert_in_range(c.busy_ns, 95 * NS_PER_MS, 105 * NS_PER_MS);
+    }
+    /* Then nothing: ten seconds later little is left of it, and after a long time nothing. Looking changes nothing. */
+    uint64_t end = BEGIN + 60 * NS_PER_S;
+    assert_in_range(load_rates(&l, end + 10 * NS_PER_S).reads, 5, 25);
+    assert_int_equal(load_rates(&l, end + 1000 * NS_PER_S).reads, 0);
+    assert_in_range(load_rates(&l, end).reads, 95, 105);
+    load_pass(&l, end + 1000 * NS_PER_S);
+    assert_int_equal(l.counts.reads + l.counts.writes + l.counts.write_bytes + l.counts.busy_ns, 0);
+}
+
+/* Right after the first request it is not said that there are thousands a second. */
+static void test_first_second(void **state)
+{
+    struct load l = {0};
+    load_pass(&l, BEGIN);
+    l.counts.reads = 3;
+    assert_int_equal(load_rates(&l, BEGIN + 1000).reads, 3);
+    assert_int_equal(load_rates(&l, BEGIN + 3 * NS_PER_S).reads, 1);
+}
+
+static void test_slots_fade(void **state)
+{
+    struct load_slots s = {0};
+    assert_null(load_slots_peek(&s, BEGIN, 1));
+    load_slots_add(&s, BEGIN, 1, 7, 1000);
+    load_slots_add(&s, BEGIN, 2, 8, 1000);
+    assert_int_equal(load_slots_peek(&s, BEGIN, 1)[7], 1000 * LOAD_SLOT_UNIT);
+    assert_int_equal(load_slots_peek(&s, BEGIN, 1)[8], 0);
+    load_slots_add(&s, BEGIN + LOAD_HALVED_NS, 1, 9, 1000);
+    const uint32_t *slots = load_slots_peek(&s, BEGIN + LOAD_HALVED_NS, 1);
+    assert_int_equal(slots[7] * 2, slots[9]);
+    /* A table that nobody asks any more gives its memory back. */
+    assert_null(load_slots_peek(&s, BEGIN + 100 * LOAD_HALVED_NS, 2));
+    assert_int_equal(s.count, 0);
+    load_slots_deinit(&s);
+}
+
+static void test_tables_bounded(void **state)
+{
+    struct load_slots s = {0};
+    for (uint32_t t = 0; t < LOAD_TABLES_MAX + 5; t++) load_slots_add(&s, BEGIN, t, 0, 1);
+    assert_int_equal(s.count, LOAD_TABLES_MAX);
+    assert_non_null(load_slots_peek(&s, BEGIN, 0));
+    assert_null(load_slots_peek(&s, BEGIN, LOAD_TABLES_MAX));
+    load_slots_deinit(&s);
+}
+
+static void test_cut(void **state)
+{
+    static const struct {
+        struct {
+            uint32_t slot, reads;
+        } at[4];
+        uint32_t lo, hi;
+        struct load_cut want;
+    } rows[] = {
+        {{{0}}, 0, 100, {LOAD_CUT_UNKNOWN}},
+        {{{5, 199}}, 0, 100, {LOAD_CUT_UNKNOWN}},
+        {{{500, 1000000}}, 0, 100, {LOAD_CUT_UNKNOWN}}, /* elsewhere */
+        {{{5, 1000}}, 0, 100, {LOAD_CUT_ONE_SLOT, {.slot = 0}, 0, 5, 1000}},
+        {{{5, 1000}}, 5, 6, {LOAD_CUT_ONE_SLOT, {.slot = 0}, 0, 5, 1000}},
+        {{{5, 900}, {70, 100}}, 0, 100, {LOAD_CUT_ONE_SLOT, {.slot = 0}, 0, 5, 900}},
+        {{{5, 700}, {70, 300}},
+         0,
+         100,
+         {LOAD_CUT_AT, {.slot = 50}, 700, 5, 700}}, /* the middle of what is cold between */
+        {{{10, 500}, {20, 500}},
+         0,
+         100,
+         {LOAD_CUT_AT, {.slot = 20}, 500, 10, 500}}, /* as near to the middle as can be */
+        {{{60, 500}, {61, 500}}, 0, 100, {LOAD_CUT_AT, {.slot = 61}, 500, 60, 500}},
+        {{{0, 500}, {99, 500}}, 0, 100, {LOAD_CUT_AT, {.slot = 50}, 500, 0, 500}},
+        {{{0, 500}, {1, 500}}, 0, 2, {LOAD_CUT_AT, {.slot = 1}, 500, 0, 500}},
+        {{{10, 250}, {11, 250}, {12, 250}, {13, 250}}, 10, 14, {LOAD_CUT_AT, {.slot = 12}, 500, 10, 250}},
+        {{{16380, 400}, {16383, 600}}, 16000, 16384, {LOAD_CUT_AT, {.slot = 16381}, 400, 16383, 600}},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        struct load_slots s = {0};
+        for (size_t k = 0; k < ARRAY_COUNT(rows[i].at); k++)
+            load_slots_add(&s, BEGIN, 1, (uint16_t)rows[i].at[k].slot, rows[i].at[k].reads);
+        struct load_cut got = load_cut(load_slots_peek(&s, BEGIN, 1), rows[i].lo, rows[i].hi), want = rows[i].want;
+        if (got.kind != want.kind || got.at.slot != want.at.slot || got.lower_permille != want.lower_permille ||
+            got.heaviest != want.heaviest || got.heaviest_permille != want.heaviest_permille)
+            fail_msg("row %zu: kind %d slot %u lower %u heaviest %u with %u", i, (int)got.kind, got.at.slot,
+                     got.lower_permille, got.heaviest, got.heaviest_permille);
+        load_slots_deinit(&s);
+    }
+    assert_int_equal(load_cut(NULL, 0, 100).kind, LOAD_CUT_UNKNOWN);
+}
+
+/* Against a second way: every cut is tried, each with sums of its own. */
+static void test_cut_random(void **state)
+{
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (unsigned round = 0; round < 2000; round++) {
+        static uint32_t slots[SLOTS];
+        uint32_t lo = (uint32_t)rng_below(&rng, 100), hi = lo + 2 + (uint32_t)rng_below(&rng, 60);
+        memset(slots, 0, sizeof slots);
+        for (uint32_t i = 0; i < 200; i++)
+            if (rng_chance(&rng, 3)) slots[i] = (uint32_t)rng_below(&rng, 1u << rng_below(&rng, 20));
+        uint64_t total = 0, best = UINT64_MAX;
+        uint32_t middle = lo + (hi - lo) / 2, nearest = 0;
+        for (uint32_t i = lo; i < hi; i++) total += slots[i];
+        for (uint32_t cut = lo + 1; cut < hi; cut++) {
+            uint64_t below = 0;
+            for (uint32_t i = lo; i < cut; i++) below += slots[i];
+            uint64_t larger = MAX(below, total - below);
+            if (larger < best || (larger == best && abs((int)cut - (int)middle) < abs((int)nearest - (int)middle)))
+                nearest = cut;
+            best = MIN(best, larger);
+        }
+        struct load_cut got = load_cut(slots, lo, hi);
+        if (total < LOAD_CUT_MIN * LOAD_SLOT_UNIT) {
+            assert_int_equal(got.kind, LOAD_CUT_UNKNOWN);
+            continue;
+        }
+        for (uint32_t i = lo; i < hi; i++) assert_true(slots[i] <= slots[got.heaviest]);
+        assert_in_range(got.heaviest, lo, hi - 1);
+        if (got.kind == LOAD_CUT_ONE_SLOT) {
+            assert_true(best * 1000 > total * (LOAD_CUT_MOST - 1));
+            assert_true(slots[got.heaviest] * 2ull > total);
+            continue;
+        }
+        uint64_t below = 0;
+        for (uint32_t i = lo; i < got.at.slot; i++) below += slots[i];
+        assert_in_range(got.at.slot, lo + 1, hi - 1);
+        assert_int_equal(MAX(below, total - below), best);
+        assert_int_equal(got.at.slot, nearest);
+    }
+}
+
+static void test_heaviest(void **state)
+{
+    static uint32_t slots[SLOTS];
+    struct load_slot out[3];
+    assert_int_equal(load_heaviest(NULL, 0, 10, out, 3), 0);
+    assert_int_equal(load_heaviest(slots, 0, 10, out, 3), 0);
+    slots[1] = 10, slots[3] = 60, slots[4] = 5, slots[7] = 25, slots[12] = 1000;
+    assert_int_equal(load_heaviest(slots, 0, 10, out, 3), 3);
+    assert_int_equal(out[0].slot, 3);
+    assert_int_equal(out[0].permille, 600);
+    assert_int_equal(out[1].slot, 7);
+    assert_int_equal(out[2].slot, 1);
+    assert_int_equal(load_heaviest(slots, 0, 3, out, 3), 1);
+    assert_int_equal(load_heaviest(slots, 0, 10, out, 0), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_rates),          cmocka_unit_test(test_first_second), cmocka_unit_test(test_slots_fade),
+        cmocka_unit_test(test_tables_bounded), cmocka_unit_test(test_cut),          cmocka_unit_test(test_cut_random),
+        cmocka_unit_test(test_heaviest),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,127 @@
+/* takeover.c - see takeover.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "replica/repair/takeover.h"
+
+#include "base/diag.h"
+#include "base/mutation.h"
+#include "replica/host/host_internal.h"
+
+#define PATIENCE_NS NS_PER_S /* an ordinary election comes first; also the time between requests */
+
+static bool has_takeovers(const struct raft_config *c)
+{
+    unsigned voters = 0;
+    for (unsigned i = 0; i < c->count; i++) voters += (c->members[i].roles & RAFT_VOTER) != 0;
+    return c->acks == RAFT_ACKS_IN_SYNC || (c->acks != RAFT_ACKS_MAJORITY && voters <= 2);
+}
+
+/* A store that is down, or whose disk stalls, stops asking for support. Safety does not depend on this. */
+static bool is_heard(const struct replica *r, const struct raft_member *m)
+{
+    const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
+    return m->replica_id == r->replica_id || (peer != NULL && peer->for_epoch != 0);
+}
+
+static bool hears_majority(const struct replica *r, const struct raft_config *c)
+{
+    for (unsigned role = RAFT_VOTER; role <= RAFT_VOTER_OUT; role <<= 1) {
+        unsigned voters = 0, heard = 0;
+        for (unsigned i = 0; i < c->count; i++) {
+            if (!(c->members[i].roles & role)) continue;
+            voters++;
+            heard += is_heard(r, &c->members[i]);
+        }
+        if (voters != 0 && heard <= voters / 2) return false;
+    }
+    return true;
+}
+
+void takeover_tick(struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    if (view.role != RAFT_LEADER || view.commit == view.last_index || !has_takeovers(view.config)) return;
+    for (unsigned i = 0; i < view.config->count; i++) {
+        const struct raft_member *m = &view.config->members[i];
+        const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
+        bool fell_silent = (m->roles & RAFT_VOTER) && peer != NULL && peer->for_boot != 0 && !is_heard(r, m);
+        if (!fell_silent || hears_majority(r, view.config)) continue;
+        raft_step_down(r->raft, host_now(r->host), "secondary_stalled");
+        host_wake(r);
+        return;
+    }
+}
+
+/* ---- the others ---- */
+
+uint64_t takeover_holder(const struct replica *r, const struct catalog_partition *p)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    bool open = view.committed_epoch < p->takeover.epoch && !MUTATION("grant_holder_dropped");
+    return open && raft_config_in_sync(view.config, p->takeover.replica_id) ? p->takeover.replica_id : 0;
+}
+
+uint64_t takeover_term_given_up(const struct catalog_partition *p)
+{
+    return p->takeover.epoch != 0 && p->recovered.epoch > p->takeover.epoch ? (p->takeover.era + 1) * RAFT_ERA_TERMS
+                                                                            : 0;
+}
+
+/* It has missed a takeover before the latest grant, or could commit nothing without a holder that is away. */
+static bool must_wait(const struct replica *r, const struct raft_view *view, const struct catalog_partition *p)
+{
+    uint64_t holder = takeover_holder(r, p);
+    if (p->recovered.epoch > p->takeover.epoch && r->replica_id >= p->recovered.floor) return false;
+    if (raft_term_at(r->raft, view->last_index) / RAFT_ERA_TERMS < p->takeover.era) return true;
+    return holder != 0 && !is_heard(r, raft_config_find(view->config, holder));
+}
+
+/* ---- the one that takes over ---- */
+
+/* Have all plans from that epoch on had it in sync? Then no leader has done without it. */
+static bool in_sync_since(const struct catalog_partition *p, const struct catalog_table *t, uint64_t replica_id,
+                          uint64_t epoch)
+{
+    if (MUTATION("takeover_out_of_sync")) return true;
+    if (t == NULL || t->is.acks != RAFT_ACKS_IN_SYNC || t->epoch > epoch) return false;
+    for (const struct catalog_replica *m = p->replicas; m < p->replicas + p->count; m++)
+        if (m->replica_id == replica_id) return catalog_in_sync(m) && m->back_epoch <= epoch;
+    return false;
+}
+
+static bool has_claim(struct replica *r, const struct raft_view *view, const struct catalog_partition *p,
+                      const struct catalog_table *t, uint64_t now)
+{
+    if (r->stopped || r->installing || r->receive != NULL || r->host->liveness.disk_stalled) return false;
+    enum raft_claim claim = raft_claim(r->raft, now);
+    if (claim != RAFT_CLAIM_IN_SYNC) return claim == RAFT_CLAIM_PAIR;
+    return !hears_majority(r, view->config) && in_sync_since(p, t, r->replica_id, view->committed_epoch);
+}
+
+bool takeover_step(struct replica *r, const struct catalog_partition *p, const struct catalog_table *t,
+                   struct buf *out_ask)
+{
+    struct raft_view view;
+    uint64_t now = host_now(r->host);
+    raft_view(r->raft, &view);
+    bool waits = must_wait(r, &view, p);
+    if (waits != view.barred) {
+        raft_set_barred(r->raft, now, waits);
+        host_wake(r);
+    }
+    if (waits || view.leader != 0 || !view.can_vote || !has_takeovers(view.config)) return waits;
+    if (r->ask_catalog_ns == 0) r->ask_catalog_ns = now + PATIENCE_NS;
+    if (!has_claim(r, &view, p, t, now)) return true;
+    if (p->takeover.replica_id == r->replica_id && view.config->epoch < p->takeover.epoch) {
+        diag(DIAG_WARN, "replica.took_over partition=%llu replica=%llu epoch=%llu", (unsigned long long)p->id,
+             (unsigned long long)r->replica_id, (unsigned long long)p->takeover.epoch);
+        raft_take_over(r->raft, now, p->takeover.epoch);
+        r->host->stats.takeovers++;
+        host_wake(r);
+    } else if (now >= r->ask_catalog_ns && catalog_may_take_over(p, r->replica_id, view.committed_epoch)) {
+        r->ask_catalog_ns = now + PATIENCE_NS;
+        catalog_op_takeover(out_ask, p->epoch, p->id, r->replica_id, view.committed_epoch, view.term / RAFT_ERA_TERMS);
+    }
+    return true;
+}

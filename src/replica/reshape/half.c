@@ -1,0 +1,110 @@
+/* half.c - where the bytes of a partition are halved.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A worker bisects the partition's points by the engine's estimates of ranges, so no row is read: slots in a hashed table, and in an
+ * ordered one the bytes of a unit, one after the other. */
+#include "base/mutation.h"
+#include "replica/host/host_internal.h"
+
+#define EVEN_ONE_IN  32 /* a cut whose parts differ by so little of the whole ends the search */
+#define AGAIN_ONE_IN 8  /* it is searched again when the partition has changed by so much of the bound */
+
+/* Without the record of changes: that lies at a partition's first point, wherever it is cut. */
+static uint64_t bytes_below(const struct half *h, const struct point *at)
+{
+    struct row_ranges rows;
+    uint64_t bytes = 0;
+    row_ranges_init(&rows, h->table, &h->lo, at);
+    for (const struct row_range *r = rows.at; r < rows.at + rows.n; r++)
+        if (r->space != SPACE_CHANGE) bytes += engine_range_bytes(h->engine, buf_view(&r->lo), buf_view(&r->hi));
+    row_ranges_deinit(&rows);
+    return bytes;
+}
+
+/* Keeps the cut if it is the best so far. True: more than half lies below it. */
+static bool try_cut(struct half *h, const struct point *near)
+{
+    struct point at = *near;
+    if (at.slot == SLOT_ORDERED) place_unit(h->by, point_unit(near), &at); /* between units, not within one */
+    if (point_compare(&at, &h->lo) <= 0) return false;
+    if (point_compare(&at, &h->hi) >= 0) return true;
+    uint64_t below = bytes_below(h, &at), above = h->total - MIN(below, h->total);
+    if (MIN(below, above) > h->smaller) {
+        h->smaller = MIN(below, above);
+        h->at = at;
+    }
+    return below > above;
+}
+
+static bool is_even(const struct half *h) { return 2 * h->smaller + h->total / EVEN_ONE_IN >= h->total; }
+
+static void bisect_slots(struct half *h)
+{
+    for (unsigned lo = h->lo.slot, hi = h->hi.slot; hi - lo > 1 && !is_even(h);) {
+        struct point at = point_of_slot(lo + (hi - lo) / 2);
+        if (try_cut(h, &at)) hi = at.slot;
+        else lo = at.slot;
+    }
+}
+
+static void bisect_units(struct half *h)
+{
+    struct point at = point_of_slot(SLOT_ORDERED);
+    while (at.n < POINT_UNIT_MAX && !is_even(h)) {
+        uint8_t *last = &at.unit[at.n++];
+        unsigned lo = 0, hi = UINT8_MAX + 1;
+        while (hi - lo > 1) {
+            *last = (uint8_t)(lo + (hi - lo) / 2);
+            if (try_cut(h, &at)) hi = *last;
+            else lo = *last;
+        }
+        *last = (uint8_t)lo;
+    }
+}
+
+static void search(struct env_job *job)
+{
+    struct half *h = CONTAINER_OF(job, struct half, job);
+    h->total = bytes_below(h, &h->hi);
+    if (place_ordered(h->by)) bisect_units(h);
+    else bisect_slots(h);
+}
+
+static void searched(struct env_job *job)
+{
+    struct half *h = CONTAINER_OF(job, struct half, job);
+    struct replica *r = h->replica;
+    r->jobs--;
+    h->searching = false;
+    if (!r->dropped && !r->host->closing) r->host->options.changed(r->host->options.ctx, r);
+}
+
+static bool is_current(const struct half *h, const struct replica *r, uint64_t bound)
+{
+    uint64_t change = MAX(r->bytes, h->for_bytes) - MIN(r->bytes, h->for_bytes);
+    return point_equal(&h->hi, &r->hi) && change <= bound / AGAIN_ONE_IN;
+}
+
+struct point replica_half(struct replica *r)
+{
+    const struct point none = {0};
+    struct host *host = r->host;
+    uint64_t bound = host->limits.split_bytes, least = MUTATION("split_off_anything") ? 0 : bound / 4;
+    if (bound == 0 || r->bytes <= bound || r->table == TABLE_CATALOG || host->closing) return none;
+    if (r->counters.keys == 0) return none; /* these bytes were deleted; the halves would be merged again */
+    struct half *h = &replica_cuts(r)->half;
+    if (h->searching) return none;
+    if (is_current(h, r, bound)) return h->smaller >= least ? h->at : none;
+    *h = (struct half){.job = {.run = search, .done = searched},
+                       .replica = r,
+                       .searching = true,
+                       .engine = host->engine,
+                       .table = r->table,
+                       .by = r->by,
+                       .lo = r->lo,
+                       .hi = r->hi,
+                       .for_bytes = r->bytes};
+    r->jobs++;
+    host_submit(host, &h->job);
+    return none;
+}

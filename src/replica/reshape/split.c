@@ -1,0 +1,577 @@
+/* split.c - splitting a partition: what lies behind a point becomes another one, whose replicas begin where this one's are.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Why it is safe, and what crashes do to it: docs/decisions/0013-splits.md. The leader's steps, each looked at again until done:
+ *   MARK is logged:  from here on, what ops change behind the point is counted apart.
+ *   The rows behind the point are counted on a worker, as of MARK.
+ *   SPLIT is logged: from then on this leader serves nothing behind the point (barrier). Applied, it ends the partition there,
+ *                    and makes the child on each store, with the outcome windows and the entry's time.
+ * A child that is partition 0 is nobody: what is behind the point is another partition's already, elsewhere (replica_want_end).
+ * MARK:  epoch u64 (of the plan), point (in slot 0: nothing is to come of any plan before this one; a closed partition is open again)
+ * SPLIT: epoch u64, index of its MARK u64, point, child's partition u64, keys u64, expires u64, garbage u64 (as of MARK),
+ *        the child's first configuration … */
+#include "base/diag.h"
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "model/kv/move/kv_handover.h"
+#include "replica/host/host_internal.h"
+#include "table/place.h"
+
+#define ROWS_PER_JOB  50000 /* looked at before others have the worker */
+#define EARLY_MAX     256
+#define EARLY_FOR_NS  NS_PER_S
+#define PARKED_MAX    4096
+#define PARKED_FOR_NS (100 * NS_PER_MS)
+
+/* ---- replicated state ---- */
+
+void replica_encode_slots(const struct replica *r, struct buf *out)
+{
+    const struct op_counters *c = &r->counters;
+    struct point mark = kept_point(&r->mark);
+    point_put(&r->lo, out);
+    point_put(&r->hi, out);
+    buf_put_u64(out, r->split_ts);
+    buf_put_u64(out, r->plan_epoch);
+    handover_put(&c->handover, out);
+    buf_put_varint(out, c->sealed);
+    buf_put_varint(out, c->seal_floor);
+    buf_put_u64(out, r->gained);
+    buf_put_u64(out, r->into);
+    point_put(&mark, out);
+    if (mark.slot == 0) return;
+    buf_put_u64(out, r->mark_index);
+    buf_put_u64(out, (uint64_t)c->behind_keys);
+    buf_put_u64(out, (uint64_t)c->behind_expires);
+    buf_put_u64(out, (uint64_t)c->behind_garbage);
+}
+
+bool replica_decode_slots(struct reader *in, struct replica *r)
+{
+    struct op_counters *c = &r->counters;
+    r->lo = point_get(in);
+    r->hi = point_get(in);
+    r->split_ts = reader_u64(in);
+    r->plan_epoch = reader_u64(in);
+    bool known = handover_get(in, &c->handover);
+    c->sealed = reader_varint(in);
+    c->seal_floor = reader_varint(in);
+    r->gained = reader_u64(in);
+    r->into = reader_u64(in);
+    struct point mark = point_get(in);
+    keep_point(&r->mark, &mark);
+    r->mark_index = 0;
+    c->behind_keys = c->behind_expires = c->behind_garbage = 0;
+    if (mark.slot != 0) {
+        r->mark_index = reader_u64(in);
+        c->behind_keys = (int64_t)reader_u64(in);
+        c->behind_expires = (int64_t)reader_u64(in);
+        c->behind_garbage = (int64_t)reader_u64(in);
+    }
+    return known && !in->failed && point_interval(&r->lo, &r->hi);
+}
+
+/* ---- who has a point now ---- */
+
+const struct point *replica_serves_to(const struct replica *r)
+{
+    bool barred = r->barrier != NULL && !MUTATION("split_without_barrier");
+    if (r->into != 0 || r->closing) return &r->lo;
+    return barred && point_compare(r->barrier, &r->hi) < 0 ? r->barrier : &r->hi;
+}
+
+static bool has_point(const struct replica *r, uint32_t table, const struct point *at)
+{
+    return r->table == table && point_in(at, &r->lo, &r->hi);
+}
+
+uint64_t replica_gained(const struct replica *r) { return r->gained; }
+bool replica_begins_before(const struct replica *r, const struct point *at) { return point_compare(&r->lo, at) < 0; }
+bool replica_reshaped(const struct replica *r)
+{
+    struct point first_hi = kept_point(&r->first_hi);
+    return r->gained != 0 || !point_equal(&r->hi, &first_hi);
+}
+
+/* ---- counting what is behind the point ---- */
+
+struct split_count {
+    struct env_job job;
+    struct replica *replica;
+    struct engine_snapshot *snapshot;
+    struct row_ranges rows;
+    unsigned range; /* of rows: it is in this one, at `at` */
+    struct buf at;
+    uint64_t mark_index;
+    int64_t keys, expires, garbage;
+    bool running, done, abandoned;
+    enum status status;
+    struct error err;
+};
+
+static void count_free(struct split_count *c)
+{
+    engine_snapshot_release(c->replica->host->engine, c->snapshot);
+    row_ranges_deinit(&c->rows);
+    buf_deinit(&c->at);
+    mem_free(c);
+}
+
+static bool counts(unsigned space) { return space == SPACE_HEAD || space == SPACE_GARBAGE || space == SPACE_EXPIRY; }
+
+/* Heads, garbage and expiry rows are counted; elements and history are passed over. False: there is no more. */
+static bool count_row(struct split_count *c, struct engine_iter *it)
+{
+    struct row_parts p;
+    if (!row_parse(engine_iter_key(it), &p)) {
+        c->status = error_set(&c->err, ST_CORRUPT, "a row's key can't be read");
+        return false;
+    }
+    c->keys += p.space == SPACE_HEAD;
+    c->expires += p.space == SPACE_EXPIRY;
+    c->garbage += p.space == SPACE_GARBAGE;
+    if (counts(p.space)) {
+        engine_iter_next(it);
+        return true;
+    }
+    bool last = p.space > SPACE_EXPIRY;
+    if (last && p.at.slot + 1u >= SLOTS) return false;
+    p.at.slot = (uint16_t)(p.at.slot + last);
+    buf_clear(&c->at);
+    row_prefix(&c->at, p.table, &p.at, last ? SPACE_HEAD : SPACE_GARBAGE);
+    engine_iter_seek(it, buf_view(&c->at));
+    return true;
+}
+
+/* Goes on in the present range. */
+static void count_range(struct split_count *c, unsigned *left)
+{
+    const struct row_range *r = &c->rows.at[c->range];
+    bool more = r->space == 0 || counts(r->space);
+    struct engine_iter *it = engine_iter_new(c->replica->host->engine, c->snapshot, buf_view(&r->lo), buf_view(&r->hi),
+                                             ENGINE_DISK);
+    if (c->at.n == 0) engine_iter_first(it);
+    else engine_iter_seek(it, buf_view(&c->at));
+    for (; more && *left != 0 && engine_iter_valid(it); --*left) more = count_row(c, it);
+    more = more && engine_iter_valid(it);
+    if (c->status == ST_OK) c->status = engine_iter_status(it, &c->err);
+    buf_clear(&c->at);
+    if (more) buf_put_bytes(&c->at, engine_iter_key(it));
+    else c->range++;
+    engine_iter_free(it);
+}
+
+static void count_run(struct env_job *job)
+{
+    struct split_count *c = CONTAINER_OF(job, struct split_count, job);
+    unsigned left = ROWS_PER_JOB;
+    c->status = ST_OK;
+    while (left != 0 && c->status == ST_OK && c->range < c->rows.n) count_range(c, &left);
+    c->done = c->range == c->rows.n;
+}
+
+static void count_done(struct env_job *job);
+
+static void count_go(struct split_count *c)
+{
+    struct replica *r = c->replica;
+    struct host *h = r->host;
+    c->job = (struct env_job){.run = count_run, .done = count_done};
+    c->running = true;
+    c->status = ST_STOPPED; /* unless it runs */
+    r->jobs++;
+    host_submit(h, &c->job);
+}
+
+static void count_done(struct env_job *job)
+{
+    struct split_count *c = CONTAINER_OF(job, struct split_count, job);
+    struct replica *r = c->replica;
+    r->jobs--;
+    c->running = false;
+    if (c->abandoned) {
+        count_free(c);
+    } else if (c->status != ST_OK || r->host->closing) {
+        if (c->status != ST_STOPPED)
+            diag(DIAG_WARN, "split.count_failed partition=%llu why=\"%s\"", (unsigned long long)r->partition_id,
+                 c->err.text);
+        split_lost_leadership(r); /* from the beginning */
+    } else if (!c->done) {
+        count_go(c);
+    } else {
+        r->host->options.changed(r->host->options.ctx, r); /* whoever wants the split asks again */
+    }
+}
+
+static void count_begin(struct replica *r)
+{
+    struct split_count *c = mem_zalloc(sizeof *c);
+    struct point mark = kept_point(&r->mark);
+    c->replica = r;
+    c->snapshot = engine_snapshot_take(r->host->engine);
+    c->mark_index = r->mark_index;
+    row_ranges_init(&c->rows, r->table, &mark, &r->hi);
+    r->counting = c;
+    count_go(c);
+}
+
+static void count_abandon(struct replica *r)
+{
+    struct split_count *c = r->counting;
+    r->counting = NULL;
+    if (c == NULL) return;
+    c->abandoned = true;
+    if (!c->running) count_free(c);
+}
+
+static void lift_barrier(struct replica *r)
+{
+    mem_free(r->barrier);
+    r->barrier = NULL;
+}
+
+void split_lost_leadership(struct replica *r)
+{
+    count_abandon(r);
+    r->marked_term = 0;
+    lift_barrier(r);
+    r->closing = false;
+}
+
+/* ---- the leader's steps ---- */
+
+bool split_propose(struct replica *r, uint8_t kind, const struct buf *data)
+{
+    struct host *h = r->host;
+    uint64_t index, term, now = host_now(h);
+    hlc_see(&h->clock, raft_hlc_floor(r->raft));                    /* a configuration's entry may have raised it */
+    hlc_t ts = MAX(h->clock.last, MAX(r->last_ts, r->read_ts)) + 1; /* the child stamps above all that was read here */
+    if (ts > raft_hlc_limit(r->raft, now)) return false;
+    if (raft_propose(r->raft, now, kind, ts, buf_view(data), &index, &term) != ST_OK) return false;
+    hlc_see(&h->clock, ts);
+    host_wake(r);
+    return true;
+}
+
+static bool propose_mark(struct replica *r, const struct replica_split *wanted)
+{
+    struct buf data = {0};
+    buf_put_u64(&data, wanted->epoch);
+    point_put(&wanted->at, &data);
+    bool ok = split_propose(r, ENTRY_MARK, &data);
+    buf_deinit(&data);
+    return ok;
+}
+
+static void propose_split(struct replica *r, const struct replica_split *wanted)
+{
+    const struct split_count *c = r->counting;
+    struct buf data = {0};
+    buf_put_u64(&data, wanted->epoch);
+    buf_put_u64(&data, c->mark_index);
+    point_put(&wanted->at, &data);
+    buf_put_u64(&data, wanted->child_id);
+    buf_put_u64(&data, (uint64_t)c->keys);
+    buf_put_u64(&data, (uint64_t)c->expires);
+    buf_put_u64(&data, (uint64_t)c->garbage);
+    raft_config_encode(&wanted->child, &data);
+    if (split_propose(r, ENTRY_SPLIT, &data)) {
+        lift_barrier(r);
+        r->barrier = mem_copy(&wanted->at, sizeof wanted->at);
+        r->barrier_keys = c->keys;
+        count_abandon(r);
+    }
+    buf_deinit(&data);
+}
+
+/* Are the members those beside which the child's will be, and is that settled? */
+static bool members_fit(const struct raft_view *view, const struct raft_config *child)
+{
+    if (!view->config_committed || raft_config_joint(view->config) || view->config->count != child->count) return false;
+    for (size_t i = 0; i < child->count; i++) {
+        bool found = false;
+        for (size_t k = 0; k < child->count; k++)
+            found = found || (view->config->members[k].store == child->members[i].store &&
+                              ((view->config->members[k].roles ^ child->members[i].roles) & ~RAFT_BEHIND) == 0);
+        if (!found) return false;
+    }
+    return true;
+}
+
+bool replica_want_split(struct replica *r, const struct replica_split *wanted)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    if (view.role != RAFT_LEADER || r->stopped || wanted->epoch < r->plan_epoch) return false;
+    if (view.transferring || r->applied_term != view.term) return true;
+    if (wanted->at.slot == 0) { /* withdrawn: what was logged for it so far comes to nothing */
+        if (r->plan_epoch >= wanted->epoch) return false;
+        propose_mark(r, wanted);
+        return true;
+    }
+    if (point_compare(&r->hi, &wanted->at) <= 0) return false; /* it has happened */
+    if (r->barrier != NULL || !members_fit(&view, &wanted->child)) return true;
+    if (r->counting != NULL) {
+        if (r->counting->done && !r->counting->running) propose_split(r, wanted);
+    } else if (r->marked_term != view.term && propose_mark(r, wanted)) {
+        r->marked_term = view.term;
+    }
+    return true;
+}
+
+/* ---- applying ---- */
+
+bool split_apply_mark(struct replica *r, const struct entry *e, enum status *out_st)
+{
+    struct reader in = reader_of(entry_data(e));
+    uint64_t epoch = reader_u64(&in);
+    struct point at = point_get(&in);
+    struct raft_view view;
+    struct error err = {0};
+    *out_st = reader_done(&in) ? ST_OK : ST_CORRUPT;
+    if (*out_st != ST_OK) return true;
+    if (point_compare(&at, &r->lo) <= 0 || point_compare(&at, &r->hi) >= 0) at = (struct point){0};
+    raft_view(r->raft, &view);
+    bool own = view.role == RAFT_LEADER && e->term == view.term && r->marked_term == e->term;
+    bool begins = own && at.slot != 0 && epoch >= r->plan_epoch;
+    if (begins && rows_flush(r->host->rows, &err) != ST_OK) return false; /* the engine is busy: applied later */
+    if (own) count_abandon(r);
+    if (own && !begins) r->marked_term = 0;
+    if (epoch < r->plan_epoch) return true;
+    r->plan_epoch = epoch;
+    r->mark_index = at.slot != 0 ? e->index : 0;
+    keep_point(&r->mark, &at);
+    r->counters.behind_keys = r->counters.behind_expires = r->counters.behind_garbage = 0;
+    if (r->into != 0)
+        diag(DIAG_INFO, "partition.reopened partition=%llu replica=%llu index=%llu",
+             (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index);
+    r->into = 0;
+    r->closing = false;
+    if (at.slot == 0) { /* a merge waits until it is durable */
+        r->split_index = e->index;
+        host_flush_soon(r->host);
+    }
+    if (begins) count_begin(r);
+    return true;
+}
+
+struct split_entry {
+    uint64_t epoch, mark_index, child_id;
+    struct point at;
+    int64_t keys, expires, garbage;
+    struct raft_config child;
+};
+
+static bool decode_split(const struct entry *e, struct split_entry *out)
+{
+    struct reader in = reader_of(entry_data(e));
+    out->epoch = reader_u64(&in);
+    out->mark_index = reader_u64(&in);
+    out->at = point_get(&in);
+    out->child_id = reader_u64(&in);
+    out->keys = (int64_t)reader_u64(&in);
+    out->expires = (int64_t)reader_u64(&in);
+    out->garbage = (int64_t)reader_u64(&in);
+    return !in.failed && raft_config_decode(reader_bytes(&in, reader_left(&in)), &out->child);
+}
+
+/* The counters of what is behind the point; r keeps the rest. */
+static struct op_counters divide_counters(struct replica *r, const struct split_entry *s)
+{
+    struct op_counters *left = &r->counters, right = *left;
+    right.keys = s->keys + left->behind_keys;
+    right.expires = s->expires + left->behind_expires;
+    right.garbage = s->garbage + left->behind_garbage;
+    left->keys -= right.keys;
+    left->expires -= right.expires;
+    left->garbage -= right.garbage;
+    keep_point(&r->mark, &(struct point){0});
+    left->behind_keys = left->behind_expires = left->behind_garbage = 0;
+    right.behind_keys = right.behind_expires = right.behind_garbage = 0;
+    return right;
+}
+
+static void take_early_votes(struct replica *child)
+{
+    struct host *h = child->host;
+    struct link *next;
+    for (struct link *k = list_first(&h->early); k != NULL; k = next) {
+        struct early_vote *v = CONTAINER_OF(k, struct early_vote, link);
+        next = list_next(&h->early, k);
+        if (v->partition_id != child->partition_id) continue;
+        link_remove(k);
+        if (v->message.to == child->replica_id) raft_step(child->raft, host_now(h), &v->message);
+        mem_free(v);
+    }
+}
+
+static enum status make_child(struct replica *r, const struct entry *e, const struct split_entry *s,
+                              const struct point *hi, const struct op_counters *counters)
+{
+    struct host *h = r->host;
+    const struct raft_member *here = NULL;
+    struct error err = {0};
+    for (size_t i = 0; i < s->child.count; i++)
+        if (s->child.members[i].store == h->self) here = &s->child.members[i];
+    /* It may have moved away while this store was down: then it must not come back, for its votes are forgotten. */
+    if (s->child_id == 0 || here == NULL ||
+        (h->options.wanted != NULL && !h->options.wanted(h->options.ctx, s->child_id, here->replica_id))) {
+        host_delete_rows(r, &s->at, hi);
+        return ST_OK;
+    }
+    struct replica_spec spec = {.partition_id = s->child_id,
+                                .replica_id = here->replica_id,
+                                .table = r->table,
+                                .by = r->by,
+                                .lo = s->at,
+                                .hi = *hi,
+                                .first_config = &s->child};
+    /* Timestamps of the two partitions mean nothing to one another from here on: so what a gate was told by the one (op.since)
+     * counts for the other only up to here. */
+    struct replica begins = {.applied_ts = MAX(r->applied_ts, e->ts),
+                             .split_ts = r->split_ts != 0 ? r->split_ts : e->ts,
+                             .counters = *counters,
+                             .plan_epoch = s->epoch,
+                             .gained = s->epoch};
+    if (MUTATION("split_without_windows")) windows_init(&begins.windows, r->windows.sessions_max);
+    else windows_copy(&begins.windows, &r->windows);
+    struct replica *child = host_add_child(h, &spec, &begins, &err);
+    if (child == NULL) return err.status;
+    if (replica_leads(r)) {
+        child->born_ns = host_now(h);
+        raft_campaign(child->raft, child->born_ns);
+    }
+    take_early_votes(child);
+    return ST_OK;
+}
+
+enum status split_apply(struct replica *r, const struct entry *e)
+{
+    struct split_entry s;
+    if (!decode_split(e, &s)) return ST_CORRUPT;
+    struct point mark = kept_point(&r->mark);
+    lift_barrier(r);
+    r->marked_term = 0;
+    /* Another plan was applied since, or another leader has marked anew: the leader begins again, if it is still wanted. */
+    if (s.epoch != r->plan_epoch || s.mark_index != r->mark_index || !point_equal(&s.at, &mark)) return ST_OK;
+    struct point hi = r->hi;
+    char text[POINT_TEXT_MAX];
+    struct op_counters counters = divide_counters(r, &s);
+    r->hi = s.at;
+    host_takes_slots(r);
+    r->mark_index = 0;
+    r->split_index = e->index;
+    buf_clear(&queues(r)->history_at);
+    raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
+    r->host->stats.splits++;
+    point_show(&s.at, text);
+    diag(DIAG_INFO, "partition.split partition=%llu replica=%llu index=%llu at=%s child=%llu",
+         (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index, text,
+         (unsigned long long)s.child_id);
+    host_flush_soon(r->host); /* the catalog is told once it is durable */
+    await_split(r);
+    hold_forget_all(r, true); /* some are kept up elsewhere now, and may come back with a merge */
+    return make_child(r, e, &s, &hi, &counters);
+}
+
+/* ---- requests that come while a split is under way ----
+ *
+ * From when SPLIT is in the log until the child has a leader nobody serves its keys, for a commit and an election: some
+ * milliseconds. A gate that was refused would ask again after longer than that, so requests wait here. */
+
+/* Is it here that a closed partition's requests will be served, or that its clients ask? */
+static bool merge_here(const struct replica *r)
+{
+    const struct replica *left = host_replica(r->host, r->into);
+    return replica_leads(r) || (left != NULL && replica_leads(left));
+}
+
+/* Will it be known in a moment who serves the point? */
+static bool unsettled(struct replica *r, const struct point *at)
+{
+    struct raft_view view;
+    if (point_in(at, replica_serves_to(r), &r->hi) && (r->into == 0 || merge_here(r))) return true;
+    if (r->born_ns == 0) return false;
+    raft_view(r->raft, &view);
+    if (view.leader == 0 && host_now(r->host) < r->born_ns + PARKED_FOR_NS) return true;
+    r->born_ns = 0;
+    return false;
+}
+
+bool split_park(struct replica *r, struct replica_request *q)
+{
+    struct host *h = r->host;
+    if (q->own || h->parked_count >= PARKED_MAX || !unsettled(r, &q->at)) return false;
+    q->replica = r;
+    q->deadline_ns = host_now(h) + PARKED_FOR_NS;
+    list_push_back(&h->parked, &q->link);
+    h->parked_count++;
+    return true;
+}
+
+void split_unpark(struct host *h)
+{
+    struct list now;
+    list_init(&now);
+    for (struct link *k; (k = list_pop_front(&h->parked)) != NULL;) list_push_back(&now, k);
+    for (struct link *k; (k = list_pop_front(&now)) != NULL;) {
+        struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
+        struct replica *r = q->replica, *to = has_point(r, r->table, &q->at) ? r : replica_heir(r, &q->at);
+        bool late = host_now(h) >= q->deadline_ns;
+        if (to != NULL && !late && unsettled(to, &q->at)) {
+            list_push_back(&h->parked, k);
+            continue;
+        }
+        h->parked_count--;
+        q->deadline_ns = 0;
+        q->elsewhere = q->elsewhere || to != r;
+        if (to != r) consistency_elsewhere(&q->consistency);
+        enum status st = to == NULL || late ? ST_MOVED : replica_submit(to, q);
+        if (st != ST_OK) q->done(q, st, false, (struct bytes){0});
+    }
+}
+
+void split_unpark_all(struct host *h, const struct replica *r, enum status st)
+{
+    struct list gone;
+    struct link *next;
+    list_init(&gone);
+    for (struct link *k = list_first(&h->parked); k != NULL; k = next) {
+        next = list_next(&h->parked, k);
+        if (r != NULL && CONTAINER_OF(k, struct replica_request, link)->replica != r) continue;
+        link_remove(k);
+        list_push_back(&gone, k);
+    }
+    for (struct link *k; (k = list_pop_front(&gone)) != NULL;) {
+        struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
+        h->parked_count--;
+        q->done(q, st, false, (struct bytes){0});
+    }
+}
+
+/* ---- votes for a child that is not here yet ---- */
+
+void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_message *m)
+{
+    uint64_t now = host_now(h), count = 0;
+    struct link *next;
+    if (m->type != RAFT_PRE_VOTE && m->type != RAFT_VOTE) return;
+    for (struct link *k = list_first(&h->early); k != NULL; k = next) {
+        struct early_vote *v = CONTAINER_OF(k, struct early_vote, link);
+        next = list_next(&h->early, k);
+        count++;
+        if (now < v->at_ns + EARLY_FOR_NS && !(v->partition_id == partition_id && v->message.from == m->from)) continue;
+        link_remove(k);
+        mem_free(v);
+        count--;
+    }
+    if (count >= EARLY_MAX) return;
+    struct early_vote *v = mem_zalloc(sizeof *v);
+    *v = (struct early_vote){.partition_id = partition_id, .at_ns = now, .message = *m};
+    list_push_back(&h->early, &v->link);
+}
+
+void split_free_early(struct host *h)
+{
+    for (struct link *k; (k = list_pop_front(&h->early)) != NULL;) mem_free(CONTAINER_OF(k, struct early_vote, link));
+}

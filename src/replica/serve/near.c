@@ -1,0 +1,306 @@
+/* near.c - reads that a replica answers though it need not lead, and how it knows how old its rows are.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Rows are a prefix of the log, so a read of them needs no more than a proof that the prefix is long enough. A replica asks its
+ * leader how far it is: the question goes out at `sent`, and a leader whose lease holds answers with its commit index and a
+ * timestamp that all later entries are above. Whoever has applied that index has all that was acknowledged before `sent`, by his
+ * own clock; no other clock takes part. Questions of a turn go to a store in one frame, and each replica has one under way.
+ *
+ *   bounded:TIME      the newest proof is not older than that; it is renewed when half of the time is over
+ *   bounded:Nentries  a question sent after the read came; up to N of what is committed may be missing
+ *   strong:near       the same, and nothing may be missing
+ *   session, monotonic  what is applied, or was proved, reaches the timestamp that the session has seen
+ *
+ * What is not proved is refused, and the gate asks the leader instead.
+ *
+ * Strong reads here and at the leader must not contradict each other: a follower may have applied what its leader has committed, but
+ * not applied yet. So once a leader was asked for a strong read, it answers its own only when it has applied all that is committed
+ * (replica.nears_term); and a follower answers only while it is in the term of the leader that it asked. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "replica/host/host_internal.h"
+
+#define PATIENCE_NS (100 * NS_PER_MS) /* a question that is not answered by then is lost */
+#define ASKS_MAX    1024u             /* partitions in one frame */
+
+enum { ASK_BYTES = 9, ANSWER_BYTES = 32 };
+
+/* Of replicas that were asked for such reads. */
+struct near {
+    struct replica *replica;
+    struct link link;   /* in host.nears: a question is to be sent (sent_ns is 0), or is under way */
+    bool strong;        /* … for a strong read */
+    uint64_t sent_ns;   /* our clock */
+    struct near_proof { /* of the answers: the newest whose index is applied, and the next */
+        uint64_t sent_ns, index;
+        hlc_t ts; /* what comes after `index` is stamped above it */
+    } proved, next;
+};
+
+static struct near *near_of(struct replica *r)
+{
+    if (r->near != NULL) return r->near;
+    r->near = mem_zalloc(sizeof *r->near);
+    r->near->replica = r;
+    return r->near;
+}
+
+void near_free(struct replica *r)
+{
+    if (r->near != NULL && link_linked(&r->near->link)) link_remove(&r->near->link);
+    mem_free(r->near);
+    r->near = NULL;
+}
+
+static const struct near_proof *proof_of(struct replica *r)
+{
+    static const struct near_proof none;
+    struct near *n = r->near;
+    if (n == NULL) return &none;
+    if (n->next.sent_ns != 0 && r->applied >= n->next.index) {
+        n->proved = n->next;
+        n->next = (struct near_proof){0};
+    }
+    return &n->proved;
+}
+
+/* All that is stamped up to it is in the rows. */
+static hlc_t complete_to(struct replica *r) { return MAX(ahead_ts(r), proof_of(r)->ts); }
+
+bool near_waits(const struct level *l)
+{
+    return l->kind == LEVEL_NEAR || (l->kind == LEVEL_BOUNDED && l->within_ns == 0);
+}
+
+/* ---- questions ---- */
+
+static void ask(struct replica *r, bool strong)
+{
+    struct host *h = r->host;
+    struct near *n = near_of(r);
+    if (link_linked(&n->link) && n->sent_ns != 0) return; /* who waits has the next one */
+    n->strong = n->strong || strong;
+    if (link_linked(&n->link)) return;
+    list_push_back(&h->nears, &n->link);
+    env_defer(h->loop, &h->turn);
+    host_tick_soon(h);
+}
+
+/* Ends the reads that wait for an answer to a question sent by then: no answer will come. */
+static void refuse_waiting(struct replica *r, uint64_t sent_ns)
+{
+    struct queues *qs = queues(r);
+    struct link *next;
+    for (struct link *k = list_first(&qs->reads); k != NULL; k = next) {
+        struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
+        next = list_next(&qs->reads, k);
+        if (q->near && q->deadline_ns == 0 && q->since_ns <= sent_ns) replica_refuse_read(r, q);
+    }
+}
+
+static void unanswered(struct near *n, uint64_t now)
+{
+    link_remove(&n->link);
+    n->sent_ns = 0;
+    n->strong = false;
+    refuse_waiting(n->replica, now);
+}
+
+static void send_asks(struct host *h, store_addr_t to, uint64_t now)
+{
+    struct buf *b = &h->message;
+    unsigned count = 0;
+    buf_clear_keep(b, HOST_BUFFER_KEEP);
+    buf_put_u64(b, now);
+    buf_put_u16(b, store_addr_store(h->self));
+    for (struct link *k = list_first(&h->nears); k != NULL && count < ASKS_MAX; k = list_next(&h->nears, k)) {
+        struct near *n = CONTAINER_OF(k, struct near, link);
+        if (n->sent_ns != 0 || replica_leader_store(n->replica) != to) continue;
+        buf_put_u64(b, n->replica->partition_id);
+        buf_put_u8(b, n->strong);
+        n->sent_ns = now;
+        count++;
+    }
+    h->stats.nears_asked += count;
+    mesh_send(h->mesh, store_addr_node(to), store_addr_store(to), MESH_URGENT, MESH_HOW_FAR, buf_view(b));
+}
+
+void near_turn(struct host *h)
+{
+    struct link *next;
+    uint64_t now = host_now(h);
+    for (struct link *k = list_first(&h->nears); k != NULL; k = next) {
+        struct near *n = CONTAINER_OF(k, struct near, link);
+        store_addr_t leader = replica_leader_store(n->replica);
+        next = list_next(&h->nears, k);
+        if (n->sent_ns != 0) continue;
+        if (leader == 0 || leader == h->self) unanswered(n, now);
+        else send_asks(h, leader, now);
+    }
+}
+
+void near_tick(struct host *h, uint64_t now)
+{
+    struct link *next;
+    for (struct link *k = list_first(&h->nears); k != NULL; k = next) {
+        struct near *n = CONTAINER_OF(k, struct near, link);
+        next = list_next(&h->nears, k);
+        if (n->sent_ns != 0 && n->sent_ns + PATIENCE_NS < now) unanswered(n, now);
+    }
+}
+
+/* ---- the leader ---- */
+
+/* MESH_HOW_FAR: sent u64, store u16 | partition u64, strong u8 | …
+ * MESH_SO_FAR:  sent u64 | partition u64, term u64 (0: it can't say), commit index u64, timestamp u64 | … */
+void near_on_question(struct host *h, const struct mesh_frame *f)
+{
+    struct reader in = reader_of(f->body);
+    struct buf *b = &h->message;
+    uint64_t sent_ns = reader_u64(&in);
+    uint16_t store = reader_u16(&in);
+    if (in.failed || reader_left(&in) > ASKS_MAX * ASK_BYTES) return;
+    buf_clear_keep(b, HOST_BUFFER_KEEP);
+    buf_put_u64(b, sent_ns);
+    while (reader_left(&in) != 0) {
+        uint64_t partition_id = reader_u64(&in);
+        bool strong = reader_u8(&in) != 0;
+        if (in.failed) return;
+        struct replica *r = host_replica(h, partition_id);
+        struct raft_view view = {0};
+        hlc_t ts = 0;
+        if (r != NULL && !h->failed && replica_vouches(r, &ts)) {
+            raft_view(r->raft, &view);
+            if (strong) r->nears_term = view.term;
+        }
+        buf_put_u64(b, partition_id);
+        buf_put_u64(b, view.term);
+        buf_put_u64(b, r != NULL ? MAX(view.commit, ahead_index(r)) : 0);
+        buf_put_u64(b, ts);
+    }
+    mesh_send(h->mesh, f->from_node, store, MESH_URGENT, MESH_SO_FAR, buf_view(b));
+}
+
+/* ---- the answer ---- */
+
+static void learn(struct replica *r, uint64_t sent_ns, uint64_t term, const struct near_proof *said)
+{
+    struct queues *qs = queues(r);
+    struct near *n = r->near;
+    bool more = false, strong = false;
+    struct link *next;
+    link_remove(&n->link);
+    n->sent_ns = 0;
+    n->strong = false;
+    proof_of(r);
+    /* The next to be proved stays until it is: another with each answer would never be. But if its entries do not come … */
+    if (n->next.sent_ns == 0 || r->applied >= said->index || n->next.sent_ns + NS_PER_S < said->sent_ns)
+        n->next = *said;
+    for (struct link *k = list_first(&qs->reads); k != NULL; k = next) {
+        struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
+        next = list_next(&qs->reads, k);
+        if (!q->near || q->deadline_ns != 0) continue;
+        if (q->since_ns >= sent_ns) { /* it came later: the next question is for it */
+            more = true;
+            strong = strong || q->consistency.level.kind == LEVEL_NEAR;
+            continue;
+        }
+        uint32_t missing = q->consistency.level.entries;
+        q->deadline_ns = (said->index > missing ? said->index - missing : 0) + 1;
+        q->near_term = term;
+    }
+    if (more) ask(r, strong);
+    host_wake(r);
+}
+
+void near_on_answer(struct host *h, const struct mesh_frame *f)
+{
+    struct reader in = reader_of(f->body);
+    uint64_t sent_ns = reader_u64(&in), now = host_now(h);
+    if (in.failed || reader_left(&in) % ANSWER_BYTES != 0) return;
+    while (reader_left(&in) != 0) {
+        struct replica *r = host_replica(h, reader_u64(&in));
+        uint64_t term = reader_u64(&in);
+        struct near_proof said = {.sent_ns = sent_ns, .index = reader_u64(&in), .ts = reader_u64(&in)};
+        if (MUTATION("bound_from_reply_time")) said.sent_ns = now;
+        /* An answer to a question given up on, or that the network repeats, is as true as ever, but not waited for. */
+        if (r == NULL || r->near == NULL || r->near->sent_ns != sent_ns || !link_linked(&r->near->link)) continue;
+        if (term == 0) unanswered(r->near, now);
+        else learn(r, sent_ns, term, &said);
+    }
+}
+
+/* ---- reads ---- */
+
+/* A session's token rises to the timestamp of its read. Were that the proof's, it would outdate the proofs of all other partitions,
+ * whose renewal would outdate this one, and so on without any write. So it gets the oldest timestamp at which the rows were as they
+ * are; but keys that expire change without an entry. */
+static hlc_t read_at(struct replica *r, const struct consistency *c, hlc_t complete)
+{
+    bool has_token = c->level.kind == LEVEL_SESSION || c->level.kind == LEVEL_MONOTONIC;
+    if (!has_token || r->counters.expires != 0) return complete;
+    return MAX(ahead_ts(r), c->after);
+}
+
+/* May the rows answer this as they are? If so, what the receipt says is filled in. */
+bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
+{
+    const struct near_proof *p = proof_of(r);
+    hlc_t complete = complete_to(r);
+    if (r->installing || r->applied == 0 || r->applied_config.n == 0) return false;
+    if (ahead_active(r)) return false; /* a leader without a lease: what it has run ahead may be lost by now */
+    if (c->inherited && r->counters.handover.run == 0) return false;
+    if (complete < c->after && !MUTATION("session_ignored")) {
+        ask(r, false); /* a quiet partition has nothing newer, and the leader can say so */
+        return false;
+    }
+    uint64_t age = p->sent_ns != 0 ? now - p->sent_ns : UINT64_MAX;
+    if (c->level.kind == LEVEL_BOUNDED && c->level.within_ns != 0) {
+        if (age > c->level.within_ns / 2) ask(r, false);
+        if (age > c->level.within_ns) return false;
+    }
+    bool lies = c->level.kind == LEVEL_EVENTUAL && MUTATION("stale_called_strong");
+    c->got = (struct receipt){.level = lies ? LEVEL_STRONG : c->level.kind,
+                              .follower = !replica_leads(r),
+                              .node_id = r->host->options.node_id,
+                              .ts = read_at(r, c, complete),
+                              .stale_ns = age};
+    return true;
+}
+
+/* Is it still in the term of the leader that answered for this read? */
+bool near_holds(const struct replica *r, const struct replica_request *q)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    return q->near_term == 0 || q->consistency.level.kind != LEVEL_NEAR || view.term == q->near_term;
+}
+
+bool near_serves(const struct replica *r, const struct consistency *c)
+{
+    if (c->level.kind == LEVEL_STRONG || c->level.kind == LEVEL_AVAILABLE) return false;
+    if (!replica_leads(r)) return true;
+    /* A leader's lease proves all there is. Without one it answers what needs no proof. */
+    return c->level.kind >= LEVEL_SESSION && raft_lease_until(r->raft) <= host_now(r->host);
+}
+
+enum status near_submit(struct replica *r, struct replica_request *q)
+{
+    struct queues *qs = queues(r);
+    struct host *h = r->host;
+    uint64_t now = host_now(h);
+    if (!point_in(&q->at, &r->lo, replica_serves_to(r))) return ST_MOVED;
+    if (qs->reads_by_id.count + qs->reads_out >= h->limits.raft.reads_max) return ST_NOT_LEADER;
+    bool waits = near_waits(&q->consistency.level);
+    if (!waits && !near_allows(r, &q->consistency, now)) return ST_NOT_LEADER;
+    q->near = true;
+    q->since_ns = now;
+    q->near_term = 0;
+    q->deadline_ns = waits ? 0 : 1; /* as replica_serve_reads has it: from which index on it may be answered, and one */
+    q->index = r->read_id_next++;
+    map_set(&qs->reads_by_id, q->index, q);
+    list_push_back(&qs->reads, &q->link);
+    if (waits) ask(r, q->consistency.level.kind == LEVEL_NEAR);
+    host_wake(r);
+    return ST_OK;
+}
