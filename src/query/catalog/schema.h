@@ -1,0 +1,189 @@
+/* schema.h - the objects of one SQL database, and how a statement finds them.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    struct schema_view is all objects of a database at one moment, with the session's own uncommitted DDL.
+ * Ownership:  views and objects are immutable and counted. The session keeps its view alive while a statement is
+ *             prepared or runs, and for as long as a plan made from it exists, so a plan may point into it.
+ * Threading:  one shard.
+ * Staleness:  a view may be out of date. Storage calls notice that, and the session then prepares the statement again;
+ *             the binder and the executor only pass the error up.
+ * Expressions are stored as SQL text that names the relation's columns without a qualifier. */
+#ifndef CAIRN_QUERY_CATALOG_SCHEMA_H
+#define CAIRN_QUERY_CATALOG_SCHEMA_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+struct arena;
+struct datum;
+struct sql_error;
+struct sql_session;
+struct schema_view;
+
+enum {
+    NAME_BYTES_MAX = 63,
+    RELATION_COLUMNS_MAX = 1600,
+    INDEX_KEYS_MAX = 32,
+    OID_NAMESPACE_CATALOG = 11, /* pg_catalog */
+    OID_NAMESPACE_PUBLIC = 2200,
+    OID_NAMESPACE_INFORMATION = 13000, /* information_schema */
+    OID_NAMESPACE_CAIRN = 13001,
+    OID_FIRST_USER = 16384,
+};
+
+/* The relation kinds have the letters of pg_class.relkind. */
+enum object_kind {
+    OBJECT_NAMESPACE = 'n',
+    OBJECT_TABLE = 'r',
+    OBJECT_VIEW = 'v',
+    OBJECT_SEQUENCE = 'S',
+    OBJECT_ENUM = 'e',
+    OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
+};
+
+struct column {
+    const char *name;
+    int16_t number; /* pg_attribute.attnum: from 1, never used again after a drop */
+    uint32_t type;  /* oid */
+    int32_t typmod; /* -1: none */
+    bool not_null;
+    char identity;             /* 0, 'a' (always) or 'd' (by default); default_sql then calls nextval */
+    const char *default_sql;   /* or NULL */
+    const char *generated_sql; /* or NULL; storage computes it */
+    const char *comment;       /* or NULL */
+    struct bytes missing;      /* the stored value of rows older than the column; p == NULL: they have NULL */
+};
+
+struct index_key {
+    int column;                 /* position in relation.columns, or -1 for an expression */
+    const char *expression_sql; /* if column is -1 */
+    uint32_t type;
+    bool descending, nulls_first;
+    const char *operator_class; /* as the user named it, or NULL; it changes nothing, since text sorts by bytes */
+};
+
+struct index {
+    uint32_t oid;
+    uint32_t
+        storage_id; /* the prefix of its entries; 0 for the primary key, by which the rows themselves are ordered */
+    const char *name;
+    bool primary, unique, nulls_not_distinct;
+    bool valid; /* false while CREATE INDEX CONCURRENTLY builds it: kept up by writes, but not to be scanned */
+    struct index_key *keys;
+    size_t key_count;
+    int *included; /* INCLUDE: positions in relation.columns; shown in the catalogs only */
+    size_t included_count;
+    const char *predicate_sql; /* of a partial index, or NULL */
+    const char *comment;
+};
+
+/* The letters of pg_constraint.contype and confdeltype. */
+enum constraint_kind {
+    CONSTRAINT_PRIMARY = 'p',
+    CONSTRAINT_UNIQUE = 'u',
+    CONSTRAINT_CHECK = 'c',
+    CONSTRAINT_FOREIGN = 'f'
+};
+enum foreign_action {
+    FOREIGN_NO_ACTION = 'a',
+    FOREIGN_RESTRICT = 'r',
+    FOREIGN_CASCADE = 'c',
+    FOREIGN_SET_NULL = 'n',
+    FOREIGN_SET_DEFAULT = 'd',
+};
+
+struct constraint {
+    uint32_t oid;
+    const char *name;
+    enum constraint_kind kind;
+    int *columns; /* positions in relation.columns; of a check: those that it names */
+    size_t column_count;
+    uint32_t index_oid; /* primary, unique: its own index. Foreign: the parent's unique index */
+    const char *check_sql;
+    uint32_t parent_oid;
+    int16_t *parent_numbers; /* column.number in the parent, for each of columns */
+    enum foreign_action on_delete, on_update;
+    bool match_full, deferrable, initially_deferred, validated;
+    const char *comment;
+};
+
+struct sequence {
+    uint32_t type;
+    int64_t start, increment, min, max, cache;
+    bool cycle;
+    uint32_t owner_oid; /* OWNED BY: the table, or 0 */
+    int16_t owner_number;
+    bool of_identity;
+};
+
+/* Where a virtual relation puts its rows. The values are copied. */
+struct virtual_rows;
+void virtual_rows_add(struct virtual_rows *rows, const struct datum *values);
+
+/* Any object of a database. Most are relations; a namespace or an enum uses the first fields alone. */
+struct relation {
+    uint32_t oid;
+    enum object_kind kind;
+    uint32_t namespace_oid;
+    const char *name;
+    const char *comment;
+    bool temporary;
+    char on_commit;   /* of a temporary table: 0, 'd' (delete rows) or 'x' (drop) */
+    uint64_t version; /* differs after each change of the object */
+
+    struct column *columns; /* the live ones, in order: a row is an array of as many datums */
+    size_t column_count;
+    int16_t last_number;
+    struct index *indexes; /* the primary key, if there is one, is the first */
+    size_t index_count;
+    struct constraint *constraints;
+    size_t constraint_count;
+    uint32_t storage_id; /* the prefix of its rows; TRUNCATE and rewrites take a new one */
+
+    const char *view_sql; /* a SELECT whose output columns are `columns`, by position */
+    uint32_t *depends_on; /* of a view: the relations that it names */
+    size_t depends_on_count;
+
+    struct sequence sequence;
+
+    const char **labels; /* of an enum, in order. Its array type has the oid after its own */
+    uint32_t *label_oids;
+    size_t label_count;
+
+    /* Of a virtual relation: adds all its rows. The arena lives until the scan ends. */
+    enum status (*produce)(struct sql_session *session, struct arena *arena, struct virtual_rows *rows,
+                           struct sql_error *err);
+
+    struct relation_cache *cache; /* catalog's and storage's own */
+};
+
+/* ---- finding objects; none of these waits ---- */
+
+/* By search_path if namespace_name is NULL. Tables, views, sequences and virtual relations; NULL if there is none. */
+const struct relation *schema_find_relation(struct sql_session *session, const char *namespace_name, const char *name);
+const struct relation *schema_find_enum(struct sql_session *session, const char *namespace_name, const char *name);
+const struct index *schema_find_index(struct sql_session *session, const char *namespace_name, const char *name,
+                                      const struct relation **out_table);
+uint32_t schema_find_namespace(struct sql_session *session, const char *name); /* 0: there is none */
+
+const struct relation *schema_object(struct sql_session *session, uint32_t oid); /* virtual ones too; or NULL */
+const struct index *schema_index(struct sql_session *session, uint32_t oid, const struct relation **out_table);
+const char *schema_namespace_name(struct sql_session *session, uint32_t oid); /* or NULL */
+
+/* All stored objects (namespaces, tables, views, sequences, enums) by rising oid. Of the namespaces only `public` and
+ * those that users made are stored. */
+const struct relation *const *schema_objects(struct sql_session *session, size_t *out_count);
+
+/* The namespaces that search_path names and that exist; with `implicit`, also the temporary one and pg_catalog. */
+size_t schema_search_path(struct sql_session *session, bool implicit, uint32_t *out, size_t out_max);
+
+int relation_find_column(const struct relation *relation, const char *name);    /* its position, or -1 */
+int relation_column_by_number(const struct relation *relation, int16_t number); /* the same */
+const struct index *relation_primary(const struct relation *relation);          /* or NULL */
+
+/* ---- virtual relations: query/system defines this ---- */
+
+/* Static objects of kind OBJECT_VIRTUAL (or OBJECT_VIEW) in the three system namespaces. */
+const struct relation *const *system_relations(size_t *out_count);
+
+#endif

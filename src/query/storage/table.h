@@ -1,0 +1,110 @@
+/* table.h - the rows of SQL tables: scans, locks and changes, with indexes and constraints kept.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    what the executor reads and writes through. Calls block the session's fiber and run in its transaction.
+ * Rows:       an array of relation.column_count datums, and a key that identifies the stored row.
+ * Visibility: a scan sees the table as it was when its statement began, never that statement's own changes.
+ * Errors:     any status but ST_OK has filled in err; the caller closes what it opened and passes the status up. */
+#ifndef CAIRN_QUERY_STORAGE_TABLE_H
+#define CAIRN_QUERY_STORAGE_TABLE_H
+
+#include "query/catalog/schema.h"
+
+struct table_row {
+    struct bytes key;
+    struct datum *values;
+};
+
+/* ---- reading ---- */
+
+/* The entries of an index whose first equal_count keys equal `equal` (a NULL there matches NULL), and whose next key
+ * lies between the bounds. Bounds are by value (low <= high) for a descending key too; if one is given, NULLs do not
+ * match. Each datum has exactly the type of its index key. */
+struct table_range {
+    const struct datum *equal;
+    size_t equal_count;
+    const struct datum *low, *high; /* NULL: none */
+    bool low_inclusive, high_inclusive;
+};
+
+struct table_scan_options {
+    const struct relation *relation;  /* a table, a sequence or a virtual relation */
+    const struct index *index;        /* NULL: all rows, in the order of the primary key if there is one */
+    const struct table_range *ranges; /* read in this order; whole unique keys are fetched in one round trip */
+    size_t range_count;               /* 0: the whole index */
+    bool backward;                    /* within each range */
+    const bool *wanted;               /* for each column; the others come as NULL. NULL: all */
+    uint64_t rows_hint;               /* how many rows the caller expects to take (LIMIT); 0: all */
+    /* The caller will lock or change every row that it gets (UPDATE … WHERE id = 1). A scan of whole primary keys then
+     * locks as it reads and returns the newest rows, so that table_lock_row costs no round trip. */
+    bool will_lock;
+};
+
+struct table_scan;
+
+/* Makes no round trip. The options, and what they point at, are copied. */
+enum status table_scan_open(struct sql_session *session, const struct table_scan_options *options,
+                            struct table_scan **out, struct sql_error *err);
+/* The next rows, at most TABLE_BATCH_ROWS, valid until the next call. *out_count is 0 at the end. */
+enum status table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
+                            struct sql_error *err);
+void table_scan_close(struct table_scan *scan); /* NULL is fine */
+enum { TABLE_BATCH_ROWS = 1024 };
+
+/* ---- statistics ---- */
+
+struct column_statistics {
+    double distinct; /* estimated number of different values */
+    double null_fraction;
+};
+struct table_statistics {
+    double rows;
+    const struct column_statistics *columns; /* for each column; NULL if nothing is known */
+};
+/* Estimates, valid until the fiber next waits. May sample the table, if it has changed much. Never fails. */
+struct table_statistics table_statistics(struct sql_session *session, const struct relation *relation);
+
+/* ---- locking ---- */
+
+enum row_lock_mode { ROW_LOCK_KEY_SHARE, ROW_LOCK_SHARE, ROW_LOCK_UPDATE };
+enum row_lock_wait { ROW_WAIT, ROW_NOWAIT, ROW_SKIP_LOCKED };
+enum row_lock_outcome {
+    ROW_LOCKED,  /* and it is as the scan saw it */
+    ROW_CHANGED, /* locked, but newer than the scan's (READ COMMITTED): check the predicate again on out_values */
+    ROW_GONE,    /* deleted, skipped as locked, or already changed by this statement: leave it out */
+};
+
+/* Locks rows of a scan, all in one round trip. For each i, outcomes[i] is set, and unless it is ROW_GONE,
+ * rows[i].values becomes the whole newest row, allocated in the arena. Only rows[i].key is read. */
+enum status table_lock_rows(struct sql_session *session, const struct relation *relation, struct table_row *rows,
+                            size_t count, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                            enum row_lock_outcome *outcomes, struct sql_error *err);
+
+/* ---- writing ---- */
+
+/* Changes one table for one statement. It computes generated columns (into `values`, valid until its next call),
+ * checks NOT NULL, CHECK and uniqueness, and keeps the indexes. The caller has filled in defaults, and has cast each
+ * value to its column's type and typmod. Changes are batched, so a duplicate key may be reported by a later call.
+ * Foreign keys are checked, and their actions run, by the session when the statement ends. */
+struct table_writer;
+
+enum status table_writer_open(struct sql_session *session, const struct relation *relation, struct table_writer **out,
+                              struct sql_error *err);
+enum status table_insert(struct table_writer *writer, struct datum *values, struct sql_error *err);
+/* `old` is a row as table_lock_rows or table_find_conflict returned it, locked with ROW_LOCK_UPDATE. */
+enum status table_update(struct table_writer *writer, const struct table_row *old, struct datum *values,
+                         struct sql_error *err);
+enum status table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err);
+
+/* For ON CONFLICT: looks for a row that `values` would collide with in one of the unique indexes `arbiters` (none: in
+ * any), this statement's own rows included. If there is none, out->values is NULL and the keys are locked, so that
+ * table_insert will not collide there. Else the row is returned in the arena. With for_update it is locked, and it is
+ * error 21000 if this statement wrote it. */
+enum status table_find_conflict(struct table_writer *writer, struct datum *values, const struct index *const *arbiters,
+                                size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
+                                struct sql_error *err);
+
+enum status table_writer_finish(struct table_writer *writer, struct sql_error *err); /* after the last change */
+void table_writer_close(struct table_writer *writer);                                /* always; NULL is fine */
+
+#endif
