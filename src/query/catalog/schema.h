@@ -151,8 +151,7 @@ struct relation {
     size_t label_count;
 
     /* Of a virtual relation: adds all its rows. The arena lives until the scan ends. */
-    enum status (*produce)(struct sql_session *session, struct arena *arena, struct virtual_rows *rows,
-                           struct sql_error *err);
+    bool (*produce)(struct sql_session *session, struct arena *arena, struct virtual_rows *rows, struct sql_error *err);
 
     struct relation_cache *cache; /* catalog's and storage's own */
 };

@@ -4,7 +4,7 @@
  * Purpose:    what the executor reads and writes through. Calls block the session's fiber and run in its transaction.
  * Rows:       an array of relation.column_count datums, and a key that identifies the stored row.
  * Visibility: a scan sees the table as it was when its statement began, never that statement's own changes.
- * Errors:     any status but ST_OK has filled in err; the caller closes what it opened and passes the status up. */
+ * Errors:     false, with the error in err; the caller closes what it opened and passes the error up. */
 #ifndef CAIRN_QUERY_STORAGE_TABLE_H
 #define CAIRN_QUERY_STORAGE_TABLE_H
 
@@ -43,11 +43,11 @@ struct table_scan_options {
 struct table_scan;
 
 /* Makes no round trip. The options, and what they point at, are copied. */
-enum status table_scan_open(struct sql_session *session, const struct table_scan_options *options,
-                            struct table_scan **out, struct sql_error *err);
+bool table_scan_open(struct sql_session *session, const struct table_scan_options *options, struct table_scan **out,
+                     struct sql_error *err);
 /* The next rows, at most TABLE_BATCH_ROWS, valid until the next call. *out_count is 0 at the end. */
-enum status table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
-                            struct sql_error *err);
+bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
+                     struct sql_error *err);
 void table_scan_close(struct table_scan *scan); /* NULL is fine */
 enum { TABLE_BATCH_ROWS = 1024 };
 
@@ -76,9 +76,9 @@ enum row_lock_outcome {
 
 /* Locks rows of a scan, all in one round trip. For each i, outcomes[i] is set, and unless it is ROW_GONE,
  * rows[i].values becomes the whole newest row, allocated in the arena. Only rows[i].key is read. */
-enum status table_lock_rows(struct sql_session *session, const struct relation *relation, struct table_row *rows,
-                            size_t count, enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
-                            enum row_lock_outcome *outcomes, struct sql_error *err);
+bool table_lock_rows(struct sql_session *session, const struct relation *relation, struct table_row *rows, size_t count,
+                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     enum row_lock_outcome *outcomes, struct sql_error *err);
 
 /* ---- writing ---- */
 
@@ -88,23 +88,23 @@ enum status table_lock_rows(struct sql_session *session, const struct relation *
  * Foreign keys are checked, and their actions run, by the session when the statement ends. */
 struct table_writer;
 
-enum status table_writer_open(struct sql_session *session, const struct relation *relation, struct table_writer **out,
-                              struct sql_error *err);
-enum status table_insert(struct table_writer *writer, struct datum *values, struct sql_error *err);
+bool table_writer_open(struct sql_session *session, const struct relation *relation, struct table_writer **out,
+                       struct sql_error *err);
+bool table_insert(struct table_writer *writer, struct datum *values, struct sql_error *err);
 /* `old` is a row as table_lock_rows or table_find_conflict returned it, locked with ROW_LOCK_UPDATE. */
-enum status table_update(struct table_writer *writer, const struct table_row *old, struct datum *values,
-                         struct sql_error *err);
-enum status table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err);
+bool table_update(struct table_writer *writer, const struct table_row *old, struct datum *values,
+                  struct sql_error *err);
+bool table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err);
 
 /* For ON CONFLICT: looks for a row that `values` would collide with in one of the unique indexes `arbiters` (none: in
  * any), this statement's own rows included. If there is none, out->values is NULL and the keys are locked, so that
  * table_insert will not collide there. Else the row is returned in the arena. With for_update it is locked, and it is
  * error 21000 if this statement wrote it. */
-enum status table_find_conflict(struct table_writer *writer, struct datum *values, const struct index *const *arbiters,
-                                size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
-                                struct sql_error *err);
+bool table_find_conflict(struct table_writer *writer, struct datum *values, const struct index *const *arbiters,
+                         size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
+                         struct sql_error *err);
 
-enum status table_writer_finish(struct table_writer *writer, struct sql_error *err); /* after the last change */
-void table_writer_close(struct table_writer *writer);                                /* always; NULL is fine */
+bool table_writer_finish(struct table_writer *writer, struct sql_error *err); /* after the last change */
+void table_writer_close(struct table_writer *writer);                         /* always; NULL is fine */
 
 #endif
