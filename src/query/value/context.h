@@ -1,0 +1,67 @@
+/* context.h - what a computation on values may use: memory, an error, the session's settings, and the schema's names.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: the session fills a struct sql_context for each statement. It is small: copy it to use another arena.
+ * Threading: one thread at a time. Only casts and functions that are not immutable call the hooks. */
+#ifndef CAIRN_QUERY_VALUE_CONTEXT_H
+#define CAIRN_QUERY_VALUE_CONTEXT_H
+
+#include "base/bytes.h"
+#include "query/value/arena.h"
+#include "query/value/error.h"
+
+#define SQL_EPOCH_UNIX_US INT64_C(946684800000000) /* 2000-01-01, from which timestamps count, in Unix time */
+
+/* A plain value that owns nothing; zero-initialised is UTC. */
+struct time_zone {
+    struct bytes rules; /* a TZif file compiled into the program; empty for a fixed offset */
+    int32_t offset_s;   /* east of Greenwich, if there are no rules */
+    char name[48];      /* as SHOW TimeZone prints it */
+};
+
+/* Accepts what SET TIME ZONE does: "Europe/Paris" in any case, "UTC", hours ("-7"), or POSIX style ("UTC+3"). */
+bool time_zone_find(struct bytes name, struct time_zone *out);
+
+struct enum_label {
+    const char *name;
+    double order; /* the stored value: it never changes; ADD VALUE BEFORE takes a number between its neighbours' */
+};
+
+struct enum_type {
+    const char *name; /* as format_type prints it: quoted if need be, with its schema if that is not in the path */
+    const struct enum_label *labels; /* ascending by order */
+    size_t label_count;
+};
+
+struct sql_context;
+
+/* Any hook may be NULL; what needs it then fails with 0A000. */
+struct sql_hooks {
+    /* Called in long computations. Returns false, with the error filled, if the statement is cancelled or out of time. */
+    bool (*keep_going)(struct sql_context *context);
+    void (*random)(struct sql_context *context, void *out, size_t size);
+    int64_t (*clock_us)(struct sql_context *context); /* now, as a timestamp */
+    /* Returns false if there is no such enum. What `out` points at stays valid until the statement ends. */
+    bool (*find_enum)(struct sql_context *context, uint32_t type, struct enum_type *out);
+    /* Text input and output of regclass, regtype and their kin, which `type` names. system.h implements both. */
+    bool (*object_oid)(struct sql_context *context, uint32_t type, struct bytes name, uint32_t *out);
+    const char *(*object_name)(struct sql_context *context, uint32_t type, uint32_t oid); /* NULL if there is none */
+};
+
+struct sql_context {
+    struct arena *arena; /* results are allocated here */
+    struct sql_error *error;
+    const struct time_zone *time_zone; /* NULL is UTC */
+    int64_t transaction_time_us;       /* now(), as a timestamp */
+    int64_t statement_time_us;
+    int extra_float_digits;        /* above 0: the shortest text that reads back exactly. The session's default is 1 */
+    const struct sql_hooks *hooks; /* may be NULL */
+    void *session;                 /* for the hooks, and for the functions of the session and the system catalogs */
+};
+
+static inline bool sql_keep_going(struct sql_context *context)
+{
+    return context->hooks == NULL || context->hooks->keep_going == NULL || context->hooks->keep_going(context);
+}
+
+#endif

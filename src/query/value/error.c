@@ -1,0 +1,45 @@
+/* error.c - an error as a SQL client sees it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/value/error.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* Clients decode errors as UTF-8, so text that does not fit loses its last character whole. */
+__attribute__((format(printf, 3, 0))) static void format_field(char *field, size_t size, const char *format,
+                                                               va_list arguments)
+{
+    int length = vsnprintf(field, size, format, arguments);
+    if (length < 0 || (size_t)length < size) return;
+    size_t end = size - 2;
+    while (end > 0 && ((unsigned char)field[end] & 0xc0) == 0x80) end--;
+    field[end] = '\0';
+}
+
+void sql_error_set(struct sql_error *error, const char *sqlstate, const char *format, ...)
+{
+    struct sql_error fresh = {0}; /* the arguments may point into *error */
+    snprintf(fresh.sqlstate, sizeof fresh.sqlstate, "%s", sqlstate);
+    va_list arguments;
+    va_start(arguments, format);
+    format_field(fresh.message, sizeof fresh.message, format, arguments);
+    va_end(arguments);
+    *error = fresh;
+}
+
+void sql_error_detail(struct sql_error *error, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    format_field(error->detail, sizeof error->detail, format, arguments);
+    va_end(arguments);
+}
+
+void sql_error_hint(struct sql_error *error, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    format_field(error->hint, sizeof error->hint, format, arguments);
+    va_end(arguments);
+}
