@@ -1,0 +1,32 @@
+/* parse.h - SQL text to PostgreSQL 15's syntax tree, and expressions back to text.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   the one caller of libpg_query. It gives the library as much stack as the text can need.
+ * Ownership: trees and texts lie in the caller's arena and point at nothing else.
+ * Threading: any thread or fiber.
+ * Errors:    42601 with a position; 54001 for a statement nested deeper than SQL_NESTING_MAX. */
+#ifndef CAIRN_QUERY_SQL_PARSE_H
+#define CAIRN_QUERY_SQL_PARSE_H
+
+#include <pg_query/pg_query.pb-c.h>
+
+#include "base/bytes.h"
+
+#define SQL_NESTING_MAX 40000 /* tokens on a path from the root of a statement to a leaf */
+
+struct arena;
+struct sql_error;
+
+/* Parses any number of statements; (*out)->stmts[i]->stmt is the i-th. Locations are byte offsets in `text`. */
+bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err);
+
+/* Parses one expression, such as a stored default or check. */
+bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node **out, struct sql_error *err);
+
+/* Text that parses to the same tree: of a statement, and of an expression. */
+bool sql_deparse_statement(const PgQuery__Node *statement, struct arena *arena, const char **out,
+                           struct sql_error *err);
+bool sql_deparse_expression(const PgQuery__Node *expression, struct arena *arena, const char **out,
+                            struct sql_error *err);
+
+#endif
