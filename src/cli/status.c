@@ -756,13 +756,34 @@ static size_t print_problems(const struct cluster *c)
     return and_more(n, few, "partitions have too few copies");
 }
 
+/* Also names the nodes that an upgrade waits for. Nodes of the first release report no versions, which means version 1. */
+static void print_cluster_version(const struct cluster *c)
+{
+    json_t *nodes = json_object_get(c->seen, "nodes"), *node;
+    uint64_t version = MAX(num(c->seen, "cluster_version"), 1), newest = version;
+    size_t i, waiting = 0;
+    json_array_foreach(nodes, i, node)
+    {
+        if (!is_removed(node)) newest = MAX(newest, num(node, "supports_cluster_version"));
+    }
+    printf("Version of the cluster: %" PRIu64, version);
+    json_array_foreach(nodes, i, node)
+    {
+        if (newest == version || is_removed(node) || num(node, "supports_cluster_version") == newest) continue;
+        if (waiting++ == 0) printf("; it rises to %" PRIu64 " once these nodes are upgraded:", newest);
+        printf(" %" PRIu64, num(node, "id"));
+    }
+    printf("\n\n");
+}
+
 void print_status(struct cluster *c)
 {
     json_t *node;
     size_t i, members = 0;
     json_array_foreach(json_object_get(c->seen, "nodes"), i, node) members += !is_removed(node);
-    printf("Cluster %.8s: %zu nodes, %zu partitions\n\n", text(c->seen, "cluster"), members,
+    printf("Cluster %.8s: %zu nodes, %zu partitions\n", text(c->seen, "cluster"), members,
            json_array_size(json_object_get(c->seen, "partitions")));
+    print_cluster_version(c);
     index_copies(c);
     print_nodes(c);
     print_tables(c);

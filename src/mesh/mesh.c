@@ -141,7 +141,8 @@ void mesh_hello_of(const struct mesh *m, uint8_t lane, uint64_t to_node, struct 
     *out = (struct mesh_hello){
         .format = MESH_FORMAT,
         .lane = lane,
-        .semantics_oldest = m->o.semantics_oldest,
+        /* A call from an older binary is let in, so that it can be told why it may not start. */
+        .semantics_oldest = MAX(m->o.semantics_oldest, lane != MESH_LANE_CALL ? m->cluster_version : 0),
         .semantics_newest = m->o.semantics_newest,
         .from_node = m->o.node_id,
         .to_node = to_node,

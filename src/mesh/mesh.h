@@ -98,7 +98,7 @@ struct mesh_options {
     struct env_loop *loop;
     uint64_t node_id; /* 0 until it has joined: mesh_set_self */
     uint8_t cluster_id[16];
-    uint16_t semantics_oldest, semantics_newest; /* of ops that this build applies; peers must overlap */
+    uint16_t semantics_oldest, semantics_newest; /* cluster versions that this build knows; peers must overlap */
     uint16_t shard, shard_count;
     size_t queue_bytes_max[MESH_LANES]; /* per peer */
     size_t frame_bytes_max;             /* larger ones are refused by both sides */
@@ -111,6 +111,8 @@ struct mesh_options {
     void (*left)(void *ctx); /* a connection given to mesh_accept has ended (for the port's count); may be NULL */
     /* A peer knows of another incarnation of this node, and refuses this one; may be NULL. */
     void (*fenced)(void *ctx, const char *text);
+    /* Gets a call in place of `deliver` if the caller's binary is older than the cluster version; NULL: it is delivered. */
+    void (*outdated_call)(void *ctx, const struct mesh_frame *f, uint16_t callers_version);
     void *ctx;
 };
 
@@ -122,6 +124,9 @@ void mesh_free(struct mesh *m);
 void mesh_link_local(struct mesh *m, struct mesh *const *all);
 void mesh_set_self(struct mesh *m, uint64_t node_id, const uint8_t cluster_id[16]);
 void mesh_set_lineage(struct mesh *m, const struct lineage *l); /* before the first connection */
+
+/* From now on peers whose binary does not know this version are refused, and their connections end. It never falls. */
+void mesh_set_cluster_version(struct mesh *m, uint16_t version);
 
 /* Where a node listens ("host:port"); a changed address drops the old connection. NULL forgets the peer. */
 void mesh_set_peer(struct mesh *m, uint64_t node_id, const char *address);

@@ -87,6 +87,18 @@ void mesh_conns_fence(struct mesh *m, uint64_t node_id, struct incarnation known
     }
 }
 
+void mesh_set_cluster_version(struct mesh *m, uint16_t version)
+{
+    if (version <= m->cluster_version) return;
+    m->cluster_version = version;
+    for (struct link *k = list_first(&m->conns), *next; k != NULL; k = next) {
+        struct mesh_conn *c = CONTAINER_OF(k, struct mesh_conn, link);
+        next = list_next(&m->conns, k);
+        if (c->greeted && c->hello.lane != MESH_LANE_CALL && c->hello.semantics_newest < version)
+            conn_refuse(c, MESH_REFUSED_MISMATCH, "the cluster was upgraded, and the peer's binary is too old for it");
+    }
+}
+
 bool mesh_hears_other(const struct mesh *m, uint64_t node_id, struct incarnation now, uint64_t within_ns)
 {
     uint64_t since = env_now_ns(env_loop_env(m->o.loop));
@@ -215,7 +227,9 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
     f->from_node = c->hello.from_node;
     f->from_shard = c->hello.shard;
     f->conn = call ? &handle : NULL;
-    mesh_arrived(m, f, c->hello.lane == MESH_BULK ? MESH_BULK : MESH_URGENT);
+    if (call && c->hello.semantics_newest < m->cluster_version && m->o.outdated_call != NULL)
+        m->o.outdated_call(m->o.ctx, f, c->hello.semantics_newest);
+    else mesh_arrived(m, f, c->hello.lane == MESH_BULK ? MESH_BULK : MESH_URGENT);
     return true;
 }
 

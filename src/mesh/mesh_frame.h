@@ -18,7 +18,7 @@
  *   hello    0       2     MESH_FORMAT; what follows may differ in another format
  *            2       1     lane: 0 urgent, 1 bulk, 2 a call (one frame there, one answer)
  *            3       1     0
- *            4       2     oldest semantics version of ops that the node applies
+ *            4       2     oldest cluster version that the node accepts of a peer
  *            6       2     newest that it knows
  *            8       16    cluster id; zero: not a member yet
  *            24      8     node id of the sender; 0: not a member yet

@@ -115,6 +115,7 @@ struct mesh_mailbox; /* from this shard to another, per lane */
 
 struct mesh {
     struct mesh_options o;
+    uint16_t cluster_version; /* 0: not known yet */
     struct lineage lineage;
     bool check_local; /* simulated: local frames are encoded and decoded in full */
     struct map peers; /* node id → mesh_peer */

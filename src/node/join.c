@@ -11,6 +11,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "model/catalog/catalog_version.h"
 #include "model/result.h"
 #include "node/node_internal.h"
 #include "table/place.h"
@@ -294,7 +295,7 @@ static void proposal_done(struct request *r)
     struct proposal *p = CONTAINER_OF(r, struct proposal, request);
     struct reader in = reader_of(r->result);
     struct result result;
-    p->node->init_proposed = r->status == ST_OK && r->opcode == CATALOG_INIT;
+    p->node->init_proposed = r->status == ST_OK && r->opcode != CATALOG_JOIN;
     if (r->status != ST_OK) /* once more: an op that was applied after all is answered EXISTS */
         diag(DIAG_WARN, "node.proposal_failed status=%s why=\"%s\"", status_name(r->status), r->err.text);
     else if (r->opcode == CATALOG_JOIN && result_next(&in, &result) && result.tag == 'e' && result.bytes.n > 7) {
@@ -321,7 +322,9 @@ static struct request *proposal_new(struct node *n, uint16_t opcode, uint64_t ti
 
 static void propose_init(struct node *n)
 {
-    struct request *r = proposal_new(n, CATALOG_INIT, NS_PER_S);
+    uint32_t version = n->options.newest_cluster_version;
+    struct request *r = proposal_new(n, version > CLUSTER_VERSION_1 ? CATALOG_FOUND : CATALOG_INIT, NS_PER_S);
+    if (r->opcode == CATALOG_FOUND) catalog_op_found(&r->body, version);
     catalog_op_init(&r->body, n->identity.cluster_id, n->identity.uuid, n->advertise, n->identity.stores,
                     &n->identity.lineage, &n->options.site, n->options.partitions, n->options.replicas,
                     n->options.retention_ns / NS_PER_MS);
@@ -609,6 +612,21 @@ void node_on_who(struct shard *s, const struct mesh_frame *f)
     } else if (node_enter(s->node)) {
         w.conn = mesh_hold(s->mesh, f->conn); /* NULL, too many: nobody is answered */
         node_on_shard(s->node, 0, who_here, mem_copy(&w, sizeof w));
+    }
+}
+
+void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t callers_version)
+{
+    struct shard *s = shard;
+    char why[300];
+    snprintf(why, sizeof why,
+             "the cluster is at cluster version %u, and this binary knows only version %u: use a newer cairn",
+             s->catalog->cluster_version, callers_version);
+    if (f->kind == MESH_JOIN) {
+        answer(s, f->conn, ST_VERSION, bytes_str(why), 0);
+    } else if (f->kind == MESH_WHO) {
+        bool ours = f->body.n > sizeof s->cluster_id && memcmp(f->body.p + 1, s->cluster_id, sizeof s->cluster_id) == 0;
+        answer_who(s, f->conn, ours ? ST_VERSION : ST_STALE, ours ? why : "this node is of another cluster");
     }
 }
 

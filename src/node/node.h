@@ -42,9 +42,10 @@ struct node_options {
     size_t client_bytes_max; /* that all their connections hold; at least four times value_bytes_max is allowed */
     size_t value_bytes_max;
     uint64_t request_timeout_ns;
-    uint64_t idle_poll_ns; /* for whoever makes the loops: env_real_loop_poll */
-    uint64_t accept_loss;  /* host_options.accept_loss */
-    uint8_t log_level;     /* enum diag_level; told to the process's sink only when it is changed while running */
+    uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */
+    uint64_t accept_loss;            /* host_options.accept_loss */
+    uint16_t newest_cluster_version; /* only tests lower it, to play an older binary */
+    uint8_t log_level; /* enum diag_level; told to the process's sink only when it is changed while running */
     struct host_limits limits;
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);

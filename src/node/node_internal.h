@@ -8,6 +8,7 @@
 #include "mesh/mesh.h"
 #include "node/identity.h"
 #include "node/node.h"
+#include "node/upgrade.h"
 #include "session/admin/salter.h"
 #include "session/gate/gate.h"
 #include "wire/http/http.h"
@@ -94,6 +95,7 @@ struct node {
     struct control *control;             /* shard 0's */
     struct repartitioner *repartitioner; /* likewise */
     struct salter *salter;               /* likewise */
+    struct upgrade upgrade;              /* likewise */
     uint16_t port;
     uint64_t started_ns;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;
@@ -169,7 +171,9 @@ void node_on_join(struct shard *s, const struct mesh_frame *f);
 enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size_t max, uint16_t *stores,
                         struct lineage *lineage, struct catalog_site *site, struct error *err);
 void node_on_who(struct shard *s, const struct mesh_frame *f); /* shard 0 */
-void node_founded(struct node *n);                             /* all stores are open */
+/* mesh_options.outdated_call: tells an older binary that it may not join or start. */
+void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t callers_version);
+void node_founded(struct node *n); /* all stores are open */
 void node_stop_joining(struct node *n);
 /* node.c */
 size_t node_client_bytes(const struct node_options *o); /* the limit of the budget, and of the results */

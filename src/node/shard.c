@@ -466,7 +466,9 @@ void shard_set_catalog(struct shard *s, void *arg)
             mesh_set_peer(s->mesh, c->nodes[i].id, c->nodes[i].address);
             mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
         }
+    mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
     gate_set_catalog(s->gate, c);
+    if (s->index == 0) upgrade_step(&s->node->upgrade, s);
     drive_salter(s);
     bound_copies(s);
     if (MUTATION("replicas_by_unsaved_catalog")) shard_reconcile_replicas(s);
@@ -506,6 +508,7 @@ static void on_tick(struct env_timer *timer)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
                               s->options.repartition_pause_ns);
         drive_salter(s);
+        if (s->index == 0) upgrade_step(&n->upgrade, s);
     }
     clock_guard_wall_ms(&s->clock); /* a step's probation begins now, also on an idle shard */
     if (s->resp != NULL) resp_door_tick(s->resp);
@@ -573,8 +576,8 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     struct mesh_options mesh = {.loop = loop,
                                 .shard = index,
                                 .shard_count = n->shard_count,
-                                .semantics_oldest = 1,
-                                .semantics_newest = OP_SEMANTICS,
+                                .semantics_oldest = CLUSTER_VERSION_1,
+                                .semantics_newest = n->options.newest_cluster_version,
                                 .queue_bytes_max = {64 << 20, 64 << 20},
                                 .frame_bytes_max = n->options.limits.pending_bytes_max +
                                                    (16u << 20), /* any entry fits */
@@ -585,6 +588,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .fate = n->options.frame_fate != NULL ? frame_fate : NULL,
                                 .left = mesh_left,
                                 .fenced = mesh_fenced,
+                                .outdated_call = node_on_outdated_call,
                                 .ctx = s};
     s->mesh = mesh_new(&mesh);
     struct gate_options gate = {.loop = loop,

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "table/replica_sets.h"
@@ -724,8 +725,46 @@ enum status borders_of(const struct table_definition *d, struct bytes keys, uint
 
 /* ---- bytes ---- */
 
+#define HAS_EXTRAS 0x80u /* flag beside `conflicts` */
+
+static size_t count_extras(const struct table_definition *d)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < TABLE_EXTRA_COUNT; i++) count += d->extra[i] != 0;
+    return count;
+}
+
+uint32_t definition_cluster_version(const struct table_definition *d)
+{
+    return count_extras(d) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
+}
+
+static void put_extras(const struct table_definition *d, struct buf *out)
+{
+    buf_put_varint(out, count_extras(d));
+    for (size_t i = 0; i < TABLE_EXTRA_COUNT; i++) {
+        if (d->extra[i] == 0) continue;
+        buf_put_varint(out, i);
+        buf_put_varint(out, d->extra[i]);
+    }
+}
+
+/* Accepts only what put_extras writes, so that a definition has one encoding. */
+static bool get_extras(struct reader *r, struct table_definition *d)
+{
+    uint64_t count = reader_varint(r), lowest = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        uint64_t which = reader_varint(r), value = reader_varint(r);
+        if (r->failed || which < lowest || which >= TABLE_EXTRA_COUNT || value == 0) return false;
+        d->extra[which] = value;
+        lowest = which + 1;
+    }
+    return count != 0;
+}
+
 void definition_encode(const struct table_definition *d, struct buf *out)
 {
+    bool has_extras = count_extras(d) != 0;
     buf_put_lp(out, bytes_str(d->name));
     buf_put_u8(out, d->by.kind);
     buf_put_u16(out, d->by.argument);
@@ -735,7 +774,7 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u8(out, d->replicas);
     buf_put_u8(out, d->acks);
     buf_put_u8(out, d->acks_least);
-    buf_put_u8(out, d->conflicts);
+    buf_put_u8(out, d->conflicts | (has_extras ? HAS_EXTRAS : 0));
     buf_put_u64(out, d->retention_ms);
     buf_put_u64(out, d->value_max);
     buf_put_u8(out, d->consistency.kind);
@@ -746,6 +785,7 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u8(out, d->quorums.prepare);
     buf_put_u8(out, d->quorums.accept);
     buf_put_u8(out, d->quorums.fast);
+    if (has_extras) put_extras(d, out);
 }
 
 static bool places_fit(const struct table_definition *d)
@@ -771,7 +811,8 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.replicas = reader_u8(r);
     d.acks = reader_u8(r);
     d.acks_least = reader_u8(r);
-    d.conflicts = reader_u8(r);
+    uint8_t conflicts_and_flag = reader_u8(r);
+    d.conflicts = conflicts_and_flag & (uint8_t)~HAS_EXTRAS;
     d.retention_ms = reader_u64(r);
     d.value_max = reader_u64(r);
     d.consistency.kind = reader_u8(r);
@@ -782,6 +823,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.quorums.prepare = reader_u8(r);
     d.quorums.accept = reader_u8(r);
     d.quorums.fast = reader_u8(r);
+    if (conflicts_and_flag & HAS_EXTRAS && !get_extras(r, &d)) return false;
     bool dealt = is_dealt(d.by) && d.partitions <= TABLE_PARTITIONS_MAX && places_fit(&d);
     bool good = !r->failed && (d.by.kind <= SINGLE || place_ordered(d.by) || dealt) && d.partitions <= SLOTS &&
                 (d.by.kind != SINGLE || d.partitions == 1) && (d.by.kind != HASH_FIRST || d.by.argument != 0) &&

@@ -39,6 +39,15 @@ enum table_conflicts {
     CONFLICTS_KINDS
 };
 
+/* Options that were added after cluster version 1. Each is a number whose default is 0, and is encoded only when it is not 0, so a
+ * table that uses none of them keeps the encoding that older binaries read. The values are stored: append, never reorder. */
+enum table_extra {
+    TABLE_EXTRA_INTERNAL,    /* 1: the table belongs to Cairn itself */
+    TABLE_EXTRA_EVICT_ABOVE, /* bytes above which keys are evicted */
+    TABLE_EXTRA_EVICTION,    /* the eviction policy */
+    TABLE_EXTRA_COUNT
+};
+
 struct table_definition {
     char name[TABLE_NAME_MAX + 1];
     /* For ever: */
@@ -58,7 +67,8 @@ struct table_definition {
     uint64_t value_max;         /* bytes of the largest value or argument of a command; 0: what the nodes allow */
     /* Once it has so much, nothing more is taken (plan_full.h); 0: no limit. */
     uint64_t keys_max;
-    uint64_t bytes_max; /* that one copy of its rows takes on disk */
+    uint64_t bytes_max;                /* that one copy of its rows takes on disk */
+    uint64_t extra[TABLE_EXTRA_COUNT]; /* by enum table_extra */
 };
 
 /* A multi table, whose replicas merge what they have, or agree on each write first. */
@@ -150,8 +160,12 @@ void definition_show(const struct table_definition *d, enum table_option o, char
 /* What an option takes, for help. */
 const char *definition_help(enum table_option o);
 
+/* The oldest cluster version that can store this definition. */
+uint32_t definition_cluster_version(const struct table_definition *d);
+
 /* name lp | by u8, u16 | partitions u32 | database u8 | colocated lp | replicas u8 | acks u8 | acks_least u8 | conflicts u8 | retention_ms u64 | value_max u64 | consistency:
- * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 | quorums: prepare u8, accept u8, fast u8 */
+ * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 | quorums: prepare u8, accept u8, fast u8
+ * If bit 7 of `conflicts` is set, extra options follow: count varint | (enum table_extra varint, value varint), rising */
 void definition_encode(const struct table_definition *d, struct buf *out);
 /* false: the bytes are no valid definition. */
 bool definition_decode(struct reader *r, struct table_definition *out);

@@ -12,11 +12,13 @@
 #include "cluster/control/control_copy.h"
 
 #define COPY_MAGIC    0x4e524943u /* "CIRN" */
-#define COPY_FORMAT   8
 #define HEAD_BYTES    8u
 #define RECORD_BYTES  8u
 #define APPENDED_MIN  (64u << 10) /* the file is not made anew before so much was appended */
 #define COPY_SIZE_MAX (256u << 20)
+
+/* The format rises with the cluster version, so an older binary refuses the directory before it opens a store. */
+static uint32_t format_of(uint32_t cluster_version) { return 7 + cluster_version; }
 
 static uint32_t sum(uint64_t at, const uint8_t *record, size_t size)
 {
@@ -58,7 +60,7 @@ static enum status save_whole(struct env *env, const char *dir, const struct cat
     snprintf(path, sizeof path, "%s/catalog", dir);
     snprintf(tmp, sizeof tmp, "%s/catalog.new", dir);
     buf_put_u32(&b, COPY_MAGIC);
-    buf_put_u32(&b, COPY_FORMAT);
+    buf_put_u32(&b, format_of(c->cluster_version));
     put_record(c, 0, HEAD_BYTES, &b);
     enum status st = env_exists(env, tmp) ? env_unlink(env, tmp, err) : ST_OK;
     if (st == ST_OK) st = env_file_open(env, tmp, ENV_CREATE, &f, err);
@@ -89,11 +91,13 @@ enum status control_copy_save(struct control_copy *k, struct env *env, const cha
     char path[600];
     struct buf b = {0};
     enum status st = ST_OK;
-    if (k->file == NULL || k->size > k->whole + k->whole / 2 + APPENDED_MIN) {
+    if (k->file == NULL || k->cluster_version != c->cluster_version ||
+        k->size > k->whole + k->whole / 2 + APPENDED_MIN) {
         control_copy_close(k);
         snprintf(path, sizeof path, "%s/catalog", dir);
         st = save_whole(env, dir, c, &k->whole, err);
         k->size = k->whole;
+        k->cluster_version = c->cluster_version;
         if (st == ST_OK) st = env_file_open(env, path, ENV_WRITE, &k->file, err);
     } else {
         put_record(c, k->epoch, k->size, &b);
@@ -150,9 +154,10 @@ enum status control_load(struct env *env, const char *dir, struct catalog **out,
         st = error_set(err, ST_CORRUPT, "'%s' has %llu bytes, which no catalog has", path, (unsigned long long)size);
     if (st == ST_OK) st = env_file_read(f, 0, buf_extend(&b, size), size, err);
     env_file_close(f);
-    if (st == ST_OK && get_u32(b.p) == COPY_MAGIC && get_u32(b.p + 4) != COPY_FORMAT)
-        st = error_set(err, ST_VERSION, "'%s' has format %u; this build reads format %u: use the %s cairn", path,
-                       get_u32(b.p + 4), COPY_FORMAT, get_u32(b.p + 4) > COPY_FORMAT ? "newer" : "older");
+    uint32_t oldest = format_of(CLUSTER_VERSION_1), newest = format_of(CLUSTER_VERSION_NEWEST);
+    if (st == ST_OK && get_u32(b.p) == COPY_MAGIC && (get_u32(b.p + 4) < oldest || get_u32(b.p + 4) > newest))
+        st = error_set(err, ST_VERSION, "'%s' has format %u; this build reads formats %u to %u: use the %s cairn", path,
+                       get_u32(b.p + 4), oldest, newest, get_u32(b.p + 4) > newest ? "newer" : "older");
     struct catalog *c = catalog_new();
     if (st == ST_OK) st = get_u32(b.p) == COPY_MAGIC ? read_records(buf_view(&b), c) : ST_CORRUPT;
     if (st == ST_CORRUPT && err->text[0] == 0)

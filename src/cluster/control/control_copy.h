@@ -13,8 +13,9 @@
 
 struct control_copy {
     struct env_file *file;
-    uint64_t size, whole; /* of the file now, and when it was made */
-    uint64_t epoch;       /* of what is in it */
+    uint64_t size, whole;     /* of the file now, and when it was made */
+    uint64_t epoch;           /* of what is in it */
+    uint32_t cluster_version; /* likewise: it decides the file's format */
 };
 
 /* Durable when it returns. c is newer than what was saved before. */

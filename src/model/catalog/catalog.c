@@ -16,6 +16,7 @@ struct catalog *catalog_new(void)
 {
     struct catalog *c = mem_zalloc(sizeof *c);
     c->refs = 1;
+    c->cluster_version = CLUSTER_VERSION_1;
     c->next_node = c->next_replica = c->next_partition = c->next_table = 1;
     c->tenants = mem_zalloc(sizeof *c->tenants);
     c->tenants->refs = 1;
@@ -371,8 +372,11 @@ static bool get_text(struct reader *r, char *out, size_t max)
     return true;
 }
 
+#define HEAD_HAS_VERSION 0x80u /* flag beside dropped_count: the cluster version follows, as a u32 */
+
 void catalog_put_head(const struct catalog *c, struct buf *out)
 {
+    bool has_version = c->cluster_version > CLUSTER_VERSION_1;
     buf_put(out, c->cluster_id, 16);
     buf_put_u64(out, c->epoch);
     buf_put_u64(out, c->next_node);
@@ -382,7 +386,8 @@ void catalog_put_head(const struct catalog *c, struct buf *out)
     buf_put_u64(out, c->tables_epoch);
     buf_put_u64(out, c->lost_epoch);
     buf_put_u64(out, c->forgotten);
-    buf_put_u8(out, c->dropped_count);
+    buf_put_u8(out, c->dropped_count | (has_version ? HEAD_HAS_VERSION : 0));
+    if (has_version) buf_put_u32(out, c->cluster_version);
     for (size_t i = 0; i < c->dropped_count; i++) {
         buf_put_u64(out, c->dropped[i].epoch);
         buf_put_u32(out, c->dropped[i].table);
@@ -394,6 +399,7 @@ static void catalog_take_head(struct catalog *c, const struct catalog *head)
 {
     memcpy(c->cluster_id, head->cluster_id, 16);
     c->epoch = head->epoch;
+    c->cluster_version = head->cluster_version;
     c->next_node = head->next_node;
     c->next_replica = head->next_replica;
     c->next_partition = head->next_partition;
@@ -417,8 +423,10 @@ bool catalog_get_head(struct reader *r, struct catalog *c)
     c->tables_epoch = reader_u64(r);
     c->lost_epoch = reader_u64(r);
     c->forgotten = reader_u64(r);
-    c->dropped_count = reader_u8(r);
-    if (c->dropped_count > CATALOG_DROPPED_MAX) return false;
+    uint8_t count_and_flag = reader_u8(r);
+    c->dropped_count = count_and_flag & (uint8_t)~HEAD_HAS_VERSION;
+    c->cluster_version = count_and_flag & HEAD_HAS_VERSION ? reader_u32(r) : CLUSTER_VERSION_1;
+    if (c->dropped_count > CATALOG_DROPPED_MAX || c->cluster_version == 0) return false;
     for (size_t i = 0; i < c->dropped_count; i++) {
         c->dropped[i].epoch = reader_u64(r);
         c->dropped[i].table = reader_u32(r);

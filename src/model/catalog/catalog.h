@@ -11,6 +11,7 @@
 #define CAIRN_MODEL_CATALOG_H
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/lineage.h"
 #include "consensus/raft/raft.h"
 #include "model/catalog/catalog_map.h"
@@ -60,6 +61,8 @@ enum catalog_opcode {
     CATALOG_SALT,
     CATALOG_UNSALT,
     CATALOG_SALT_STEP,
+    CATALOG_FOUND, /* catalog_version.h */
+    CATALOG_RAISE_VERSION,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -225,7 +228,8 @@ struct catalog_setting {
 struct catalog {
     uint32_t refs; /* atomic */
     uint8_t cluster_id[16];
-    uint64_t epoch; /* 0: empty */
+    uint64_t epoch;           /* 0: empty */
+    uint32_t cluster_version; /* base/cluster_version.h */
     uint64_t next_node, next_replica, next_partition;
     uint32_t next_table;
     uint64_t tables_epoch; /* when a table was last made, changed or dropped: no table's epoch is above it */

@@ -185,11 +185,14 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         return change_malformed(&c); /* a change that says it is a read */
     enum status st = read_head(&c);
     if (st == ST_NOT_FOUND) st = ST_OK;
-    if (st == ST_OK && op->opcode != CATALOG_INIT && op->opcode != CATALOG_READ && c.head.epoch == 0) {
+    bool founds = op->opcode == CATALOG_INIT || op->opcode == CATALOG_FOUND;
+    if (st == ST_OK && !founds && op->opcode != CATALOG_READ && c.head.epoch == 0) {
         result_error(out, "UNAVAILABLE not executed: the cluster is not initialised yet");
     } else if (st == ST_OK) {
         switch (op->opcode) {
         case CATALOG_INIT: st = change_run_init(&c, &r); break;
+        case CATALOG_FOUND: st = change_run_found(&c, &r); break;
+        case CATALOG_RAISE_VERSION: st = change_run_raise_version(&c, &r); break;
         case CATALOG_JOIN: st = change_run_join(&c, &r); break;
         case CATALOG_NODE_STATE: st = change_run_node_state(&c, &r); break;
         case CATALOG_PARTITION: st = change_run_partition(&c, &r); break;

@@ -42,6 +42,11 @@ enum status change_run_term(struct change *c, struct reader *r);
 enum status change_run_term_end(struct change *c, struct reader *r);
 void change_delete_terms(struct change *c, uint64_t partition_id); /* its losses stay */
 
+/* ---- catalog_version.c ---- */
+
+enum status change_run_found(struct change *c, struct reader *r);
+enum status change_run_raise_version(struct change *c, struct reader *r);
+
 /* ---- catalog_op_node.c ---- */
 
 enum status change_run_init(struct change *c, struct reader *r);

@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "cluster/control/move.h"
 #include "model/catalog/catalog_loss.h"
+#include "model/catalog/catalog_version.h"
 #include "node/admin/node_pages.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
@@ -156,6 +157,7 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
         json_put_bool(j, "draining", n->state == NODE_DRAINING);
         put_use(j, r, n->id);
         json_put_u64(j, "stores", n->stores);
+        json_put_u64(j, "supports_cluster_version", catalog_node_version(c, n));
         json_put_bool(j, "self", n->id == s->node_id);
         if (h != NULL && n->state != NODE_REMOVED) put_health_of(j, h); /* to its own detector a removed node is up */
         else json_put_text(j, "state", n->state != NODE_REMOVED ? "up" : "removed");
@@ -456,6 +458,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     json_put_u64(&j, "node", s->node_id);
     json_put_text(&j, "address", n->advertise);
     put_hex(&j, "cluster", s->cluster_id);
+    json_put_u64(&j, "cluster_version", gate_cluster_version(s->gate));
     json_put_u64(&j, "uptime_ms", (env_now_ns(n->env) - n->started_ns) / NS_PER_MS);
     json_put_u64(&j, "process", process.pid);
     json_put_u64(&j, "memory_bytes", process.resident_bytes);

@@ -245,12 +245,27 @@ static void proposed(struct request *r)
     }
 }
 
+static void refused_until_upgraded(struct request *r) { end(CONTAINER_OF(r, struct table_change, request)); }
+
+/* True: the options need a newer cluster version. The change then ends after a read, as `done` must not run inside submit. */
+static bool refuse_new_options(struct table_change *t)
+{
+    if (t->verb != TABLE_CREATE && t->verb != TABLE_ALTER && t->verb != TABLE_REPARTITION) return false;
+    t->status = gate_require_version(t->gate, definition_cluster_version(&t->definition), "this table option", &t->err);
+    if (t->status == ST_OK) return false;
+    t->request = (struct request){
+        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ};
+    submit(t, refused_until_upgraded);
+    return true;
+}
+
 void table_change_submit(struct gate *g, struct table_change *t)
 {
     struct bytes name = bytes_str(t->definition.name);
     ASSERT(t->guard.count_users == NULL || t->verb == TABLE_DROP || t->verb == TABLE_ALTER);
     t->gate = g;
     t->partition = 0;
+    if (refuse_new_options(t)) return;
     t->request = (struct request){.kind = REQUEST_WRITE, .table = TABLE_CATALOG};
     switch (looks(t) ? TABLE_LOOK : t->verb) {
     case TABLE_CREATE:

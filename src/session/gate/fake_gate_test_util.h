@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_version.h"
 #include "model/result.h"
 #include "model/view/memory_view.h"
 #include "session/gate/gate.h"
@@ -83,10 +84,11 @@ static inline void fake_gate_init(struct gate *g, struct env_loop *loop, unsigne
     g->epoch = 7;
     strcpy(g->setting, "42");
     memory_view_init(&g->meta, TABLE_CATALOG, 0, SLOTS);
-    struct op init = {.semantics = OP_SEMANTICS, .opcode = CATALOG_INIT};
+    struct op init = {.semantics = OP_SEMANTICS, .opcode = CATALOG_FOUND};
     struct buf body = {0};
     struct lineage lineage = {0};
     lineage_grow(&lineage, 1);
+    catalog_op_found(&body, CLUSTER_VERSION_NEWEST);
     catalog_op_init(&body, (const uint8_t[16]){1}, (const uint8_t[16]){1}, "10.0.0.1:7001", 1, &lineage,
                     &(struct catalog_site){.capacity = 1}, partitions, 1, 0);
     init.body = buf_view(&body);
@@ -269,6 +271,7 @@ bool gate_saw_lost(const struct gate *g, const struct exposure *e)
 uint64_t gate_distance(const struct gate *g, uint64_t node_id) { return g->distance[node_id]; }
 uint32_t gate_region(const struct gate *g, uint64_t node_id) { return 0; }
 bool gate_answer_counts(struct gate *g, const struct request *r) { return true; }
+uint32_t gate_cluster_version(const struct gate *g) { return g->catalog->cluster_version; }
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
 bool gate_table_gone(struct gate *g, uint32_t id) { return false; }

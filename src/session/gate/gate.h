@@ -19,6 +19,7 @@
 #define CAIRN_SESSION_GATE_H
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/hlc.h"
 #include "base/list.h"
 #include "base/quota.h"
@@ -163,6 +164,14 @@ bool gate_saw_lost(const struct gate *g, const struct exposure *e);
 hlc_t gate_losses_kept_since(const struct gate *g); /* losses before that time may have been forgotten; 0: none was */
 #define GATE_LOST_WITH_LEADER "an asynchronous table has failed over"
 uint64_t gate_epoch(const struct gate *g); /* of the catalog that this node has; 0: none */
+/* The cluster version in this node's catalog; CLUSTER_VERSION_1 while it has none. */
+uint32_t gate_cluster_version(const struct gate *g);
+/* Call this before starting anything that older binaries can't read. ST_UNSUPPORTED: "FEATURE: not until all nodes are upgraded". */
+static inline enum status gate_require_version(const struct gate *g, uint32_t needed, const char *feature,
+                                               struct error *err)
+{
+    return cluster_version_require(gate_cluster_version(g), needed, feature, err);
+}
 /* Does this node know who leads the partition that has the point? `table`: its id. */
 bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point *at);
 

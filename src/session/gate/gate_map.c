@@ -180,6 +180,11 @@ uint32_t gate_region(const struct gate *g, uint64_t node_id)
 
 uint64_t gate_epoch(const struct gate *g) { return g->catalog != NULL ? g->catalog->epoch : 0; }
 
+uint32_t gate_cluster_version(const struct gate *g)
+{
+    return g->catalog != NULL ? g->catalog->cluster_version : CLUSTER_VERSION_1;
+}
+
 const struct catalog_table *gate_table(struct gate *g, uint32_t id)
 {
     return g->catalog != NULL ? catalog_table(g->catalog, id) : NULL;

@@ -1,0 +1,28 @@
+/* cluster_version.h - which formats the nodes of a cluster may write to disk and send to one another.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    the catalog holds the cluster version. It rises once every node runs a binary that knows the next one, and it
+ *             never falls. Nothing that belongs to a version is logged, stored or sent before the cluster has reached it.
+ * Use:        the node that starts a new kind of work checks the version (gate_require_version). A node that receives the work
+ *             does not check: its own copy of the catalog may lag, and its binary is known to understand the work.
+ * Threading:  values only. */
+#ifndef CAIRN_BASE_CLUSTER_VERSION_H
+#define CAIRN_BASE_CLUSTER_VERSION_H
+
+#include "base/status.h"
+
+#define CLUSTER_VERSION_1      1u /* the first release, whose catalog stores no version */
+#define CLUSTER_VERSION_2      2u
+#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_2 /* the newest that this binary knows; new clusters start at it */
+
+/* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
+static inline enum status cluster_version_require(uint32_t current, uint32_t needed, const char *feature,
+                                                  struct error *err)
+{
+    if (current >= needed) return ST_OK;
+    return error_set(err, ST_UNSUPPORTED,
+                     "%s: not until all nodes are upgraded (this needs cluster version %u, and the cluster is at %u)",
+                     feature, needed, current);
+}
+
+#endif
