@@ -75,6 +75,8 @@ static const struct cli_command commands[] = {
      restore_help},
     {"query", "[--address HOST:PORT] COMMAND [ARGUMENT …]", "sends one Redis command and prints its reply", NULL,
      query_main, query_help},
+    {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL and prints its result", NULL,
+     sql_main, sql_help},
     {"load", "--deb822 FILE|- [--address HOST:PORT] [--prefix TEXT]", "loads records as hashes", NULL, load_main,
      load_help},
     {"bench", "[--address HOST:PORT,…] [--clients N] [--rate R] …", "measures throughput and latency",

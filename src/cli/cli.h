@@ -98,6 +98,8 @@ int load_main(int argc, char **argv);
 void load_help(void);
 int query_main(int argc, char **argv);
 void query_help(void);
+int sql_main(int argc, char **argv);
+void sql_help(void);
 int version_main(int argc, char **argv);
 
 #endif

@@ -1,0 +1,221 @@
+/* sql_client.c - a small blocking client of the PostgreSQL protocol.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/sql_client.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "env/real.h"
+#include "wire/pg/pg_message.h"
+
+#define CONNECT_TIMEOUT_NS (10 * NS_PER_S)
+enum { COPY_PIECE_BYTES = 1 << 20 };
+
+enum client_state { CLIENT_WAITING, CLIENT_READY, CLIENT_COPYING, CLIENT_LOST };
+
+struct sql_client {
+    struct env *env;
+    struct env_loop *loop;
+    struct env_stream *stream;
+    struct env_timer connect_timer;
+    struct buf in, out;
+    enum client_state state;
+    struct sql_client_handler handler;
+    struct error error; /* of the statement that runs, or why the connection was lost */
+    char sqlstate[6];
+};
+
+static void lose(struct sql_client *client, const char *why)
+{
+    if (client->error.status == ST_OK) error_set(&client->error, ST_UNAVAILABLE, "%s", why);
+    client->error.status = ST_UNAVAILABLE;
+    client->state = CLIENT_LOST;
+    env_real_loop_stop(client->loop);
+}
+
+static void take_columns(struct sql_client *client, struct reader *reader)
+{
+    size_t count = reader_be16(reader);
+    struct sql_client_column *columns = mem_alloc((count + 1) * sizeof *columns);
+    for (size_t i = 0; i < count; i++) {
+        columns[i].name = pg_read_string(reader);
+        reader_bytes(reader, 6); /* the table and its column */
+        columns[i].type = reader_be32(reader);
+        reader_bytes(reader, 8); /* size, modifier, format */
+    }
+    if (!reader->failed && client->handler.columns != NULL) client->handler.columns(client->handler.ctx, columns, count);
+    mem_free(columns);
+}
+
+static void take_row(struct sql_client *client, struct reader *reader)
+{
+    size_t count = reader_be16(reader);
+    struct bytes *values = mem_alloc((count + 1) * sizeof *values);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t length = reader_be32(reader);
+        values[i] = length == UINT32_MAX ? (struct bytes){0} : reader_bytes(reader, length);
+    }
+    if (!reader->failed && client->handler.row != NULL) client->handler.row(client->handler.ctx, values, count);
+    mem_free(values);
+}
+
+static const char *field_or_empty(struct bytes body, char field)
+{
+    const char *value = pg_error_field(body, field);
+    return value != NULL ? value : "";
+}
+
+static void take_error(struct sql_client *client, struct bytes body)
+{
+    const char *detail = field_or_empty(body, 'D'), *where = field_or_empty(body, 'W');
+    snprintf(client->sqlstate, sizeof client->sqlstate, "%s", field_or_empty(body, 'C'));
+    error_set(&client->error, ST_INVALID, "%s%s%s%s%s", field_or_empty(body, 'M'), *detail != 0 ? ": " : "", detail,
+              *where != 0 ? "; in " : "", where);
+    if (client->state == CLIENT_COPYING) client->state = CLIENT_WAITING;
+}
+
+static void take_message(struct sql_client *client, const struct pg_message *message)
+{
+    const struct sql_client_handler *handler = &client->handler;
+    struct reader reader = reader_of(message->body);
+    switch (message->type) {
+    case 'R':
+        if (reader_be32(&reader) != 0) lose(client, "the server asks for a password, which this client can't give");
+        break;
+    case 'T': take_columns(client, &reader); break;
+    case 'D': take_row(client, &reader); break;
+    case 'E': take_error(client, message->body); break;
+    case 'G': client->state = CLIENT_COPYING; break;
+    case 'Z': client->state = CLIENT_READY; break;
+    case 'C':
+        if (handler->complete != NULL) handler->complete(handler->ctx, pg_read_string(&reader));
+        break;
+    case 'd':
+        if (handler->copy_data != NULL) handler->copy_data(handler->ctx, message->body);
+        break;
+    case 'N':
+        if (handler->notice != NULL)
+            handler->notice(handler->ctx, field_or_empty(message->body, 'S'), field_or_empty(message->body, 'M'));
+        break;
+    default: break; /* settings, the cancel key, the ends of COPY */
+    }
+    if (reader.failed) lose(client, "the server sent a malformed message");
+}
+
+static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
+{
+    struct sql_client *client = ctx;
+    size_t taken = 0;
+    buf_put_bytes(&client->in, data);
+    while (client->state != CLIENT_LOST) {
+        struct pg_message message;
+        enum pg_frame frame = pg_message_parse(bytes_of(client->in.p + taken, client->in.n - taken), true, &message);
+        if (frame == PG_FRAME_BAD_LENGTH) lose(client, "the answer is not of the PostgreSQL protocol");
+        if (frame != PG_FRAME_WHOLE) break;
+        take_message(client, &message);
+        taken += message.size;
+    }
+    buf_consume(&client->in, taken);
+    if (client->state != CLIENT_WAITING) env_real_loop_stop(client->loop);
+}
+
+static void on_drained(struct env_stream *stream, void *ctx)
+{
+    struct sql_client *client = ctx;
+    env_real_loop_stop(client->loop);
+}
+
+static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
+{
+    lose(ctx, st == ST_OK ? "the node closed the connection" : text);
+}
+
+static void on_connected(struct env_stream *stream, void *ctx, enum status st)
+{
+    if (st != ST_OK) lose(ctx, "nothing listens there, or there is no such name");
+}
+
+static void on_connect_timeout(struct env_timer *timer)
+{
+    lose(CONTAINER_OF(timer, struct sql_client, connect_timer), "the node did not answer in time");
+}
+
+/* Sends what is in `out`, and waits until the node wants more. */
+static enum status exchange(struct sql_client *client, struct error *err)
+{
+    if (client->state != CLIENT_LOST) env_stream_write(client->stream, buf_view(&client->out));
+    buf_clear(&client->out);
+    while (client->state == CLIENT_WAITING ||
+           (client->state == CLIENT_COPYING && env_stream_queued(client->stream) > 0))
+        env_real_loop_run(client->loop);
+    if (client->error.status != ST_OK && err != NULL) *err = client->error;
+    return client->error.status;
+}
+
+enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err)
+{
+    static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
+    struct sql_client *client = mem_zalloc(sizeof *client);
+    client->env = env_real_new();
+    client->loop = env_real_loop_new(client->env);
+    client->stream = env_connect(client->loop, address, &events, client, on_connected);
+    const char *parameters[] = {"user", "cairn", "database", database, "application_name", "cairn", ""};
+    size_t begun = pg_message_begin(&client->out, 0);
+    buf_put_be32(&client->out, PG_PROTOCOL_3);
+    for (size_t i = 0; i < ARRAY_COUNT(parameters); i++) pg_put_string(&client->out, parameters[i]);
+    pg_message_end(&client->out, begun);
+    env_timer_init(client->loop, &client->connect_timer, on_connect_timeout);
+    env_timer_start(&client->connect_timer, CONNECT_TIMEOUT_NS);
+    enum status st = exchange(client, err);
+    env_timer_stop(&client->connect_timer);
+    if (st == ST_OK) *out = client;
+    else sql_client_close(client);
+    return st;
+}
+
+void sql_client_close(struct sql_client *client)
+{
+    if (client == NULL) return;
+    if (client->state == CLIENT_READY) env_stream_write(client->stream, BYTES_LIT("X\0\0\0\4"));
+    env_stream_close(client->stream);
+    env_real_loop_free(client->loop);
+    env_real_free(client->env);
+    buf_deinit(&client->in);
+    buf_deinit(&client->out);
+    mem_free(client);
+}
+
+enum status sql_client_query(struct sql_client *client, const char *sql, const struct sql_client_handler *handler,
+                             struct error *err)
+{
+    ASSERT(client->state == CLIENT_READY || client->state == CLIENT_LOST);
+    if (client->state == CLIENT_READY) {
+        client->state = CLIENT_WAITING;
+        client->error.status = ST_OK;
+        client->sqlstate[0] = 0;
+    }
+    client->handler = handler != NULL ? *handler : (struct sql_client_handler){0};
+    pg_message_put(&client->out, 'Q', bytes_of(sql, strlen(sql) + 1));
+    return exchange(client, err);
+}
+
+const char *sql_client_sqlstate(const struct sql_client *client) { return client->sqlstate; }
+
+bool sql_client_copying(const struct sql_client *client) { return client->state == CLIENT_COPYING; }
+
+enum status sql_client_copy_data(struct sql_client *client, struct bytes data, struct error *err)
+{
+    for (size_t at = 0; at < data.n && client->state == CLIENT_COPYING; at += COPY_PIECE_BYTES)
+        pg_message_put(&client->out, 'd', bytes_of(data.p + at, MIN(data.n - at, (size_t)COPY_PIECE_BYTES)));
+    return exchange(client, err);
+}
+
+enum status sql_client_copy_end(struct sql_client *client, const char *failure, struct error *err)
+{
+    if (client->state == CLIENT_COPYING) {
+        if (failure != NULL) pg_message_put(&client->out, 'f', bytes_of(failure, strlen(failure) + 1));
+        else pg_message_put(&client->out, 'c', (struct bytes){0});
+        client->state = CLIENT_WAITING;
+    }
+    return exchange(client, err);
+}

@@ -1,0 +1,44 @@
+/* sql_client.h - a small blocking client of the PostgreSQL protocol, for the commands of the binary.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   simple queries and COPY FROM STDIN, with values as text.
+ * Threading: one thread; each call runs the client's own loop until the node has answered.
+ * Errors:    ST_INVALID: the node refused the statement, and the client can go on. ST_UNAVAILABLE: the connection is
+ *            lost, and the client can only be closed. */
+#ifndef CAIRN_CLI_SQL_CLIENT_H
+#define CAIRN_CLI_SQL_CLIENT_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+struct sql_client;
+
+struct sql_client_column {
+    const char *name;
+    uint32_t type; /* oid */
+};
+
+/* What a query returns. Each callback may be NULL; its arguments are borrowed. A NULL value has p == NULL. */
+struct sql_client_handler {
+    void (*columns)(void *ctx, const struct sql_client_column *columns, size_t count);
+    void (*row)(void *ctx, const struct bytes *values, size_t count);
+    void (*copy_data)(void *ctx, struct bytes data);
+    void (*complete)(void *ctx, const char *tag);
+    void (*notice)(void *ctx, const char *severity, const char *message);
+    void *ctx;
+};
+
+enum status sql_client_open(const char *address, const char *database, struct sql_client **out, struct error *err);
+void sql_client_close(struct sql_client *client); /* NULL is fine */
+
+/* Runs one statement or several, until all have ended or one begins COPY FROM STDIN. The handler may be NULL. */
+enum status sql_client_query(struct sql_client *client, const char *sql, const struct sql_client_handler *handler,
+                             struct error *err);
+const char *sql_client_sqlstate(const struct sql_client *client); /* of the last error; "" if there was none */
+
+/* While sql_client_copying: send the data in pieces of any size, then end it. With a `failure`, nothing is kept. */
+bool sql_client_copying(const struct sql_client *client);
+enum status sql_client_copy_data(struct sql_client *client, struct bytes data, struct error *err);
+enum status sql_client_copy_end(struct sql_client *client, const char *failure, struct error *err);
+
+#endif
