@@ -43,7 +43,8 @@ static void take_columns(struct sql_client *client, struct reader *reader)
         columns[i].type = reader_be32(reader);
         reader_bytes(reader, 8); /* size, modifier, format */
     }
-    if (!reader->failed && client->handler.columns != NULL) client->handler.columns(client->handler.ctx, columns, count);
+    if (!reader->failed && client->handler.columns != NULL)
+        client->handler.columns(client->handler.ctx, columns, count);
     mem_free(columns);
 }
 

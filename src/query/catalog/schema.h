@@ -15,7 +15,8 @@
 #include "base/status.h"
 
 struct arena;
-struct datum;
+struct enum_label;
+struct value;
 struct sql_error;
 struct sql_session;
 struct schema_view;
@@ -118,7 +119,7 @@ struct sequence {
 
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
-void virtual_rows_add(struct virtual_rows *rows, const struct datum *values);
+void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
 
 /* Any object of a database. Most are relations; a namespace or an enum uses the first fields alone. */
 struct relation {
@@ -131,7 +132,7 @@ struct relation {
     char on_commit;   /* of a temporary table: 0, 'd' (delete rows) or 'x' (drop) */
     uint64_t version; /* differs after each change of the object */
 
-    struct column *columns; /* the live ones, in order: a row is an array of as many datums */
+    struct column *columns; /* the live ones, in order: a row is an array of as many values */
     size_t column_count;
     int16_t last_number;
     struct index *indexes; /* the primary key, if there is one, is the first */
@@ -146,7 +147,7 @@ struct relation {
 
     struct sequence sequence;
 
-    const char **labels; /* of an enum, in order. Its array type has the oid after its own */
+    struct enum_label *labels; /* of an enum, in order. Its array type has the oid after its own */
     uint32_t *label_oids;
     size_t label_count;
 

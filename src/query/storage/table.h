@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    what the executor reads and writes through. Calls block the session's fiber and run in its transaction.
- * Rows:       an array of relation.column_count datums, and a key that identifies the stored row.
+ * Rows:       an array of relation.column_count values, and a key that identifies the stored row.
  * Visibility: a scan sees the table as it was when its statement began, never that statement's own changes.
  * Errors:     false, with the error in err; the caller closes what it opened and passes the error up. */
 #ifndef CAIRN_QUERY_STORAGE_TABLE_H
@@ -12,18 +12,18 @@
 
 struct table_row {
     struct bytes key;
-    struct datum *values;
+    struct value *values;
 };
 
 /* ---- reading ---- */
 
 /* The entries of an index whose first equal_count keys equal `equal` (a NULL there matches NULL), and whose next key
  * lies between the bounds. Bounds are by value (low <= high) for a descending key too; if one is given, NULLs do not
- * match. Each datum has exactly the type of its index key. */
+ * match. Each value has exactly the type of its index key. */
 struct table_range {
-    const struct datum *equal;
+    const struct value *equal;
     size_t equal_count;
-    const struct datum *low, *high; /* NULL: none */
+    const struct value *low, *high; /* NULL: none */
     bool low_inclusive, high_inclusive;
 };
 
@@ -90,9 +90,9 @@ struct table_writer;
 
 bool table_writer_open(struct sql_session *session, const struct relation *relation, struct table_writer **out,
                        struct sql_error *err);
-bool table_insert(struct table_writer *writer, struct datum *values, struct sql_error *err);
+bool table_insert(struct table_writer *writer, struct value *values, struct sql_error *err);
 /* `old` is a row as table_lock_rows or table_find_conflict returned it, locked with ROW_LOCK_UPDATE. */
-bool table_update(struct table_writer *writer, const struct table_row *old, struct datum *values,
+bool table_update(struct table_writer *writer, const struct table_row *old, struct value *values,
                   struct sql_error *err);
 bool table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err);
 
@@ -100,7 +100,7 @@ bool table_delete(struct table_writer *writer, const struct table_row *old, stru
  * any), this statement's own rows included. If there is none, out->values is NULL and the keys are locked, so that
  * table_insert will not collide there. Else the row is returned in the arena. With for_update it is locked, and it is
  * error 21000 if this statement wrote it. */
-bool table_find_conflict(struct table_writer *writer, struct datum *values, const struct index *const *arbiters,
+bool table_find_conflict(struct table_writer *writer, struct value *values, const struct index *const *arbiters,
                          size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
                          struct sql_error *err);
 
