@@ -44,6 +44,7 @@ struct view {
     uint64_t reads, writes, load, partitions; /* partitions: how many there are, the quiet ones too */
     struct busy *keys, *parts;
     size_t key_count, part_count;
+    uint64_t keys_load, parts_load; /* what the shares of keys and of partitions are of */
     char advice[ADVICE_MAX][ADVICE_BYTES];
     size_t advice_count;
 };
@@ -92,6 +93,14 @@ static struct busy *gather(const struct cluster *c, const char *array, size_t *o
     qsort(all, kept, sizeof *all, by_load);
     *out_count = kept;
     return all;
+}
+
+/* Keys are sampled, and one request may name several: their loads can add up to more than the total. Shares must not. */
+static uint64_t whole_of(const struct busy *all, size_t count, uint64_t total)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++) sum += all[i].load;
+    return MAX(sum, total);
 }
 
 /* In thousandths; both are sampled or fade, so it may come out above. */
@@ -304,6 +313,8 @@ static void view_init(struct view *v, const struct cluster *c)
     }
     v->keys = gather(c, "keys", &v->key_count);
     v->parts = gather(c, "partitions", &v->part_count);
+    v->keys_load = whole_of(v->keys, v->key_count, v->load);
+    v->parts_load = whole_of(v->parts, v->part_count, v->load);
     for (size_t i = 0; i < MIN(v->key_count, 2); i++) advise_key(v, c, &v->keys[i]);
     for (size_t i = 0; i < MIN(v->part_count, 3); i++) advise_partition(v, c, &v->parts[i]);
 }
@@ -338,7 +349,7 @@ static void print_keys(const struct view *v, const struct cluster *c)
                    "partition", "leader", "key");
         const struct busy *part = part_of(v, num(k->told, "partition"));
         snprintf(slot, sizeof slot, "%" PRIu64, num(k->told, "slot"));
-        print_share(k->load, v->load);
+        print_share(k->load, v->keys_load);
         const json_t *t = table_of(c, k->told);
         if (json_object_get(t, "parts-of") != NULL) { /* it has no one slot, partition or leader */
             printf(" %11s %11s  %-10.10s %5s  %9s  %6s  %s (salted)\n", cli_thousands(k->reads, reads),
@@ -362,9 +373,9 @@ static void print_partitions(const struct view *v, const struct cluster *c)
            "slots", "partition", "leader", "written/s", "busy");
     for (size_t i = 0; i < MIN(v->part_count, SHOWN); i++) {
         const struct busy *p = &v->parts[i];
-        uint64_t busy = num(p->told, "busy_permille");
+        uint64_t busy = MIN(num(p->told, "busy_permille"), 1000);
         int blanks = width - interval_text(p->told, slots);
-        print_share(p->load, v->load);
+        print_share(p->load, v->parts_load);
         printf(" %11s %11s  %-10.10s %*s%s  %9" PRIu64 "  %6" PRIu64 "  %11s  %2" PRIu64 ".%" PRIu64 " %%\n",
                cli_thousands(p->reads, reads), cli_thousands(p->writes, writes), table_name(c, num(p->told, "table")),
                blanks, "", slots, num(p->told, "partition"), p->node,
@@ -391,7 +402,7 @@ static void print_view(const struct view *v, const struct cluster *c)
                                        : "No key and no partition stands out: nothing has to be done.");
 }
 
-static void put_busy(struct json *j, const struct busy *b, const struct view *v)
+static void put_busy(struct json *j, const struct busy *b, uint64_t whole)
 {
     static const char *const same_names[] = {"partition", "table", "slot", "slot_first", "slot_last", "key_bytes"};
     static const char *const same_texts[] = {"key", "from", "to"};
@@ -406,7 +417,7 @@ static void put_busy(struct json *j, const struct busy *b, const struct view *v)
     json_put_u64(j, "reads_per_s", b->reads);
     json_put_u64(j, "writes_per_s", b->writes);
     json_put_u64(j, "load_per_s", b->load);
-    json_put_u64(j, "permille", permille(b->load, v->load));
+    json_put_u64(j, "permille", permille(b->load, whole));
     const json_t *cut = json_object_get(b->told, "cut");
     if (cut != NULL) json_put_text(j, "cut", text(cut, "kind"));
     if (json_object_get(cut, "slot") != NULL) json_put_u64(j, "cut_slot", num(cut, "slot"));
@@ -430,10 +441,10 @@ static void print_json(const struct view *v, const struct cluster *c)
         if (c->nodes[i].why_not[0] != 0) json_put_u64(&j, NULL, c->nodes[i].id);
     json_end_array(&j);
     json_begin_array(&j, "keys");
-    for (size_t i = 0; i < v->key_count; i++) put_busy(&j, &v->keys[i], v);
+    for (size_t i = 0; i < v->key_count; i++) put_busy(&j, &v->keys[i], v->keys_load);
     json_end_array(&j);
     json_begin_array(&j, "partitions");
-    for (size_t i = 0; i < v->part_count; i++) put_busy(&j, &v->parts[i], v);
+    for (size_t i = 0; i < v->part_count; i++) put_busy(&j, &v->parts[i], v->parts_load);
     json_end_array(&j);
     json_begin_array(&j, "advice");
     for (size_t i = 0; i < v->advice_count; i++) json_put_text(&j, NULL, v->advice[i]);

@@ -12,6 +12,8 @@
 
 #include "cli/status.h"
 
+static const char *sampled_keys; /* JSON; NULL: none */
+
 /* One partition, from "a" to "m", takes all load. border NULL: no split helps. */
 static void expect(const char *border, bool json, const char *wanted)
 {
@@ -25,6 +27,7 @@ static void expect(const char *border, bool json, const char *wanted)
                         0, NULL);
     node.status = json_pack("{si s[{si si ss ss si so}]}", "load_per_s", 9000, "partitions", "partition", 35, "table",
                             2, "from", "\"a\"", "to", "\"m\"", "load_per_s", 9000, "cut", cut);
+    if (sampled_keys != NULL) json_object_set_new(node.status, "keys", json_loads(sampled_keys, 0, NULL));
     FILE *file = tmpfile();
     int saved = dup(STDOUT_FILENO);
     assert_true(file != NULL && saved >= 0);
@@ -39,6 +42,15 @@ static void expect(const char *border, bool json, const char *wanted)
     json_decref(c.seen);
     json_decref(node.status);
     if (strstr(out, wanted) == NULL) fail_msg("no '%s' in:\n%s", wanted, out);
+}
+
+static void test_shares_add_up_to_no_more_than_all(void **state)
+{
+    sampled_keys = "[{\"hash\": \"1\", \"key\": \"a\", \"load_per_s\": 9000},"
+                   " {\"hash\": \"2\", \"key\": \"b\", \"load_per_s\": 3000}]";
+    expect(NULL, false, " 75.0 %");
+    expect(NULL, false, " 25.0 %");
+    sampled_keys = NULL;
 }
 
 static void test_borders_and_advice(void **state)
@@ -79,7 +91,8 @@ static void test_json(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_borders_and_advice),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_shares_add_up_to_no_more_than_all),
+                                       cmocka_unit_test(test_borders_and_advice),
                                        cmocka_unit_test(test_border_is_quoted),
                                        cmocka_unit_test(test_salting_is_advised), cmocka_unit_test(test_json)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -257,6 +257,7 @@ void env_real_on_signal(struct env_loop *loop, void (*fn)(void *ctx, int sig), v
     l->on_signal_ctx = ctx;
     if (l->signals_on) return;
     l->signals_on = true;
+    signal(SIGHUP, SIG_IGN); /* a closed terminal, or a log rotation, must not end a server */
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) {
         int rc = uv_signal_init(&l->uv, &l->signals[i]);
         ASSERT(rc == 0);

@@ -173,6 +173,25 @@ static void clock_judged(void *ctx, bool off)
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, fence_shard, mem_copy(&off, sizeof off));
 }
 
+struct node_news {
+    uint64_t node_id;
+    bool down;
+};
+
+static void hear_node_down(struct shard *s, void *arg)
+{
+    struct node_news *news = arg;
+    gate_node_down(s->gate, news->node_id, news->down);
+    mem_free(news);
+}
+
+static void node_judged(void *ctx, uint64_t node_id, bool down)
+{
+    struct node *n = ctx;
+    struct node_news news = {node_id, down};
+    for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, hear_node_down, mem_copy(&news, sizeof news));
+}
+
 static void proposal_done(struct request *r)
 {
     buf_deinit(&r->body);
@@ -216,6 +235,7 @@ void node_make_control(struct node *n, struct catalog *first)
         .leader = leader_heard,
         .copying = copying_heard,
         .clock_off = clock_judged,
+        .node_down = node_judged,
         .propose = propose,
         .ctx = n};
     n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);

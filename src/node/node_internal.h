@@ -23,12 +23,9 @@ struct shard_stats {
     struct budget_stats budget;
     struct host_stats hosts;         /* added up over the shard's stores */
     uint64_t clients, keys, expires; /* keys of partitions led here */
-    struct {
-        uint64_t keys, expires;
-    } databases[TABLE_DATABASES]; /* the same, of the tables with a number for SELECT */
-    uint64_t lost;                /* copies whose log is damaged and whose partition has no leader */
-    char lost_text[400];          /* the first of them */
-    bool disk_stalls;             /* of one of its stores */
+    uint64_t lost;                   /* copies whose log is damaged and whose partition has no leader */
+    char lost_text[400];             /* the first of them */
+    bool disk_stalls;                /* of one of its stores */
 };
 
 /* Those of all shards, as shard 0 passes them on: immutable, and shared by counted references. */
@@ -60,9 +57,12 @@ struct shard {
     struct clock_guard clock;
     struct env_timer tick;
     uint64_t stats_ns;
-    uint64_t ask_ns;          /* when leaders that the gate has forgotten may be asked for again */
-    struct node_stats *stats; /* as last heard */
-    uint64_t strangers_epoch; /* of the catalog by which they were dropped last; UINT64_MAX: there are none */
+    struct {
+        _Atomic uint64_t keys, expires;
+    } databases[TABLE_DATABASES]; /* of the partitions led here, by the number for SELECT; all shards read them */
+    uint64_t ask_ns;              /* when leaders that the gate has forgotten may be asked for again */
+    struct node_stats *stats;     /* as last heard */
+    uint64_t strangers_epoch;     /* of the catalog by which they were dropped last; UINT64_MAX: there are none */
     uint64_t
         looked_epoch; /* of the saved catalog by which replicas were opened and dropped last; 0: all are looked at */
     uint64_t gone_dropped;    /* copies of so many partitions that are no more are not here either (catalog_gone) */
@@ -161,6 +161,7 @@ void shard_want_acks(const struct catalog_table *t, struct raft_config *out);
 
 /* shard_stats.c */
 void shard_tell_stats(struct shard *s);
+void shard_count_keys(void *shard);     /* into shard.databases */
 void shard_stats_init(struct shard *s); /* shard 0 first */
 void shard_stats_deinit(struct shard *s);
 

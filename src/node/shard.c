@@ -552,6 +552,7 @@ void shard_open_doors(struct shard *s)
     resp.left = resp_left;
     resp.go_round = go_round;
     resp.count_users = users_count;
+    resp.count_keys = shard_count_keys;
     resp.ctx = s;
     resp_door_config_value_max(&resp, n->options.value_bytes_max);
     s->resp = resp_door_new(&resp);

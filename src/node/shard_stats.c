@@ -100,8 +100,10 @@ static void hear_stats(struct shard *s, void *arg)
     control_disk_stalls(n->control, stalls);
 }
 
-static void count_databases(struct shard *s, struct shard_stats *t)
+void shard_count_keys(void *shard)
 {
+    struct shard *s = shard;
+    uint64_t keys[TABLE_DATABASES] = {0}, expires[TABLE_DATABASES] = {0};
     for (size_t i = 0; s->catalog != NULL && i < s->catalog->table_count; i++) {
         const struct catalog_table *table = &s->catalog->tables[i];
         struct catalog_partition p;
@@ -111,9 +113,13 @@ static void count_databases(struct shard *s, struct shard_stats *t)
             struct replica_info info;
             if (r == NULL || !replica_leads(r)) continue;
             replica_info(r, &info);
-            t->databases[table->is.database].keys += (uint64_t)info.counters.keys;
-            t->databases[table->is.database].expires += (uint64_t)info.counters.expires;
+            keys[table->is.database] += (uint64_t)info.counters.keys;
+            expires[table->is.database] += (uint64_t)info.counters.expires;
         }
+    }
+    for (size_t i = 0; i < TABLE_DATABASES; i++) {
+        s->databases[i].keys = keys[i];
+        s->databases[i].expires = expires[i];
     }
 }
 
@@ -137,7 +143,7 @@ void shard_tell_stats(struct shard *s)
             add_lost(&news.stats, &info);
         }
     }
-    count_databases(s, &news.stats);
+    shard_count_keys(s);
     news.stats.keys = news.stats.hosts.keys;
     news.stats.expires = news.stats.hosts.expires;
     if (s->index == 0) hear_stats(s, mem_copy(&news, sizeof news));

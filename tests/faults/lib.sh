@@ -106,6 +106,7 @@ confine() { # PERCENT NODE …
     done
 }
 status_of() { "$cairn" status --json --address "${address[$1]}" 2>/dev/null; }
+redis() { redis-cli -h "${address[$1]%:*}" -p "${address[$1]#*:}" "${@:2}" 2>&1; } # NODE COMMAND …
 alive() { kill -0 "${pid[$1]}" 2>/dev/null; }
 gone() { ! alive "$1"; }
 # Ends a node with a signal, and waits until it is gone.

@@ -225,6 +225,7 @@ static void health_changed(void *ctx, uint64_t node_id, const struct swim_health
 {
     struct control *c = ctx;
     if (node_id == c->options.node_id) c->options.clock_off(c->options.ctx, now->troubles & SWIM_CLOCK);
+    else c->options.node_down(c->options.ctx, node_id, now->state == SWIM_DOWN);
     control_note_slow(c, node_id, now->state == SWIM_SLOW);
     c->plan_wanted = true;
     control_hurry(c);

@@ -44,6 +44,8 @@ struct control_options {
     void (*copying)(void *ctx, uint32_t partitions);
     /* This node's own health has changed: is its clock beyond the bound? */
     void (*clock_off)(void *ctx, bool off);
+    /* The failure detector has changed its mind about another node. */
+    void (*node_down)(void *ctx, uint64_t node_id, bool down);
     /* Proposes a catalog op; body is borrowed. The outcome comes through the catalog. */
     void (*propose)(void *ctx, uint16_t opcode, struct bytes body);
     void *ctx;

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mutation.h"
 #include "model/kv/kv_internal.h"
@@ -308,7 +309,7 @@ static void test_budget(void **state)
             switch (op) {
             case 0: kv_build_key(&b.body, s), opcode = KV_GET; break;
             case 1: kv_build_key_u8(&b.body, h, KV_HASH_FIELDS), opcode = KV_HGETALL; break;
-            case 2: kv_build_hrandfield(&b.body, h, 1, KV_RAND_COUNT, 1), opcode = KV_HRANDFIELD; break;
+            case 2: kv_build_hrandfield(&b.body, h, 1, KV_RAND_COUNT, 500), opcode = KV_HRANDFIELD; break;
             case 3: kv_build_hscan(&b.body, h, 0, 1000, BYTES_LIT("*")), opcode = KV_HSCAN; break;
             case 4: kv_build_key(&b.body, BYTES_LIT("*")), opcode = KV_KEYS; break;
             case 5: kv_build_scan(&b.body, 0, 1000, KV_NONE, BYTES_LIT("*")), opcode = KV_SCAN; break;
@@ -771,6 +772,36 @@ static void test_limits(void **state)
     bench_deinit(&b);
 }
 
+/* The rows that one HRANDFIELD may go through do not depend on the size of the hash, and no field is starved. */
+static void test_hrandfield_cost_is_constant(void **state)
+{
+    enum { FIELDS = 2000, DRAWS = 100000 };
+    static unsigned drawn[FIELDS];
+    struct kv_bench b;
+    char field[16];
+    bench_init(&b, 0, SLOTS);
+    for (int i = 0; i < FIELDS; i++) {
+        snprintf(field, sizeof field, "%d", i);
+        bench_hset(&b, "h", field, "v");
+    }
+    uint64_t budget;
+    b.m.base.budget = &budget;
+    for (uint64_t i = 0; i < DRAWS; i++) {
+        budget = 64 * OP_ROW_COST;
+        kv_build_hrandfield(&b.body, BYTES_LIT("h"), i, 0, 0);
+        const char *text = bench_run(&b, KV_HRANDFIELD, OP_READ);
+        assert_int_equal(b.status, ST_OK);
+        drawn[strtoul(text + strcspn(text, "0123456789"), NULL, 10) % FIELDS]++;
+    }
+    for (int i = 0; i < FIELDS; i++) assert_in_range(drawn[i], DRAWS / FIELDS / 5, DRAWS / FIELDS * 3);
+    budget = 5 * 64 * OP_ROW_COST;
+    kv_build_hrandfield(&b.body, BYTES_LIT("h"), 1, KV_RAND_COUNT, 5);
+    bench_run(&b, KV_HRANDFIELD, OP_READ);
+    assert_int_equal(b.status, ST_OK);
+    b.m.base.budget = NULL;
+    bench_deinit(&b);
+}
+
 static void test_randomkey_and_hrandfield_reach_all(void **state)
 {
     struct kv_bench b;
@@ -1052,6 +1083,7 @@ int main(void)
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_randomkey_and_hrandfield_reach_all),
+        cmocka_unit_test(test_hrandfield_cost_is_constant),
         cmocka_unit_test(test_scenarios),
         cmocka_unit_test(test_single),
     };

@@ -149,7 +149,7 @@ static void on_changes(void *ctx, struct changes *c)
 
 void changes_get(struct shard *s, struct http_exchange *x, const struct http_request *r, struct bytes table)
 {
-    char text[160], from[CHANGES_TIME_MAX + 8], name[HTTP_FIELD_MAX];
+    char text[160], from[PARAMETER_BYTES], name[PARAMETER_BYTES];
     const struct catalog_table *t = gate_table_named(s->gate, table);
     struct changes_options options = {.gate = s->gate, .count_max = BATCH, .done = on_changes};
     bool since = r->last_event_id.count != 0 || http_query(r->query, "from", from, sizeof from);
@@ -160,10 +160,6 @@ void changes_get(struct shard *s, struct http_exchange *x, const struct http_req
         snprintf(text, sizeof text, "there is no table '%.*s'", (int)MIN(table.n, TABLE_NAME_MAX),
                  (const char *)table.p);
         answer_error(x, 404, text);
-        return;
-    }
-    if (r->query.n != 0 && memmem(r->query.p, r->query.n, "%00", 3) != NULL) {
-        answer_error(x, 400, "keys with zero bytes can't be named here: the command CHANGES takes them");
         return;
     }
     if (since && (!changes_take_time(time, &options.from) || options.from == 0)) {

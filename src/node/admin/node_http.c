@@ -17,7 +17,7 @@
  * POST /api/partitions/merge?id=N, POST /api/partitions/unmerge?id=N
  * GET  /api/checkpoints, POST /api/checkpoints   lists them, makes one
  * GET  /api/settings, POST /api/settings?name=…&value=…
- * What changes something is refused if it may come from a web page of another site (http_guard.h).
+ * Requests that may come from a web page of another site are refused (http_guard.h), except for /health and /metrics.
  * Errors are {"error": "…"}: what is wrong and what to do. */
 #include <stdio.h>
 
@@ -82,7 +82,7 @@ static void get_page(struct shard *s, struct http_exchange *x, enum report_scope
 
 static void get_status(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char replicas[8];
+    char replicas[PARAMETER_BYTES];
     bool each = http_query(r->query, "replicas", replicas, sizeof replicas) && strcmp(replicas, "all") == 0;
     get_page(s, x, each ? REPORT_EACH_REPLICA : REPORT_ALL, JSON_TYPE, page_status);
 }
@@ -230,7 +230,7 @@ static void find_middle(struct shard *s, struct http_exchange *x, uint32_t rows,
 static bool named_partition(struct shard *s, struct http_exchange *x, struct bytes query, bool wanted,
                             struct point *out_at, struct catalog_partition *out)
 {
-    char text[200], key[300];
+    char text[PARAMETER_BYTES], key[PARAMETER_BYTES];
     uint64_t id = 0, slot = 0;
     const struct catalog_table *t = NULL;
     bool there = false;
@@ -310,7 +310,7 @@ static void post_unsplit(struct shard *s, struct http_exchange *x, const struct 
 
 static void change_merge(struct shard *s, struct http_exchange *x, const struct http_request *r, bool wanted)
 {
-    char text[32];
+    char text[PARAMETER_BYTES];
     uint64_t id;
     struct point unused;
     if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id)) {
@@ -470,7 +470,7 @@ static void get_settings(struct shard *s, struct http_exchange *x, const struct 
 
 static void post_settings(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char name[64], value[300];
+    char name[PARAMETER_BYTES], value[PARAMETER_BYTES];
     struct error err = {0};
     if (!http_query(r->query, "name", name, sizeof name) || !http_query(r->query, "value", value, sizeof value)) {
         answer_error(x, 400,
@@ -555,12 +555,21 @@ static bool known_host(void *ctx, struct bytes host)
     return found;
 }
 
-/* false: the answer is given. */
-static bool may_change(struct shard *s, struct http_exchange *x, const struct http_request *r)
+/* Checks where a request comes from, and its parameters. If it returns false, it has sent the error. */
+static bool admit(struct shard *s, struct http_exchange *x, const struct http_request *r, bool reads)
 {
     struct error err = {0};
-    enum status st = http_guard(r, known_host, s, &err);
-    if (st != ST_OK) answer_error(x, st == ST_INVALID ? 415 : 403, err.text);
+    bool probe = bytes_equal(r->path, BYTES_LIT("/health")) || bytes_equal(r->path, BYTES_LIT("/metrics"));
+    enum status st = ST_OK;
+    if (!reads) st = http_guard(r, known_host, s, &err);
+    else if (!probe) st = http_guard_read(r, known_host, s, &err);
+    if (st != ST_OK) {
+        answer_error(x, st == ST_INVALID ? 415 : 403, err.text);
+        return false;
+    }
+    bool long_keys = bytes_equal(r->path, BYTES_LIT("/api/key"));
+    st = http_query_check(r->query, long_keys ? KEY_PARAMETER_BYTES : PARAMETER_BYTES, &err);
+    if (st != ST_OK) answer_error(x, 400, err.text);
     return st == ST_OK;
 }
 
@@ -578,18 +587,15 @@ void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
     struct shard *s = ctx;
     struct bytes table;
     bool known = false, head = strcmp(r->method, "HEAD") == 0;
-    if (!head && strcmp(r->method, "GET") != 0 && !may_change(s, x, r)) return;
+    if (!admit(s, x, r, head || strcmp(r->method, "GET") == 0)) return;
     for (size_t i = 0; i < ARRAY_COUNT(routes); i++) {
         if (!bytes_equal(r->path, bytes_str(routes[i].path))) continue;
         known = true;
         if (strcmp(r->method, routes[i].method) != 0 && !(head && strcmp(routes[i].method, "GET") == 0)) continue;
-        if (routes[i].handle == key_get && !may_change(s, x, r))
-            return; /* what clients keep here is not for other sites */
         routes[i].handle(s, x, r);
         return;
     }
     if (names_changes(r->path, &table) && (head || strcmp(r->method, "GET") == 0)) {
-        if (!may_change(s, x, r)) return; /* nor are its keys */
         changes_get(s, x, r, table);
         return;
     }

@@ -144,10 +144,14 @@ static void info_cluster(struct shard *s, struct buf *out)
 static void info_keyspace(struct shard *s, struct buf *out)
 {
     for (unsigned i = 0; i < TABLE_DATABASES; i++) {
-        uint64_t keys = SUM(s, databases[i].keys);
+        uint64_t keys = 0, expires = 0;
+        for (uint16_t k = 0; k < s->node->shard_count; k++) {
+            keys += s->node->shards[k].databases[i].keys;
+            expires += s->node->shards[k].databases[i].expires;
+        }
         if (keys == 0) continue; /* as Redis: an empty database is not listed */
         buf_printf(out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", i, (unsigned long long)keys,
-                   (unsigned long long)SUM(s, databases[i].expires));
+                   (unsigned long long)expires);
     }
 }
 

@@ -9,8 +9,6 @@
 #include "node/admin/node_pages.h"
 #include "session/multi/multi.h"
 
-#define KEY_MAX 4096
-
 struct key_read {
     struct request request;
     struct http_exchange *exchange;
@@ -79,7 +77,7 @@ static void read_merged(struct shard *s, struct http_exchange *x, const struct c
 
 void key_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char key[KEY_MAX], name[KEY_MAX], level[KEY_MAX]; /* what is too long is looked up, and found wrong */
+    char key[KEY_PARAMETER_BYTES], name[KEY_PARAMETER_BYTES], level[KEY_PARAMETER_BYTES];
     const struct catalog_table *t = NULL;
     struct error err = {0};
     bool named = http_query(r->query, "table", name, sizeof name);

@@ -244,7 +244,7 @@ static struct members_errand *errand_new(struct shard *s, struct http_exchange *
 
 void members_post(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char text[32];
+    char text[PARAMETER_BYTES];
     uint64_t id;
     const struct member_state *state = NULL;
     for (size_t i = 0; i < ARRAY_COUNT(states); i++)

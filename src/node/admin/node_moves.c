@@ -127,7 +127,7 @@ static void want(struct shard *s, struct http_exchange *x, const struct catalog_
 static bool partition_asked(struct shard *s, struct http_exchange *x, const struct http_request *r,
                             struct catalog_partition *out)
 {
-    char text[120];
+    char text[PARAMETER_BYTES];
     uint64_t id;
     if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id)) {
         answer_error(x, 400, "say which partition: ?id=N, where N is a number from cairn moves");
@@ -141,7 +141,7 @@ static bool partition_asked(struct shard *s, struct http_exchange *x, const stru
 
 static void hold(struct shard *s, struct http_exchange *x, const struct http_request *r, bool held)
 {
-    char text[32];
+    char text[PARAMETER_BYTES];
     if (!http_query(r->query, "id", text, sizeof text)) {
         set(s, x, MOVES_HELD, held ? "yes" : "no");
         return;
@@ -155,7 +155,7 @@ void moves_resume(struct shard *s, struct http_exchange *x, const struct http_re
 
 void moves_rate(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char text[32];
+    char text[PARAMETER_BYTES];
     uint64_t bytes;
     if (!http_query(r->query, "bytes", text, sizeof text) || !parse_number(text, &bytes))
         answer_error(x, 400, "say how much copying may take in the whole cluster: ?bytes=N a second; 0: no bound");

@@ -9,7 +9,12 @@
 #include "node/admin/node_report.h"
 #include "wire/http/http.h"
 
-#define JSON_TYPE "application/json"
+#define JSON_TYPE           "application/json"
+
+/* The size of every buffer that is given to http_query. node_http refuses a request with a longer parameter before a
+ * route sees it, so a parameter that a route does not find is really absent. /api/key takes longer ones. */
+#define PARAMETER_BYTES     320
+#define KEY_PARAMETER_BYTES 4096
 
 void page_status(struct shard *s, const struct node_report *r, struct buf *out);  /* node_status.c */
 void page_metrics(struct shard *s, const struct node_report *r, struct buf *out); /* node_metrics.c */

@@ -387,7 +387,7 @@ static void named(struct shard *s, struct http_exchange *x, const struct http_re
 {
     struct table_change c = {.verb = (uint8_t)verb};
     struct error err = {0};
-    char name[TABLE_NAME_MAX + 2], epoch[32], force[8];
+    char name[PARAMETER_BYTES], epoch[PARAMETER_BYTES], force[PARAMETER_BYTES];
     definition_init(&c.definition);
     if (!http_query(r->query, "force", force, sizeof force)) snprintf(force, sizeof force, "no");
     bool forced = strcmp(force, "yes") == 0;
@@ -416,7 +416,7 @@ void tables_cancel(struct shard *s, struct http_exchange *x, const struct http_r
 static void look(struct shard *s, struct http_exchange *x, const struct http_request *r, bool tenants)
 {
     struct table_change c = {.verb = TABLE_LOOK};
-    char name[TABLE_NAME_MAX + 2];
+    char name[PARAMETER_BYTES];
     bool named = http_query(r->query, "name", name, sizeof name);
     if (named && definition_name(&c.definition, bytes_str(name), NULL) != ST_OK) answer_no_table(x, name);
     else if (!named && tenants) answer_error(x, 400, "say which table: ?name=NAME");

@@ -90,7 +90,7 @@ static const char *note_of(const json_t *root)
 
 void recover_meta(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
-    char text[32];
+    char text[PARAMETER_BYTES];
     uint64_t id;
     json_t *root = json_loadb((const char *)r->body.p, r->body.n, JSON_REJECT_DUPLICATES, NULL);
     const char *note = note_of(root);

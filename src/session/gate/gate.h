@@ -221,6 +221,8 @@ void gate_set_catalog(struct gate *g, struct catalog *c);
  * News of an older term are ignored, and those of meta where a replica of this node knows as much: so they may be repeated,
  * and come in any order. Requests that were sent elsewhere are sent again at once. */
 void gate_leader(struct gate *g, uint64_t partition_id, uint64_t leader_store, uint64_t term, bool own);
+/* What the failure detector says of a node, for gate_node.up. */
+void gate_node_down(struct gate *g, uint64_t node_id, bool down);
 void gate_deliver(struct gate *g, const struct mesh_frame *f); /* MESH_REPLY */
 
 struct gate_stats {

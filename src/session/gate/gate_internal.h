@@ -54,6 +54,7 @@ struct gate {
     struct gate_node *map_nodes;
     size_t map_node_count;
     uint64_t map_nodes_version;
+    bool node_down[CATALOG_NODES_MAX + 1]; /* by node id */
     struct table_map {
         uint32_t table;
         uint64_t version, used; /* version: g->map_version when it was made; 0: never */

@@ -76,10 +76,19 @@ static void build_nodes(struct gate *g)
     for (size_t i = 0; i < c->node_count; i++) {
         if (c->nodes[i].state == NODE_REMOVED) continue;
         struct gate_node *n = &g->map_nodes[g->map_node_count++];
-        *n = (struct gate_node){.node_id = c->nodes[i].id, .up = true, .self = c->nodes[i].id == g->node_id};
+        uint64_t id = c->nodes[i].id;
+        *n = (struct gate_node){
+            .node_id = id, .up = id > CATALOG_NODES_MAX || !g->node_down[id], .self = id == g->node_id};
         split_address(c->nodes[i].address, n);
     }
     g->map_nodes_version = g->map_version;
+}
+
+void gate_node_down(struct gate *g, uint64_t node_id, bool down)
+{
+    if (node_id > CATALOG_NODES_MAX || g->node_down[node_id] == down) return;
+    g->node_down[node_id] = down;
+    g->map_version++;
 }
 
 static void build_map(struct gate *g, struct table_map *t, uint32_t table)

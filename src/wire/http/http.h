@@ -66,7 +66,10 @@ bool http_stream(struct http_exchange *x, const char *type, const struct http_st
 size_t http_stream_put(struct http_exchange *x, struct bytes data);
 void http_stream_end(struct http_exchange *x); /* ends the exchange; nothing is called any more */
 
-/* Value of a query parameter, percent-decoded into out; false if absent. */
+/* ST_INVALID if a parameter is malformed, or if its decoded value does not fit a string of max bytes. */
+enum status http_query_check(struct bytes query, size_t max, struct error *err);
+/* Value of a query parameter, percent-decoded into out; false if absent. A value that is malformed or too long also
+ * reads as absent, so call http_query_check first, with a max that is no larger than this one. */
 bool http_query(struct bytes query, const char *name, char *out, size_t max);
 
 struct http_door_stats {

@@ -224,6 +224,9 @@ static int on_url(llhttp_t *p, const char *at, size_t n)
 static int on_header_field(llhttp_t *p, const char *at, size_t n)
 {
     struct http_conn *c = conn_of(p);
+    /* llhttp allows them, but a proxy may read such a header differently (RFC 9112, 5.1). */
+    if (memchr(at, ' ', n) != NULL || memchr(at, '\t', n) != NULL)
+        return stop(c, 400, "a header name must not contain or end with whitespace");
     for (size_t i = 0; i < n && c->name_n <= NAME_MAX_OF_INTEREST; i++, c->name_n++)
         if (c->name_n < NAME_MAX_OF_INTEREST)
             c->name[c->name_n] = (char)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]);

@@ -61,19 +61,25 @@ static bool same_origin(struct bytes origin, struct bytes host)
 enum status http_guard(const struct http_request *r, bool (*known)(void *ctx, struct bytes host), void *ctx,
                        struct error *err)
 {
-    struct bytes host = r->host.value;
     if (r->content_type.count != 0 && (r->content_type.count > 1 || !is_json(r->content_type.value)))
         return error_set(
             err, ST_INVALID,
             "a request that changes something has no body, or one of Content-Type: application/json, so that no "
             "form of a web page can send it");
+    return http_guard_read(r, known, ctx, err);
+}
+
+enum status http_guard_read(const struct http_request *r, bool (*known)(void *ctx, struct bytes host), void *ctx,
+                            struct error *err)
+{
+    struct bytes host = r->host.value;
     if (r->origin.count == 0 && r->fetch_site.count == 0) return ST_OK; /* no browser */
     if (r->host.count != 1 || host.n == 0)
         return error_set(err, ST_DENIED, "refused: it comes from a web page and does not say which host it is for");
     if (r->origin.count != 0 && (r->origin.count > 1 || !same_origin(r->origin.value, host)))
         return error_set(
             err, ST_DENIED,
-            "refused: it comes from a web page of another site (Origin: %.*s), which may not change this node at "
+            "refused: it comes from a web page of another site (Origin: %.*s), which may not read or change this node at "
             "%.*s",
             (int)MIN(r->origin.value.n, 100u), (const char *)r->origin.value.p, (int)MIN(host.n, 100u),
             (const char *)host.p);

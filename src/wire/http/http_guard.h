@@ -19,6 +19,9 @@
  * content type), with a text. */
 enum status http_guard(const struct http_request *r, bool (*known)(void *ctx, struct bytes host), void *ctx,
                        struct error *err);
+/* The same for a request that only reads: rule 2 alone. */
+enum status http_guard_read(const struct http_request *r, bool (*known)(void *ctx, struct bytes host), void *ctx,
+                            struct error *err);
 
 /* "host", "host:port", "[::1]:port": the part before the port, without brackets. */
 struct bytes http_host_name(struct bytes authority);

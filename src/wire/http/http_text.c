@@ -112,24 +112,49 @@ enum status http_target(struct bytes target, struct buf *out_path, struct bytes 
     return ST_OK;
 }
 
+/* Takes the first "name=value" off a query. Neither part is decoded. */
+static void take_parameter(struct bytes *query, struct bytes *out_name, struct bytes *out_value)
+{
+    const uint8_t *end = memchr(query->p, '&', query->n);
+    struct bytes pair = bytes_of(query->p, end != NULL ? (size_t)(end - query->p) : query->n);
+    size_t used = pair.n + (end != NULL ? 1 : 0);
+    *query = bytes_of(query->p + used, query->n - used);
+    const uint8_t *equals = pair.n > 0 ? memchr(pair.p, '=', pair.n) : NULL;
+    *out_name = bytes_of(pair.p, equals != NULL ? (size_t)(equals - pair.p) : pair.n);
+    *out_value = equals != NULL ? bytes_of(equals + 1, pair.n - out_name->n - 1) : (struct bytes){0};
+}
+
+enum status http_query_check(struct bytes query, size_t max, struct error *err)
+{
+    struct buf decoded = {0};
+    enum status st = ST_OK;
+    while (query.n > 0 && st == ST_OK) {
+        struct bytes name, value;
+        take_parameter(&query, &name, &value);
+        bool well_formed = http_unescape(name, true, &decoded) == ST_OK;
+        buf_clear(&decoded);
+        if (!well_formed || http_unescape(value, true, &decoded) != ST_OK)
+            st = error_set(err, ST_INVALID,
+                           "parameter '%.*s' has a malformed %%-escape or zero bytes: write %%25 for a percent sign",
+                           (int)MIN(name.n, 60u), (const char *)name.p);
+        else if (decoded.n >= max)
+            st = error_set(err, ST_INVALID, "parameter '%.*s' is longer than %zu bytes", (int)MIN(name.n, 60u),
+                           (const char *)name.p, max - 1);
+    }
+    buf_deinit(&decoded);
+    return st;
+}
+
 bool http_query(struct bytes query, const char *name, char *out, size_t max)
 {
     struct buf key = {0}, value = {0};
     bool found = false;
     ASSERT(max > 0);
     while (query.n > 0 && !found) {
-        const uint8_t *end = memchr(query.p, '&', query.n);
-        struct bytes pair = bytes_of(query.p, end != NULL ? (size_t)(end - query.p) : query.n);
-        size_t used = pair.n + (end != NULL ? 1 : 0);
-        query = bytes_of(query.p + used, query.n - used);
-        const uint8_t *equals = pair.n > 0 ? memchr(pair.p, '=', pair.n) : NULL;
-        size_t key_n = equals != NULL ? (size_t)(equals - pair.p) : pair.n;
+        struct bytes raw_name, raw;
+        take_parameter(&query, &raw_name, &raw);
         buf_clear(&key);
-        if (http_unescape(bytes_of(pair.p, key_n), true, &key) != ST_OK ||
-            !bytes_equal(buf_view(&key), bytes_str(name)))
-            continue;
-        struct bytes raw = {0};
-        if (equals != NULL) raw = bytes_of(equals + 1, pair.n - key_n - 1);
+        if (http_unescape(raw_name, true, &key) != ST_OK || !bytes_equal(buf_view(&key), bytes_str(name))) continue;
         buf_clear(&value);
         if (http_unescape(raw, true, &value) != ST_OK || value.n >= max)
             break; /* one that is cut would be another one */

@@ -395,9 +395,13 @@ void resp_conn_describe(const struct resp_conn *c, struct buf *out)
                : c->readonly        ? "r"
                                     : "N",
                c->database != TABLE_NO_DATABASE ? c->database : -1, c->txn != NULL ? (int)resp_txn_count(c) : -1);
+    size_t unsent = resp_conn_unsent(c);
     buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=default redir=-1 resp=%u",
-               c->watch_count, c->pending_count, c->in.n - c->in_at, resp_conn_unsent(c), c->paused ? "w" : "r",
+               c->watch_count, c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
                c->last_command != NULL ? c->last_command->name : "NULL", c->proto);
+    /* Client libraries require these fields. Arguments stay in the input buffer, and there is no list of replies. */
+    buf_printf(out, " qbuf-free=%zu argv-mem=0 multi-mem=0 obl=%zu oll=0 tot-mem=%zu", c->in.cap - c->in.n, unsent,
+               sizeof *c + c->in.cap + unsent);
     if (c->lib_name != NULL) buf_printf(out, " lib-name=%s", c->lib_name);
     if (c->lib_ver != NULL) buf_printf(out, " lib-ver=%s", c->lib_ver);
     buf_put_u8(out, '\n');

@@ -52,6 +52,8 @@ struct resp_door_config {
     void (*go_round)(void *ctx, struct resp_round *r);
     /* Asks all nodes before a table is dropped (session/table_change.h). NULL: nobody is asked. */
     void (*count_users)(void *ctx, struct table_users *u);
+    /* Brings this shard's share of INFO keyspace up to date. May be NULL. */
+    void (*count_keys)(void *ctx);
     /* Called when a connection is gone, after the door has closed it. May be NULL. */
     void (*left)(void *ctx);
     void *ctx;

@@ -9,6 +9,7 @@
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
+#include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_salt.h"
@@ -381,6 +382,7 @@ struct all {
     int64_t cursor;     /* FLUSH: within the partition; in an ordered table: */
     struct buf from;
     bool all_tables; /* FLUSHALL */
+    bool led_only;   /* as a node of Redis Cluster: partitions that another node leads are left out */
     bool done;
 };
 
@@ -450,6 +452,30 @@ static void begin_again(struct all *a)
     a->job.stop = true;
 }
 
+/* Moves `at` forward, up to `end`, over the partitions that another node leads. A partition without a known leader is
+ * not skipped: an error is better than an answer that silently lacks keys. */
+static void skip_foreign(const struct all *a, struct point *at, const struct point *end)
+{
+    struct gate *gate = a->job.door->gate;
+    while (point_compare(at, end) < 0) {
+        const struct gate_partition *p = gate_partition_of(gate, a->job.table, at);
+        if (p == NULL || p->leader_node == 0 || p->leader_node == gate_self(gate)) return;
+        *at = p->hi;
+    }
+}
+
+static void go_to_led(struct all *a)
+{
+    struct point before = a->at;
+    skip_foreign(a, &a->at, &a->end);
+    if (a->op.opcode == KV_SCAN && !point_equal(&before, &a->at)) put_u64(a->body.p, (uint64_t)a->at.slot << 48);
+    for (; a->rest_count != 0; a->rest_count--) {
+        struct span *last = &a->rest[a->rest_count - 1];
+        skip_foreign(a, &last->lo, &last->hi);
+        if (point_compare(&last->lo, &last->hi) < 0) break;
+    }
+}
+
 static bool all_part(struct resp_job *j, struct request *r)
 {
     struct all *a = (struct all *)j;
@@ -458,6 +484,7 @@ static bool all_part(struct resp_job *j, struct request *r)
     if (a->again && j->running != 0) return false;
     if (a->again) begin_again(a);
     if (j->stop) return false;
+    if (a->led_only && !a->done) go_to_led(a);
     if (a->done || (at_end(a) && a->rest_count == 0 && !next_table(a))) return false;
     bool gone = gate_epoch(d->gate) != 0 && gate_table(d->gate, j->table) == NULL;
     if (gone && a->all_tables && !next_table(a)) return false; /* it was dropped meanwhile: nothing is left in it */
@@ -543,6 +570,20 @@ static void all_result(struct resp_job *j, size_t number, struct bytes encoded)
     }
 }
 
+/* The result is [next position, keys]. There is none if no partition was left to ask. */
+static void scan_reply(const struct all *a, struct buf *out, int proto)
+{
+    struct reader r = reader_of(buf_view(&a->results));
+    struct result head, text;
+    uint64_t next = 0;
+    char cursor[24];
+    bool asked = result_next(&r, &head) && result_next(&r, &text) && bytes_to_u64(text.bytes, &next);
+    resp_put_array(out, 2);
+    resp_put_bulk(out, bytes_of(cursor, u64_to_text(cursor_of(get_u64(a->body.p), next), cursor)));
+    if (!asked) resp_put_array(out, 0);
+    else if (!resp_put_result_from(out, proto, &r)) resp_put_errorf(out, "ERR internal error: malformed result");
+}
+
 static void all_reply(struct resp_job *j, struct buf *out, int proto)
 {
     struct all *a = (struct all *)j;
@@ -550,6 +591,7 @@ static void all_reply(struct resp_job *j, struct buf *out, int proto)
     switch (a->op.opcode) {
     case KV_DBSIZE: resp_put_int(out, a->sum); break;
     case KV_FLUSH: resp_put_ok(out); break;
+    case KV_SCAN: scan_reply(a, out, proto); break;
     case KV_KEYS:
         resp_put_array(out, a->count);
         for (uint64_t i = 0; i < a->count; i++)
@@ -595,6 +637,8 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     const struct catalog_table *t = gate_table(d->gate, a->job.table);
     place_all(t != NULL ? t->is.by : c->by, &a->at, &a->end);
     a->first = a->at;
+    a->led_only = d->config.redirects && c->table == d->config.table && a->at.slot < SLOTS &&
+                  (a->op.opcode == KV_DBSIZE || a->op.opcode == KV_KEYS || a->op.opcode == KV_SCAN);
     if (a->op.opcode == KV_SCAN && a->at.slot < SLOTS) {
         struct reader r = reader_of(buf_view(&a->body));
         a->at = point_of_slot((uint32_t)(reader_u64(&r) >> 48) % SLOTS);

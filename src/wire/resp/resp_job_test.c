@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "wire/resp/resp_bed_test_util.h"
+#include "wire/resp/resp_cursor.h"
 
 static void test_fanout_and_all(void **state)
 {
@@ -67,6 +68,7 @@ static void test_scan(void **state)
         buf_put_u8(&s->sent, 0);
         char *at = strstr((char *)s->sent.p, "\r\n$") + 2;
         cursor = strtoull(strchr(at, '\n') + 1, NULL, 10);
+        assert_true(cursor < 1ull << 53); /* a JavaScript number holds it */
         for (char *k = (char *)s->sent.p; (k = strstr(k, "key:")) != NULL; k++) {
             int i = atoi(k + 4);
             assert_false(seen[i]);
@@ -80,6 +82,19 @@ static void test_scan(void **state)
     assert_true(pages > 4);
     bed_close(&b);
     fake_stream_free(s);
+}
+
+static void test_cursors_never_skip_or_stand_still(void **state)
+{
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (int i = 0; i < 100000; i++) {
+        uint64_t from = rng_next(&rng) >> (2 + i % 12), step = 1 + (rng_next(&rng) >> (14 + i % 50));
+        uint64_t cursor = cursor_of(from, from + step);
+        assert_in_range(cursor_position(cursor), from + 1, from + step);
+        if (step >> CURSOR_DROPPED_BITS != 0) assert_true(cursor < 1ull << 53);
+    }
+    assert_true(cursor_position(9000ull << 48 | 12345) == (9000ull << 48 | 12345)); /* of an older version */
 }
 
 static void test_keys_reply_is_bounded(void **state)
@@ -154,6 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fanout_and_all),
         cmocka_unit_test(test_scan),
+        cmocka_unit_test(test_cursors_never_skip_or_stand_still),
         cmocka_unit_test(test_keys_reply_is_bounded),
         cmocka_unit_test(test_in_parts),
         cmocka_unit_test(test_wait),

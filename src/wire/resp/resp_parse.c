@@ -107,7 +107,9 @@ static enum resp_parsed array_step(struct resp_parser *p, struct bytes in)
             case LINE_BAD: return broken(p, "invalid bulk length");
             case LINE_OK: break;
             }
-            if (n < 0 || (uint64_t)n > p->limits->bulk_max) return broken(p, "invalid bulk length");
+            if (n < 0 || (uint64_t)n > RESP_BULK_MAX) return broken(p, "invalid bulk length");
+            if ((uint64_t)n > p->limits->bulk_max)
+                return broken(p, "invalid bulk length: more than --value-max (%zu bytes)", p->limits->bulk_max);
             if (p->at + (size_t)n + 2 > p->limits->command_max)
                 return broken(p, "command larger than %zu bytes", p->limits->command_max);
             p->bulk = (size_t)n;

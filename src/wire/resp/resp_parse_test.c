@@ -82,7 +82,7 @@ static void test_table(void **state)
         {"*1\r\n$-1\r\n", "Protocol error: invalid bulk length"},
         {"*1\r\n$04\r\nPING\r\n", "Protocol error: invalid bulk length"},
         {"*1\r\n$4x\r\nPING\r\n", "Protocol error: invalid bulk length"},
-        {"*1\r\n$1048577\r\n", "Protocol error: invalid bulk length"},
+        {"*1\r\n$1048577\r\n", "Protocol error: invalid bulk length: more than --value-max (1048576 bytes)"},
         {"*1\r\n$999999999999\r\n", "Protocol error: invalid bulk length"},
         {"*1\r\n$4\r\nPI", ""},
         {"*2\r\n$4\r\nPING\r\n", ""},

@@ -299,6 +299,73 @@ static enum status answer_repeated(struct kv_run *run, const struct kv_key *k, s
     return ST_OK;
 }
 
+/* Drawing costs the same at every size: one of the DRAW_ROWS elements behind a random hash is taken. Taking the first
+ * would favour elements behind a large gap between hashes; this way the gaps are averaged. */
+#define DRAW_ROWS 32u
+
+struct draw {
+    struct buf *field, *value;
+    uint64_t skip; /* elements that are still to be passed over */
+    bool found;
+};
+
+static bool draw_row(void *ctx, struct bytes row, struct bytes value)
+{
+    struct draw *d = ctx;
+    struct bytes field;
+    if (!kv_element_field(row, &field)) return false;
+    if (d->skip-- != 0) return true;
+    buf_clear(d->field);
+    buf_clear(d->value);
+    buf_put_bytes(d->field, field);
+    buf_put_bytes(d->value, value);
+    d->found = true;
+    return false;
+}
+
+/* Results of a logged op must stay the same in every version, so only reads, which have no `put`, draw. Small
+ * collections, and large parts of a collection, are chosen by number, which is exactly even. */
+static bool should_draw(const struct kv_run *run, const struct kv_key *k, uint64_t n)
+{
+    return run->view->put == NULL && k->head.count > SMALL_FIELDS && n <= k->head.count / DRAW_ROWS;
+}
+
+static enum status answer_drawn(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, uint8_t parts,
+                                bool distinct)
+{
+    struct op_view *v = run->view;
+    struct row_tree chosen = {0};
+    struct draw d = {.field = kv_temp(run), .value = kv_temp(run)};
+    struct buf *at = kv_temp(run);
+    struct bytes lo, hi;
+    kv_element_range(run, &k->at, k->head.incarnation, &lo, &hi);
+    size_t out_before = run->out->n;
+    uint64_t repeats = 0;
+    enum status st = kv_through_rows(run, n * DRAW_ROWS);
+    for (uint64_t left = n; left != 0 && st == ST_OK && repeats <= k->head.count / DRAW_ROWS;) {
+        buf_clear(at);
+        buf_put_bytes(at, lo);
+        buf_put_be48(at, rng_next(rng) >> 16);
+        d.skip = rng_below(rng, DRAW_ROWS);
+        d.found = false;
+        st = v->scan(v->ctx, buf_view(at), hi, false, draw_row, &d);
+        if (st == ST_OK && !d.found) st = v->scan(v->ctx, lo, hi, false, draw_row, &d); /* around the end */
+        if (st == ST_OK && !d.found) st = ST_CORRUPT;
+        if (st != ST_OK) break;
+        if (row_tree_find(&chosen, buf_view(d.field)) != NULL) {
+            repeats++;
+            continue;
+        }
+        if (distinct) row_tree_put(&chosen, buf_view(d.field), (struct bytes){0});
+        st = put_parts(run, run->out, parts, buf_view(d.field), buf_view(d.value));
+        left--;
+    }
+    row_tree_deinit(&chosen);
+    if (st != ST_OK || repeats <= k->head.count / DRAW_ROWS) return st;
+    run->out->n = out_before; /* the hashes lie so close together that the same few elements keep coming */
+    return sample_some(run, k, rng, n, parts, run->out);
+}
+
 /* HRANDFIELD, SRANDMEMBER. */
 enum status kv_op_hrandfield(struct kv_run *run)
 {
@@ -315,6 +382,7 @@ enum status kv_op_hrandfield(struct kv_run *run)
     rng_init(&rng, random);
     uint8_t parts = flags & KV_RAND_VALUES ? KV_HASH_FIELDS | KV_HASH_VALUES : KV_HASH_FIELDS;
     if (!(flags & KV_RAND_COUNT)) {
+        if (should_draw(run, &k, 1)) return answer_drawn(run, &k, &rng, 1, KV_HASH_FIELDS, false);
         if (k.head.type != KV_NONE) return answer_repeated(run, &k, &rng, 1, KV_HASH_FIELDS);
         result_nil(run->out);
         return ST_OK;
@@ -329,6 +397,7 @@ enum status kv_op_hrandfield(struct kv_run *run)
     if (count > 0 && n >= k.head.count) return kv_elements_answer(run, &k, parts, true);
     if (pairs) result_pairs(run->out, n);
     else result_array(run->out, n);
+    if (should_draw(run, &k, n)) return answer_drawn(run, &k, &rng, n, parts, count > 0);
     if (count < 0) return answer_repeated(run, &k, &rng, n, parts);
     return sample_some(run, &k, &rng, n, parts, run->out);
 }

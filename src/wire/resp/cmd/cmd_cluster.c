@@ -65,7 +65,15 @@ static size_t run_end(const struct gate_map *m, size_t i)
 
 static bool served(const struct gate_map *m, const struct gate_partition *p)
 {
-    return p->leader_node != 0 && node_of(m, p->leader_node) != NULL;
+    const struct gate_node *leader = node_of(m, p->leader_node);
+    return leader != NULL && leader->up;
+}
+
+/* CLUSTER SLOTS has no way to flag a failed replica, so it leaves it out. */
+static const struct gate_node *live_follower(const struct gate_map *m, const struct gate_partition *p, size_t k)
+{
+    const struct gate_node *n = node_of(m, p->replica_nodes[k]);
+    return n != NULL && n->up && n->node_id != p->leader_node ? n : NULL;
 }
 
 static void put_slots_node(struct buf *out, int proto, const struct gate_node *n)
@@ -88,15 +96,14 @@ void cmd_cluster_slots(struct resp_conn *c, const struct bytes *argv, size_t arg
         end = run_end(&m, i);
         if (!served(&m, p)) continue; /* as Redis leaves out slots without a master */
         size_t nodes = 1;
-        for (size_t k = 0; k < p->replica_count; k++)
-            nodes += p->replica_nodes[k] != p->leader_node && node_of(&m, p->replica_nodes[k]) != NULL;
+        for (size_t k = 0; k < p->replica_count; k++) nodes += live_follower(&m, p, k) != NULL;
         resp_put_array(&ranges, 2 + nodes);
         resp_put_int(&ranges, p->lo.slot);
         resp_put_int(&ranges, (int64_t)m.partitions[end - 1].hi.slot - 1);
         put_slots_node(&ranges, c->proto, node_of(&m, p->leader_node));
         for (size_t k = 0; k < p->replica_count; k++) {
-            const struct gate_node *n = node_of(&m, p->replica_nodes[k]);
-            if (n != NULL && n->node_id != p->leader_node) put_slots_node(&ranges, c->proto, n);
+            const struct gate_node *n = live_follower(&m, p, k);
+            if (n != NULL) put_slots_node(&ranges, c->proto, n);
         }
         count++;
     }

@@ -28,7 +28,7 @@
     X("readwrite", 1, COMMAND_FAST, 0, 0, cmd_readwrite, false)                        \
     X("asking", 1, COMMAND_FAST, 0, 0, cmd_asking, false)                              \
     X("time", 1, COMMAND_FAST, 0, 0, cmd_time, false)                                  \
-    X("info", -1, 0, 0, 0, cmd_info, false)                                            \
+    X("info", -1, 0, 0, 0, cmd_info, true)                                             \
     X("wait", 3, COMMAND_APART, 0, 0, cmd_wait, true)                                  \
     X("multi", 1, COMMAND_FAST, 0, 0, resp_txn_begin, false)                           \
     X("exec", 1, 0, 0, 0, resp_txn_exec, true)                                         \

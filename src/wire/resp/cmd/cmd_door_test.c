@@ -247,10 +247,16 @@ static void test_client_list_and_kill(void **state)
     ask(t, "client setname two\r\n", "+OK\r\n");
     say(t, "set a 1\r\n");
     b.env.now_ns += 5 * NS_PER_S;
-    ask(s, "client list id 2\r\n",
-        "$189\r\nid=2 addr=127.0.0.1:43210 laddr=127.0.0.1:7001 name=two age=5 idle=5 flags=N db=0 sub=0 psub=0 ssub=0 "
-        "multi=-1 "
-        "watch=0 pending=1 qbuf=0 omem=0 events=r cmd=set user=default redir=-1 resp=2\n\r\n");
+    say(s, "client list id 2\r\n");
+    fake_settle(&b.env);
+    buf_put_u8(&s->sent, 0);
+    assert_non_null(
+        strstr((char *)s->sent.p,
+               "\r\nid=2 addr=127.0.0.1:43210 laddr=127.0.0.1:7001 name=two age=5 idle=5 flags=N db=0 sub=0 "
+               "psub=0 ssub=0 multi=-1 watch=0 pending=1 qbuf=0 omem=0 events=r cmd=set user=default "
+               "redir=-1 resp=2 qbuf-free="));
+    assert_non_null(strstr((char *)s->sent.p, " argv-mem=0 multi-mem=0 obl=0 oll=0 tot-mem="));
+    buf_clear(&s->sent);
     ask(s, "client kill id 2\r\n", ":1\r\n");
     assert_true(t->closed);
     fake_gate_answer_all(&b.gate);

@@ -5,6 +5,7 @@
 #include "base/units.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_cursor.h"
 
 #define KEY_BUILD(name, op, op_flags)         \
     BUILD(name)                               \
@@ -178,7 +179,7 @@ BUILD(build_scan)
     uint8_t type = KV_NONE;
     if (command_cursor(out, argv[1], &cursor) != ST_OK) return ST_INVALID;
     if (command_scan_options(argv, argc, 2, out, &pattern, &count, &type) != ST_OK) return ST_INVALID;
-    kv_build_scan(out->body, cursor, count, type, pattern);
+    kv_build_scan(out->body, cursor_position(cursor), count, type, pattern);
     return command_is(out, KV_SCAN, OP_READ);
 }
 

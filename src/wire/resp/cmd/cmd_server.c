@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "wire/resp/cmd/cmd_door.h"
 
 /* ---- INFO ---- */
@@ -76,23 +77,68 @@ static void info_section(const struct resp_door *d, const char *name, struct buf
     buf_deinit(&own);
 }
 
-void cmd_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
+/* An INFO that waits until every shard has counted its keys. */
+struct info_round {
+    struct resp_round round;
+    struct resp_cmd *cmd;
+    struct buf sections;
+};
+
+/* sections: their names, each with a zero byte behind it. The empty name stands for all. */
+static void info_reply(const struct resp_door *d, const struct buf *sections_wanted, struct buf *out, int proto)
 {
     struct buf text = {0};
-    bool all = argc == 1;
+    for (size_t at = 0; at < sections_wanted->n;) {
+        const char *name = (const char *)sections_wanted->p + at;
+        info_section(d, name, &text);
+        at += strlen(name) + 1;
+    }
+    resp_put_verbatim(out, proto, buf_view(&text));
+    buf_deinit(&text);
+}
+
+static void info_visit(struct resp_round *round, struct resp_door *d) { d->config.count_keys(d->config.ctx); }
+
+static void info_done(struct resp_round *round)
+{
+    struct info_round *r = CONTAINER_OF(round, struct info_round, round);
+    struct resp_cmd *cmd = r->cmd;
+    if (cmd->conn != NULL) info_reply(cmd->door, &r->sections, &cmd->reply, cmd->proto);
+    buf_deinit(&r->sections);
+    mem_free(r);
+    resp_cmd_done(cmd);
+}
+
+/* Returns whether the keyspace is among the sections. */
+static bool info_parse(const struct bytes *argv, size_t argc, struct buf *out_sections)
+{
+    bool all = argc == 1, keyspace = false;
     for (size_t i = 1; i < argc; i++)
         all = all || bytes_equal_nocase(argv[i], "all") || bytes_equal_nocase(argv[i], "everything") ||
               bytes_equal_nocase(argv[i], "default");
-    if (all) info_section(c->door, "", &text);
+    if (all) buf_put_u8(out_sections, 0);
     for (size_t i = 1; i < argc && !all; i++) {
-        char name[32];
-        if (argv[i].n == 0 || argv[i].n >= sizeof name) continue;
-        for (size_t k = 0; k < argv[i].n; k++) name[k] = (char)tolower(argv[i].p[k]);
-        name[argv[i].n] = 0;
-        info_section(c->door, name, &text);
+        if (argv[i].n == 0 || argv[i].n >= 32 || memchr(argv[i].p, 0, argv[i].n) != NULL) continue;
+        for (size_t k = 0; k < argv[i].n; k++) buf_put_u8(out_sections, (uint8_t)tolower(argv[i].p[k]));
+        buf_put_u8(out_sections, 0);
+        keyspace = keyspace || bytes_equal_nocase(argv[i], "keyspace");
     }
-    resp_put_verbatim(resp_conn_out(c), c->proto, buf_view(&text));
-    buf_deinit(&text);
+    return all || keyspace;
+}
+
+void cmd_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct buf wanted = {0};
+    bool counts = info_parse(argv, argc, &wanted) && c->door->config.count_keys != NULL && c->steps == NULL;
+    struct resp_cmd *cmd = counts ? resp_conn_barrier(c, command_find(BYTES_LIT("info")), false) : NULL;
+    if (cmd == NULL) {
+        if (!counts) info_reply(c->door, &wanted, resp_conn_out(c), c->proto);
+        buf_deinit(&wanted);
+        return;
+    }
+    struct info_round *r = mem_zalloc(sizeof *r);
+    *r = (struct info_round){.round = {info_visit, info_done}, .cmd = cmd, .sections = wanted};
+    resp_door_go_round(c->door, &r->round);
 }
 
 /* ---- CONFIG ---- */

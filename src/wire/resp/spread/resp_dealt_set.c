@@ -4,6 +4,7 @@
  * SSCAN answers what one place has. Its cursor is place << 48 | the cursor there. The others begin at a random place. */
 #include "base/mem.h"
 #include "model/result.h"
+#include "wire/resp/resp_cursor.h"
 #include "wire/resp/spread/resp_dealt.h"
 
 #define CURSOR_BITS 48
@@ -17,6 +18,7 @@ struct visit {
     uint8_t flags;        /* enum kv_rand_flags */
     int64_t count;        /* still wanted; SSCAN: COUNT */
     uint64_t cursor;      /* SSCAN: of the place; then that of the answer */
+    uint64_t began;       /* SSCAN: the position that was asked for */
     uint32_t place, left; /* the next one; how many may still be asked */
     struct buf members;
     uint64_t found;
@@ -77,7 +79,7 @@ static void visit_reply(struct resp_job *j, struct buf *out, int proto)
     char text[24];
     if (v->opcode == KV_SSCAN) {
         result_array(&result, 2);
-        result_bulk(&result, bytes_of(text, u64_to_text(v->cursor, text)));
+        result_bulk(&result, bytes_of(text, u64_to_text(cursor_of(v->began, v->cursor), text)));
         result_array(&result, v->found);
     } else if (v->flags & KV_RAND_COUNT) {
         if (v->opcode == KV_SPOP) result_set(&result, v->found);
@@ -112,7 +114,8 @@ static void take_wanted(struct visit *v, struct reader r)
         v->left = v->flags & KV_RAND_COUNT && v->count == 0 ? 0 : v->by.argument;
         return;
     }
-    uint64_t cursor = reader_u64(&r), place = cursor >> CURSOR_BITS;
+    uint64_t cursor = cursor_position(reader_u64(&r)), place = cursor >> CURSOR_BITS;
+    v->began = cursor;
     v->count = (int64_t)reader_u64(&r);
     v->pattern = reader_bytes(&r, reader_left(&r));
     v->left = place < v->by.argument; /* another cursor was never answered: there is nothing */

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "session/multi/multi_scan.h"
+#include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/spread/resp_multi.h"
 
@@ -15,6 +16,7 @@ struct listing {
     struct multi_scan scan;
     struct buf keys; /* as they are replied */
     uint64_t count;
+    uint64_t began; /* SCAN: the position that was asked for */
 };
 
 static void end(struct listing *l)
@@ -42,7 +44,7 @@ static void put_reply(const struct listing *l, struct buf *out)
         return;
     }
     if (l->opcode == KV_SCAN) {
-        snprintf(cursor, sizeof cursor, "%" PRIu64, l->scan.cursor);
+        snprintf(cursor, sizeof cursor, "%" PRIu64, cursor_of(l->began, l->scan.cursor));
         resp_put_array(out, 2);
         resp_put_bulk_str(out, cursor);
     }
@@ -57,7 +59,7 @@ static void on_page(void *ctx, const struct multi_listing *page)
     size_t reply_max = l->cmd->door->config.reply_max;
     if (page->started_over) {
         buf_clear(&l->keys);
-        l->count = 0;
+        l->count = l->began = 0;
     }
     for (struct reader r = reader_of(buf_view(&page->keys)); reader_left(&r) != 0; l->count++) {
         struct bytes key = reader_lp(&r);
@@ -89,7 +91,7 @@ static bool parse(struct listing *l, struct resp_conn *c, const struct command *
     struct reader r = reader_of(buf_view(&l->body));
     l->opcode = op.opcode;
     if (good && op.opcode == KV_SCAN) {
-        l->scan.cursor = reader_u64(&r);
+        l->scan.cursor = l->began = reader_u64(&r);
         l->scan.count = reader_u64(&r);
         for (size_t i = 2; i + 1 < argc; i += 2)
             if (bytes_equal_nocase(argv[i], "type")) l->scan.conflicts = bytes_equal_nocase(argv[i + 1], "conflict");
