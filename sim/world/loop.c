@@ -297,7 +297,7 @@ struct sim_thread *thread_new(struct process *p, void (*main)(void *), void *arg
 {
     struct world *w = p->node->world;
     struct sim_thread *t = heap_zalloc(&w->heap, sizeof *t);
-    t->fiber = fiber_take(main, arg);
+    t->stack = sim_stack_take(main, arg);
     t->process = p;
     event_init(&t->resume, EV_FIBER, p->node->id, t, on_resume);
     list_push_back(&p->threads, &t->link);
@@ -310,7 +310,7 @@ void thread_free(struct sim_thread *t)
     struct world *w = t->process->node->world;
     queue_remove(&w->queue, &t->resume);
     link_remove(&t->link);
-    fiber_give(t->fiber);
+    sim_stack_give(t->stack);
     mem_free(t);
 }
 
@@ -318,8 +318,8 @@ static void thread_run(struct sim_thread *t)
 {
     struct process *p = t->process;
     struct context old = context_enter(p, NULL, t);
-    fiber_resume(t->fiber);
-    if (t->fiber->done) thread_free(t);
+    coroutine_resume(&t->stack->coroutine);
+    if (t->stack->coroutine.done) thread_free(t);
     context_leave(p, old);
 }
 
@@ -338,7 +338,7 @@ void world_block(struct world *w, uint64_t ns)
     struct sim_thread *t = w->context.thread;
     if (t != NULL) {
         world_schedule(w, &t->resume, w->at + ns);
-        fiber_yield(t->fiber);
+        coroutine_suspend(&t->stack->coroutine);
     } else if (w->context.loop != NULL) {
         w->at += ns;
     }

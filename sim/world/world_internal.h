@@ -11,10 +11,10 @@
 
 #include "base/map.h"
 #include "sim/world/disk.h"
-#include "sim/world/fiber.h"
 #include "sim/world/heap.h"
 #include "sim/world/net.h"
 #include "sim/world/queue.h"
+#include "sim/world/stack.h"
 #include "sim/world/world.h"
 
 struct sim_loop;
@@ -130,7 +130,7 @@ struct sim_loop {
 
 /* A thread that blocks: of a worker, or a process's main thread. */
 struct sim_thread {
-    struct fiber *fiber;
+    struct sim_stack *stack;
     struct process *process;
     struct event resume;
     struct link link;          /* process.threads */

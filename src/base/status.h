@@ -37,6 +37,11 @@ enum status {
     ST_STOPPED,         /* shutting down */
     ST_MOVED,           /* not executed: the key is in another partition, since a split */
     ST_SESSION_LOST,    /* not executed: a failover may have lost what its session has seen */
+    ST_CONFLICT,        /* not committed: a concurrent transaction changed what this one relied on */
+    ST_DEADLOCK,        /* the transaction was chosen as the victim of a lock cycle */
+    ST_LOCKED,          /* another transaction holds a lock, and the caller does not wait (any longer) */
+    ST_CANCELLED,       /* the client asked to stop */
+    ST_TOO_OLD,         /* the history that a snapshot needs is gone */
     ST_COUNT
 };
 

@@ -1,0 +1,247 @@
+/* data.h - the one API through which front ends read and write data.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    sessions, tables, reads, writes, scans and transactions over any keys of any Raft tables. Calls that take a
+ *             session block the calling fiber (env/fiber.h) unless they say otherwise. docs/internals/transactions.md
+ *             explains the protocol.
+ * Model:      a table maps keys to values, both bytes. Writes are buffered in the session and sent at commit; a transaction
+ *             reads its own writes. Outside a transaction every call is a transaction of its own.
+ * Ownership:  results are borrowed: values until the session's next call, a cursor's rows until its next call.
+ * Threading:  one struct data per shard. A session is used by one fiber at a time, and needs no fiber while it is idle.
+ * Errors:     ST_CONFLICT      a concurrent transaction changed what this one relied on; run it again (SQLSTATE 40001)
+ *             ST_DEADLOCK      chosen as the victim of a lock cycle (40P01)
+ *             ST_LOCKED        DATA_NOWAIT met a lock, or the lock timeout passed (55P03)
+ *             ST_CANCELLED     data_cancel was called; ST_TIMEOUT: the session's deadline passed (both 57014)
+ *             ST_TOO_OLD       the snapshot's history is gone (72000)
+ *             ST_STALE         a guarded key has changed (see data_guard)
+ *             ST_EXISTS        a key given to data_insert exists (see txn_failed_key)
+ *             ST_UNAVAILABLE, ST_OVERLOADED, ST_TOO_LARGE, ST_UNSUPPORTED, ST_NOT_FOUND (no such table), ST_STOPPED
+ *             None of these has committed anything. Only ST_OUTCOME_UNKNOWN, from a commit, may have.
+ *             An error leaves the transaction open, except in txn_commit: roll back to a savepoint, or abort. */
+#ifndef CAIRN_DATA_DATA_H
+#define CAIRN_DATA_DATA_H
+
+#include "base/bytes.h"
+#include "base/hlc.h"
+#include "base/status.h"
+#include "env/fiber.h"
+#include "table/level.h"
+#include "table/place.h"
+
+#define DATA_KEY_MAX       65535u
+#define DATA_VALUE_MAX     (512u << 20)
+#define DATA_TXN_BYTES_MAX (4ull << 30) /* of the keys and values that one transaction writes */
+
+struct data;
+struct data_session;
+struct data_cursor;
+struct gate;
+
+/* ---- the shard ---- */
+
+struct env_loop *data_loop(struct data *d);
+struct gate *data_gate(struct data *d); /* for the cluster's map: nodes, tables and partitions */
+/* Runs the function in a fiber. The shard does not finish stopping until it has returned. */
+void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx);
+/* The node is stopping: every call fails with ST_STOPPED, and background fibers should return. */
+bool data_stopping(const struct data *d);
+
+/* ---- sessions: none of these block, except data_sleep, data_yield and data_offload ---- */
+
+struct data_session *data_session_open(struct data *d);
+/* Aborts an open transaction. No call may be under way, and its cursors must be closed. NULL is fine. */
+void data_session_close(struct data_session *s);
+struct data *data_of(struct data_session *s);
+/* Makes the call under way, and all later ones, fail with ST_CANCELLED until data_set_deadline is called. A commit that has
+ * been sent is not interrupted. Call it on the session's shard. */
+void data_cancel(struct data_session *s);
+/* Calls fail with ST_TIMEOUT once timeout_ns has passed from now (0: never). Clears an earlier data_cancel. */
+void data_set_deadline(struct data_session *s, uint64_t timeout_ns);
+void data_set_lock_timeout(struct data_session *s, uint64_t timeout_ns); /* for each wait; 0: none */
+/* Below LEVEL_STRONG, reads of a READ COMMITTED transaction that has written and locked nothing may come from a follower, and
+ * each sees its own moment rather than one snapshot. */
+void data_set_level(struct data_session *s, struct level level);
+/* The newest timestamp that the session has read or written at. Later requests see everything up to it. */
+hlc_t data_token(const struct data_session *s);
+void data_see(struct data_session *s, hlc_t token);
+
+/* Call it often during long work: gives the loop a turn when one is due, and reports a cancel or a passed deadline. */
+enum status data_yield(struct data_session *s, struct error *err);
+enum status data_sleep(struct data_session *s, uint64_t ns, struct error *err); /* ends early in the same cases */
+/* Runs a function on one of the shard's compute workers, and waits for it. The function must not use the session. */
+enum status data_offload(struct data_session *s, void (*run)(void *ctx), void *ctx, struct error *err);
+
+/* ---- tables ---- */
+
+/* Finds a table that users see. ST_NOT_FOUND. */
+enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err);
+/* Finds an internal table, creating it at first use: ordered by key, replicated by Raft, with history for snapshots, and
+ * hidden from users. The name (such as "sql.1" or "files") has up to 48 of a-z 0-9 _ . - and is apart from users' names.
+ * Keys that agree in their first 93 bytes stay in one partition. ST_UNSUPPORTED until all nodes are upgraded. */
+enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err);
+/* The same without creating it. ST_NOT_FOUND. Does not block: it answers from this node's catalog, which may lag. */
+enum status data_internal_table_find(struct data *d, const char *name, uint32_t *out_table);
+enum status data_internal_table_drop(struct data_session *s, const char *name, struct error *err);
+
+/* The keys from lo up to but not including hi. An empty hi means the end of the table. */
+struct data_range {
+    struct bytes lo, hi;
+};
+/* Calls each, in key order, with the part of the range that each partition holds and the node that leads it (0: not known).
+ * It answers from this node's catalog and does not block. */
+void data_spans(struct data *d, uint32_t table, struct data_range range,
+                void (*each)(void *ctx, struct data_range span, uint64_t leader_node), void *ctx);
+
+/* ---- transactions ---- */
+
+enum txn_isolation {
+    TXN_READ_COMMITTED,  /* a snapshot for each statement; a locking read returns the newest value */
+    TXN_REPEATABLE_READ, /* one snapshot; locking or writing a key that has changed since is ST_CONFLICT */
+    TXN_SERIALIZABLE,    /* as above, and commit validates every key and range that was read */
+};
+
+struct txn_options {
+    enum txn_isolation isolation;
+    hlc_t as_of; /* not 0: a read-only transaction at this past time */
+};
+
+/* Does not block, and sends nothing. The snapshot is taken by the first read that needs one. */
+void txn_begin(struct data_session *s, struct txn_options options);
+bool txn_active(const struct data_session *s);
+/* Starts a statement: at READ COMMITTED the next read takes a new snapshot. Open cursors keep theirs. Does not block. */
+void txn_statement(struct data_session *s);
+/* Takes the snapshot now, so that it holds every commit acknowledged so far in all these tables. Otherwise that is promised
+ * for the first table read; other tables are read at the same timestamp, which may miss their most recent commits. */
+enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err);
+hlc_t txn_snapshot_time(const struct data_session *s); /* 0: none has been taken */
+
+/* A mark in the transaction's writes. Rolling back to it undoes later writes; locks stay. Neither call blocks. */
+uint64_t txn_savepoint(struct data_session *s);
+void txn_rollback_to(struct data_session *s, uint64_t savepoint);
+
+/* Ends the transaction, whatever it returns. After ST_OK, data_token is the commit timestamp or later. */
+enum status txn_commit(struct data_session *s, struct error *err);
+/* Does not block. Does nothing outside a transaction. Cursors of an ended transaction can only be closed. */
+void txn_abort(struct data_session *s);
+/* After ST_EXISTS: the key that exists, or its first 200 bytes. */
+struct bytes txn_failed_key(const struct data_session *s);
+
+/* Runs body in a transaction and commits it; repeats both, with back-off, after ST_CONFLICT, ST_DEADLOCK and ST_TOO_OLD. Any
+ * other error of body aborts the transaction and is returned. */
+enum status txn_run(struct data_session *s, enum txn_isolation isolation,
+                    enum status (*body)(struct data_session *s, void *ctx, struct error *err), void *ctx,
+                    struct error *err);
+
+/* ---- reads ---- */
+
+/* PostgreSQL's four row locks. A lock is held until the transaction ends, on absent keys too. Locks only order waiters: a
+ * failover may lose them, so commit also validates that each locked key is as it was seen (KEY_SHARE: that it still exists). */
+enum data_lock {
+    DATA_NO_LOCK,
+    DATA_KEY_SHARE, /* conflicts only with EXCLUSIVE: for the parent of a foreign key */
+    DATA_SHARE,     /* conflicts with UPDATE and EXCLUSIVE */
+    DATA_UPDATE,    /* conflicts with all but KEY_SHARE: before overwriting a key */
+    DATA_EXCLUSIVE, /* conflicts with all: before deleting or inserting a key */
+};
+
+enum data_read_flags {
+    DATA_NOWAIT = 1,      /* a locked key is ST_LOCKED at once */
+    DATA_SKIP_LOCKED = 2, /* a locked key is returned with `skipped` set */
+    /* Read the newest committed state rather than the snapshot, at any isolation level; with a lock, a key newer than the
+     * snapshot is then no conflict. For constraint checks, and for a READ COMMITTED statement whose only read is one key:
+     * it costs one round trip, where taking a snapshot asks every partition of the table first. */
+    DATA_LATEST = 4,
+    DATA_VALIDATE =
+        8, /* commit validates what was read, at any isolation level: for constraint checks without a lock */
+    DATA_REVERSE = 16,   /* scans: from the last key down */
+    DATA_KEYS_ONLY = 32, /* values come back empty */
+};
+
+struct data_value {
+    bool found;
+    bool skipped;
+    struct bytes value;
+    uint64_t
+        version; /* the commit timestamp of its last change; 0 if absent; DATA_OWN_VERSION if this transaction wrote it */
+    hlc_t read_at; /* it was current at this timestamp */
+};
+#define DATA_OWN_VERSION UINT64_MAX
+
+/* Reads keys, with one round trip to each partition involved. out has count entries. */
+enum status data_get(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                     enum data_lock lock, unsigned flags, struct data_value *out, struct error *err);
+
+struct data_row {
+    struct bytes key, value;
+    uint64_t version;
+};
+/* Opens a scan of an ordered table; does not block. It sees the transaction's writes up to now and none that come later.
+ * expected_rows sizes the first page (0: many). Outside a transaction the cursor has a snapshot of its own. */
+struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct data_range range, unsigned flags,
+                              size_t expected_rows);
+/* Returns the next rows. *out_count is 0 only at the end. */
+enum status data_next(struct data_cursor *c, const struct data_row **out_rows, size_t *out_count, struct error *err);
+void data_cursor_close(struct data_cursor *c); /* does not block; NULL is fine */
+
+/* Locks a range of an ordered table against other transactions' locks and commits, until this transaction ends. Readers are
+ * not held up. For DDL; scan the range with DATA_LATEST | DATA_VALIDATE if correctness depends on it. flags: DATA_NOWAIT. */
+enum status data_lock_range(struct data_session *s, uint32_t table, struct data_range range, unsigned flags,
+                            struct error *err);
+
+/* ---- writes: buffered, and spilled to disk when large. They take no lock: use data_get for that first ---- */
+
+enum status data_put(struct data_session *s, uint32_t table, struct bytes key, struct bytes value, struct error *err);
+enum status data_delete(struct data_session *s, uint32_t table, struct bytes key, struct error *err);
+/* As data_put, but the key must not exist, which costs no round trip: ST_EXISTS comes now if this transaction wrote the key,
+ * and otherwise from txn_commit. */
+enum status data_insert(struct data_session *s, uint32_t table, struct bytes key, struct bytes value,
+                        struct error *err);
+
+/* Deletes a range in many small transactions of its own: for keys that nothing refers to any more. Not in a transaction. */
+enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err);
+
+/* Adds delta to a counter, at once and outside any open transaction, and returns the sum. The key's value is decimal text;
+ * an absent key counts as 0. */
+enum status data_sequence(struct data_session *s, uint32_t table, struct bytes key, int64_t delta, int64_t *out_sum,
+                          struct error *err);
+
+/* Runs any op of the key-value model that names its keys (model/kv/kv_build.h), wherever they lie, and appends its result
+ * (model/result.h). In a transaction it locks those keys, sees their newest values and one frozen time, and only its effects
+ * are logged. Do not reach one key through both data_run and the calls above in one transaction. */
+enum status data_run(struct data_session *s, uint32_t table, uint16_t opcode, uint8_t op_flags, struct bytes body,
+                     struct buf *out_result, struct error *err);
+/* Locks keys for later calls of data_run, in one round trip to each partition. Optional: it saves trips and deadlocks. */
+enum status data_run_lock(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                          struct error *err);
+
+/* ---- guards: cached keys, such as schemas, that are checked without being read ----
+ *
+ * Every partition knows when the last transaction committed that called txn_changes_guarded on its table. Reads and commits
+ * carry the oldest read_at of their transaction's guards. If a partition knows of a later change, the guards are read again,
+ * and the call fails with ST_STALE only if one of them has another version. None of these calls blocks. */
+
+/* Declares that the transaction relies on a key as data_get once returned it. txn_rollback_to drops later guards. */
+void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at);
+/* Declares that the transaction writes keys that others guard. Its commit then visits every partition of the table. */
+void txn_changes_guarded(struct data_session *s, uint32_t table);
+/* The newest such commit that this shard has heard of: refresh what was cached with an older read_at. */
+hlc_t data_guarded_changed(const struct data *d, uint32_t table);
+
+/* ---- seeing locks ---- */
+
+struct data_lock_info {
+    uint32_t table;
+    struct bytes key, range_hi; /* range_hi only if is_range */
+    bool is_range;
+    enum data_lock mode;
+    bool granted;
+    uint64_t transaction; /* 0: a write outside transactions */
+    uint64_t node_id;     /* of its coordinator */
+    uint64_t age_ms;      /* since the transaction first asked this partition for a lock */
+    uint64_t blocked_by;  /* a transaction that it waits for; 0 if granted */
+};
+/* Asks every partition's leader for its locks, up to 1,000 each. */
+enum status data_each_lock(struct data_session *s, void (*each)(void *ctx, const struct data_lock_info *lock),
+                           void *ctx, struct error *err);
+
+#endif

@@ -1,0 +1,212 @@
+/* fiber.c - functions that can wait without blocking their event loop.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A fiber's coroutine is a loop that runs one function after another, so starting a pooled fiber costs one switch. */
+#include "env/fiber.h"
+
+#include "base/mem.h"
+#include "env/coroutine.h"
+
+#define IDLE_MAX 256u            /* fibers kept for reuse */
+#define SLICE_NS (1 * NS_PER_MS) /* of computing, after which fiber_yield yields */
+
+struct fiber_pool {
+    struct env_loop *loop;
+    struct list idle;
+    size_t idle_count, running;
+};
+
+struct fiber {
+    struct coroutine coroutine;
+    struct fiber_pool *pool;
+    struct link link; /* in pool.idle */
+    struct env_task resume;
+    struct env_timer timer;
+    void (*run)(void *ctx); /* NULL: it is idle */
+    void *ctx;
+    uint64_t slice_began_ns; /* 0: fiber_yield has not been called since the fiber last yielded */
+    bool mapped;             /* its stack has a guard page; otherwise it comes from the heap */
+};
+
+static __thread struct fiber *current;
+
+struct fiber *fiber_current(void) { return current; }
+
+static void fiber_main(void *arg)
+{
+    struct fiber *f = arg;
+    for (;;) {
+        f->run(f->ctx);
+        f->run = NULL;
+        coroutine_suspend(&f->coroutine);
+    }
+}
+
+static void fiber_free(struct fiber *f)
+{
+    coroutine_deinit(&f->coroutine);
+    if (f->mapped) coroutine_stack_unmap(f->coroutine.stack, FIBER_STACK_BYTES);
+    else mem_free(f->coroutine.stack);
+    mem_free(f);
+}
+
+static void on_resume(struct env_task *task)
+{
+    struct fiber *f = CONTAINER_OF(task, struct fiber, resume);
+    struct fiber_pool *pool = f->pool;
+    ASSERT(current == NULL);
+    current = f;
+    coroutine_resume(&f->coroutine);
+    current = NULL;
+    if (f->run != NULL) return;
+    pool->running--;
+    if (pool->idle_count == IDLE_MAX) {
+        fiber_free(f);
+        return;
+    }
+    list_push_front(&pool->idle, &f->link);
+    pool->idle_count++;
+}
+
+static void on_timer(struct env_timer *timer) { fiber_wake(CONTAINER_OF(timer, struct fiber, timer)); }
+
+static struct fiber *fiber_new(struct fiber_pool *pool)
+{
+    struct fiber *f = mem_zalloc(sizeof *f);
+    /* A simulated crash frees a process's heap and runs none of its code, so a mapping would be leaked there. */
+    void *stack = env_loop_env(pool->loop)->simulated ? NULL : coroutine_stack_map(FIBER_STACK_BYTES);
+    f->mapped = stack != NULL;
+    if (!f->mapped) stack = mem_alloc(FIBER_STACK_BYTES);
+    coroutine_init(&f->coroutine, stack, FIBER_STACK_BYTES, fiber_main, f);
+    f->pool = pool;
+    f->resume.run = on_resume;
+    env_timer_init(pool->loop, &f->timer, on_timer);
+    return f;
+}
+
+struct fiber_pool *fiber_pool_new(struct env_loop *loop)
+{
+    struct fiber_pool *pool = mem_zalloc(sizeof *pool);
+    pool->loop = loop;
+    list_init(&pool->idle);
+    return pool;
+}
+
+void fiber_pool_free(struct fiber_pool *pool)
+{
+    if (pool == NULL) return;
+    ASSERT(pool->running == 0);
+    for (struct link *k; (k = list_pop_front(&pool->idle)) != NULL;) fiber_free(CONTAINER_OF(k, struct fiber, link));
+    mem_free(pool);
+}
+
+size_t fiber_pool_running(const struct fiber_pool *pool) { return pool->running; }
+
+void fiber_start(struct fiber_pool *pool, void (*run)(void *ctx), void *ctx)
+{
+    struct link *k = list_pop_front(&pool->idle);
+    struct fiber *f = k != NULL ? CONTAINER_OF(k, struct fiber, link) : fiber_new(pool);
+    pool->idle_count -= k != NULL;
+    pool->running++;
+    f->run = run;
+    f->ctx = ctx;
+    f->slice_began_ns = 0;
+    env_defer(pool->loop, &f->resume);
+}
+
+void fiber_wake(struct fiber *f)
+{
+    if (f != current && f->run != NULL) env_defer(f->pool->loop, &f->resume);
+}
+
+void fiber_suspend(void)
+{
+    ASSERT(current != NULL);
+    coroutine_suspend(&current->coroutine);
+}
+
+void fiber_suspend_for(uint64_t timeout_ns)
+{
+    struct fiber *f = current;
+    ASSERT(f != NULL);
+    env_timer_start(&f->timer, timeout_ns);
+    coroutine_suspend(&f->coroutine);
+    env_timer_stop(&f->timer);
+}
+
+void fiber_sleep(uint64_t ns)
+{
+    struct fiber *f = current;
+    ASSERT(f != NULL);
+    env_timer_start(&f->timer, ns);
+    while (f->timer.due_ns != 0) fiber_suspend();
+}
+
+struct turn {
+    struct env_task task;
+    struct fiber *fiber;
+    bool over;
+};
+
+static void on_turn_over(struct env_task *task)
+{
+    struct turn *t = CONTAINER_OF(task, struct turn, task);
+    t->over = true;
+    fiber_wake(t->fiber);
+}
+
+/* The slice does not restart when the fiber suspends: it may be resumed within the same loop iteration. */
+void fiber_yield(void)
+{
+    struct fiber *f = current;
+    ASSERT(f != NULL);
+    uint64_t now = env_now_ns(env_loop_env(f->pool->loop));
+    if (f->slice_began_ns == 0) f->slice_began_ns = now;
+    if (now - f->slice_began_ns < SLICE_NS) return;
+    struct turn t = {.task.run = on_turn_over, .fiber = f};
+    env_post(f->pool->loop, &t.task); /* unlike a deferred task, it runs after the loop has polled */
+    while (!t.over) fiber_suspend();
+    f->slice_began_ns = 0;
+}
+
+struct offload {
+    struct env_job job;
+    struct fiber *fiber;
+    void (*run)(void *ctx);
+    void *ctx;
+    bool ran, done;
+};
+
+static void offload_run(struct env_job *job)
+{
+    struct offload *o = CONTAINER_OF(job, struct offload, job);
+    struct fiber *caller = current; /* not NULL if no thread could be started, and the job runs in place */
+    current = NULL;
+    o->run(o->ctx);
+    current = caller;
+    o->ran = true;
+}
+
+static void offload_done(struct env_job *job)
+{
+    struct offload *o = CONTAINER_OF(job, struct offload, job);
+    o->done = true;
+    fiber_wake(o->fiber);
+}
+
+bool fiber_offload(struct env_worker *worker, void (*run)(void *ctx), void *ctx)
+{
+    struct fiber *f = current;
+    ASSERT(f != NULL);
+    struct offload o = {.job = {.run = offload_run, .done = offload_done}, .fiber = f, .run = run, .ctx = ctx};
+    env_worker_submit(worker, f->pool->loop, &o.job);
+    while (!o.done) fiber_suspend();
+    return o.ran;
+}
+
+size_t fiber_stack_left(void)
+{
+    if (current == NULL) return SIZE_MAX;
+    uintptr_t here = (uintptr_t)__builtin_frame_address(0), bottom = (uintptr_t)current->coroutine.stack;
+    return here > bottom && here - bottom <= FIBER_STACK_BYTES ? here - bottom : SIZE_MAX;
+}
