@@ -37,7 +37,7 @@ done
 IFS=, read -ra wanted <<<"$only"
 
 for tool in python3 gcc awk timeout; do
-    type -P $tool >/dev/null || { echo "compare.sh: $tool is not installed: ./dev deps" >&2; exit 1; }
+    type -P $tool >/dev/null || { echo "compare.sh: $tool is not installed: ./dev bench installs it" >&2; exit 1; }
 done
 mkdir -p build/bench
 stamp=$(date +%Y%m%d-%H%M%S)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# fuzz.sh NAME SECONDS: runs the fuzz targets whose name has NAME in it, each for as long, as many at a time as there are cores.
+# fuzz.sh NAME SECONDS: runs the fuzz targets whose path has NAME in it, each for as long, as many at a time as there are cores.
 # What they find beyond the corpus of the tree is kept under build/fuzz-corpus/, and so is what they say meanwhile; a fault is left
 # there as crash-….
 # SPDX-License-Identifier: Apache-2.0
@@ -30,6 +30,6 @@ fuzz() { # SOURCE
     return $code
 }
 export -f fuzz
-sources=$(find src sim -name '*_fuzz.c' -name "*$name*" | sort)
+sources=$(find src sim -name '*_fuzz.c' -path "*$name*" | sort)
 [[ -n $sources ]] || { echo "no fuzz target has '$name' in its name" >&2; exit 1; }
 xargs -P "$(nproc)" -I{} bash -c 'fuzz {}' <<<"$sources"

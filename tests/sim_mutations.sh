@@ -107,6 +107,7 @@ paxos_promise_not_persisted paxos
 paxos_oldest_value_taken    paxos
 paxos_outcomes_ignored      paxos
 '
+bugs+=$(find "$(dirname "$0")" -maxdepth 2 -name planted_bugs.txt -exec grep -hv '^#' {} +) # of other areas
 hunt() { # BUG PROFILE
     local seed
     seed=$("$cairn" sim --profile "$2" --seeds 600 --first --mutation "$1" 2>&1 | grep -aoE 'seed=[0-9]+' | head -1)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tidy.sh - clang-tidy over the tree, with the checks of .clang-tidy. Without findings it is silent and ends with 0.
+# tidy.sh [FILE …] - clang-tidy over these files or the whole tree, with the checks of .clang-tidy. Without findings it is silent and ends with 0.
 # SPDX-License-Identifier: Apache-2.0
 #
 # A file that was clean is not looked at again until it, a header or the checks change (build/tidy/ remembers). Not asked of
@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 seen=build/tidy
 mkdir -p $seen
-[[ -f build/clang/compile_commands.json ]] || cmake --preset clang >/dev/null
+flock $seen cmake --preset clang >/dev/null # each time, as there may be new files
 common=$({ clang-tidy --version; cat .clang-tidy tests/tidy.sh; git ls-files '*.h' | xargs cat; } | sha256sum)
 
 look() {
@@ -27,4 +27,5 @@ look() {
 }
 export -f look
 export common seen
-git ls-files 'src/*.c' 'sim/*.c' 'bench/*.c' 'tests/*.c' | xargs -n 1 -P "${JOBS:-$(nproc)}" bash -c 'look "$@"' look
+if (($#)); then printf '%s\n' "$@"; else git ls-files 'src/*.c' 'sim/*.c' 'bench/*.c' 'tests/*.c'; fi |
+    xargs -n 1 -P "${JOBS:-$(nproc)}" bash -c 'look "$@"' look

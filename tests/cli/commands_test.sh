@@ -1,0 +1,5 @@
+#!/usr/bin/env bash
+# What the commands print, and how they end.
+# SPDX-License-Identifier: Apache-2.0
+set -euo pipefail
+exec "$(dirname "$0")/../cli_test.sh" "$1"

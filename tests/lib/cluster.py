@@ -1,0 +1,183 @@
+#!/usr/bin/python3
+"""Real Cairn nodes on loopback for end-to-end tests. The nodes and their directories are removed however a test ends.
+
+In Python:      with Cluster(sys.argv[1], nodes=3) as cluster: … cluster.port …
+Anywhere else:  tests/lib/cluster.py [--nodes N] CAIRN COMMAND [ARGUMENT …]
+                runs COMMAND with CAIRN_PORT (the first node) and CAIRN_PORTS (all nodes, separated by spaces) set.
+
+Ports come from the range in CAIRN_TEST_PORTS (FIRST-LAST). The default lies below the ports that the kernel gives to
+outgoing connections, so that a node finds its port free when it restarts.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import argparse
+import http.client
+import json
+import os
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any, Callable, Sequence, TypeVar
+
+PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long
+DEFAULT_OPTIONS = ("--shards", "1", "--partitions", "4")
+
+T = TypeVar("T")
+given_ports: set[int] = set()
+
+
+def wait_until(condition: Callable[[], T], what: str) -> T:
+    """Returns the first true result of condition()."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"waited {PATIENCE_SECONDS} s in vain until {what}")
+        time.sleep(0.05)
+    return result
+
+
+def free_port() -> int:
+    first, last = map(int, os.environ.get("CAIRN_TEST_PORTS", "20000-32000").split("-"))
+    for port in random.SystemRandom().sample(range(first, last + 1), last + 1 - first):
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        if port not in given_ports:
+            given_ports.add(port)
+            return port
+    raise AssertionError(f"no port from {first} to {last} is free")
+
+
+class Node:
+    def __init__(self, binary: Path, directory: Path, options: Sequence[str]) -> None:
+        self.binary = binary
+        self.directory = directory
+        self.options = list(options)
+        self.port = free_port()
+        self.address = f"127.0.0.1:{self.port}"
+        self.log = directory.with_suffix(".log")
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def command(self) -> list[str]:
+        return [str(self.binary), "serve", "--listen", self.address, "--data", str(self.directory), *self.options]
+
+    def start(self) -> None:
+        """Returns at once; see wait_ready."""
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def stop(self) -> None:
+        """Stops the node in order. A sanitizer's report makes its exit code, and so this call, fail."""
+        assert self.process is not None
+        self.process.terminate()
+        code = self.process.wait(PATIENCE_SECONDS)
+        self.process = None
+        assert code == 0, f"the node at {self.address} ended with {code}"
+
+    def kill(self) -> None:
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+            self.process = None
+
+    def http(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_SECONDS)
+        try:
+            connection.request(method, path, body, {"Content-Type": "application/json"} if body else {})
+            response = connection.getresponse()
+            return response.status, response.read()
+        finally:
+            connection.close()
+
+    def status(self) -> dict[str, Any]:
+        """The node's /status.json; empty while it does not answer."""
+        assert self.process is not None and self.process.poll() is None, f"the node at {self.address} is not running"
+        try:
+            code, body = self.http("GET", "/status.json")
+        except (OSError, http.client.HTTPException):
+            return {}
+        return dict(json.loads(body)) if code == 200 else {}
+
+    def wait_ready(self) -> None:
+        wait_until(lambda: self.status().get("health", {}).get("ready"), f"the node at {self.address} is ready")
+
+
+class Cluster:
+    def __init__(self, binary: str | Path, nodes: int = 1, options: Sequence[str] = DEFAULT_OPTIONS) -> None:
+        self.binary = Path(binary).resolve()
+        self.options = list(options)
+        self.initial_nodes = nodes
+        self.directory = Path(tempfile.mkdtemp(prefix="cairn-test-"))
+        self.nodes: list[Node] = []
+
+    @property
+    def port(self) -> int:
+        return self.nodes[0].port
+
+    def new_node(self) -> Node:
+        """Adds a node without starting it. The first founds the cluster, and the others join it."""
+        join = ["--join", self.nodes[0].address] if self.nodes else []
+        self.nodes.append(Node(self.binary, self.directory / f"node-{len(self.nodes) + 1}", self.options + join))
+        return self.nodes[-1]
+
+    def wait_healthy(self) -> None:
+        """Waits until every running node sees a leader and all wanted replicas for every partition."""
+        def healthy(node: Node) -> bool:
+            status = node.status()
+            health = status.get("health", {})
+            problems = ("leaderless", "under_replicated", "replicas_stopped", "catching_up")
+            knows_all = len(status.get("nodes", [])) >= len(running)
+            return bool(health.get("ready")) and knows_all and not any(health[name] for name in problems)
+
+        running = [node for node in self.nodes if node.process is not None]
+        wait_until(lambda: all(healthy(node) for node in running), "the cluster is healthy")
+
+    def __enter__(self) -> "Cluster":
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        try:
+            for _ in range(self.initial_nodes):
+                node = self.new_node()
+                node.start()
+                node.wait_ready()
+            self.wait_healthy()
+        except BaseException:
+            self.close(failed=True)
+            raise
+        return self
+
+    def __exit__(self, error_type: object, *_: object) -> None:
+        crashed = [node.address for node in self.nodes if node.process and node.process.poll() is not None]
+        self.close(failed=error_type is not None or bool(crashed))
+        assert error_type is not None or not crashed, f"these nodes ended by themselves: {crashed}"
+
+    def close(self, failed: bool) -> None:
+        for node in self.nodes:
+            node.kill()
+            if failed and node.log.exists():
+                lines = node.log.read_text(errors="replace").splitlines()
+                print(f"== the end of {node.log.name}", *lines[-12:], sep="\n", file=sys.stderr)
+        shutil.rmtree(self.directory)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Runs a command against a cluster that is started for it.")
+    parser.add_argument("--nodes", type=int, default=1)
+    parser.add_argument("cairn")
+    parser.add_argument("command", nargs=argparse.REMAINDER)
+    arguments = parser.parse_args()
+    with Cluster(arguments.cairn, arguments.nodes) as cluster:
+        ports = {"CAIRN_PORT": str(cluster.port), "CAIRN_PORTS": " ".join(str(node.port) for node in cluster.nodes)}
+        code = subprocess.run(arguments.command, env=os.environ | ports).returncode
+        if code != 0:
+            sys.exit(code)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Many seeds of the simulator. The matrix runs each replication mode at each consistency level.
+# SPDX-License-Identifier: Apache-2.0
+# test-kind: compute
+# test-cases: yes
+set -euo pipefail
+if [[ $1 == --cases ]]; then
+    echo default losses deals matrix
+    exit
+fi
+case $2 in
+default) options=(--seeds "${CAIRN_SIM_SEEDS:-300}") ;;
+losses) options=(--profile losses --seeds 100) ;;
+deals) options=(--profile deals --seeds 40) ;;
+matrix) options=(--matrix --seeds 88) ;;
+esac
+exec "$1" sim "${options[@]}" --jobs "$(nproc)"

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# Whole clusters under faults in the simulator: the first seeds, and seeds that once found a bug.
+# SPDX-License-Identifier: Apache-2.0
+# test-kind: compute
+set -euo pipefail
+cairn=$1
+"$cairn" sim --seeds 48
+"$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
+"$cairn" sim --profile paxos --seed 5   # a replica moves for its zone while another of its set is about to leave
+"$cairn" sim --profile levels --seed 79 # a write error is planted just before a node is lost
