@@ -6,7 +6,7 @@
  * Budget:    storage is damaged on one node at a time only (a minority of every entry's copies), and on another one only once
  *            the first is replaced and all partitions have all their copies; power losses, kills, pauses, cuts, stalls and
  *            failing syncs hit any number of nodes at once. While a node is lost for good, no other one loses what it has not
- *            synced: whether a torn end is a loss can't be told then (decision 6).
+ *            synced: whether a torn end is a loss can't be told then (docs/internals/consensus.md).
  * Ownership: the cluster's memory is the harness's; nodes live in their processes. */
 #ifndef CAIRN_SIM_CLUSTER_H
 #define CAIRN_SIM_CLUSTER_H

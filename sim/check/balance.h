@@ -3,7 +3,7 @@
  *
  * Purpose:   judged three times: from the state that the faults have left, after one more node has joined, and after a node drawn
  *            at random was drained. Each time the cluster has a minute. The planner is not asked; what counts is where the catalog has
- *            the copies, and how large these say that they are. A copy weighs its bytes and USE_COPY_BYTES (docs/placement.md).
+ *            the copies, and how large these say that they are. A copy weighs its bytes and USE_COPY_BYTES (docs/operations/nodes.md).
  * Balanced:  no node has more than another by two of its copies and a tenth of a share, if that copy could go there.
  * Moved:     at most 1.2 times the least that the outcome needs (cluster/testing/least_moved.h), and one partition: they move whole. */
 #ifndef CAIRN_SIM_BALANCE_H

@@ -1,7 +1,7 @@
 /* matrix.h - what each checker found in each replication mode and at each consistency level: `cairn sim --matrix`.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:  prints the counters of the checkers (levels.h, multis.h, raft_watch.h) as the Markdown tables of docs/guarantees.md.
+ * Purpose:  prints the counters of the checkers (levels.h, multis.h, raft_watch.h) as the Markdown tables of docs/reference/guarantees.md.
  *           A broken promise is the checker's own finding. The matrix adds the converse: a checker that no weaker setting has
  *           failed proves nothing. */
 #ifndef CAIRN_SIM_MATRIX_H

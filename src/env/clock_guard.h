@@ -4,7 +4,7 @@
  * Purpose:   timestamps never go back and they expire keys, so one reading of a clock that has jumped a day ahead does lasting harm,
  *            and the failure detector needs seconds to notice. A step beyond CLOCK_BOUND_MS is therefore on probation: meanwhile, and
  *            for as long as the node is fenced, time continues from before the step by the monotonic clock (holdover).
- *            docs/decisions/0045-clock-fence.md.
+ *            docs/internals/failure-detection.md.
  * Ownership: the caller's memory; nothing to release.
  * Threading: one for each shard. */
 #ifndef CAIRN_ENV_CLOCK_GUARD_H

@@ -171,7 +171,7 @@ void env_worker_free(struct env_worker *w);
 
 /* Between the pieces of long work that nobody waits for, never on a loop: sleeps `factor` times as long as the calling thread has computed
  * since its last rest, 20 ms at most; not at all until that is half a millisecond. So requests are held up by a piece, and not by the whole
- * (docs/decisions/0058-background-work.md). It costs a system call. */
+ * (docs/internals/storage.md). It costs a system call. */
 void env_rest(struct env *env, unsigned factor);
 #define ENV_REST 9u /* the usual factor: a tenth of a core */
 

@@ -3,7 +3,7 @@
  *
  * A turn of the loop is: libuv polls the sockets and calls back for all that are ready; then, right before it would
  * poll again, loop_end_turn fires due timers, runs what was posted and last what was deferred. Then the loop blocks,
- * unless tasks are left. A busy loop polls for a moment first (docs/decisions/0065-idle-poll.md).
+ * unless tasks are left. A busy loop polls for a moment first (docs/internals/requests.md).
  *
  * Sleeping and waking: a poster pushes to the inbox and then looks at `asleep`; the loop sets `asleep` and then looks
  * at the inbox. Both orders are sequentially consistent, so one of the two sees the other. The poster that turns

@@ -4,7 +4,7 @@
  * Purpose:    what is logged, replicated and applied, and how a replica applies it without knowing the model.
  * Rules:      an op reads its entry and its partition's rows, and nothing else: no clock, setting, limit, hash order or
  *             memory. Time is the entry's. The same rows and op give the same rows and result on every machine.
- * Format:     (docs/formats.md, "Ops")
+ * Format:     (docs/internals/formats.md, "Ops")
  *               semantics u8 | opcode u16 | flags u8 | [session u64, sequence u64, resolved u64 if OP_HAS_ID]
  *               | [since u64 if OP_SINCE] | [slot u16 if OP_PLACED] | [answer_mib u16 if OP_LIMITED] | body
  *             An unknown semantics version or opcode stops the replica (ST_VERSION); it never skips.

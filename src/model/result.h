@@ -3,7 +3,7 @@
  *
  * Purpose:   a small self-describing encoding that every door can turn into its protocol (RESP2, RESP3, later others). It is
  *            computed by apply on every replica and kept in outcome windows, so it is deterministic.
- * Format:    one tag byte, then: (docs/formats.md, "Results")
+ * Format:    one tag byte, then: (docs/internals/formats.md, "Results")
  *              'n' nil; 'N' nil array; 'o' OK; 'T' 'F' booleans; 'i' zigzag varint; 'd' lp text of a double;
  *              'b' lp bulk; 's' lp simple string; 'e' lp error text ("CODE message");
  *              'a' varint count, then results; 'm' varint pairs, then 2 × results; 't' varint count (a set), then results;

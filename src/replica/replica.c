@@ -1,7 +1,7 @@
 /* replica.c - one copy of a partition: opening it, its applied row, and what it does in a turn.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The applied row (docs/formats.md, "Applied rows") is in the same engine batch as the effects of the entries it counts. */
+ * The applied row (docs/internals/formats.md, "Applied rows") is in the same engine batch as the effects of the entries it counts. */
 #include <stdarg.h>
 #include <stdio.h>
 

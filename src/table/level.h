@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the names of the levels behind every door, and what a request carries of them: what was asked for, what its session
- *             has seen, and the receipt. docs/consistency.md says what each level promises.
+ *             has seen, and the receipt. docs/guides/consistency.md says what each level promises.
  * Errors:     level_parse answers ST_INVALID with a text that says what there is.
  * Threading:  pure. */
 #ifndef CAIRN_TABLE_LEVEL_H
@@ -44,7 +44,7 @@ static inline bool level_equal(const struct level *a, const struct level *b)
 }
 struct level level_of_quorum(struct quorum q);
 struct quorum level_quorum(const struct level *l); /* of another level: one */
-/* The replicas of a merging table that a read or write at this level needs (docs/decisions/0056-session-levels-on-multi.md).
+/* The replicas of a merging table that a read or write at this level needs (docs/internals/multi-master.md).
  * unsettled: what the level has to find may be on fewer than a majority. */
 struct quorum level_needs(const struct level *l, bool write, bool unsettled);
 bool level_valid(const struct level *l); /* of bytes that came from elsewhere */

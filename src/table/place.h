@@ -8,7 +8,7 @@
  *            table keeps together. A partition is an interval of points, and its borders lie between units: so what agrees in its
  *            unit is never separated. A table has hashed slots or the ordered one, never both.
  *            A unit has at most POINT_UNIT_MAX bytes: keys that agree in so many lie together. Units are in the order of their keys.
- * Layout:    (all big-endian, so that rows sort; docs/formats.md, "Keys")
+ * Layout:    (all big-endian, so that rows sort; docs/internals/formats.md, "Keys")
  *              table u32 | slot u16 | space u8 | in slot 16,384: the unit, escaped and ended | rest
  *            So the rows of a partition of a hashed table are one range and its changes, those of an ordered one one range a space
  *            (row_ranges); a split or merge moves none.

@@ -2,7 +2,7 @@
 # lock_pause.sh [CAIRN]: a client stands still while its lock runs out, and writes when it goes on. Once with redis-server and the usual
 # lock (SET NX PX), once with Cairn and its token. Both servers are started here, and ended.
 # SPDX-License-Identifier: Apache-2.0
-# Exits with 0 if Redis loses a deposit and Cairn does not: docs/coordination.md has what it prints.
+# Exits with 0 if Redis loses a deposit and Cairn does not: docs/guides/coordination.md has what it prints.
 set -euo pipefail
 cairn=$(realpath "${1:-build/cairn}")
 redis_port=${REDIS_PORT:-$((20000 + RANDOM % 12000))} # below the ports that the kernel gives to outgoing connections

@@ -3,7 +3,7 @@
  *
  * Purpose:    pure, as plan.h. Borders are decided for the base alone, by what all tables of the group need (plan_splits,
  *             plan_merges); the others are then split and merged until they have the same ones
- *             (docs/decisions/0057-colocated-borders.md).
+ *             (docs/internals/partitions.md).
  * Threading:  pure. */
 #ifndef CAIRN_CLUSTER_PLAN_COLOCATE_H
 #define CAIRN_CLUSTER_PLAN_COLOCATE_H

@@ -1,7 +1,7 @@
 /* plan_merge.h - decides which neighbours become one partition, and what comes next of a merge that is wanted.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    pure, as plan.h. docs/decisions/0015-merging.md says how a merge goes.
+ * Purpose:    pure, as plan.h. docs/internals/partitions.md says how a merge goes.
  * Threading:  pure. */
 #ifndef CAIRN_CLUSTER_PLAN_MERGE_H
 #define CAIRN_CLUSTER_PLAN_MERGE_H

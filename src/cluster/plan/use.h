@@ -1,7 +1,7 @@
 /* use.h - how much each node has of what there is, and where a copy would be best.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    the planner's sense of cost (docs/placement.md). A node's use of something (bytes, time) is what it has of it over
+ * Purpose:    the planner's sense of cost (docs/operations/nodes.md). A node's use of something (bytes, time) is what it has of it over
  *             what it should have by its capacity: 1 is its share. Where copies may be is a matter of zones and regions first,
  *             then of use.
  * Ownership:  use_count makes the arrays, use_deinit frees them.

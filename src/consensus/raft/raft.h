@@ -45,7 +45,7 @@ struct raft_member {
     uint8_t roles;
 };
 
-/* Which disks must have a write before its client is answered, beside those of a majority (docs/decisions/0038-acknowledgements.md).
+/* Which disks must have a write before its client is answered, beside those of a majority (docs/internals/replication.md).
  * The raft itself minds only IN_SYNC: commits, leases and reads then need every voter that is in sync. Elections never do. */
 enum raft_acks {
     RAFT_ACKS_MAJORITY, /* no others */
@@ -65,7 +65,7 @@ struct raft_config {
 };
 
 /* The whole struct is large, and is for the stack. What is kept has room for its own members only, so never assign a configuration:
- * these functions touch only the members in use (docs/decisions/0055-broadcast-tables.md). */
+ * these functions touch only the members in use (docs/internals/catalog.md). */
 void raft_config_init(struct raft_config *c, uint64_t epoch); /* without members */
 size_t raft_config_size(const struct raft_config *c);         /* the bytes in use */
 void raft_config_copy(struct raft_config *out, const struct raft_config *c);
@@ -158,7 +158,7 @@ struct raft_limits {
     uint64_t notice_ns;   /* a commit that no append carries is told to followers after this; 0: at once */
 };
 
-/* What a tracer is told, for tests (docs/raft-trace.md). It may look at the raft and change nothing. */
+/* What a tracer is told, for tests (docs/internals/testing.md). It may look at the raft and change nothing. */
 enum raft_trace_kind {
     RAFT_TRACE_START,     /* raft_start is done */
     RAFT_TRACE_RECEIVE,   /* a message will be looked at */
@@ -199,7 +199,7 @@ struct raft_options {
  * A new group: several first members have to begin with the same state, as if restored from a snapshot (term = base_term =
  * 1, base_index = commit = applied = 1 and the first config); a first member that is alone may begin with zeros and that
  * config. A replica that joins later begins with zeros and no config: its leader gives it one, by the log from entry 1 or by a
- * snapshot (docs/decisions/0006). */
+ * snapshot (docs/internals/consensus.md). */
 struct raft_state {
     uint64_t term, vote;
     uint64_t base_index, base_term; /* the entry before the first one in the log (0, 0: none) */
@@ -351,8 +351,8 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
 #define RAFT_ERA_TERMS (UINT64_C(1) << 30) /* a multiple of what recoveries add to terms */
 enum raft_claim {
     RAFT_CLAIM_NONE,
-    RAFT_CLAIM_PAIR, /* it is one of two voters (docs/decisions/0046-takeover.md) */
-    RAFT_CLAIM_IN_SYNC, /* it is in sync, unless a leader was told otherwise since (docs/decisions/0053-in-sync-takeover.md) */
+    RAFT_CLAIM_PAIR,    /* it is one of two voters (docs/internals/replication.md) */
+    RAFT_CLAIM_IN_SYNC, /* it is in sync, unless a leader was told otherwise since (docs/internals/replication.md) */
 };
 /* Could this replica go on as the only voter, and lose nothing? It can if it is part of every commit and lease, its log is whole, and
  * nobody leads or holds its promise. Others may find the same: an arbiter must choose one of them. */

@@ -86,7 +86,7 @@ bool raft_vote_bound(const struct raft *r, uint64_t candidate)
 }
 
 /* Bounds are there because of former leaders. The first one of a group that was split off has none: those of the group before had
- * stamped and served below its first entry, and serve its keys no more (docs/decisions/0013). It begins at the present
+ * stamped and served below its first entry, and serve its keys no more (docs/internals/partitions.md). It begins at the present
  * all the same: the split may have been logged long ago, and reads are served at the floor until a limit is acknowledged. */
 hlc_t raft_vote_floor(const struct raft *r, hlc_t bound)
 {

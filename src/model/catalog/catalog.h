@@ -4,7 +4,7 @@
  * Purpose:    the meta group orders changes to it; every node keeps a copy and routes by it. Each object remembers the epoch
  *             (a counter of catalog changes) at which it last changed, so a copy is brought up to date by what is newer.
  * Rows:       table 0, slot 0, SPACE_HEAD: kind as the 48-bit hash, then the object's id (u64 BE; for settings the name).
- * Ops:        bodies in docs/formats.md, "Catalog ops". Results: an integer (an id or the new epoch) or an error.
+ * Ops:        bodies in docs/internals/formats.md, "Catalog ops". Results: an integer (an id or the new epoch) or an error.
  * Ownership:  struct catalog is immutable once published; it is shared between shards by counted references.
  * Threading:  building: one thread; reading: any; the count is atomic. */
 #ifndef CAIRN_MODEL_CATALOG_H
@@ -95,7 +95,7 @@ struct catalog_node {
     char address[CATALOG_NAME_MAX + 1];
 };
 /* A table that is being repartitioned has a *successor*: a table without a name, with partitions as they shall be. When these have
- * all keys the two change places (docs/decisions/0026-repartition.md). */
+ * all keys the two change places (docs/internals/partitions.md). */
 enum repartition {
     REPARTITION_NONE,    /* a table of its own */
     REPARTITION_FILLING, /* a successor that takes over the keys */
@@ -137,7 +137,7 @@ struct catalog_replica {
     uint64_t back_epoch; /* at which it last became a voter in sync, having been something else; 0: never */
 };
 static inline bool catalog_in_sync(const struct catalog_replica *m) { return m->roles == RAFT_VOTER && !m->behind; }
-/* A split that is wanted (docs/decisions/0013-splits.md). Until it has ended the partition's members stay as they are. */
+/* A split that is wanted (docs/internals/partitions.md). Until it has ended the partition's members stay as they are. */
 struct catalog_split {
     struct point at;   /* where the child begins; in slot 0: none is wanted */
     bool by_hand;      /* people want it */
@@ -147,7 +147,7 @@ struct catalog_split {
     uint64_t
         first_replica_id; /* the child's ids count up from it: one beside each of the partition's replicas, in their order */
 };
-/* A merge that is wanted with a neighbour (docs/decisions/0015-merging.md): both partitions say so. First the right one's copies are
+/* A merge that is wanted with a neighbour (docs/internals/partitions.md): both partitions say so. First the right one's copies are
  * brought beside the left one's; from when the merge has its epoch until it has ended the members of both stay as they are. */
 struct catalog_merge {
     uint64_t with;  /* the neighbour; 0: none is wanted */
@@ -170,7 +170,7 @@ struct catalog_recovery {
     uint64_t replica_id;   /* 0: no copy was left, and it began anew, empty */
     uint64_t index, at_ms; /* of the last entry that the copy had */
 };
-/* The latest grant to a voter to go on without the others (docs/decisions/0046-takeover.md). */
+/* The latest grant to a voter to go on without the others (docs/internals/replication.md). */
 struct catalog_takeover {
     uint64_t
         epoch; /* at which it was given; 0: none ever was. It is void once the group's configuration has this epoch */

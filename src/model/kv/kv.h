@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the meaning of Redis's string, bitmap, hash, stream, key and transaction commands, deterministic and replicated.
- * Ops:        body is the command in normal form: opcode-specific fields, lengths checked (docs/formats.md, "Key-value ops").
+ * Ops:        body is the command in normal form: opcode-specific fields, lengths checked (docs/internals/formats.md, "Key-value ops").
  *             Options are parsed once, at the door (wire/resp/cmd_*.c builds the bodies through kv_build.h).
- * Rows:       head row value: (docs/formats.md, "Head rows")
+ * Rows:       head row value: (docs/internals/formats.md, "Head rows")
  *               type u8 (1 string, 2 long string, 3 hash, 4 stream) | flags u8 (1 has expiry) | version u64 (ts of the last change)
  *               | [expiry_ms u64] | string: the bytes; long string: incarnation u64, length u64;
  *                 hash: incarnation u64, count u64

@@ -3,7 +3,7 @@
  *
  * Purpose:   while a partition keeps history, each op leaves a row for every key that it has changed, under its time
  *            (history_view.c). These are the partition's changes, in their order; they go with the history (kv_clean.c).
- *            docs/decisions/0030-changes.md says why they lie as they do.
+ *            docs/internals/data-model.md says why they lie as they do.
  * Rows:      SPACE_CHANGE, at the point where the partition began that wrote them: changed u64 | number u32 (table/place.h);
  *            value: what u8, key… A split or merge leaves them where they are. So all changes of a table are those at all of its
  *            points, each at one; those of one key may lie at several, at or before its own. Who wants them all asks for intervals of

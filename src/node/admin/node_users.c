@@ -10,7 +10,7 @@
  *
  * If a change is not confirmed by all after one second, the question is put anew with `fence`: who answers that has dropped its replicas
  * of what is gone, and supports no store that does not know of the change. One lease after the last such answer, the silent nodes
- * have no lease that counts on the others (docs/decisions/0061-epochs-of-requests.md). */
+ * have no lease that counts on the others (docs/internals/requests.md). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "node/node_internal.h"

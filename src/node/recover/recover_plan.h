@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   from what the nodes that answer say (/status.json) to a plan, and to what /api/recover is to be told. A partition is lost
- *            if the copies on these nodes can't elect a leader: too many are away, or have damaged logs (decision 6). Of those that
+ *            if the copies on these nodes can't elect a leader: too many are away, or have damaged logs (docs/internals/consensus.md). Of those that
  *            are left the most advanced one goes on: the last entry of the latest term, then the longest log. One whose log may
  *            have lost something, or whose rows are wrong, only if there is no other. A replica of a multi table, which is a partition with
  *            one copy, begins anew then, if others have its keys.

@@ -10,7 +10,7 @@
  *
  * Slots come back as elections finish, so the rate follows what CPUs, disks and network can do. Each admit_class has a
  * window of its own. Waiting only delays timers, which is always safe: leases and promises are checked when they are used.
- * See docs/decisions/0048-admission.md. */
+ * See docs/internals/consensus.md. */
 #include "replica/host/host_internal.h"
 
 #define IN_USE_NS      (2 * NS_PER_S) /* after a request: longer than a gate waits before it tries again */

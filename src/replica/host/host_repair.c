@@ -1,7 +1,7 @@
 /* host_repair.c - a store whose engine is damaged gets a new one, and its replicas get their rows from their leaders.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe: docs/decisions/0059-engine-repair.md.
+ * Why it is safe: docs/internals/storage.md.
  *
  *   sound ──(a checksum fails)──► damaged ──(repair_tick, repair_explain)──► marked ──(repair_open_engine)──► set aside ──► sound
  *

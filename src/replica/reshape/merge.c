@@ -1,7 +1,7 @@
 /* merge.c - two neighbours become one partition: the left one takes over the right one's rows, which are there already.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe, and what crashes do to it: docs/decisions/0015-merging.md. Both leaders' steps, each looked at again until done:
+ * Why it is safe, and what crashes do to it: docs/internals/partitions.md. Both leaders' steps, each looked at again until done:
  *   right: MARK (split.c) is logged: each copy flushes its engine, so that little is left to do when clients wait.
  *   left:  he can reach all members, and says so to the right one's leader, again and again: he is ready.
  *   right: CLOSE is logged: from then on this leader serves nothing (closing). Applied, it closes the partition; each copy tells

@@ -1,7 +1,7 @@
 /* split.c - splitting a partition: what lies behind a point becomes another one, whose replicas begin where this one's are.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe, and what crashes do to it: docs/decisions/0013-splits.md. The leader's steps, each looked at again until done:
+ * Why it is safe, and what crashes do to it: docs/internals/partitions.md. The leader's steps, each looked at again until done:
  *   MARK is logged:  from here on, what ops change behind the point is counted apart.
  *   The rows behind the point are counted on a worker, as of MARK.
  *   SPLIT is logged: from then on this leader serves nothing behind the point (barrier). Applied, it ends the partition there,

@@ -3,7 +3,7 @@
  *
  * Purpose:   a table that is to be partitioned in another way has a successor in the catalog (model/catalog.h). Where meta leads, the
  *            driver has the partitions of the one give their keys to those of the other (model/kv_handover.h), and when little is left,
- *            closes the one, lets the two change places, and has the former dropped. docs/decisions/0026-repartition.md.
+ *            closes the one, lets the two change places, and has the former dropped. docs/internals/partitions.md.
  * Pauses:    clients wait during the cutover, for pause_max_ns at most. It is rehearsed first, and aborted if it is late; both are
  *            repeated until it succeeds. Only a failure of the driver or of meta in those milliseconds makes clients wait longer.
  * Failures:  whatever fails is tried again with a higher run, so that nothing late can harm; so does the next leader of meta.

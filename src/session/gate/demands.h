@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a door checks a command against the definition that its node has. Its requests carry what was checked, so that the gate
- *            can check it again when a newer definition comes (docs/decisions/0061-epochs-of-requests.md).
+ *            can check it again when a newer definition comes (docs/internals/requests.md).
  * Errors:    ST_NO_MEMORY: the table is full. ST_DENIED: an argument is too large. The text is for the client.
  * Threading: pure. */
 #ifndef CAIRN_SESSION_DEMANDS_H

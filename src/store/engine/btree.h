@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    orders items that lie elsewhere. Nodes hold the first 16 bytes of each key beside its pointer, so a search seldom reads an
- *             item and waits for memory about once, at the leaf (Comer, "The Ubiquitous B-Tree", 1979; docs/decisions/0060).
+ *             item and waits for memory about once, at the leaf (Comer, "The Ubiquitous B-Tree", 1979; docs/internals/storage.md).
  * Ownership:  items are the caller's and never move. Nodes come from the caller's arena and go with it: there is no deinit.
  * Memory:     25 to 54 bytes an item.
  * Threading:  the caller locks. Readers get copies of pointers, so they hold nothing of the tree between calls. */

@@ -1,4 +1,4 @@
-/* engine_rocks_memtable.cc - RocksDB's memtable, indexed by a B+ tree instead of a skip list (docs/decisions/0060).
+/* engine_rocks_memtable.cc - RocksDB's memtable, indexed by a B+ tree instead of a skip list (docs/internals/storage.md).
  * SPDX-License-Identifier: Apache-2.0
  *
  * An entry is: length (varint32), user key, sequence and type (8 bytes), the value. RocksDB inserts from one thread at a time and reads from any.

@@ -119,7 +119,7 @@ static enum status load_file(struct twin_file *f, uint64_t number, bool (*load)(
     if (f->bytes == 0) st = ST_NOT_FOUND;
     if (st == ST_OK && f->bytes != size) st = env_file_truncate(f->file, f->bytes, err);
     /* A process that was killed may have left the last record, and the file's name, in the kernel's memory only; and after a
-     * sync that failed another one makes nothing durable (decision 9): so it is written again. */
+     * sync that failed another one makes nothing durable (docs/internals/storage.md): so it is written again. */
     if (st == ST_OK) st = env_file_write(f->file, last, all.p + last, f->bytes - last, err);
     if (st == ST_OK) st = env_file_sync(f->file, err);
     if (st == ST_OK) st = env_dir_sync(f->env, f->dir, err);

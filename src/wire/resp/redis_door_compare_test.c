@@ -5,7 +5,7 @@
  * testdata/redis_compare has a command a line; cluster.txt is for a server in cluster mode. Before a command may stand
  *     ~    compare the shape only: types and lengths of arrays and maps, not texts and numbers; of errors, the code
  *     %    the elements are in no order; as pairs where the reply is one of pairs
- *     !    differs, as docs/redis-compatibility.md says (the test fails if it does not)
+ *     !    differs, as docs/reference/redis-commands.md says (the test fails if it does not)
  *     @N   connection N of two (default 1)
  * The test starts its own redis-server; without one installed it is skipped. */
 #include "env/fake_env_test_util.h"

@@ -1,7 +1,7 @@
 /* resp_level.h - how consistent a connection wants its answers, and what its session has seen.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    CONSISTENCY, AT, SESSION and RECEIPT (docs/consistency.md). A request is told the level that counts for it, and the timestamp that
+ * Purpose:    CONSISTENCY, AT, SESSION and RECEIPT (docs/guides/consistency.md). A request is told the level that counts for it, and the timestamp that
  *             its session has come to; the answer's timestamp joins the session.
  * Cost:       a connection that never asked for less than strong, and has no token, sends no timestamps.
  * Threading:  the door's shard. */

@@ -1,7 +1,7 @@
 /* kv_handover.h - handing the keys of a table's partitions over to others, which partition them in another way.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   what `cairn table repartition` is made of (docs/decisions/0026-repartition.md): a partition notes what changes, gives
+ * Purpose:   what `cairn table repartition` is made of (docs/internals/partitions.md): a partition notes what changes, gives
  *            its keys away as records, and serves nothing any more once others have them; the others take records in.
  * Ops:       HANDOVER  state u8 (enum handover_state), partitioner u8, u16, rows u32 (what the successor's rows begin with), run u64,
  *                      above u64              array: the state, the op's time. 0: not yet, for its time is not above `above`.
@@ -18,7 +18,7 @@
  * Record:    key lp, flags u8 (enum handover_flags), [head lp, elements: rest lp, there u8, [value lp]]. A key with more elements
  *            than fit comes as several records. Heads are as in rows; who takes them gives its own incarnations.
  *            To and from a multi table keys come whole: key lp, HANDOVER_MERGED, value lp (crdt.h). Each of its replicas gives what it
- *            has; all but the first of a set to that one, which merges it (docs/decisions/0026-repartition.md). Registers are given
+ *            has; all but the first of a set to that one, which merges it (docs/internals/partitions.md). Registers are given
  *            likewise, and taken from each replica as: key lp, HANDOVER_REGISTER, its number in the set u8, value lp.
  *            To and from a round-robin table streams come as items: kv_deal.h.
  * Note:      what of its row follows table, point and space (enum note_kind), lp; time u64.

@@ -1,7 +1,7 @@
 /* cmd_lock.c - LOCK and its kin, and IF: their rows, and how their arguments become ops.
  * SPDX-License-Identifier: Apache-2.0
  *
- * They are Cairn's own (docs/coordination.md). */
+ * They are Cairn's own (docs/guides/coordination.md). */
 #include "base/hash.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_internal.h"
