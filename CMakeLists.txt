@@ -89,6 +89,11 @@ foreach(layer IN LISTS LAYERS)
   list(APPEND ALL_FUZZERS ${fuzzers})
 endforeach()
 
+include(cmake/time_zones.cmake)
+pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
+pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
+target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgConfig::LIBCRYPTO)
+
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn src/cli/cairn_main.c)
   target_link_libraries(cairn PRIVATE ${BELOW})

@@ -96,7 +96,6 @@ enum representation {
     REPR_BYTES,    /* .p and .n, ordered by bytes: text types, bytea, uuid, json, inet */
     REPR_PADDED,   /* the same, but trailing spaces do not count: char(n) */
     REPR_INTERVAL, /* datetime.h */
-    REPR_TIMETZ,   /* datetime.h */
     REPR_JSONB,    /* jsonb.h */
     REPR_ARRAY,    /* array.h; also int2vector and oidvector */
     REPR_RECORD,   /* array.h */

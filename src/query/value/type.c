@@ -1,0 +1,249 @@
+/* type.c - the table of built-in types, their modifiers and their names.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/value/type.h"
+
+#include "query/value/datetime.h"
+#include "query/value/numeric.h"
+
+/* The most used types come first, because the table is searched in order. */
+static const struct type_info types[] = {
+    {TYPE_INT4, 1007, "int4", "integer", 4, 'N', false, REPR_INTEGER},
+    {TYPE_INT8, 1016, "int8", "bigint", 8, 'N', false, REPR_INTEGER},
+    {TYPE_TEXT, 1009, "text", "text", -1, 'S', true, REPR_BYTES},
+    {TYPE_VARCHAR, 1015, "varchar", "character varying", -1, 'S', false, REPR_BYTES},
+    {TYPE_BPCHAR, 1014, "bpchar", "character", -1, 'S', false, REPR_PADDED},
+    {TYPE_NUMERIC, 1231, "numeric", "numeric", -1, 'N', false, REPR_NUMERIC},
+    {TYPE_BOOL, 1000, "bool", "boolean", 1, 'B', true, REPR_INTEGER},
+    {TYPE_FLOAT8, 1022, "float8", "double precision", 8, 'N', true, REPR_FLOAT},
+    {TYPE_DATE, 1182, "date", "date", 4, 'D', false, REPR_INTEGER},
+    {TYPE_TIMESTAMP, 1115, "timestamp", "timestamp without time zone", 8, 'D', false, REPR_INTEGER},
+    {TYPE_TIMESTAMPTZ, 1185, "timestamptz", "timestamp with time zone", 8, 'D', true, REPR_INTEGER},
+    {TYPE_INT2, 1005, "int2", "smallint", 2, 'N', false, REPR_INTEGER},
+    {TYPE_FLOAT4, 1021, "float4", "real", 4, 'N', false, REPR_FLOAT},
+    {TYPE_UNKNOWN, 0, "unknown", "unknown", -2, 'X', false, REPR_BYTES},
+    {TYPE_UUID, 2951, "uuid", "uuid", 16, 'U', false, REPR_BYTES},
+    {TYPE_JSONB, 3807, "jsonb", "jsonb", -1, 'U', false, REPR_JSONB},
+    {TYPE_BYTEA, 1001, "bytea", "bytea", -1, 'U', false, REPR_BYTES},
+    {TYPE_OID, 1028, "oid", "oid", 4, 'N', true, REPR_INTEGER},
+    {TYPE_NAME, 1003, "name", "name", 64, 'S', false, REPR_BYTES},
+    {TYPE_CHAR, 1002, "char", "\"char\"", 1, 'Z', false, REPR_BYTES},
+    {TYPE_INTERVAL, 1187, "interval", "interval", 16, 'T', true, REPR_INTERVAL},
+    {TYPE_TIME, 1183, "time", "time without time zone", 8, 'D', false, REPR_INTEGER},
+    {TYPE_TIMETZ, 1270, "timetz", "time with time zone", 12, 'D', false, REPR_INTEGER},
+    {TYPE_JSON, 199, "json", "json", -1, 'U', false, REPR_BYTES},
+    {TYPE_RECORD, 2287, "record", "record", -1, 'P', false, REPR_RECORD},
+    {TYPE_INET, 1041, "inet", "inet", -1, 'I', true, REPR_BYTES},
+    {TYPE_CIDR, 651, "cidr", "cidr", -1, 'I', false, REPR_BYTES},
+    {TYPE_INT2VECTOR, 1006, "int2vector", "int2vector", -1, 'A', false, REPR_ARRAY},
+    {TYPE_OIDVECTOR, 1013, "oidvector", "oidvector", -1, 'A', false, REPR_ARRAY},
+    {TYPE_REGPROC, 1008, "regproc", "regproc", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGPROCEDURE, 2207, "regprocedure", "regprocedure", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGOPER, 2208, "regoper", "regoper", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGOPERATOR, 2209, "regoperator", "regoperator", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGCLASS, 2210, "regclass", "regclass", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGTYPE, 2211, "regtype", "regtype", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGNAMESPACE, 4090, "regnamespace", "regnamespace", 4, 'N', false, REPR_INTEGER},
+    {TYPE_REGROLE, 4097, "regrole", "regrole", 4, 'N', false, REPR_INTEGER},
+    {TYPE_TID, 1010, "tid", "tid", 6, 'U', false, REPR_BYTES},
+    {TYPE_XID, 1011, "xid", "xid", 4, 'U', false, REPR_INTEGER},
+    {TYPE_CID, 1012, "cid", "cid", 4, 'U', false, REPR_INTEGER},
+    {TYPE_ACLITEM, 1034, "aclitem", "aclitem", 12, 'U', false, REPR_BYTES},
+    {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
+    {TYPE_CSTRING, 1263, "cstring", "cstring", -2, 'P', false, REPR_BYTES},
+    {TYPE_VOID, 0, "void", "void", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANY, 0, "any", "\"any\"", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANYARRAY, 0, "anyarray", "anyarray", -1, 'P', false, REPR_ARRAY},
+    {TYPE_ANYELEMENT, 0, "anyelement", "anyelement", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANYNONARRAY, 0, "anynonarray", "anynonarray", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANYENUM, 0, "anyenum", "anyenum", 4, 'P', false, REPR_FLOAT},
+    {TYPE_ANYCOMPATIBLE, 0, "anycompatible", "anycompatible", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANYCOMPATIBLEARRAY, 0, "anycompatiblearray", "anycompatiblearray", -1, 'P', false, REPR_ARRAY},
+};
+enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
+
+const struct type_info *type_info(uint32_t type)
+{
+    for (size_t i = 0; i < TYPE_COUNT; i++)
+        if (types[i].oid == type) return &types[i];
+    return NULL;
+}
+
+const struct type_info *type_info_at(size_t index) { return index < TYPE_COUNT ? &types[index] : NULL; }
+
+uint32_t type_by_name(const char *name)
+{
+    bool array = name[0] == '_';
+    for (size_t i = 0; i < TYPE_COUNT; i++)
+        if (strcmp(types[i].name, name + array) == 0) return array ? types[i].array_oid : types[i].oid;
+    return TYPE_NONE;
+}
+
+bool type_name_is_unsupported(const char *name)
+{
+    static const char *const missing[] = {"bit",           "varbit",       "money",          "xml",
+                                          "tsvector",      "tsquery",      "point",          "line",
+                                          "lseg",          "box",          "path",           "polygon",
+                                          "circle",        "macaddr",      "macaddr8",       "jsonpath",
+                                          "int4range",     "int8range",    "numrange",       "tsrange",
+                                          "tstzrange",     "daterange",    "int4multirange", "int8multirange",
+                                          "nummultirange", "tsmultirange", "tstzmultirange", "datemultirange",
+                                          "pg_lsn",        "pg_snapshot",  "txid_snapshot",  "xid8",
+                                          "refcursor",     "regconfig",    "regdictionary",  "regcollation",
+                                          "trigger"};
+    for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
+        if (strcmp(missing[i], name) == 0) return true;
+    return false;
+}
+
+bool type_exists(uint32_t type) { return type >= TYPE_FIRST_USER || type_info(type) != NULL || type_is_array(type); }
+
+uint32_t type_element(uint32_t type)
+{
+    if (type >= TYPE_FIRST_USER) return type % 2 == 1 ? type - 1 : TYPE_NONE;
+    if (type == TYPE_INT2VECTOR) return TYPE_INT2;
+    if (type == TYPE_OIDVECTOR) return TYPE_OID;
+    if (type <= TYPE_JSON) return TYPE_NONE;
+    for (size_t i = 0; i < TYPE_COUNT && types[i].oid != type; i++)
+        if (types[i].array_oid == type) return types[i].oid;
+    return TYPE_NONE;
+}
+
+uint32_t type_array_of(uint32_t type)
+{
+    if (type_is_enum(type)) return type + 1;
+    const struct type_info *info = type_info(type);
+    return info != NULL ? info->array_oid : TYPE_NONE;
+}
+
+enum representation type_representation(uint32_t type)
+{
+    if (type_is_enum(type)) return REPR_FLOAT;
+    const struct type_info *info = type_info(type);
+    return info != NULL ? info->representation : REPR_ARRAY;
+}
+
+char type_category(uint32_t type)
+{
+    if (type_is_enum(type)) return 'E';
+    const struct type_info *info = type_info(type);
+    if (info == NULL) return 'A';
+    return info->category;
+}
+
+int16_t type_length(uint32_t type)
+{
+    if (type_is_enum(type)) return 4;
+    const struct type_info *info = type_info(type);
+    if (info == NULL) return -1;
+    return info->length;
+}
+
+bool type_is_ordered(uint32_t type)
+{
+    if (type_is_array(type)) type = type_element(type);
+    return type != TYPE_JSON && type != TYPE_VOID;
+}
+
+bool type_is_collatable(uint32_t type)
+{
+    if (type_is_array(type)) type = type_element(type);
+    return type_category(type) == 'S' || type == TYPE_UNKNOWN || type == TYPE_PG_NODE_TREE;
+}
+
+static bool numeric_modifier(const int32_t *numbers, size_t count, int32_t *out, struct sql_error *error)
+{
+    if (count > 2) return sql_fail(error, "22023", "invalid NUMERIC type modifier");
+    int32_t scale = count == 2 ? numbers[1] : 0;
+    if (numbers[0] < 1 || numbers[0] > 1000)
+        return sql_fail(error, "22023", "NUMERIC precision %d must be between 1 and 1000", numbers[0]);
+    if (scale < -1000 || scale > 1000)
+        return sql_fail(error, "22023", "NUMERIC scale %d must be between -1000 and 1000", scale);
+    *out = (numbers[0] << 16 | (scale & 0x7ff)) + 4;
+    return true;
+}
+
+static bool precision_modifier(int32_t precision, int32_t *out, struct sql_error *error)
+{
+    if (precision < 0) return sql_fail(error, "22023", "precision %d must not be negative", precision);
+    *out = precision > 6 ? 6 : precision;
+    return true;
+}
+
+bool type_modifier(uint32_t type, const int32_t *numbers, size_t count, int32_t *out, struct sql_error *error)
+{
+    *out = -1;
+    if (count == 0) return true;
+    if (type_is_array(type)) type = type_element(type);
+    if (type == TYPE_NUMERIC) return numeric_modifier(numbers, count, out, error);
+    if (type == TYPE_INTERVAL) {
+        int32_t precision = INTERVAL_ANY_PRECISION;
+        if (count > 1 && !precision_modifier(numbers[1], &precision, error)) return false;
+        if (count > 1 || numbers[0] != INTERVAL_ALL_FIELDS) *out = (numbers[0] & INTERVAL_ALL_FIELDS) << 16 | precision;
+        return true;
+    }
+    bool is_string = type == TYPE_VARCHAR || type == TYPE_BPCHAR;
+    if (!is_string && (type_category(type) != 'D' || type == TYPE_DATE)) {
+        const struct type_info *info = type_info(type);
+        return sql_fail(error, "42601", "type modifier is not allowed for type \"%s\"",
+                        info != NULL ? info->name : "enum");
+    }
+    if (count != 1) return sql_fail(error, "22023", "invalid type modifier");
+    if (!is_string) return precision_modifier(numbers[0], out, error);
+    const char *name = type == TYPE_VARCHAR ? "varchar" : "char";
+    if (numbers[0] < 1) return sql_fail(error, "22023", "length for type %s must be at least 1", name);
+    if (numbers[0] > CHARACTERS_MAX)
+        return sql_fail(error, "22023", "length for type %s cannot exceed %d", name, CHARACTERS_MAX);
+    *out = numbers[0] + 4;
+    return true;
+}
+
+static const char *format_interval_type(struct arena *arena, int32_t modifier)
+{
+    static const struct {
+        int bit;
+        const char *name;
+    } fields[] = {{INTERVAL_YEAR, "year"}, {INTERVAL_MONTH, "month"},   {INTERVAL_DAY, "day"},
+                  {INTERVAL_HOUR, "hour"}, {INTERVAL_MINUTE, "minute"}, {INTERVAL_SECOND, "second"}};
+    int mask = modifier >> 16, precision = modifier & 0xffff;
+    const char *first = NULL, *last = NULL, *text = "interval";
+    for (size_t i = 0; i < 6 && mask != INTERVAL_ALL_FIELDS; i++) {
+        if ((mask & fields[i].bit) == 0) continue;
+        if (first == NULL) first = fields[i].name;
+        else last = fields[i].name;
+    }
+    if (first != NULL) text = arena_printf(arena, "interval %s", first);
+    if (last != NULL) text = arena_printf(arena, "%s to %s", text, last);
+    return precision == INTERVAL_ANY_PRECISION ? text : arena_printf(arena, "%s(%d)", text, precision);
+}
+
+const char *type_format(struct sql_context *context, uint32_t type, int32_t modifier)
+{
+    struct arena *arena = context->arena;
+    const struct type_info *info = type_info(type);
+    if (info == NULL && type_is_array(type))
+        return arena_printf(arena, "%s[]", type_format(context, type_element(type), modifier));
+    if (info == NULL) {
+        struct enum_type found;
+        const struct sql_hooks *hooks = context->hooks;
+        bool known = type_is_enum(type) && hooks != NULL && hooks->find_enum != NULL &&
+                     hooks->find_enum(context, type, &found);
+        return known ? arena_strdup(arena, found.name) : "???";
+    }
+    if (modifier < 0) return info->sql_name;
+    switch (type) {
+    case TYPE_VARCHAR:
+    case TYPE_BPCHAR: return arena_printf(arena, "%s(%d)", info->sql_name, modifier - 4);
+    case TYPE_NUMERIC:
+        return arena_printf(arena, "numeric(%d,%d)", numeric_modifier_precision(modifier),
+                            numeric_modifier_scale(modifier));
+    case TYPE_TIME:
+    case TYPE_TIMETZ:
+    case TYPE_TIMESTAMP:
+    case TYPE_TIMESTAMPTZ: {
+        const char *rest = strchr(info->sql_name, ' ');
+        return arena_printf(arena, "%.*s(%d)%s", (int)(rest - info->sql_name), info->sql_name, modifier, rest);
+    }
+    case TYPE_INTERVAL: return format_interval_type(arena, modifier);
+    default: return info->sql_name;
+    }
+}
