@@ -96,11 +96,3 @@ void json_put_bool(struct json *j, const char *key, bool v)
     start(j, key);
     buf_put_bytes(j->out, v ? BYTES_LIT("true") : BYTES_LIT("false"));
 }
-
-void json_put_milli(struct json *j, const char *key, int64_t thousandths)
-{
-    uint64_t v = thousandths < 0 ? 0 - (uint64_t)thousandths : (uint64_t)thousandths;
-    start(j, key);
-    buf_printf(j->out, "%s%llu.%03llu", thousandths < 0 ? "-" : "", (unsigned long long)(v / 1000),
-               (unsigned long long)(v % 1000));
-}

@@ -25,7 +25,5 @@ void json_put_u64(struct json *j, const char *key, uint64_t v); /* above 2^53 re
 void json_put_i64(struct json *j, const char *key, int64_t v);
 void json_put_bool(struct json *j, const char *key, bool v);
 void json_put_null(struct json *j, const char *key);
-/* A number with three decimals; v times 1000. */
-void json_put_milli(struct json *j, const char *key, int64_t thousandths);
 
 #endif

@@ -26,13 +26,11 @@ static void test_nesting_and_numbers(void **state)
     json_begin_array(&j, NULL);
     json_end_array(&j);
     json_end_array(&j);
-    json_put_milli(&j, "d", -1234);
-    json_put_milli(&j, "e", 5);
     json_put_text(&j, "f", NULL);
     json_end_object(&j);
     buf_put_u8(&out, 0);
     assert_string_equal((char *)out.p, "{\"a\":18446744073709551615,\"b\":-9223372036854775808,\"c\":[{},null,true,[]],"
-                                       "\"d\":-1.234,\"e\":0.005,\"f\":null}");
+                                       "\"f\":null}");
     buf_deinit(&out);
 }
 

@@ -151,8 +151,6 @@ enum status mesh_send_taking(struct mesh *m, uint64_t node_id, uint16_t endpoint
  * before this returns, also if this fails. What is sent within the process is copied all the same. */
 enum status mesh_send_ref(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane, enum mesh_kind kind,
                           struct bytes head, struct bytes body, void (*release)(void *owner), void *owner);
-/* Bytes queued to a node in a lane and not yet taken by the kernel. */
-size_t mesh_queued(const struct mesh *m, uint64_t node_id, enum mesh_lane lane);
 
 /* A stream that began with MESH_MAGIC (first holds what was read so far, magic included) becomes an incoming
  * connection. */

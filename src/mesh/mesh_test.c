@@ -300,10 +300,10 @@ static void test_a_turn_is_one_write(void **state)
     uint64_t before = w->f->writes;
     for (uint64_t i = 0; i < 1000; i++) assert_int_equal(send_number(shard(w, 1, 0), 2, 0, MESH_URGENT, i, 100), ST_OK);
     assert_int_equal(w->f->writes, before);
-    assert_int_equal(mesh_queued(shard(w, 1, 0)->mesh, 2, MESH_URGENT), 1000 * (MESH_HEADER_BYTES + 100));
+    assert_int_equal(peer_stats(shard(w, 1, 0), 2).queued[MESH_URGENT], 1000 * (MESH_HEADER_BYTES + 100));
     fake_run(w->f);
     assert_int_equal(w->f->writes, before + 1);
-    assert_int_equal(mesh_queued(shard(w, 1, 0)->mesh, 2, MESH_URGENT), 0);
+    assert_int_equal(peer_stats(shard(w, 1, 0), 2).queued[MESH_URGENT], 0);
     struct mesh_peer_stats p = peer_stats(shard(w, 1, 0), 2);
     assert_int_equal(p.sent_frames, 1001);
     assert_int_equal(p.dropped_frames, 0);
@@ -346,9 +346,9 @@ static void test_bulk_does_not_delay_urgent(void **state)
     b->seen_count = 0;
     for (uint64_t i = 0; i < BULK_COUNT; i++)
         assert_int_equal(send_number(a, 2, 0, MESH_BULK, 1000 + i, BULK_FRAME), ST_OK);
-    assert_true(mesh_queued(a->mesh, 2, MESH_BULK) > 64u << 20);
+    assert_true(peer_stats(a, 2).queued[MESH_BULK] > 64u << 20);
     uint64_t urgent_sent = 0, urgent_turns_max = 0;
-    while (mesh_queued(a->mesh, 2, MESH_BULK) > 0) {
+    while (peer_stats(a, 2).queued[MESH_BULK] > 0) {
         uint64_t turns = 0, want = ++urgent_sent, got;
         assert_int_equal(send_number(a, 2, 0, MESH_URGENT, want, 8), ST_OK);
         do {
@@ -395,7 +395,7 @@ static void test_a_stalled_peer_costs_its_own_queue(void **state)
         if (sent % 50 == 0) fake_run(w->f);
     }
     assert_int_equal(st, ST_OVERLOADED);
-    size_t queued = mesh_queued(a->mesh, 2, MESH_URGENT);
+    size_t queued = peer_stats(a, 2).queued[MESH_URGENT];
     assert_true(queued <= 4 << 20 && queued > (4 << 20) - 2 * 10000);
     assert_int_equal(stats(a).overloaded, 1);
     assert_int_equal(peer_stats(a, 2).dropped_frames, 1);
@@ -404,7 +404,7 @@ static void test_a_stalled_peer_costs_its_own_queue(void **state)
         fake_run(w->f);
     }
     assert_int_equal(shard(w, 3, 0)->seen_count, 501);
-    assert_int_equal(mesh_queued(a->mesh, 3, MESH_URGENT), 0);
+    assert_int_equal(peer_stats(a, 3).queued[MESH_URGENT], 0);
     /* It goes on reading: what was queued arrives, in order. */
     shard(w, 2, 0)->seen_count = 0;
     far_end(a, 2, MESH_URGENT)->stalled = false;
@@ -509,7 +509,7 @@ static void test_a_break_drops_what_is_queued(void **state)
     fake_reset(link_of(a, 2, MESH_URGENT)->stream);
     fake_run(w->f);
     assert_int_equal(peer_stats(a, 2).dropped_frames, 301 - sent);
-    assert_int_equal(mesh_queued(a->mesh, 2, MESH_URGENT), 0);
+    assert_int_equal(peer_stats(a, 2).queued[MESH_URGENT], 0);
     assert_true(logged(w, "mesh.disconnected node=1 shard=0 peer=2 lane=urgent"));
     /* At most once: nothing of the old connection comes with the new one. */
     shard(w, 2, 0)->seen_count = 0;

@@ -522,20 +522,6 @@ void raft_restored(struct raft *r, uint64_t now_ns, uint64_t index, uint64_t ter
     raft_check(r);
 }
 
-void raft_set_busy(struct raft *r, uint64_t now_ns, bool busy)
-{
-    ASSERT(r->started && now_ns >= r->now_ns);
-    r->now_ns = now_ns;
-    if (r->busy == busy) return;
-    r->busy = busy;
-    if (busy || r->role != RAFT_FOLLOWER || r->leader == 0 || r->verified == 0 || r->suspect) return;
-    struct raft_message m = raft_message_to(r, RAFT_APPEND_REPLY, r->leader, r->leader_store);
-    m.index = r->verified;
-    m.commit = r->commit;
-    m.epoch = raft_promise_make(r);
-    raft_send_after(r, &m);
-}
-
 void raft_set_unfit(struct raft *r, bool unfit)
 {
     ASSERT(r->role != RAFT_LEADER || !unfit);
@@ -599,7 +585,6 @@ void raft_view(const struct raft *r, struct raft_view *out)
                               .suspect = r->suspect,
                               .damaged = r->damaged,
                               .transferring = r->transfer_to != 0,
-                              .busy = r->busy,
                               .by_transfer = r->role == RAFT_LEADER && r->vote_transfer,
                               .can_vote = raft_is_voter(r),
                               .config = c->config,
@@ -629,7 +614,7 @@ bool raft_peer_progress(const struct raft *r, uint64_t replica_id, struct raft_p
     *out = (struct raft_progress){.match = p->id == r->id ? r->persisted : p->match,
                                   .next = p->next,
                                   .snapshotting = p->state == PEER_SNAPSHOT,
-                                  .paused = p->busy || p->fetching || (p->state == PEER_PROBE && p->probe_sent),
+                                  .paused = p->fetching || (p->state == PEER_PROBE && p->probe_sent),
                                   .fortified = p->id == r->id || raft_peer_fortified(r, p),
                                   .inflight_bytes = p->inflight_bytes,
                                   .last_active_ns = p->last_active_ns};

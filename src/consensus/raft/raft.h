@@ -124,11 +124,10 @@ enum {
     RAFT_FLAG_REJECT = 1,   /* a reply that says no */
     RAFT_FLAG_TRANSFER = 2, /* vote: the old leader agreed: promises to it do not bind */
     RAFT_FLAG_SUSPECT = 4,  /* vote reply: my log may have lost entries; counts only if every voter grants */
-    RAFT_FLAG_BUSY = 8,     /* append reply: not now (bytes not applied are at the bound) */
     RAFT_FLAG_DAMAGED = 16, /* with SUSPECT: by damage, not by a torn last batch */
     RAFT_FLAG_CONFIRM =
-        32, /* append: a suspect whose log reaches `hint`, in boot read_seq, may trust log and votes again */
-    RAFT_FLAGS = 63,
+        32,          /* append: a suspect whose log reaches `hint`, in boot read_seq, may trust log and votes again */
+    RAFT_FLAGS = 63, /* 8 is unused */
 };
 
 void raft_message_encode(const struct raft_message *m, struct buf *out);
@@ -325,9 +324,6 @@ void raft_restored(struct raft *r, uint64_t now_ns, uint64_t index, uint64_t ter
 void raft_compacted(struct raft *r, uint64_t index);
 /* Gives back the memory that only work needs; the next work takes it anew. What raft_ready returned last is gone. */
 void raft_rest(struct raft *r);
-/* Follower: what is not applied yet is at its bound: refuse entries with FLAG_BUSY until told otherwise. The leader pauses,
- * and goes on when it hears of the end (or finds out by a probe). */
-void raft_set_busy(struct raft *r, uint64_t now_ns, bool busy);
 /* The replica can't apply (its rows are being replaced): it votes and acknowledges as before, for its log is whole, but it
  * neither campaigns nor takes over leadership. Not while it leads: step down first. */
 void raft_set_unfit(struct raft *r, bool unfit);
@@ -386,7 +382,7 @@ struct raft_view {
     uint64_t durable;      /* its own disk has the log up to here */
     hlc_t last_ts;         /* of the last entry: its first timestamp */
     bool suspect, damaged; /* damaged and the only voter: it will never lead; only a restore from elsewhere helps */
-    bool transferring, busy;
+    bool transferring;
     bool by_transfer; /* it leads because the previous leader handed over, and so has that one's whole log */
     bool can_vote;    /* a voter by its own configuration */
     const struct raft_config *config; /* the one in force: the last in the log */

@@ -79,8 +79,7 @@ bool raft_peer_settled(const struct raft *r, const struct raft_peer *p)
 {
     bool voter = (p->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) != 0;
     return p->state == PEER_REPLICATE && p->match == r->log.last_index && p->known_commit >= r->commit && !p->suspect &&
-           !p->busy && (!voter || raft_peer_fortified(r, p)) &&
-           (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
+           (!voter || raft_peer_fortified(r, p)) && (!voter || r->read_count == 0 || p->read_seq >= r->read_seq);
 }
 
 bool raft_stable(const struct raft *r)
@@ -244,8 +243,8 @@ static void flush_notice(struct raft *r, struct raft_peer *p)
 static void flush_peer(struct raft *r, struct raft_peer *p)
 {
     if (p->state == PEER_SNAPSHOT || p->fetching) return;
-    if (p->state == PEER_PROBE && !p->probe_sent) send_next(r, p, p->busy);
-    while (p->state == PEER_REPLICATE && !p->busy && !p->fetching && p->next <= r->log.last_index &&
+    if (p->state == PEER_PROBE && !p->probe_sent) send_next(r, p, false);
+    while (p->state == PEER_REPLICATE && !p->fetching && p->next <= r->log.last_index &&
            p->inflight_count < r->limits->inflight_count_max && p->inflight_bytes < r->limits->inflight_bytes_max)
         if (!send_next(r, p, false)) break;
     if (p->state == PEER_REPLICATE && p->suspect && !p->confirmed && p->match == r->log.last_index &&
@@ -400,13 +399,7 @@ void raft_append_on_reply(struct raft *r, const struct raft_message *m)
     struct raft_peer *p = raft_peer_find(r, m->from);
     if (r->role != RAFT_LEADER || p == NULL) return;
     raft_append_heard(r, p, m);
-    bool rejected = (m->flags & RAFT_FLAG_REJECT) != 0;
-    p->busy = (m->flags & RAFT_FLAG_BUSY) != 0;
-    if (p->busy) {
-        raft_append_advance(r, p, rejected ? m->hint : m->index);
-        peer_pause(p); /* the timer asks again */
-        raft_peer_arm(r, p);
-    } else if (rejected) {
+    if (m->flags & RAFT_FLAG_REJECT) {
         on_refused(r, p, m);
     } else {
         raft_append_advance(r, p, m->index);
@@ -487,7 +480,7 @@ void raft_become_leader(struct raft *r)
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         p->state = PEER_PROBE;
-        p->probe_sent = p->busy = p->fetching = p->confirmed = false;
+        p->probe_sent = p->fetching = p->confirmed = false;
         p->match = p->sent_commit = p->known_commit = p->snapshot_index = p->bulk_last = 0;
         p->next = r->log.last_index + 1;
         p->epoch = p->read_seq = 0;
@@ -622,12 +615,6 @@ void raft_append_on_request(struct raft *r, const struct raft_message *m)
         reply.index = m->index;
         reply.hint = MAX(raft_log_find_term(&r->log, m->index, m->log_term), r->commit);
         reply.hint_term = raft_log_term(&r->log, reply.hint);
-    } else if (r->busy && m->entry_count > 0) {
-        r->verified = MAX(r->verified, MAX(m->index, r->commit));
-        reply.flags = RAFT_FLAG_REJECT | RAFT_FLAG_BUSY;
-        reply.index = m->index;
-        reply.hint = r->verified;
-        raft_commit_to(r, MIN(MAX(m->commit, r->commit), r->verified));
     } else {
         take_entries(r, m);
         uint64_t end = m->index + m->entry_count;
@@ -639,7 +626,6 @@ void raft_append_on_request(struct raft *r, const struct raft_message *m)
             r->verified >= m->hint)
             raft_suspect_clear(r);
         reply.index = r->verified;
-        if (r->busy) reply.flags = RAFT_FLAG_BUSY;
     }
     answer(r, m, &reply);
 }

@@ -73,7 +73,6 @@ struct raft_peer {
     /* replication: of a leader */
     uint8_t state;   /* enum peer_state */
     bool probe_sent; /* PROBE: an append is out; wait for its answer or the timer */
-    bool busy;       /* it refuses entries for now */
     bool fetching;   /* the driver reads old entries for it */
     uint32_t inflight_head, inflight_count, inflight_cap; /* a ring; cap is a power of two */
     struct inflight *inflights;
@@ -152,7 +151,7 @@ struct raft {
     uint64_t commit, applied, persisted;
     uint64_t persist_next; /* the first index not yet handed to the driver */
     uint64_t verified;     /* follower: up to here the log is known to match this term's leader's */
-    bool suspect, damaged, busy;
+    bool suspect, damaged;
     bool split_off; /* raft_state.split_off */
 
     struct raft_config_at *configs; /* by rising index: the last one committed, then those after it */

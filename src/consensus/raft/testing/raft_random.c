@@ -14,7 +14,7 @@
 enum { FAULTS_MS = 2500, HEAL_MS = 2500, QUIET_MS = 1200 };
 
 struct plan {
-    bool crashes, pauses, cuts, changes, transfers, damage, compacts, slow_disks, busy;
+    bool crashes, pauses, cuts, changes, transfers, damage, compacts, slow_disks;
     unsigned loss; /* one in, 0: none */
     unsigned delay_max_ms;
     bool uneven;                         /* some links are slow, others fast */
@@ -36,7 +36,6 @@ static void setup(struct cluster *c, uint64_t seed, struct plan *p)
                        .transfers = rng_chance(&r, 2),
                        .compacts = rng_chance(&r, 2),
                        .slow_disks = rng_chance(&r, 3),
-                       .busy = rng_chance(&r, 4),
                        .loss = rng_chance(&r, 2) ? (unsigned)rng_between(&r, 5, 50) : 0,
                        .delay_max_ms = (unsigned)rng_between(&r, 1, rng_chance(&r, 3) ? 40 : 8),
                        .uneven = rng_chance(&r, 3),
@@ -172,10 +171,6 @@ static void faults_of_node(struct cluster *c, const struct plan *p, unsigned i)
         raft_transfer(n->raft, cluster_local_ns(c, i), rng_between(&c->rng, 1, c->options.nodes), NULL);
         cluster_pump(c, i);
     }
-    if (p->busy && rng_chance(&c->rng, 100)) {
-        raft_set_busy(n->raft, cluster_local_ns(c, i), rng_chance(&c->rng, 2));
-        cluster_pump(c, i);
-    }
     if (rng_chance(&c->rng, 2000)) {
         raft_step_down(n->raft, cluster_local_ns(c, i), "asked");
         cluster_pump(c, i);
@@ -246,7 +241,6 @@ static void heal(struct cluster *c, struct plan *p)
     for (unsigned i = 1; i <= c->options.nodes; i++) {
         c->nodes[i].paused_until_ns = 0;
         if (!c->nodes[i].up) cluster_start(c, i);
-        raft_set_busy(c->nodes[i].raft, cluster_local_ns(c, i), false);
         cluster_pump(c, i);
     }
     uint64_t proposals = c->proposals_done, acked = c->acked, reads = c->reads_done;
@@ -276,9 +270,8 @@ const char *raft_random_run(uint64_t seed)
     if (c->failure[0] != 0 && getenv("CAIRN_RAFT_SEED") != NULL) {
         struct buf b = {0};
         cluster_describe(c, &b);
-        fprintf(stderr, "crashes=%d pauses=%d cuts=%d changes=%d transfers=%d damage=%d compacts=%d busy=%d\n%.*s",
-                p.crashes, p.pauses, p.cuts, p.changes, p.transfers, p.damage, p.compacts, p.busy, (int)b.n,
-                (const char *)b.p);
+        fprintf(stderr, "crashes=%d pauses=%d cuts=%d changes=%d transfers=%d damage=%d compacts=%d\n%.*s", p.crashes,
+                p.pauses, p.cuts, p.changes, p.transfers, p.damage, p.compacts, (int)b.n, (const char *)b.p);
         buf_deinit(&b);
     }
     cluster_deinit(c);

@@ -13,7 +13,7 @@
  *   deliver [from= to= type= count=]       until nothing that matches is queued
  *   drop, repeat [from= to= type=]         the messages queued that match are lost, or will arrive twice
  *   persist node= [count=]    queue    show    lease node=    sent    reported
- *   propose node= data= [times=] | read | step-down | transfer to= | change voters=1,2 [learners=3 sync] | busy on= | take-over epoch= | recover floor= [ops=]  (all
+ *   propose node= data= [times=] | read | step-down | transfer to= | change voters=1,2 [learners=3 sync] | take-over epoch= | recover floor= [ops=]  (all
  * node=) cut from= to= [both]      heal Stores (liveness alone): store, clock, send, receive, want, durable, stall,
  * tell, show-store. */
 #include <inttypes.h>
@@ -174,7 +174,6 @@ static void cmd_queue(struct script *s, struct cluster *c)
         if (m.hint != 0) script_print(s, " hint=%" PRIu64 "@%" PRIu64, m.hint, m.hint_term);
         if (m.flags & RAFT_FLAG_REJECT) script_print(s, " reject");
         if (m.flags & RAFT_FLAG_TRANSFER) script_print(s, " transfer");
-        if (m.flags & RAFT_FLAG_BUSY) script_print(s, " busy");
         if (m.flags & RAFT_FLAG_DAMAGED) script_print(s, " damaged");
         else if (m.flags & RAFT_FLAG_SUSPECT) script_print(s, " suspect");
         if (m.flags & RAFT_FLAG_CONFIRM) script_print(s, " confirm");
@@ -240,7 +239,6 @@ static void on_node_command(struct script *s, struct world *w, unsigned node)
     else if (script_is(s, "recover"))
         st = raft_recover(n->raft, now, 1, script_u64(s, "floor", 0), 0, bytes_str(script_str(s, "ops", "")), &err);
     else if (script_is(s, "take-over")) raft_take_over(n->raft, now, script_u64(s, "epoch", 2));
-    else if (script_is(s, "busy")) raft_set_busy(n->raft, now, script_u64(s, "on", 1) != 0);
     else if (script_is(s, "clock")) n->clock_offset_ns = ms(script_u64(s, "ahead", 0)); /* of a node that is down */
     else if (script_is(s, "limit"))
         script_print(s, "%u: limit %" PRIu64 "\n", node, hlc_ms(raft_hlc_limit(n->raft, now)));
