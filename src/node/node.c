@@ -6,6 +6,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "node/anti_entropy.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
 #include "session/admin/repartition.h"
@@ -355,6 +356,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
             mesh_link_local(n->shards[i].mesh, all);
             shard_open_doors(&n->shards[i]);
         }
+        n->anti_entropy = anti_entropy_new(n->shards[0].gate, resp_door_multi(n->shards[0].resp), options->compare_ns);
         env_timer_init(loops[0], &n->ready_timer, on_ready_timer);
         env_timer_start(&n->ready_timer, NS_PER_MS);
         node_found_or_join(n);
@@ -437,6 +439,7 @@ static size_t leave_clients(struct shard *s)
 {
     for (size_t i = 0; i < s->host_count; i++)
         if (s->hosts[i] != NULL) host_step_down_all(s->hosts[i], "the node stops");
+    if (s->index == 0) anti_entropy_stop(s->node->anti_entropy);
     if (s->resp == NULL) return 0;
     resp_door_stop(s->resp);
     return resp_door_clients(s->resp);
@@ -498,6 +501,7 @@ void node_free(struct node *n)
     control_free(n->control);
     repartition_free(n->repartitioner);
     salter_free(n->salter);
+    anti_entropy_free(n->anti_entropy);
     catalog_unref(n->ask_catalog);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_free(&n->shards[i]);
     budget_free(n->budget);

@@ -95,6 +95,7 @@ struct node {
     struct control *control;             /* shard 0's */
     struct repartitioner *repartitioner; /* likewise */
     struct salter *salter;               /* likewise */
+    struct anti_entropy *anti_entropy;   /* likewise */
     struct upgrade upgrade;              /* likewise */
     uint16_t port;
     uint64_t started_ns;

@@ -544,7 +544,6 @@ void shard_open_doors(struct shard *s)
     resp.table = TABLE_DEFAULT;
     resp.clients_max = n->options.clients_max / n->shard_count + 1;
     resp.redirects = n->options.redirects;
-    resp.compare_ns = n->options.compare_ns;
     resp.port = n->port;
     snprintf(resp.laddr, sizeof resp.laddr, "%.60s", n->advertise);
     resp.client_id_first = s->index + 1u;

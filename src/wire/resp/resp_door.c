@@ -5,9 +5,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv/kv.h"
-#include "session/multi/multi_compare.h"
-#include "session/multi/multi_forget.h"
-#include "session/multi/multi_renew.h"
+#include "session/multi/multi.h"
 #include "table/place.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
@@ -30,7 +28,6 @@ void resp_door_config_init(struct resp_door_config *c)
         .data_args_max = 65536,
         .txn_commands_max = 16384,
         .wait_max_ms = 24ull * 3600 * 1000,
-        .compare_ns = 10 * NS_PER_S,
         .client_id_first = 1,
         .client_id_step = 1,
     };
@@ -68,11 +65,6 @@ struct resp_door *resp_door_new(const struct resp_door_config *config)
         d->dealt[i] = (struct dealt_turn){(uint32_t)random, (uint32_t)(random >> 33)};
     }
     d->multi = multi_new(config->gate);
-    if (config->client_id_first == 1) { /* the node's first door */
-        d->compare = multi_compare_new(config->gate, d->multi, config->compare_ns);
-        d->forget = multi_forget_new(config->gate, config->compare_ns);
-        d->renew = multi_renew_new(config->gate, config->compare_ns);
-    }
     list_init(&d->conns);
     list_init(&d->late);
     return d;
@@ -88,9 +80,6 @@ void resp_door_stop(struct resp_door *d)
 {
     d->stopping = true;
     multi_stop(d->multi);
-    if (d->compare != NULL) multi_compare_stop(d->compare);
-    if (d->forget != NULL) multi_forget_stop(d->forget);
-    if (d->renew != NULL) multi_renew_stop(d->renew);
     for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
         struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
         c->hang_up = true;
@@ -129,9 +118,6 @@ void resp_door_free(struct resp_door *d)
     if (d == NULL) return;
     resp_door_close_all(d);
     ASSERT(resp_door_busy(d) == 0); /* the gate has no requests of this door any more */
-    multi_compare_free(d->compare);
-    multi_forget_free(d->forget);
-    multi_renew_free(d->renew);
     multi_free(d->multi);
     while (d->cmds != NULL) {
         struct resp_cmd *cmd = d->cmds;
@@ -180,13 +166,7 @@ size_t resp_door_users(const struct resp_door *d, uint32_t table)
     return n;
 }
 
-size_t resp_door_busy(const struct resp_door *d)
-{
-    size_t busy = d->cmds_out + d->parts_out + multi_busy(d->multi);
-    if (d->compare != NULL)
-        busy += multi_compare_busy(d->compare) + multi_forget_busy(d->forget) + multi_renew_busy(d->renew);
-    return busy;
-}
+size_t resp_door_busy(const struct resp_door *d) { return d->cmds_out + d->parts_out + multi_busy(d->multi); }
 void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out) { *out = d->stats; }
 
 struct multi *resp_door_multi(struct resp_door *d) { return d->multi; }

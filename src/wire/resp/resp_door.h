@@ -42,7 +42,6 @@ struct resp_door_config {
     size_t data_args_max;
     size_t txn_commands_max; /* queued by MULTI; their bytes are bounded by limits.command_max */
     uint64_t wait_max_ms;    /* what WAIT … 0 means */
-    uint64_t compare_ns;     /* between two comparisons of replicas of multi tables */
     bool redirects;          /* answer MOVED for slots led elsewhere, as Redis Cluster does */
     uint16_t port;           /* the one listened on, for INFO */
     char laddr[64];          /* "host:port" listened on, for CLIENT LIST */

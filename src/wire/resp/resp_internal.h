@@ -81,13 +81,10 @@ struct resp_door {
     size_t spare_count;
     struct buf scratch; /* a result, while it is translated */
     struct dealt_turn {
-        uint32_t next, round;      /* a place of the partition whose turn it is; how often all have had theirs */
-    } dealt[256];                  /* round-robin and salted tables: by a hash of the key */
-    struct multi *multi;           /* requests to multi tables */
-    struct multi_compare *compare; /* NULL: another door of the node does it */
-    struct multi_forget *forget;   /* … that, too */
-    struct multi_renew *renew;     /* … and that */
-    struct buf nowhere;            /* replies nobody wants (CLIENT REPLY OFF) */
+        uint32_t next, round; /* a place of the partition whose turn it is; how often all have had theirs */
+    } dealt[256];             /* round-robin and salted tables: by a hash of the key */
+    struct multi *multi;      /* requests to multi tables */
+    struct buf nowhere;       /* replies nobody wants (CLIENT REPLY OFF) */
     struct resp_receipt_text receipt_texts[RECEIPT_TEXTS];
     struct resp_door_stats stats;
     uint64_t started_ns;
