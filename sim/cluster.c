@@ -342,6 +342,7 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     }
     if (options->profile == PROFILE_SALTS && rng_chance(world_rng(w), 2))
         c->base.salt_grace_ns = 0; /* commands meet the seals */
+    if (options->newest_cluster_version != 0) c->base.newest_cluster_version = options->newest_cluster_version;
     if (options->compare_ns != 0) c->base.compare_ns = options->compare_ns;
     if (options->elections_max != 0) c->base.limits.elections_max = options->elections_max;
     if (options->trace != NULL) { /* no entry goes, so that nobody needs a snapshot */

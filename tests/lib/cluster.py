@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import Any, Callable, Sequence, TypeVar
 
 PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long
+PATIENT = ["--request-timeout", "60s"]  # so that no request times out on a busy machine
 DEFAULT_OPTIONS = ("--shards", "1", "--partitions", "4")
 
 T = TypeVar("T")
@@ -56,12 +57,13 @@ def free_port() -> int:
 
 
 class Node:
-    def __init__(self, binary: Path, directory: Path, options: Sequence[str]) -> None:
+    def __init__(self, binary: Path, directory: Path, options: Sequence[str], address: str | None = None) -> None:
         self.binary = binary
         self.directory = directory
         self.options = list(options)
-        self.port = free_port()
-        self.address = f"127.0.0.1:{self.port}"
+        self.address = address or f"127.0.0.1:{free_port()}"
+        self.host, port = self.address.split(":")
+        self.port = int(port)
         self.log = directory.with_suffix(".log")
         self.process: subprocess.Popen[bytes] | None = None
 
@@ -88,7 +90,7 @@ class Node:
             self.process = None
 
     def http(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
         try:
             connection.request(method, path, body, {"Content-Type": "application/json"} if body else {})
             response = connection.getresponse()
@@ -121,10 +123,11 @@ class Cluster:
     def port(self) -> int:
         return self.nodes[0].port
 
-    def new_node(self) -> Node:
+    def new_node(self, address: str | None = None) -> Node:
         """Adds a node without starting it. The first founds the cluster, and the others join it."""
         join = ["--join", self.nodes[0].address] if self.nodes else []
-        self.nodes.append(Node(self.binary, self.directory / f"node-{len(self.nodes) + 1}", self.options + join))
+        directory = self.directory / f"node-{len(self.nodes) + 1}"
+        self.nodes.append(Node(self.binary, directory, self.options + join, address))
         return self.nodes[-1]
 
     def wait_healthy(self) -> None:

@@ -1,0 +1,152 @@
+#!/usr/bin/python3
+"""Writes the upgrade fixture of a binary's cluster version, and has what is shared with the test that opens it.
+
+    tests/upgrade/fixture.py CAIRN
+
+A fixture is the data directories of three nodes (fixtures/version-N.tar.xz) and the answers that the binary gave
+before the nodes were killed (fixtures/version-N.json). Never write the fixture of a released version again.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import hashlib
+import itertools
+import json
+import shutil
+import socket
+import sys
+import tarfile
+import time
+from pathlib import Path
+from typing import Any, Iterator
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import Cluster, Node, wait_until  # noqa: E402
+from steps import must_run, run_step  # noqa: E402
+from workload import ROUNDS, Workload, all_workloads  # noqa: E402
+
+FIXTURES = Path(__file__).resolve().parent / "fixtures"
+# Nodes find one another at the addresses in their catalog, so these are part of every fixture.
+ADDRESSES = [f"127.0.16.{number}:11700" for number in (1, 2, 3)]
+OPTIONS = ["--shards", "1", "--partitions", "2", "--log-segment", "1MiB"]
+SPLIT_TABLE = "splitting"
+
+
+@contextlib.contextmanager
+def fixed_addresses() -> Iterator[None]:
+    """Waits until no other test on this machine uses ADDRESSES. The lock is the name of an abstract socket."""
+    with socket.socket(socket.AF_UNIX) as lock:
+        while True:
+            with contextlib.suppress(OSError):
+                lock.bind("\0cairn-upgrade-fixture")
+                break
+            time.sleep(0.5)
+        yield
+
+
+def answer_of(node: Node, step: str) -> Any:
+    """What a read returns, in the form that the fixture stores: a long answer as its hash."""
+    outcome = run_step(node, step)
+    text = json.dumps(outcome.output)
+    if outcome.failed:
+        return {"failed": outcome.status, "why": outcome.output}
+    return outcome.output if len(text) <= 1000 else {"sha256": hashlib.sha256(text.encode()).hexdigest()}
+
+
+def partitions_of(node: Node, table_name: str) -> list[dict[str, Any]]:
+    status = node.status()
+    table_ids = [table["id"] for table in status.get("tables", []) if table["name"] == table_name]
+    return [partition for partition in status.get("partitions", []) if partition["table"] in table_ids]
+
+
+def wait_replicated(cluster: Cluster) -> None:
+    """Waits until every replica has applied what is committed now."""
+    def replicas() -> list[dict[str, Any]]:
+        return [replica for node in cluster.nodes for replica in node.status()["replicas"]]
+
+    goal = {replica["partition"]: replica["commit"] for replica in replicas() if replica["role"] == "leader"}
+    wait_until(lambda: all(replica["applied"] >= goal.get(replica["partition"], 0) for replica in replicas()),
+               "all replicas have caught up")
+
+
+def run_round(cluster: Cluster, workloads: list[Workload], round_name: str) -> list[dict[str, Any]]:
+    node, reads = cluster.nodes[0], []
+    start_ms = str(int(time.time() * 1000))
+    for workload in workloads:
+        for step in workload.steps("write", round_name):
+            must_run(node, step)
+    for workload, verb in itertools.product(workloads, ("check", "history")):
+        for step in workload.steps(verb, round_name):
+            step = step.replace("$start", start_ms)
+            answer = answer_of(node, step)
+            assert not (isinstance(answer, dict) and "failed" in answer), f"{step}: {answer}"
+            assert answer not in (None, [], ""), f"{step} reads nothing, and so would prove nothing"
+            reads.append({"round": round_name, "verb": verb, "step": step, "answer": answer})
+    wait_replicated(cluster)
+    return reads
+
+
+def leave_split_under_way(cluster: Cluster) -> None:
+    """Has a split recorded in the catalog while the partition's only replica is down, so that it can't finish."""
+    def placed() -> list[dict[str, Any]]:
+        return [partition for partition in partitions_of(first, SPLIT_TABLE) if partition["leader_node"] != 0]
+
+    first = cluster.nodes[0]
+    must_run(first, f"cairn table create {SPLIT_TABLE} --address $address --partitioning range --replicas 1")
+    must_run(first, f"redis {SPLIT_TABLE} MSET apple 1 melon 2 zucchini 3")
+    holder = cluster.nodes[wait_until(placed, "the table has a leader")[0]["leader_node"] - 1]
+    survivor = next(node for node in cluster.nodes if node is not holder)
+    holder.kill()
+
+    def split_is_wanted() -> bool:
+        survivor.http("POST", f"/api/partitions/split?table={SPLIT_TABLE}&key=m")
+        return "split" in partitions_of(survivor, SPLIT_TABLE)[0]
+
+    wait_until(split_is_wanted, "the catalog has the split")
+
+
+def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    """Also leaves out RocksDB's own log, which describes the machine."""
+    if Path(member.name).name.startswith("LOG"):
+        return None
+    member.uid = member.gid = 0
+    member.uname = member.gname = ""
+    return member
+
+
+def write_fixture(binary: str) -> None:
+    with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS) as cluster:
+        for address in ADDRESSES:
+            node = cluster.new_node(address)
+            node.start()
+            node.wait_ready()
+        cluster.wait_healthy()
+        version = cluster.nodes[0].status().get("cluster_version", 1)
+        workloads = [workload for workload in all_workloads() if workload.cluster_version <= version]
+        written_at = int(time.time())
+
+        for workload in workloads:
+            for step in workload.steps("setup"):
+                must_run(cluster.nodes[0], step)
+        reads = run_round(cluster, workloads, ROUNDS[0])
+        for node in cluster.nodes:  # a checkpoint flushes the engine; the first node's is restored by the test
+            must_run(node, "cairn checkpoint --address $address")
+        reads += run_round(cluster, workloads, ROUNDS[1])
+        leave_split_under_way(cluster)
+        for node in cluster.nodes:
+            node.kill()
+        for node in cluster.nodes[1:]:
+            shutil.rmtree(node.directory / "checkpoints")
+
+        with tarfile.open(FIXTURES / f"version-{version}.tar.xz", "w:xz") as archive:
+            for node in cluster.nodes:
+                archive.add(node.directory, node.directory.name, filter=without_owner)
+    lines = ",\n".join(json.dumps(read) for read in reads)
+    head = f'{{"cluster_version": {version}, "written_at": {written_at}, "reads": ['
+    (FIXTURES / f"version-{version}.json").write_text(f"{head}\n{lines}\n]}}\n")
+    print(f"version {version}: {len(reads)} reads of the workloads {', '.join(w.name for w in workloads)}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    write_fixture(sys.argv[1])

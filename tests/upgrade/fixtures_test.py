@@ -1,0 +1,86 @@
+"""Data directories and a checkpoint that were written at each cluster version open whole, and can be written to."""
+# SPDX-License-Identifier: Apache-2.0
+# test-cases: yes
+import json
+import sys
+import tarfile
+import time
+
+from fixture import ADDRESSES, FIXTURES, OPTIONS, ROUNDS, SPLIT_TABLE, answer_of, fixed_addresses, partitions_of
+from cluster import PATIENT, Cluster, Node, wait_until
+from steps import must_run
+
+HISTORY_SECONDS = 399 * 24 * 3600  # just under the longest retention that a table can have
+
+
+def check_reads(node, reads):
+    answers = [(read, answer_of(node, read["step"])) for read in reads]
+    wrong = [f"{read['step']}\n  was: {read['answer']}\n  now: {now}" for read, now in answers if now != read["answer"]]
+    assert not wrong, f"{len(wrong)} of {len(reads)} reads at {node.address} differ:\n" + "\n".join(wrong[:10])
+
+
+def start_all(cluster):
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_healthy()
+
+
+def wait_for_newest_version(node):
+    def risen():
+        status = node.status()
+        own = next(member for member in status["nodes"] if member["self"])
+        return status["cluster_version"] == own["supports_cluster_version"] > 1
+
+    wait_until(risen, "the cluster version has risen")
+
+
+def check_checkpoint(cluster, reads):
+    checkpoint, = (cluster.nodes[0].directory / "checkpoints").iterdir()
+    must_run(cluster.nodes[0], f"cairn restore --from {checkpoint} --data restored")
+    node = Node(cluster.binary, cluster.directory / "restored", cluster.options)
+    cluster.nodes.append(node)
+    node.start()
+    node.wait_ready()
+    check_reads(node, [read for read in reads if read["round"] == ROUNDS[0]])
+    wait_for_newest_version(node)
+    node.stop()
+    cluster.nodes.remove(node)
+
+
+def check_directories(cluster, reads):
+    first, second, third = cluster.nodes
+    start_all(cluster)
+    check_reads(first, reads)
+    wait_until(lambda: len(partitions_of(first, SPLIT_TABLE)) == 2, "the split that was under way has finished")
+    assert must_run(first, f"redis {SPLIT_TABLE} MGET apple melon zucchini") == ["1", "2", "3"]
+    for node in cluster.nodes:
+        wait_for_newest_version(node)
+    must_run(second, "redis default SET after-upgrade written")
+
+    for node in cluster.nodes:  # the directories now hold formats of both versions
+        node.kill()
+    start_all(cluster)
+    check_reads(third, reads)
+    assert must_run(third, "redis default GET after-upgrade") == "written"
+
+
+def main(binary, name):
+    fixture = json.loads((FIXTURES / f"{name}.json").read_text())
+    reads = fixture["reads"]
+    if time.time() > fixture["written_at"] + HISTORY_SECONDS:
+        print("SKIP the fixture's history, which is older than any retention")
+        reads = [read for read in reads if read["verb"] != "history"]
+    with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS + PATIENT) as cluster:
+        with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
+            archive.extractall(cluster.directory)
+        for address in ADDRESSES:
+            cluster.new_node(address)
+        check_checkpoint(cluster, reads)
+        check_directories(cluster, reads)
+    print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
+
+
+if sys.argv[1] == "--cases":
+    print(*sorted(path.stem for path in FIXTURES.glob("*.json")))
+else:
+    main(*sys.argv[1:])

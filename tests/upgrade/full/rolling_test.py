@@ -1,0 +1,137 @@
+"""Three nodes of the first release are upgraded one by one under a checked load, and no acknowledged write is lost.
+
+The release is built from this repository's history, unless CAIRN_RELEASED names its binary.
+"""
+# SPDX-License-Identifier: Apache-2.0
+# test-build: release faults_load
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
+from steps import must_run, run_step  # noqa: E402
+from workload import all_workloads  # noqa: E402
+
+RELEASE_COMMIT = "c9b2dbe4"
+
+
+def released_binary():
+    if "CAIRN_RELEASED" in os.environ:
+        return Path(os.environ["CAIRN_RELEASED"]).resolve()
+    tree = Path("build", f"release-{RELEASE_COMMIT}").resolve()
+    if not (tree / "build" / "cairn").exists():
+        archive = subprocess.run(["git", "archive", RELEASE_COMMIT], stdout=subprocess.PIPE)
+        if archive.returncode != 0:
+            print(f"this clone lacks commit {RELEASE_COMMIT}: run 'git fetch --unshallow', or set CAIRN_RELEASED")
+            sys.exit(77)
+        tree.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
+        subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF"], cwd=tree, check=True)
+        subprocess.run(["ninja", "--quiet", "-C", "build", "cairn"], cwd=tree, check=True)
+    return tree / "build" / "cairn"
+
+
+class Load:
+    """tests/faults/load.c: when it ends, it checks linearizability and that every acknowledged write is there."""
+
+    def __init__(self, program, cluster):
+        addresses = ",".join(node.address for node in cluster.nodes)
+        self.process = subprocess.Popen([program, "--address", addresses, "--think-ms", "2"], stdout=subprocess.PIPE,
+                                        text=True)
+        self.read_until("ready")
+
+    def read_until(self, word):
+        for line in self.process.stdout:
+            if line.startswith(word):
+                return line
+            print(line, end="")
+        raise AssertionError("the load has ended by itself")
+
+    def writes_since_last_call(self):
+        self.process.send_signal(signal.SIGUSR1)
+        return int(dict(word.split("=", 1) for word in self.read_until("window").split() if "=" in word)["writes"])
+
+    def wait_for_writes(self, wanted=300):
+        self.writes_since_last_call()
+        counts = []
+        wait_until(lambda: counts.append(self.writes_since_last_call()) or sum(counts) >= wanted, "writes go on")
+
+    def finish(self):
+        self.process.terminate()
+        print(self.process.communicate(timeout=4 * PATIENCE_SECONDS)[0], end="")
+        assert self.process.returncode == 0, "the checks of the load failed"
+
+
+def restart(cluster, load, node, binary, orderly=True):
+    node.stop() if orderly else node.kill()
+    node.binary = binary
+    node.start()
+    cluster.wait_healthy()
+    load.wait_for_writes()
+
+
+def versions(cluster):
+    return {node.status().get("cluster_version", 1) for node in cluster.nodes}
+
+
+def check_new_features_wait(cluster, node):
+    """If a newer workload got past a missing check, replicas of the older binary would stop at what it logged."""
+    for workload in all_workloads():
+        if workload.cluster_version > 1:
+            outputs = [str(run_step(node, step).output) for step in workload.steps("setup") + workload.steps("write")]
+            assert any("not until all nodes are upgraded" in output for output in outputs), (workload.name, outputs)
+    cluster.wait_healthy()
+
+
+def check_refused(node, reason):
+    done = subprocess.run(node.command(), capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert done.returncode == 1 and reason in done.stderr, done.stderr
+
+
+def upgrade(cluster, load, old, new):
+    first, second, third = cluster.nodes
+    load.wait_for_writes()
+    restart(cluster, load, first, new)
+    restart(cluster, load, second, new, orderly=False)
+    must_run(first, "cairn table create mixed --address $address --partitions 2 --retention 1h")
+    must_run(third, "redis mixed SET key value")
+    check_new_features_wait(cluster, first)
+
+    # Until the version rises a node can go back, and the older binary reads all that the newer one has written.
+    restart(cluster, load, first, old)
+    restart(cluster, load, third, new)
+    time.sleep(2)  # a wrong rise would take a moment; a slow machine can only hide one
+    assert versions(cluster) == {1}
+
+    restart(cluster, load, first, new)
+    wait_until(lambda: min(versions(cluster)) > 1, "the cluster version has risen")
+    load.wait_for_writes()
+
+    third.stop()
+    third.binary = old
+    check_refused(third, "newer cairn")
+    third.binary = new
+    third.start()
+    newcomer = cluster.new_node()
+    check_refused(newcomer, "the cluster is at cluster version")
+    cluster.wait_healthy()
+    load.wait_for_writes()
+    assert must_run(third, "redis mixed GET key") == "value"
+
+
+def main():
+    old, new = released_binary(), Path(sys.argv[1]).resolve()
+    with Cluster(old, nodes=3) as cluster:
+        load = Load(new.with_name("faults_load"), cluster)
+        try:
+            upgrade(cluster, load, old, new)
+            load.finish()
+        finally:
+            load.process.kill()
+
+
+main()

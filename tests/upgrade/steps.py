@@ -1,0 +1,96 @@
+"""The steps of workloads and transcripts: one line each, run against one node.
+
+    redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
+    cairn COMMAND [ARGUMENT …]          the command line; $address stands for the node's address
+    http METHOD PATH [BODY]             a request to the node's port
+
+Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import re
+import shlex
+import socket
+import subprocess
+from dataclasses import dataclass
+from typing import Any, BinaryIO
+
+from cluster import PATIENCE_SECONDS, Node
+
+
+@dataclass(frozen=True)
+class Outcome:
+    status: str  # "ok", "error CODE", "exit N" or "http N"
+    failed: bool
+    output: Any  # a Redis reply as lists, numbers and strings; else text
+
+
+def read_reply(stream: BinaryIO) -> Any:
+    line = stream.readline().decode("latin-1")
+    assert line.endswith("\r\n"), "the node closed the connection"
+    kind, rest = line[0], line[1:-2]
+    if kind == "+":
+        return rest
+    if kind == "-":
+        return {"error": rest}
+    if kind == ":":
+        return int(rest)
+    if rest == "-1":
+        return None
+    if kind == "$":
+        return stream.read(int(rest) + 2)[:-2].decode("latin-1")
+    assert kind == "*", f"not a RESP2 reply: {line!r}"
+    return [read_reply(stream) for _ in range(int(rest))]
+
+
+def encode_command(words: list[str]) -> bytes:
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(str.encode, words))
+
+
+def run_redis(node: Node, table: str, *words: str) -> Outcome:
+    """The word ';' separates commands that share a connection. The first error or the last reply is the outcome."""
+    commands: list[list[str]] = [["TABLE", "USE", table], []]
+    for word in words:
+        if word == ";":
+            commands.append([])
+        else:
+            commands[-1].append(word)
+    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as peer, peer.makefile("rb") as stream:
+        for command in commands:
+            peer.sendall(encode_command(command))
+            reply = read_reply(stream)
+            if isinstance(reply, dict):
+                return Outcome(f"error {reply['error'].split()[0]}", True, reply["error"])
+    return Outcome("ok", False, reply)
+
+
+def run_cairn(node: Node, *words: str) -> Outcome:
+    command = [str(node.binary), *(word.replace("$address", node.address) for word in words)]
+    done = subprocess.run(command, cwd=node.directory.parent, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=PATIENCE_SECONDS)
+    return Outcome(f"exit {done.returncode}", done.returncode != 0, done.stderr if done.returncode else done.stdout)
+
+
+def run_http(node: Node, method: str, path: str, body: str | None = None) -> Outcome:
+    code, answer = node.http(method, path, body)
+    return Outcome(f"http {code}", code >= 400, answer.decode("latin-1"))
+
+
+def expand(word: str) -> str:
+    repeated = re.fullmatch(r"(.+)\*(\d{4,})", word)
+    return repeated[1] * int(repeated[2]) if repeated else word
+
+
+def run_step(node: Node, step: str) -> Outcome:
+    kind, *words = map(expand, shlex.split(step))
+    if kind == "redis":
+        return run_redis(node, *words)
+    if kind == "cairn":
+        return run_cairn(node, *words)
+    assert kind == "http", f"a step begins with redis, cairn or http: {step}"
+    return run_http(node, *words)
+
+
+def must_run(node: Node, step: str) -> Any:
+    outcome = run_step(node, step)
+    assert not outcome.failed, f"{step}: {outcome.status}: {outcome.output}"
+    return outcome.output
