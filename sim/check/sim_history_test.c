@@ -1,5 +1,6 @@
 /* sim_history_test.c - the checker passes what could have happened, and catches what could not.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* colocate_test.c - colocated tables are split and merged together, and equal keys stay on the same nodes.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include "sim/scenario/console_test_util.h"
 
 enum { KEYS = 120, SPLIT_KEYS = 40, SEEDS = 3 };

@@ -1,5 +1,6 @@
 /* cutover_test.c - a repartition pauses clients for 100 ms at most: also if a node stalls, it is cancelled, or the network is slow.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <stdlib.h>
 
 #include "sim/scenario/propose_test_util.h"

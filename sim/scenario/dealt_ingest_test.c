@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Six nodes, three replicas, in the simulator's time. What bounds a node here is its network card: a leader sends each entry to two
- * followers. bench/ingest.sh has real nodes, which their processors bound. */
+ * followers. bench/ingest.sh has real nodes, which their processors bound.
+ * test-tier: full */
 #include "base/mutation.h"
 #include "model/kv/stream/kv_build_stream.h"
 #include "sim/scenario/console_test_util.h"

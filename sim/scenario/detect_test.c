@@ -1,5 +1,6 @@
 /* detect_test.c - every kind of fault is found, and nobody else is called down for it.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,7 @@
 /* grow_test.c - three nodes join three and leave again under an open-loop load: no request fails, p99 is at most 1.5 times what it was,
  * and neither replicas nor leaders move to and fro. Each node has its own CPU and disk here, unlike in bench/grow.sh.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <stdlib.h>
 
 #include "base/mem.h"

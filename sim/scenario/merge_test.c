@@ -1,5 +1,6 @@
 /* merge_test.c - two partitions are merged while nodes lose power, at each step of it and before what has happened is durable.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include "cluster/control/leads.h"
 #include "sim/scenario/console_test_util.h"
 

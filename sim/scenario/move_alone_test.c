@@ -1,5 +1,6 @@
 /* move_alone_test.c - only the partition that moves notices: what is asked of the others meanwhile succeeds, and as soon as ever.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include "sim/scenario/propose_test_util.h"
 #include "sim/scenario/rig_test_util.h"
 

@@ -1,5 +1,6 @@
 /* move_steps_test.c - a copy goes to another node, and somebody loses power at each step; moves that rest, or are taken back.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* multi_lost_test.c - a replica of a multi table is lost with its disk, while clients write, and another one takes its place.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

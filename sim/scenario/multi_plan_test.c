@@ -1,5 +1,6 @@
 /* multi_plan_test.c - what happens to a multi table without an operator: replicas of a silent node are replaced, and it grows.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

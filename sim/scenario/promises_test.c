@@ -1,6 +1,7 @@
 /* promises_test.c - what a replica must not do, shown on a cluster at rest: follow a plan of the past, take up outcomes that a
  * snapshot replaced. In a build with planted bugs also that each test would notice.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* rebuild_test.c - rows of one replica go wrong behind its back: a scrub finds it, it is fenced, and gets its rows anew.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* recover_astray_test.c - the only copy of a partition that is left had missed a split or a merge, and people have the cluster go on.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include "sim/scenario/propose_test_util.h"
 #include "sim/scenario/rig_test_util.h"
 #include "sim/workload/recovery.h"

@@ -1,6 +1,7 @@
 /* recover_test.c - two of three nodes are lost for good, people have the third go on, and the two come back. What is lost is what was
  * said before.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,7 @@
 /* repair_test.c - a block of a store's engine goes bad: the engine is replaced and filled by the other replicas, or, where these can't,
  * kept.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include "sim/scenario/console_test_util.h"
 
 static void rig_start(struct rig *g, uint64_t seed, struct sim_cluster_options *options)

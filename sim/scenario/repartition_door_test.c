@@ -1,5 +1,6 @@
 /* repartition_door_test.c - transactions, pipelines and readers that begin before their table changes its strategy, and go on after.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <stdlib.h>
 
 #include "sim/scenario/console_test_util.h"

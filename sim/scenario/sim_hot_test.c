@@ -1,5 +1,6 @@
 /* sim_hot_test.c - a key that becomes hot is named within ten seconds, whichever nodes are asked for it, and counted once.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

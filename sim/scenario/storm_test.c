@@ -1,7 +1,8 @@
 /* storm_test.c - lost leases concern more groups than the nodes can serve within a lease: they recover all the same.
  * SPDX-License-Identifier: Apache-2.0
  *
- * CPUs are slowed down until a thousand partitions weigh as much as tens of thousands do on a real machine. */
+ * CPUs are slowed down until a thousand partitions weigh as much as tens of thousands do on a real machine.
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

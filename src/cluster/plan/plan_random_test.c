@@ -1,6 +1,7 @@
 /* plan_random_test.c - hundreds of clusters evolve: nodes join, are drained, removed, lost, come back; data and load change. After
  * each event the plan comes to rest, soon; all copies are where they may be; and no more was moved than had to be.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -9,7 +9,8 @@
  *   1. of any two values chosen one begins with the other: there is one history;
  *   2. no letter is in a value twice: nothing is applied twice;
  *   3. what a proposer takes for chosen was chosen.
- * States seen are known by a hash of 64 bits in which members have no names, since they are all alike. */
+ * States seen are known by a hash of 64 bits in which members have no names, since they are all alike.
+ * test-tier: full */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
