@@ -1,0 +1,170 @@
+/* arithmetic.c - the arithmetic and bit operators of integers, floats and numeric.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
+
+#include "query/func/func_internal.h"
+#include "query/value/numeric.h"
+
+/* A binary operator's variant is its symbol. */
+static inline bool integer_operation(struct sql_context *context, int symbol, uint32_t type, int64_t a, int64_t b,
+                                     struct value *out)
+{
+    int64_t result = 0;
+    bool overflow = false;
+    switch (symbol) {
+    case '+': overflow = __builtin_add_overflow(a, b, &result); break;
+    case '-': overflow = __builtin_sub_overflow(a, b, &result); break;
+    case '*': overflow = __builtin_mul_overflow(a, b, &result); break;
+    case '/':
+        if (b == 0) return fail_division_by_zero(context);
+        if (b == -1) overflow = __builtin_sub_overflow(0, a, &result);
+        else result = a / b;
+        break;
+    case '%':
+        if (b == 0) return fail_division_by_zero(context);
+        result = b == -1 ? 0 : a % b;
+        break;
+    case '&': result = a & b; break;
+    case '|': result = a | b; break;
+    default: result = a ^ b; break;
+    }
+    return overflow ? fail_integer_range(context, type) : integer_result(context, type, result, out);
+}
+
+static bool integer_binary(struct call *call, const struct value *args, struct value *out)
+{
+    return integer_operation(call->context, call->function->variant, call->result_type, args[0].i, args[1].i, out);
+}
+
+static bool integer_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    const struct value *left = columns[0], *right = columns[1];
+    int symbol = call->function->variant;
+    uint32_t type = call->result_type;
+    for (size_t i = 0; i < count; i++) {
+        if (left[i].null || right[i].null) out[i] = value_null();
+        else if (!integer_operation(call->context, symbol, type, left[i].i, right[i].i, &out[i])) return false;
+    }
+    return true;
+}
+
+static bool integer_shift(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t type = call->result_type;
+    int count = (int)(args[1].i & (type == TYPE_INT8 ? 63 : 31));
+    int64_t result = call->function->variant == '<' ? (int64_t)((uint64_t)args[0].i << count) : args[0].i >> count;
+    return give(out, value_int(type == TYPE_INT2 ? (int16_t)result : type == TYPE_INT4 ? (int32_t)result : result));
+}
+
+static bool integer_not(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(~args[0].i));
+}
+
+bool float_result(struct call *call, double result, bool may_be_infinite, bool may_be_zero, struct value *out)
+{
+    if (call->result_type == TYPE_FLOAT4) result = (float)result;
+    if (isinf(result) && !may_be_infinite)
+        return sql_fail(call->context->error, "22003", "value out of range: overflow");
+    if (result == 0 && !may_be_zero) return sql_fail(call->context->error, "22003", "value out of range: underflow");
+    return give(out, value_float(result));
+}
+
+static inline bool float_operation(struct call *call, double a, double b, struct value *out)
+{
+    bool infinite = isinf(a) || isinf(b);
+    switch (call->function->variant) {
+    case '+': return float_result(call, a + b, infinite, true, out);
+    case '-': return float_result(call, a - b, infinite, true, out);
+    case '*': return float_result(call, a * b, infinite, a == 0 || b == 0, out);
+    default:
+        if (b == 0 && !isnan(a)) return fail_division_by_zero(call->context);
+        return float_result(call, a / b, infinite, a == 0 || isinf(b), out);
+    }
+}
+
+static bool float_binary(struct call *call, const struct value *args, struct value *out)
+{
+    return float_operation(call, args[0].f, args[1].f, out);
+}
+
+static bool float_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    const struct value *left = columns[0], *right = columns[1];
+    for (size_t i = 0; i < count; i++) {
+        if (left[i].null || right[i].null) out[i] = value_null();
+        else if (!float_operation(call, left[i].f, right[i].f, &out[i])) return false;
+    }
+    return true;
+}
+
+static bool numeric_binary(struct call *call, const struct value *args, struct value *out)
+{
+    switch (call->function->variant) {
+    case '+': return numeric_add(call->context, args[0], args[1], out);
+    case '-': return numeric_subtract(call->context, args[0], args[1], out);
+    case '*': return numeric_multiply(call->context, args[0], args[1], out);
+    case '/': return numeric_divide(call->context, args[0], args[1], out);
+    default: return numeric_modulo(call->context, args[0], args[1], out);
+    }
+}
+
+static bool numeric_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct value args[] = {columns[0][i], columns[1][i]};
+        if (args[0].null || args[1].null) out[i] = value_null();
+        else if (!numeric_binary(call, args, &out[i])) return false;
+    }
+    return true;
+}
+
+static bool unchanged(struct call *call, const struct value *args, struct value *out) { return give(out, args[0]); }
+
+static bool negate(struct call *call, const struct value *args, struct value *out)
+{
+    if (type_is_float(call->result_type)) return give(out, value_float(-args[0].f));
+    if (call->result_type == TYPE_NUMERIC) return give(out, numeric_negate(call->context->arena, args[0]));
+    return integer_operation(call->context, '-', call->result_type, 0, args[0].i, out);
+}
+
+static bool absolute(struct call *call, const struct value *args, struct value *out)
+{
+    bool negative = type_is_float(call->result_type) ? signbit(args[0].f) != 0 : numeric_sign(args[0]) < 0;
+    return negative ? negate(call, args, out) : give(out, args[0]);
+}
+
+#define BINARY(name, symbol, family, result_type, left, right) \
+    SQL_OPERATOR(name, family##_binary, result_type, (left, right), .variant = (symbol), .batch = family##_batch)
+#define FOUR_OPERATORS(family, result_type, left, right)                                                    \
+    BINARY("+", '+', family, result_type, left, right), BINARY("-", '-', family, result_type, left, right), \
+        BINARY("*", '*', family, result_type, left, right), BINARY("/", '/', family, result_type, left, right)
+#define MIXED_OPERATORS(family, wider, narrower) \
+    FOUR_OPERATORS(family, wider, wider, narrower), FOUR_OPERATORS(family, wider, narrower, wider)
+#define NUMBER_OPERATORS(family, type)                                                         \
+    FOUR_OPERATORS(family, type, type, type), SQL_OPERATOR("-", negate, type, (type)),         \
+        SQL_OPERATOR("+", unchanged, type, (type)), SQL_OPERATOR("@", absolute, type, (type)), \
+        SQL_FUNCTION("abs", absolute, type, (type))
+#define MODULO(family, type) \
+    BINARY("%", '%', family, type, type, type), SQL_FUNCTION("mod", family##_binary, type, (type, type), .variant = '%')
+#define INTEGER_OPERATORS(type)                                                                          \
+    NUMBER_OPERATORS(integer, type), MODULO(integer, type), BINARY("&", '&', integer, type, type, type), \
+        BINARY("|", '|', integer, type, type, type), BINARY("#", '#', integer, type, type, type),        \
+        SQL_OPERATOR("~", integer_not, type, (type)),                                                    \
+        SQL_OPERATOR("<<", integer_shift, type, (type, TYPE_INT4), .variant = '<'),                      \
+        SQL_OPERATOR(">>", integer_shift, type, (type, TYPE_INT4), .variant = '>')
+
+const struct function arithmetic_functions[] = {
+    INTEGER_OPERATORS(TYPE_INT4),
+    INTEGER_OPERATORS(TYPE_INT8),
+    INTEGER_OPERATORS(TYPE_INT2),
+    MIXED_OPERATORS(integer, TYPE_INT8, TYPE_INT4),
+    MIXED_OPERATORS(integer, TYPE_INT8, TYPE_INT2),
+    MIXED_OPERATORS(integer, TYPE_INT4, TYPE_INT2),
+    NUMBER_OPERATORS(numeric, TYPE_NUMERIC),
+    MODULO(numeric, TYPE_NUMERIC),
+    NUMBER_OPERATORS(float, TYPE_FLOAT8),
+    NUMBER_OPERATORS(float, TYPE_FLOAT4),
+    MIXED_OPERATORS(float, TYPE_FLOAT8, TYPE_FLOAT4),
+    {0},
+};

@@ -1,0 +1,85 @@
+/* comparison.c - the six comparison operators of every ordered type.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/func_internal.h"
+
+/* An operator's variant is the set of outcomes for which it is true. */
+enum { IF_LESS = 1, IF_EQUAL = 2, IF_GREATER = 4 };
+
+static inline struct value outcome(int wanted, int order)
+{
+    return value_bool((wanted & (order < 0 ? IF_LESS : order == 0 ? IF_EQUAL : IF_GREATER)) != 0);
+}
+
+bool require_equality(struct sql_context *context, uint32_t type)
+{
+    if (type_is_ordered(type)) return true;
+    return sql_fail(context->error, "42883", "could not identify an equality operator for type %s",
+                    type_format(context, type, -1));
+}
+
+static bool compare(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, outcome(call->function->variant, value_compare(call->argument_types[0], args[0], args[1])));
+}
+
+static bool compare_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    enum representation representation = type_representation(call->argument_types[0]);
+    const struct value *left = columns[0], *right = columns[1];
+    int wanted = call->function->variant;
+    for (size_t i = 0; i < count; i++) {
+        if (left[i].null || right[i].null) out[i] = value_null();
+        else if (representation == REPR_INTEGER)
+            out[i] = outcome(wanted, (left[i].i > right[i].i) - (left[i].i < right[i].i));
+        else out[i] = outcome(wanted, value_compare_as(representation, left[i], right[i]));
+    }
+    return true;
+}
+
+#define COMPARISON(name, kind, outcomes, left, right)                                                  \
+    SQL_OPERATOR(name, compare, TYPE_BOOL, (left, right), .comparison = (kind), .variant = (outcomes), \
+                 .batch = compare_batch)
+#define COMPARISONS_ACROSS(left, right)                                  \
+    COMPARISON("=", COMPARE_EQ, IF_EQUAL, left, right),                  \
+        COMPARISON("<>", COMPARE_NE, IF_LESS | IF_GREATER, left, right), \
+        COMPARISON("<", COMPARE_LT, IF_LESS, left, right),               \
+        COMPARISON("<=", COMPARE_LE, IF_LESS | IF_EQUAL, left, right),   \
+        COMPARISON(">", COMPARE_GT, IF_GREATER, left, right),            \
+        COMPARISON(">=", COMPARE_GE, IF_GREATER | IF_EQUAL, left, right)
+#define COMPARISONS(type)           COMPARISONS_ACROSS(type, type)
+#define COMPARISONS_BOTH_WAYS(a, b) COMPARISONS_ACROSS(a, b), COMPARISONS_ACROSS(b, a)
+
+const struct function comparison_functions[] = {
+    COMPARISONS(TYPE_INT4),
+    COMPARISONS(TYPE_INT8),
+    COMPARISONS(TYPE_TEXT),
+    COMPARISONS(TYPE_INT2),
+    COMPARISONS_BOTH_WAYS(TYPE_INT4, TYPE_INT8),
+    COMPARISONS_BOTH_WAYS(TYPE_INT2, TYPE_INT4),
+    COMPARISONS_BOTH_WAYS(TYPE_INT2, TYPE_INT8),
+    COMPARISONS(TYPE_NUMERIC),
+    COMPARISONS(TYPE_FLOAT8),
+    COMPARISONS(TYPE_FLOAT4),
+    COMPARISONS_BOTH_WAYS(TYPE_FLOAT4, TYPE_FLOAT8),
+    COMPARISONS(TYPE_BOOL),
+    COMPARISONS(TYPE_BPCHAR),
+    COMPARISONS(TYPE_NAME),
+    COMPARISONS_BOTH_WAYS(TYPE_NAME, TYPE_TEXT),
+    COMPARISONS(TYPE_CHAR),
+    COMPARISONS(TYPE_OID),
+    COMPARISONS(TYPE_XID),
+    COMPARISONS(TYPE_BYTEA),
+    COMPARISONS(TYPE_UUID),
+    COMPARISONS(TYPE_DATE),
+    COMPARISONS(TYPE_TIME),
+    COMPARISONS(TYPE_TIMETZ),
+    COMPARISONS(TYPE_TIMESTAMP),
+    COMPARISONS(TYPE_TIMESTAMPTZ),
+    COMPARISONS(TYPE_INTERVAL),
+    COMPARISONS(TYPE_JSONB),
+    COMPARISONS(TYPE_INET),
+    COMPARISONS(TYPE_ANYARRAY),
+    COMPARISONS(TYPE_ANYENUM),
+    COMPARISONS(TYPE_RECORD),
+    {0},
+};

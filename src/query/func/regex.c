@@ -1,0 +1,204 @@
+/* regex.c - PostgreSQL's regular expressions, translated for PCRE2 and run under limits.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/regex.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+
+#include "query/value/scalar.h"
+
+enum {
+    PATTERN_BYTES_MAX = 32 << 10,
+    NESTING_MAX = 50, /* of parentheses: PCRE2's compiler recurses, and fibers have small stacks */
+    HEAP_KIB_MAX = 64 << 10,
+    /* PCRE2 counts its own limit anew at each starting point, so steps are counted here, by a callout at each item. */
+    STEPS_BASE = 10000000,
+    STEPS_PER_BYTE = 100,
+    STEPS_BETWEEN_CHECKS = 1 << 16,
+};
+
+struct regex {
+    struct bytes pattern;
+    unsigned flags;
+    pcre2_code *code;
+    pcre2_match_data *match;
+    pcre2_match_context *limits;
+    struct sql_context *context; /* of the search that runs */
+    size_t steps, steps_max, next_check, last_position;
+};
+
+bool regex_parse_flags(struct sql_context *context, struct bytes letters, unsigned *out)
+{
+    const unsigned newline = REGEX_DOT_STOPS | REGEX_LINE_ANCHORS;
+    for (size_t i = 0; i < letters.n; i++) {
+        switch (letters.p[i]) {
+        case 'g': *out |= REGEX_GLOBAL; break;
+        case 'i': *out |= REGEX_IGNORE_CASE; break;
+        case 'c': *out &= ~REGEX_IGNORE_CASE; break;
+        case 'm':
+        case 'n': *out |= newline; break;
+        case 'p': *out = (*out & ~newline) | REGEX_DOT_STOPS; break;
+        case 'w': *out = (*out & ~newline) | REGEX_LINE_ANCHORS; break;
+        case 's': *out &= ~newline; break;
+        case 'x': *out |= REGEX_EXPANDED; break;
+        case 't': *out &= ~REGEX_EXPANDED; break;
+        case 'q': *out |= REGEX_LITERAL; break;
+        case 'b':
+        case 'e': return sql_unsupported(context->error, "basic or extended regular expression syntax");
+        default:
+            return sql_fail(context->error, "22023", "invalid regular expression option: \"%.*s\"",
+                            (int)utf8_width(letters.p[i]), letters.p + i);
+        }
+    }
+    return true;
+}
+
+/* NULL for an escape that PostgreSQL does not have; "" for one that both spell alike. */
+static const char *translate_escape(uint8_t letter)
+{
+    switch (letter) {
+    case 'y': return "\\b";
+    case 'Y': return "\\B";
+    case 'm': return "\\b(?=\\w)";
+    case 'M': return "\\b(?<=\\w)";
+    case 'Z': return "\\z";
+    case 'b': return "\\x08";
+    case 'B': return "\\\\";
+    case 'v': return "\\x0b";
+    default: return !ascii_is_letter(letter) || strchr("aAcdDefnrsStuwWx", letter) != NULL ? "" : NULL;
+    }
+}
+
+static bool fail_pattern(struct sql_context *context, const char *why)
+{
+    return sql_fail(context->error, "2201B", "invalid regular expression: %s", why);
+}
+
+static bool translate(struct sql_context *context, struct bytes pattern, struct buf *out)
+{
+    for (size_t i = 0; i < pattern.n; i++) {
+        if (pattern.p[i] != '\\' || i + 1 == pattern.n) {
+            buf_put_u8(out, pattern.p[i]);
+            continue;
+        }
+        const char *spelling = translate_escape(pattern.p[++i]);
+        if (spelling == NULL) return fail_pattern(context, "invalid escape \\ sequence");
+        if (*spelling == '\0') buf_put(out, pattern.p + i - 1, 2);
+        else buf_put_text(out, spelling);
+    }
+    return true;
+}
+
+/* Takes "(?i)" or "***=" off the pattern's start. */
+static bool take_embedded_flags(struct sql_context *context, struct bytes *pattern, unsigned *flags)
+{
+    if (pattern->n >= 4 && memcmp(pattern->p, "***", 3) == 0 && (pattern->p[3] == '=' || pattern->p[3] == ':')) {
+        if (pattern->p[3] == '=') *flags |= REGEX_LITERAL;
+        *pattern = text_from(*pattern, 4);
+    }
+    if ((*flags & REGEX_LITERAL) != 0 || pattern->n < 4 || memcmp(pattern->p, "(?", 2) != 0 ||
+        !ascii_is_letter(pattern->p[2]))
+        return true;
+    const uint8_t *end = memchr(pattern->p, ')', pattern->n);
+    if (end == NULL || !regex_parse_flags(context, bytes_of(pattern->p + 2, (size_t)(end - pattern->p) - 2), flags))
+        return fail_pattern(context, "invalid embedded option");
+    *pattern = text_from(*pattern, (size_t)(end - pattern->p) + 1);
+    return true;
+}
+
+static uint32_t compile_options(unsigned flags)
+{
+    uint32_t options = PCRE2_UTF | PCRE2_AUTO_CALLOUT | ((flags & REGEX_IGNORE_CASE) != 0 ? PCRE2_CASELESS : 0);
+    if ((flags & REGEX_LITERAL) != 0) return options | PCRE2_LITERAL;
+    if ((flags & REGEX_DOT_STOPS) == 0) options |= PCRE2_DOTALL;
+    if ((flags & REGEX_EXPANDED) != 0) options |= PCRE2_EXTENDED;
+    return options | PCRE2_ALT_BSUX | PCRE2_NEVER_BACKSLASH_C |
+           ((flags & REGEX_LINE_ANCHORS) != 0 ? PCRE2_MULTILINE | PCRE2_ALT_CIRCUMFLEX : PCRE2_DOLLAR_ENDONLY);
+}
+
+static void *allocate(size_t size, void *arena) { return arena_alloc(arena, size); }
+static void leave_to_arena(void *memory, void *arena) {}
+
+/* One item can pass over much text, so the distance moved counts too. */
+static int count_step(pcre2_callout_block *block, void *data)
+{
+    struct regex *regex = data;
+    size_t position = block->current_position;
+    regex->steps += 1 + (position > regex->last_position ? (position - regex->last_position) / 8 : 0);
+    regex->last_position = position;
+    if (regex->steps < regex->next_check) return 0;
+    regex->next_check = regex->steps + STEPS_BETWEEN_CHECKS;
+    if (regex->steps > regex->steps_max) return PCRE2_ERROR_MATCHLIMIT;
+    return sql_keep_going(regex->context) ? 0 : PCRE2_ERROR_CALLOUT;
+}
+
+static bool build(struct sql_context *context, struct arena *arena, struct regex *regex)
+{
+    struct bytes pattern = regex->pattern;
+    unsigned flags = regex->flags;
+    if (pattern.n > PATTERN_BYTES_MAX) return fail_pattern(context, "regular expression is too complex");
+    if (!take_embedded_flags(context, &pattern, &flags)) return false;
+    struct value translated = value_bytes(pattern);
+    struct buf text = {0};
+    if ((flags & REGEX_LITERAL) == 0 &&
+        !value_from_buf(context, translate(context, pattern, &text), &text, &translated))
+        return false;
+
+    pcre2_general_context *memory = pcre2_general_context_create(allocate, leave_to_arena, arena);
+    pcre2_compile_context *settings = pcre2_compile_context_create(memory);
+    pcre2_set_parens_nest_limit(settings, NESTING_MAX);
+    int problem;
+    size_t offset;
+    regex->code = pcre2_compile(value_view(translated).p, translated.n, compile_options(flags), &problem, &offset,
+                                settings);
+    if (regex->code == NULL) {
+        PCRE2_UCHAR message[160];
+        pcre2_get_error_message(problem, message, sizeof message);
+        return fail_pattern(context, (const char *)message);
+    }
+    regex->match = pcre2_match_data_create_from_pattern(regex->code, memory);
+    regex->limits = pcre2_match_context_create(memory);
+    pcre2_set_heap_limit(regex->limits, HEAP_KIB_MAX);
+    pcre2_set_match_limit(regex->limits, UINT32_MAX);
+    pcre2_set_callout(regex->limits, count_step, regex);
+    return true;
+}
+
+/* Only a call site's first pattern is cached: most sites have one, and the cache arena cannot free. */
+struct regex *regex_compile(struct call *call, struct bytes pattern, unsigned flags)
+{
+    struct regex *regex = call->cache;
+    if (regex != NULL && regex->flags == flags && bytes_equal(regex->pattern, pattern)) return regex;
+    bool cached = regex == NULL && call->cache_arena != NULL;
+    struct arena *arena = cached ? call->cache_arena : call->context->arena;
+    regex = ARENA_NEW(arena, struct regex);
+    regex->pattern = bytes_of(arena_copy(arena, pattern.p, pattern.n), pattern.n);
+    regex->flags = flags;
+    if (!build(call->context, arena, regex)) return NULL;
+    if (cached) call->cache = regex;
+    return regex;
+}
+
+bool regex_search(struct sql_context *context, struct regex *regex, struct bytes text, size_t start, bool *out_found)
+{
+    regex->context = context;
+    regex->steps = 0;
+    regex->steps_max = STEPS_BASE + STEPS_PER_BYTE * text.n;
+    regex->next_check = STEPS_BETWEEN_CHECKS;
+    regex->last_position = start;
+    int result = pcre2_match(regex->code, text.p, text.n, start, PCRE2_NO_UTF_CHECK, regex->match, regex->limits);
+    *out_found = result >= 0;
+    if (result == PCRE2_ERROR_CALLOUT) return false;
+    if (result >= 0 || result == PCRE2_ERROR_NOMATCH) return true;
+    sql_error_set(context->error, "2201B", "regular expression failed: it needs too much backtracking");
+    return sql_hint(context->error, "Avoid nested repetitions such as (a+)+.");
+}
+
+size_t regex_group_count(const struct regex *regex) { return pcre2_get_ovector_count(regex->match) - 1; }
+
+struct bytes regex_group(const struct regex *regex, struct bytes text, size_t group)
+{
+    const size_t *offsets = pcre2_get_ovector_pointer(regex->match);
+    if (group > regex_group_count(regex) || offsets[2 * group] == PCRE2_UNSET) return (struct bytes){0};
+    return bytes_of(text.p + offsets[2 * group], offsets[2 * group + 1] - offsets[2 * group]);
+}

@@ -1,0 +1,133 @@
+/* registry.c - the list of all tables of functions.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/func_internal.h"
+
+static const struct function *const tables[] = {
+    comparison_functions,     arithmetic_functions, aggregate_functions, statistics_functions, math_functions,
+    numeric_math_functions,   text_functions,       binary_functions,    pattern_functions,    datetime_functions,
+    datetime_field_functions, misc_functions,       cast_functions,
+};
+enum { TABLE_COUNT = sizeof tables / sizeof *tables };
+
+const struct function *function_next_named(struct function_cursor *cursor, const char *name)
+{
+    for (; cursor->table < TABLE_COUNT; cursor->table++, cursor->next = NULL) {
+        for (const struct function *f = cursor->next != NULL ? cursor->next : tables[cursor->table]; f->name != NULL;
+             f++) {
+            if (f->name[0] != name[0] || strcmp(f->name, name) != 0) continue;
+            cursor->next = f + 1;
+            return f;
+        }
+    }
+    return NULL;
+}
+
+const struct function *function_named(const char *name)
+{
+    struct function_cursor cursor = {0};
+    return function_next_named(&cursor, name);
+}
+
+const struct function *function_at(size_t number)
+{
+    for (size_t table = 0; table < TABLE_COUNT; table++)
+        for (const struct function *f = tables[table]; f->name != NULL; f++)
+            if (number-- == 0) return f;
+    return NULL;
+}
+
+size_t function_number(const struct function *function)
+{
+    size_t number = 0;
+    for (size_t table = 0; table < TABLE_COUNT; table++)
+        for (const struct function *f = tables[table]; f->name != NULL; f++, number++)
+            if (f == function) return number;
+    return number;
+}
+
+size_t function_parameter_count(const struct function *function)
+{
+    size_t count = 0;
+    while (count < FUNCTION_PARAMETERS_MAX && function->parameters[count] != TYPE_NONE) count++;
+    return count;
+}
+
+static const struct named_parameters {
+    const char *function;
+    const char *names[FUNCTION_PARAMETERS_MAX];
+    const char *defaults[FUNCTION_PARAMETERS_MAX];
+} named_parameters[] = {
+    {"make_interval",
+     {"years", "months", "weeks", "days", "hours", "mins", "secs"},
+     {"0", "0", "0", "0", "0", "0", "0"}},
+    {"make_date", {"year", "month", "day"}},
+    {"make_time", {"hour", "min", "sec"}},
+    {"make_timestamp", {"year", "month", "mday", "hour", "min", "sec"}},
+    {"make_timestamptz", {"year", "month", "mday", "hour", "min", "sec", "timezone"}},
+    {"jsonb_set", {"jsonb_in", "path", "replacement", "create_if_missing"}, {[3] = "true"}},
+    {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
+};
+
+static const struct named_parameters *find_named_parameters(const char *function)
+{
+    for (size_t i = 0; i < sizeof named_parameters / sizeof *named_parameters; i++)
+        if (strcmp(named_parameters[i].function, function) == 0) return &named_parameters[i];
+    return NULL;
+}
+
+int function_parameter_position(const char *function, const char *parameter)
+{
+    const struct named_parameters *found = find_named_parameters(function);
+    for (int i = 0; found != NULL && i < FUNCTION_PARAMETERS_MAX && found->names[i] != NULL; i++)
+        if (strcmp(found->names[i], parameter) == 0) return i;
+    return -1;
+}
+
+const char *function_parameter_default(const char *function, size_t position)
+{
+    const struct named_parameters *found = find_named_parameters(function);
+    return found != NULL && position < FUNCTION_PARAMETERS_MAX ? found->defaults[position] : NULL;
+}
+
+bool function_is_unsupported(const char *name)
+{
+    /* How the names of PostgreSQL's other functions begin. */
+    static const char *const beginnings[] = {"pg_",
+                                             "to_ts",
+                                             "ts_",
+                                             "plainto_",
+                                             "phraseto_",
+                                             "websearch_",
+                                             "setweight",
+                                             "xml",
+                                             "xpath",
+                                             "lo_",
+                                             "txid_",
+                                             "jsonb_path_",
+                                             "json_populate_",
+                                             "jsonb_populate_",
+                                             "json_to_record",
+                                             "jsonb_to_record",
+                                             "range_",
+                                             "int4range",
+                                             "int8range",
+                                             "numrange",
+                                             "tsrange",
+                                             "tstzrange",
+                                             "daterange",
+                                             "normalize",
+                                             "is_normalized",
+                                             "unistr",
+                                             "to_ascii",
+                                             "setseed",
+                                             "inet_",
+                                             "point",
+                                             "box",
+                                             "circle",
+                                             "polygon",
+                                             "query_to_",
+                                             "table_to_"};
+    for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++)
+        if (strncmp(name, beginnings[i], strlen(beginnings[i])) == 0) return true;
+    return false;
+}
