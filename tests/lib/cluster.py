@@ -163,10 +163,10 @@ class Cluster:
     def close(self, failed: bool) -> None:
         for node in self.nodes:
             node.kill()
-            if failed and node.log.exists():
-                lines = node.log.read_text(errors="replace").splitlines()
-                print(f"== the end of {node.log.name}", *lines[-12:], sep="\n", file=sys.stderr)
+        logs = {log.name: log.read_text(errors="replace") for log in sorted(self.directory.glob("*.log")) if failed}
         shutil.rmtree(self.directory)
+        for name, text in logs.items():  # last, as printing fails if the reader has gone
+            print(f"== the end of {name}", *text.splitlines()[-12:], sep="\n", file=sys.stderr)
 
 
 def main() -> None:
