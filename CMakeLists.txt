@@ -16,10 +16,14 @@ set(CAIRN_SANITIZE "" CACHE STRING "Value for -fsanitize=, e.g. address,undefine
 
 add_compile_options(-Wall -Wextra -Werror -Wshadow -Wvla -Wno-unused-parameter -Wno-missing-field-initializers
                     $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>
-                    -fno-strict-aliasing -fno-omit-frame-pointer -march=x86-64-v2)
+                    -fno-strict-aliasing -fno-omit-frame-pointer)
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  set(CAIRN_X86_64 ON)
+  add_compile_options(-march=x86-64-v2)
+endif()
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
 # gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
-add_compile_options($<$<C_COMPILER_ID:GNU>:-mstringop-strategy=libcall>)
+add_compile_options($<$<AND:$<BOOL:${CAIRN_X86_64}>,$<C_COMPILER_ID:GNU>>:-mstringop-strategy=libcall>)
 add_compile_definitions(_GNU_SOURCE CAIRN_VERSION="${PROJECT_VERSION}" $<$<BOOL:${CAIRN_MUTATIONS}>:CAIRN_MUTATIONS>)
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
@@ -97,6 +101,8 @@ include(cmake/time_zones.cmake)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgConfig::LIBCRYPTO)
+pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd)
+target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS)
 
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn src/cli/cairn_main.c)
@@ -105,6 +111,7 @@ if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
     target_link_libraries(cairn PRIVATE jemalloc)
   endif()
   set_target_properties(cairn PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+  include(cmake/install.cmake)
 endif()
 
 # Helpers of tests/faults/run.sh, which breaks real nodes.

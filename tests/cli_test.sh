@@ -176,7 +176,7 @@ expect 2 "'x' is not the id of a node" node remove x
 expect 2 'it is any, map or leader' bench --route nearest
 expect 2 'needs a connection' bench --clients 1 --threads 2
 expect 2 'with --table it can only be any' bench --table events --route map
-expect 2 'cairn load --deb822' load
+expect 2 'cairn load FILE' load
 expect 2 'what to send' query
 expect 2 'say what to do: cairn moves' moves stop
 expect 2 "'x' is no partition" moves pause x

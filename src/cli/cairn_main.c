@@ -77,8 +77,11 @@ static const struct cli_command commands[] = {
      query_main, query_help},
     {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL and prints its result", NULL,
      sql_main, sql_help},
-    {"load", "--deb822 FILE|- [--address HOST:PORT] [--prefix TEXT]", "loads records as hashes", NULL, load_main,
-     load_help},
+    {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
+     "loads a CSV, TSV, JSON, JSON Lines or deb822 file",
+     "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"
+     "compression are detected. A hash replaces whatever its key held, so the last record with a key wins.",
+     load_main, load_help},
     {"bench", "[--address HOST:PORT,…] [--clients N] [--rate R] …", "measures throughput and latency",
      "Closed loop: every connection keeps --pipeline requests under way. With --rate, open loop: requests start by the "
      "clock\n"

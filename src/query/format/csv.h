@@ -1,0 +1,63 @@
+/* csv.h - rows of delimited text, and records made of them.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Format: RFC 4180 with any delimiter. A quote inside an unquoted field is an ordinary character, and spaces may stand
+ *         around a quoted field. With tabs, a field whose quotes are not well formed is taken as it is, because most
+ *         programs write TSV without quoting. */
+#ifndef CAIRN_QUERY_FORMAT_CSV_H
+#define CAIRN_QUERY_FORMAT_CSV_H
+
+#include "query/format/text.h"
+
+struct csv_dialect {
+    uint8_t delimiter;
+    bool no_quotes;
+};
+
+/* One parsed row. The fields' values point into the input, or into `unescaped`. */
+struct csv_row {
+    struct record_field *fields; /* without names */
+    size_t count, capacity;
+    struct buf unescaped;
+    size_t size;    /* bytes of input, with the line end */
+    uint64_t lines; /* line ends within `size` */
+};
+
+/* Parses the first row of `in`, which begins on `line`. ST_NOT_READY: the row may continue (never if `last`). */
+enum status csv_row_parse(struct csv_row *row, struct csv_dialect dialect, struct bytes in, bool last, uint64_t line,
+                          struct error *err);
+void csv_row_deinit(struct csv_row *row);
+/* The number of fields up to the last one that is not blank. */
+size_t csv_row_extent(const struct csv_row *row);
+/* Digits and the punctuation of numbers, dates and times only. */
+bool csv_looks_like_number(struct bytes text);
+
+struct csv_layout {
+    struct csv_dialect dialect;
+    uint64_t header_line; /* lines before it are skipped; without a header, the first line of data */
+};
+
+/* Finds the delimiter and the header from the start of the text (csv_layout.c). */
+enum status csv_layout_detect(struct bytes sample, bool whole, const struct record_options *options, bool prefer_tab,
+                              struct csv_layout *out, struct error *err);
+
+struct csv_reader {
+    struct csv_layout layout;
+    struct csv_row row;
+    struct buf name_bytes;
+    struct record_field *fields; /* one for each column */
+    size_t columns;
+    size_t required; /* columns up to the last one with a name */
+    bool *unnamed;   /* for each column */
+    bool padded;     /* a space follows each delimiter of the header, so unquoted values are trimmed */
+    bool has_header, short_rows;
+    bool last_is_total; /* the latest row is labelled as a sum of the others */
+    uint64_t repeated_headers;
+};
+
+enum status csv_reader_init(struct csv_reader *csv, struct text *text, const struct record_options *options,
+                            bool prefer_tab, struct error *err);
+void csv_reader_deinit(struct csv_reader *csv);
+enum status csv_reader_next(struct csv_reader *csv, struct text *text, struct record *out, struct error *err);
+
+#endif
