@@ -11,9 +11,14 @@
 #define KIB 1024ull
 #define MIB (KIB * KIB)
 #define GIB (KIB * MIB)
+#define TIB (KIB * GIB)
 
-const struct unit units_of_size[] = {{"tib", KIB *GIB}, {"gib", GIB}, {"mib", MIB}, {"kib", KIB},
-                                     {"b", 1},          {"", 1},      {0}};
+/* "MB" is 1,048,576 bytes, as in the settings of PostgreSQL and Redis. */
+const struct unit units_of_size[] = {{"tib", TIB}, {"gib", GIB}, {"mib", MIB}, {"kib", KIB}, {"tb", TIB}, {"gb", GIB},
+                                     {"mb", MIB},  {"kb", KIB},  {"b", 1},     {"", 1},      {0}};
+/* Read, but never written: programs rely on "24h" staying "24h". */
+static const struct unit other_time_units[] = {
+    {"w", 7 * 86400 * NS_PER_S}, {"d", 86400 * NS_PER_S}, {"min", 60 * NS_PER_S}, {0}};
 static const struct unit time_units[] = {{"h", 3600 * NS_PER_S},
                                          {"m", 60 * NS_PER_S},
                                          {"s", NS_PER_S},
@@ -31,15 +36,20 @@ bool parse_units(const char *text, const struct unit *units, uint64_t *out)
     for (; isdigit((unsigned char)text[digits]); digits++)
         if (__builtin_mul_overflow(n, 10u, &n) || __builtin_add_overflow(n, (uint64_t)(text[digits] - '0'), &n))
             return false;
-    if (digits == 0 || strlen(text + digits) >= sizeof rest) return false;
-    for (size_t i = 0; text[digits + i] != 0; i++) rest[i] = (char)tolower((unsigned char)text[digits + i]);
+    const char *unit = text + digits;
+    if (unit[0] == ' ' && unit[1] != 0) unit++;
+    if (digits == 0 || strlen(unit) >= sizeof rest) return false;
+    for (size_t i = 0; unit[i] != 0; i++) rest[i] = (char)tolower((unsigned char)unit[i]);
     for (; units->name != NULL; units++)
         if (strcmp(rest, units->name) == 0) return !__builtin_mul_overflow(n, units->factor, out);
     return false;
 }
 
 bool parse_size(const char *text, uint64_t *out) { return parse_units(text, units_of_size, out); }
-bool parse_duration_ns(const char *text, uint64_t *out) { return parse_units(text, time_units, out); }
+bool parse_duration_ns(const char *text, uint64_t *out)
+{
+    return parse_units(text, time_units, out) || parse_units(text, other_time_units, out);
+}
 bool parse_number(const char *text, uint64_t *out) { return parse_units(text, no_units, out); }
 
 static void format_units(uint64_t value, const struct unit *units, char *out, size_t max)

@@ -4,6 +4,7 @@
  * The main thread runs shard 0, one further thread each other shard. A node that can't go on ends the process at once:
  * what it acknowledged is on disk, and its successors do not wait for its farewell. */
 #include <errno.h>
+#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,6 +82,39 @@ static enum status read_file(struct env *env, struct settings *s, struct error *
     return st;
 }
 
+/* Replaces a leading "~" or "~user", which no shell does for a file, a variable or --name=value. */
+static enum status expand_home(char *path, size_t max, struct error *err)
+{
+    char user[64], expanded[4096];
+    if (path[0] != '~' || access(path, F_OK) == 0) return ST_OK;
+    const char *rest = strchrnul(path, '/');
+    snprintf(user, sizeof user, "%.*s", (int)(rest - path - 1), path + 1);
+    const char *home = user[0] == 0 ? getenv("HOME") : NULL;
+    if (home == NULL || home[0] == 0) {
+        const struct passwd *account = user[0] == 0 ? getpwuid(geteuid()) : getpwnam(user);
+        if (account == NULL) return error_set(err, ST_INVALID, "'%s': there is no such home directory", path);
+        home = account->pw_dir;
+    }
+    if ((size_t)snprintf(expanded, sizeof expanded, "%s%s", home, rest) >= max)
+        return error_set(err, ST_INVALID, "'%s': the full path is longer than %zu bytes", path, max - 1);
+    snprintf(path, max, "%s", expanded);
+    return ST_OK;
+}
+
+/* Earlier releases took quotes and "~" literally. A directory that they created under such a name stays in use:
+ * otherwise the node would found a new, empty cluster. */
+static enum status resolve_data_directory(struct settings *s, struct error *err)
+{
+    if (s->dir_as_written[0] != 0 && access(s->dir_as_written, F_OK) == 0) {
+        snprintf(s->dir, sizeof s->dir, "%s", s->dir_as_written);
+        return ST_OK;
+    }
+    if ((s->dir[0] == '"' || s->dir[0] == '\'') && access(s->dir, F_OK) != 0)
+        return error_set(err, ST_INVALID, "data: %s begins with a quote: close it in a file, and remove it elsewhere",
+                         s->dir);
+    return expand_home(s->dir, sizeof s->dir, err);
+}
+
 /* File, environment, flags, the later winning; the first look is only for --config. */
 static enum status read_settings(struct env *env, int argc, char **argv, struct settings *s, struct error *err)
 {
@@ -92,10 +126,12 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
         memcpy(config, s->config, sizeof config);
         settings_default(s);
         memcpy(s->config, config, sizeof config);
-        st = read_file(env, s, err);
+        st = expand_home(s->config, sizeof s->config, err);
+        if (st == ST_OK) st = read_file(env, s, err);
         if (st == ST_OK) st = settings_environment(s, environ, err);
         if (st == ST_OK) st = settings_flags(s, argc - 1, argv + 1, err);
     }
+    if (st == ST_OK) st = resolve_data_directory(s, err);
     if (st == ST_OK) st = settings_check(s, err);
     return st;
 }

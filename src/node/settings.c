@@ -169,7 +169,7 @@ static enum status parse(const struct setting *row, const char *text, const stru
     case SETTING_NUMBER: good = parse_number(text, &v), like = "a number"; break;
     case SETTING_SIZE: good = parse_units(text, sizes, &v), like = "a size such as 64MiB"; break;
     case SETTING_DURATION:
-        good = parse_duration_ns(text, &v), like = "a whole number with a unit (us, ms, s, m, h)";
+        good = parse_duration_ns(text, &v), like = "a whole number with a unit (us, ms, s, m, h, d)";
         break;
     case SETTING_FLAG: good = parse_word(text, row->type, &v), like = "yes or no"; break;
     case SETTING_LEVEL: good = parse_word(text, row->type, &v), like = "debug, info, warn or error"; break;
@@ -244,6 +244,7 @@ static enum status set_text(const struct setting *row, struct settings *s, const
                          row->argument);
     enum status st = row->type == SETTING_ADDRESS ? check_address(value, err) : ST_OK;
     if (st == ST_OK) snprintf((char *)s + row->offset, row->size, "%s", value);
+    if (row->offset == offsetof(struct settings, dir)) s->dir_as_written[0] = 0;
     return st;
 }
 
@@ -310,15 +311,32 @@ static struct bytes without_comment(struct bytes line)
     return line;
 }
 
+/* The text between the quotes of a value, which only a comment may follow. False if it is not quoted in that way. */
+static bool unquote(struct bytes value, struct bytes *out)
+{
+    if (value.n < 2 || (value.p[0] != '"' && value.p[0] != '\'')) return false;
+    const uint8_t *closing = memchr(value.p + 1, value.p[0], value.n - 1);
+    if (closing == NULL) return false;
+    struct bytes rest = trim(bytes_of(closing + 1, (size_t)(value.p + value.n - closing) - 1));
+    if (rest.n != 0 && rest.p[0] != '#') return false;
+    *out = bytes_of(value.p + 1, (size_t)(closing - value.p) - 1);
+    return true;
+}
+
 static enum status file_line(struct settings *s, struct bytes line, const char *path, unsigned number, uint64_t *seen,
                              struct error *err)
 {
     char name[64], value[400], from[420];
-    const uint8_t *equals = line.n != 0 ? memchr(line.p, '=', line.n) : NULL;
+    const uint8_t *line_end = line.p + line.n; /* a '#' within quotes begins no comment */
+    line = trim(without_comment(line));
+    if (line.n == 0) return ST_OK;
+    const uint8_t *equals = memchr(line.p, '=', line.n);
     if (equals == NULL)
         return error_set(err, ST_INVALID, "'%.200s', line %u: there is no '=': write name = value", path, number);
     struct bytes left = trim(bytes_of(line.p, (size_t)(equals - line.p)));
     struct bytes right = trim(bytes_of(equals + 1, line.n - (size_t)(equals + 1 - line.p)));
+    struct bytes as_written = right;
+    bool quoted = unquote(trim(bytes_of(equals + 1, (size_t)(line_end - equals) - 1)), &right);
     if (left.n == 0 || left.n >= sizeof name || memchr(left.p, 0, left.n) != NULL)
         return error_set(err, ST_INVALID, "'%.200s', line %u: there is no name of a setting before '='", path, number);
     if (right.n >= sizeof value || (right.n != 0 && memchr(right.p, 0, right.n) != NULL))
@@ -336,7 +354,10 @@ static enum status file_line(struct settings *s, struct bytes line, const char *
                              from);
         *seen |= bit;
     }
-    return settings_set(s, name, value, from, err);
+    enum status st = settings_set(s, name, value, from, err);
+    if (st == ST_OK && quoted && strcmp(name, "data") == 0)
+        snprintf(s->dir_as_written, sizeof s->dir_as_written, "%.*s", (int)as_written.n, (const char *)as_written.p);
+    return st;
 }
 
 enum status settings_file(struct settings *s, struct bytes text, const char *path, struct error *err)
@@ -348,14 +369,15 @@ enum status settings_file(struct settings *s, struct bytes text, const char *pat
                          SETTINGS_FILE_MAX >> 10);
     if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0)
         text = bytes_of(text.p + 3, text.n - 3); /* some editors' */
+    if (text.n >= 4 && (text.p[2] == 0 || text.p[3] == 0))
+        return error_set(err, ST_INVALID, "'%.200s' seems to be UTF-16: save it as UTF-8", path);
     while (text.n != 0) {
-        const uint8_t *end = memchr(text.p, '\n', text.n);
-        size_t n = end != NULL ? (size_t)(end - text.p) : text.n;
-        struct bytes line = trim(without_comment(bytes_of(text.p, n)));
-        number++;
-        enum status st = line.n != 0 ? file_line(s, line, path, number, &seen, err) : ST_OK;
+        size_t n = 0;
+        while (n < text.n && text.p[n] != '\n' && text.p[n] != '\r') n++;
+        enum status st = file_line(s, bytes_of(text.p, n), path, ++number, &seen, err);
         if (st != ST_OK) return st;
-        text = end != NULL ? bytes_of(end + 1, text.n - n - 1) : (struct bytes){0};
+        n += n + 1 < text.n && text.p[n] == '\r' && text.p[n + 1] == '\n' ? 2 : n < text.n;
+        text = bytes_of(text.p + n, text.n - n);
     }
     return ST_OK;
 }

@@ -24,6 +24,7 @@
 struct settings {
     struct node_options node; /* first, so that a row's place holds for node options alone too */
     char dir[360], listen[272], advertise[272], join[272], config[360];
+    char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
     char accept_loss[24];
     uint16_t shards; /* 0: as many as there are cores */
     bool insecure;
@@ -71,7 +72,7 @@ void setting_show(const struct setting *row, const struct settings *s, char *out
 void settings_default(struct settings *s);
 /* `from` says in errors where it was found: "--value-max", "CAIRN_VALUE_MAX", "'cairn.conf', line 3: value-max". */
 enum status settings_set(struct settings *s, const char *name, const char *value, const char *from, struct error *err);
-/* Lines "name = value"; '#' begins a comment where a line or a word begins; blank lines count for nothing. Unknown
+/* Lines "name = value"; '#' begins a comment where a line or a word begins; a value may be in quotes. Unknown
  * names and names that come twice are errors. */
 enum status settings_file(struct settings *s, struct bytes text, const char *path, struct error *err);
 /* Takes CAIRN_… of the rows; other variables are not looked at (a container platform sets CAIRN_PORT and the like for a
