@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""Runs the `console` blocks of the quick start and the guides, and compares what they print.
+
+Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with `$ `
+is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a line,
+and on a line of its own any number of lines.
+"""
+# test-cases: yes
+# SPDX-License-Identifier: Apache-2.0
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+SEPARATOR = "--- next example ---"
+# `cairn` finds this test's cluster, and redis-cli prints as it does on a terminal.
+PRELUDE = """
+cairn() { local name=$1; shift; "$CAIRN" "$name" --address "$CAIRN_ADDRESS" "$@"; }
+redis-cli() { command redis-cli --no-raw "$@"; }
+"""
+
+
+def examples(page):
+    """Pairs of a command and its expected lines."""
+    found = []
+    for block in re.findall(r"^```console\n(.*?)^```", page.read_text(), flags=re.M | re.S):
+        lines = iter(block.splitlines())
+        for line in lines:
+            if not line.startswith("$ "):
+                found[-1][1].append(line)
+                continue
+            command = [line[2:]]
+            while command[-1].endswith("\\"):
+                command.append(next(lines))
+            here = re.search(r"<<'?(\w+)'?", "\n".join(command))
+            while here and command[-1] != here[1]:
+                command.append(next(lines))
+            found.append(("\n".join(command), []))
+    return found
+
+
+def matches(expected, printed):
+    pattern = "".join(r"(?:.*\n)*" if line == "…" else ".*".join(map(re.escape, line.rstrip().split("…"))) + r"\n"
+                      for line in expected)
+    return re.fullmatch(pattern, "".join(line.rstrip() + "\n" for line in printed.splitlines())) is not None
+
+
+def check(page, binary):
+    from cluster import PATIENCE_SECONDS, Cluster  # not on the path when the runner asks for the cases
+
+    with Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s")) as cluster:
+        def with_ports(text):
+            return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
+
+        steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
+        script = PRELUDE + "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
+        environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address}
+        printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
+                                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                 timeout=3 * PATIENCE_SECONDS).stdout
+    results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
+    assert len(results) == len(steps), f"the shell ended early:\n{printed}"
+    # A command may fail only where the page shows its message.
+    wrong = [f"$ {command}\n{output}(exit code {code}) but {page} says:\n" + "\n".join(expected)
+             for (command, expected), (output, code) in zip(steps, results)
+             if not matches(expected, output) or (code != "0" and set(expected) <= {"…"})]
+    if wrong:
+        sys.exit("\n\n".join(wrong))
+
+
+def main():
+    pages = {page.stem: page for page in [Path("docs/quick-start.md"), *sorted(Path("docs/guides").glob("*.md"))]
+             if "```console" in page.read_text()}
+    if "--cases" in sys.argv:
+        print("\n".join(pages))
+        return
+    for name in sys.argv[2:] or pages:
+        check(pages[name], sys.argv[1])
+
+
+main()
