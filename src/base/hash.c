@@ -3,7 +3,9 @@
 #include "base/hash.h"
 
 #include <isa-l/crc.h>
+#ifdef __SSE4_2__
 #include <nmmintrin.h>
+#endif
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -12,12 +14,19 @@
 
 #define CRC_SHORT_BYTES 256 /* most frames and records: over before ISA-L has got going */
 
+#ifdef __SSE4_2__
 static uint32_t crc32c_short(uint32_t crc, const uint8_t *p, size_t n)
 {
     for (; n >= 8; p += 8, n -= 8) crc = (uint32_t)_mm_crc32_u64(crc, get_u64(p));
     for (; n > 0; n--) crc = _mm_crc32_u8(crc, *p++);
     return crc;
 }
+#else
+static uint32_t crc32c_short(uint32_t crc, const uint8_t *p, size_t n)
+{
+    return crc32_iscsi((unsigned char *)p, (int)n, crc);
+}
+#endif
 
 uint32_t crc32c(uint32_t crc, const void *p, size_t n)
 {
