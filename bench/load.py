@@ -4,7 +4,7 @@
     bench/load.py [--megabytes 1000] [--rounds 1] [CAIRN]
 
 The target is 80 % of the rate of HSET, in under 100 MiB. Each measurement gets a new cluster of three nodes. The HSET
-commands are encoded beforehand and sent by `redis-cli --pipe` over several connections to one node, as the loader's are.
+commands are encoded beforehand and sent by `redis-cli --pipe` over several connections to one node.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -48,11 +48,13 @@ def write_files(csv: Path, pipes: list[Path], size: int) -> int:
 
 
 def time_hset(cairn: str, pipes: list[Path]) -> float:
-    with Cluster(cairn, 3, NODE_OPTIONS) as cluster, ExitStack() as files:
+    with Cluster(cairn, 3, NODE_OPTIONS) as cluster:
         start = time.monotonic()
-        clients = [subprocess.Popen(["redis-cli", "-p", str(cluster.port), "--pipe", "--pipe-timeout", "0"],
-                                    stdin=files.enter_context(path.open("rb")), stdout=subprocess.DEVNULL)
-                   for path in pipes]
+        command = ["redis-cli", "-p", str(cluster.port), "--pipe", "--pipe-timeout", "0"]
+        clients = []
+        for path in pipes:
+            with path.open("rb") as commands:
+                clients.append(subprocess.Popen(command, stdin=commands, stdout=subprocess.DEVNULL))
         if any([client.wait() for client in clients]):
             sys.exit("an HSET failed")
         return time.monotonic() - start

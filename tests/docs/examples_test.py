@@ -1,9 +1,9 @@
 #!/usr/bin/python3
 """Runs the `console` blocks of the quick start and the guides, and compares what they print.
 
-Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with `$ `
-is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a line,
-and on a line of its own any number of lines.
+Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with
+`$ ` is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a
+line, and on a line of its own any number of lines.
 """
 # test-cases: yes
 # SPDX-License-Identifier: Apache-2.0
