@@ -103,6 +103,7 @@ pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgConfig::LIBCRYPTO)
 pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd)
 target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS)
+target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's
 
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn src/cli/cairn_main.c)

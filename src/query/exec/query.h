@@ -30,6 +30,7 @@ struct query_dependency {
     const struct relation *relation;
     bool direct;              /* not only through a view */
     bool written;             /* rows are changed or locked */
+    bool scanned;             /* its rows are read: it is not only the target of a plain INSERT */
     const bool *used_columns; /* for each of its columns: whether the statement itself names it */
 };
 
@@ -73,14 +74,14 @@ bool query_view_text(struct sql_session *session, PgQuery__Node *select, struct 
 
 /* Rows by column: columns[c][r]. */
 struct query_batch {
-    const struct datum *const *columns;
+    const struct value *const *columns;
     size_t row_count;
 };
 
 struct query_cursor;
 
 /* Does no work yet. There is one parameter for each of parameter_types; they are copied. */
-struct query_cursor *query_open(struct sql_session *session, struct query *query, const struct datum *parameters);
+struct query_cursor *query_open(struct sql_session *session, struct query *query, const struct value *parameters);
 /* The next rows, valid until the next call; row_count is 0 at the end. A statement that changes rows makes all its
  * changes in the first call. */
 bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err);
@@ -115,9 +116,9 @@ bool row_expression_bind(struct sql_session *session, const PgQuery__Node *node,
 bool row_expression_parse(struct sql_session *session, const char *text, const struct row_expression_options *options,
                           struct arena *arena, const struct row_expression **out, struct sql_error *err);
 const struct row_expression_description *row_expression_describe(const struct row_expression *expression);
-/* `row` has a datum for each column of the relation. The result may point into the row, the expression or `scratch`. */
-bool row_expression_eval(struct sql_session *session, const struct row_expression *expression, const struct datum *row,
-                         struct arena *scratch, struct datum *out, struct sql_error *err);
+/* `row` has a value for each column of the relation. The result may point into the row, the expression or `scratch`. */
+bool row_expression_eval(struct sql_session *session, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err);
 
 /* The type that a type name means (not `serial`: that is the caller's). 42704 if there is none. */
 bool query_resolve_type(struct sql_session *session, const PgQuery__TypeName *name, uint32_t *out_type,

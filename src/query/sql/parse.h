@@ -1,9 +1,9 @@
 /* parse.h - SQL text to PostgreSQL 15's syntax tree, and expressions back to text.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   the one caller of libpg_query. It gives the library as much stack as the text can need.
+ * Purpose:   the one caller of libpg_query. It refuses a text that would make the library overrun the stack.
  * Ownership: trees and texts lie in the caller's arena and point at nothing else.
- * Threading: any thread or fiber.
+ * Threading: any thread or fiber. A megabyte takes about 100 ms without yielding: parse long texts on a worker.
  * Errors:    42601 with a position; 54001 for a statement nested deeper than SQL_NESTING_MAX. */
 #ifndef CAIRN_QUERY_SQL_PARSE_H
 #define CAIRN_QUERY_SQL_PARSE_H
@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 
-#define SQL_NESTING_MAX 40000 /* tokens on a path from the root of a statement to a leaf */
+#define SQL_NESTING_MAX 3000 /* tokens on a path from the root of a statement to a leaf */
 
 struct arena;
 struct sql_error;

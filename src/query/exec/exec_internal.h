@@ -1,0 +1,160 @@
+/* exec_internal.h - operators, and what they share while a statement runs.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * An operator gives batches when it is asked, and knows its inputs only through exec_pull. A batch is valid until its
+ * operator is asked again. Errors are false, with the evaluator's error filled. */
+#ifndef CAIRN_QUERY_EXEC_EXEC_INTERNAL_H
+#define CAIRN_QUERY_EXEC_EXEC_INTERNAL_H
+
+#include "query/expr/eval.h"
+#include "query/plan/explain.h"
+
+#define BATCH_ROWS 1024
+#define NO_ROW     UINT32_MAX
+
+struct exec_operator;
+struct row_table;
+
+struct execution {
+    struct evaluator evaluator;
+    struct arena *arena; /* lives as long as the execution */
+    const struct finished_plan *plan;
+    struct exec_operator **operators; /* by plan.number; made when first asked */
+    struct subquery_run **subqueries; /* by subquery.number; the same */
+    struct row_table *tables;         /* all that were made, for freeing */
+    struct operator_counts *counts;   /* by plan.number, for EXPLAIN ANALYZE; else NULL */
+    size_t memory_bytes, memory_bytes_max;
+    uint64_t hash_seed; /* 0 until the first hash table needs it */
+    uint64_t rounds;    /* of all recursive queries so far */
+    uint64_t rows_changed;
+    const struct plan *counted_change; /* the operator whose rows those are */
+};
+
+struct operator_class {
+    size_t size; /* of the operator's struct, which begins with struct exec_operator and starts zeroed */
+    /* Before the first batch of each run. The inputs have been rewound. May be NULL. */
+    bool (*start)(struct exec_operator *op);
+    /* Fills the columns of `out`, which has room for plan->width, and its count: 0 at the end. `wanted` is how many
+     * rows the caller needs now; an operator whose work has effects must not do more than that. */
+    bool (*next)(struct exec_operator *op, size_t wanted, struct batch *out);
+    void (*close)(struct exec_operator *op); /* may be NULL */
+};
+
+struct exec_operator {
+    const struct operator_class *class;
+    struct execution *execution;
+    const struct plan *plan;
+    struct arena scratch; /* emptied before each call of `next` */
+    bool started, ended;
+    struct batch made; /* by the last `next` */
+    size_t given;      /* how much of it the caller has had */
+    const struct value **picked;
+    struct cte_run *cte; /* if it is the root of a WITH query: the rows that it has given */
+};
+
+extern const struct operator_class scan_operator, values_operator, filter_operator, map_operator, expand_operator,
+    limit_operator, append_operator, unique_operator, compare_sets_operator, join_operator, aggregate_operator,
+    window_operator, sort_operator, recurse_operator, work_scan_operator, cte_scan_operator, lock_operator,
+    change_operator, insert_operator;
+
+/* ---- operator.c ---- */
+
+void execution_init(struct execution *execution, struct sql_session *session, const struct finished_plan *plan,
+                    size_t column_count, struct arena *arena);
+void execution_deinit(struct execution *execution);
+struct exec_operator *exec_operator_of(struct execution *execution, const struct plan *plan);
+/* At most `wanted` rows, with the columns of plan->layout; none at the end. */
+bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
+void exec_rewind(struct execution *execution, const struct plan *plan); /* the next pull starts a new run */
+/* Adds the change of one operator's memory, from *counted to `bytes`, to the statement's. Error 53200 above its limit. */
+bool exec_count_memory(struct execution *execution, size_t *counted, size_t bytes);
+
+static inline bool exec_input(struct exec_operator *op, size_t input, size_t wanted, struct batch *out)
+{
+    return exec_pull(op->execution, op->plan->inputs[input], wanted, out);
+}
+static inline struct evaluator *exec_evaluator(struct exec_operator *op) { return &op->execution->evaluator; }
+static inline struct sql_error *exec_error(struct exec_operator *op) { return op->execution->evaluator.context.error; }
+/* The statement's context, allocating from this arena. */
+static inline struct sql_context exec_context(struct exec_operator *op, struct arena *arena)
+{
+    struct sql_context context = op->execution->evaluator.context;
+    context.arena = arena;
+    return context;
+}
+
+/* Points `columns` at `count` new columns of `rows` values, and returns the first: column c begins at c * rows. */
+struct value *batch_allocate(struct arena *arena, const struct value **columns, size_t count, size_t rows);
+/* to[c] becomes the given rows of from[c]; NO_ROW gives NULL. `to` may be `from`. */
+void batch_gather(struct arena *arena, const struct value **from, size_t count, const uint32_t *rows, size_t row_count,
+                  const struct value **to);
+void batch_read_row(const struct value **columns, size_t count, size_t row, struct value *out);
+/* Keeps the rows of a batch of `width` columns for which the condition is true. */
+bool batch_filter(struct exec_operator *op, const struct expr *condition, struct batch *batch, size_t width);
+/* How many rows to ask for after `asked` rows gave none that is wanted. */
+size_t exec_ask_more(const struct plan *plan, size_t asked);
+
+/* ---- row_table.c: rows that an operator keeps. Everything that could spill to disk is in one of these. ---- */
+
+struct row_table {
+    struct execution *execution;
+    struct row_table *next_table;
+    size_t width, count;
+    struct value **rows;
+    struct arena arena; /* the rows; the owner may allocate here too */
+
+    /* An index on the first key_count columns, in which NULL equals NULL. */
+    size_t key_count;
+    enum representation *representations;
+    uint32_t *buckets, *chain, *hashes;
+    size_t bucket_count, capacity, counted_bytes;
+};
+
+/* The table lives as long as the execution. */
+struct row_table *row_table_new(struct execution *execution, size_t width, size_t key_count);
+void row_table_set_key(struct row_table *table, size_t key, uint32_t type);
+void row_table_clear(struct row_table *table);        /* and frees its memory */
+bool row_table_check_memory(struct row_table *table); /* call it after each batch */
+uint32_t row_table_hash(const struct row_table *table, const struct value *keys);
+/* Copies the row, with what its values point at. The hash matters only if there are keys. */
+struct value *row_table_add(struct row_table *table, const struct value *row, uint32_t hash);
+bool row_table_add_batch(struct row_table *table, const struct batch *batch,
+                         const int *slots); /* no keys; NULL: in order */
+/* The next row with these keys, newest first: after `after`, or the first if that is NO_ROW. NO_ROW at the end. */
+uint32_t row_table_find(const struct row_table *table, const struct value *keys, uint32_t hash, uint32_t after);
+/* The row with the keys of `row`, which is added if there is none. */
+struct value *row_table_intern(struct row_table *table, const struct value *row, bool *out_added);
+/* Gives up to BATCH_ROWS rows from *position on, with their first `width` columns, and advances it. */
+void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
+                    struct batch *out);
+
+struct row_order {
+    int slot;
+    enum representation representation;
+    bool descending, nulls_first;
+};
+
+struct row_order *row_order_of(struct arena *arena, struct sort_keys keys);
+int row_compare(const struct row_order *order, size_t count, const struct value *a, const struct value *b);
+/* Stable. The index is useless afterwards. */
+bool row_table_sort(struct row_table *table, const struct row_order *order, size_t count);
+
+/* ---- between operators ---- */
+
+/* Restarts a lookup join's scan for these values of the join's keys: keys[key][row]. */
+void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count);
+bool exec_run_subquery(struct evaluator *evaluator, const struct subquery *subquery, const struct value *arguments,
+                       struct value *out);
+bool exec_finish_cte(struct execution *execution, const struct cte *cte); /* runs it to its end */
+/* The values of LIMIT and OFFSET; -1 for no limit. */
+bool exec_limit_values(struct exec_operator *op, int64_t *out_count, int64_t *out_offset);
+
+/* The values of some outer columns when a result was computed, to tell whether it still holds. */
+struct outer_snapshot {
+    struct row_table *values;
+};
+
+/* True if the values differ from those of the last call, or if it is the first. */
+bool outer_snapshot_update(struct execution *execution, struct outer_snapshot *snapshot, struct column_set columns);
+
+#endif

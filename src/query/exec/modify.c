@@ -1,0 +1,240 @@
+/* modify.c - FOR UPDATE, UPDATE, DELETE and INSERT.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A row is locked before it is changed. Under READ COMMITTED the lock may find a newer row than the scan saw. The
+ * statement's conditions are then checked again, on that row and the rows that it was joined with, and new values are
+ * computed from it. */
+#include "query/exec/exec_internal.h"
+
+struct modify_state {
+    struct exec_operator base;
+    struct table_writer *writer;
+};
+
+static void keep_rows(struct exec_operator *op, struct batch *batch, size_t width, const uint32_t *rows, size_t count)
+{
+    if (count != batch->count) batch_gather(&op->scratch, batch->columns, width, rows, count, batch->columns);
+    batch->count = count;
+}
+
+/* The rows that are locked, with whether each was newer than the scan's. */
+struct locked_rows {
+    struct table_row *rows; /* of the last target */
+    bool *changed;
+};
+
+static void keep_locked(struct exec_operator *op, struct batch *batch, size_t width, struct locked_rows *locked,
+                        const uint32_t *rows, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        locked->rows[i] = locked->rows[rows[i]];
+        locked->changed[i] = locked->changed[rows[i]];
+    }
+    keep_rows(op, batch, width, rows, count);
+}
+
+/* Locks one target's rows, drops those that are gone, and puts the newest values in its columns. */
+static bool lock_target(struct exec_operator *op, const struct plan_target *target, struct batch *batch,
+                        struct locked_rows *locked)
+{
+    size_t count = batch->count, kept_count = 0, column_count = target->relation->column_count;
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(&op->scratch, enum row_lock_outcome, count);
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, count);
+    for (size_t r = 0; r < count; r++)
+        locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
+    if (!table_lock_rows(exec_evaluator(op)->session, target->relation, locked->rows, count, target->mode, target->wait,
+                         &op->scratch, outcomes, exec_error(op)))
+        return false;
+    for (uint32_t r = 0; r < count; r++) {
+        locked->changed[r] |= outcomes[r] == ROW_CHANGED;
+        if (outcomes[r] != ROW_GONE) kept[kept_count++] = r;
+    }
+    keep_locked(op, batch, (size_t)target->first_slot, locked, kept, kept_count);
+    struct value *values = batch_allocate(&op->scratch, batch->columns + target->first_slot, column_count, kept_count);
+    for (size_t r = 0; r < kept_count; r++)
+        for (size_t c = 0; c < column_count; c++) values[c * kept_count + r] = locked->rows[r].values[c];
+    return true;
+}
+
+static bool recheck(struct exec_operator *op, struct batch *batch, struct locked_rows *locked)
+{
+    size_t width = op->plan->width, count = 0, r = 0;
+    while (r < batch->count && !locked->changed[r]) r++;
+    if (r == batch->count || op->plan->filter == NULL) return true;
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
+    struct batch row = {ARENA_ARRAY(&op->scratch, const struct value *, width), 1};
+    for (r = 0; r < batch->count; r++) {
+        const struct value *passes = NULL;
+        for (size_t c = 0; c < width; c++) row.columns[c] = batch->columns[c] + r;
+        if (locked->changed[r] && !expr_eval(exec_evaluator(op), op->plan->filter, &row, &op->scratch, &passes))
+            return false;
+        if (passes == NULL || value_is_true(*passes)) kept[count++] = (uint32_t)r;
+    }
+    keep_locked(op, batch, width, locked, kept, count);
+    return true;
+}
+
+/* A join can give a row several times, but it is changed once. Storage knows those of earlier batches. */
+static void drop_repeated_rows(struct exec_operator *op, struct batch *batch, struct locked_rows *locked)
+{
+    size_t count = 0, bucket_count = 2 * batch->count;
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
+    const struct bytes **seen = ARENA_ARRAY(&op->scratch, const struct bytes *, bucket_count);
+    for (uint32_t r = 0; r < batch->count; r++) {
+        const struct bytes *key = &locked->rows[r].key;
+        size_t at = value_hash_as(REPR_BYTES, value_bytes(*key), 0) % bucket_count;
+        while (seen[at] != NULL && !bytes_equal(*seen[at], *key)) at = (at + 1) % bucket_count;
+        if (seen[at] == NULL) kept[count++] = r;
+        seen[at] = key;
+    }
+    keep_locked(op, batch, op->plan->width, locked, kept, count);
+}
+
+/* The next rows of the input that are locked and still qualify; none at the end. */
+static bool next_locked(struct exec_operator *op, size_t wanted, struct batch *out, struct locked_rows *locked)
+{
+    const struct plan *plan = op->plan;
+    for (;; arena_reset(&op->scratch)) {
+        struct batch in;
+        if (!exec_input(op, 0, wanted, &in)) return false;
+        out->count = in.count;
+        if (in.count == 0) return true;
+        memcpy(out->columns, in.columns, plan->inputs[0]->layout.count * sizeof *in.columns);
+        *locked = (struct locked_rows){ARENA_ARRAY(&op->scratch, struct table_row, in.count),
+                                       ARENA_ARRAY(&op->scratch, bool, in.count)};
+        for (size_t t = 0; t < plan->target_count && out->count != 0; t++)
+            if (!lock_target(op, &plan->targets[t], out, locked)) return false;
+        if (!recheck(op, out, locked)) return false;
+        if (out->count != 0) return true;
+    }
+}
+
+static bool lock_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct locked_rows locked;
+    return next_locked(op, wanted, out, &locked);
+}
+
+const struct operator_class lock_operator = {sizeof(struct exec_operator), NULL, lock_next};
+
+/* ---- changes ---- */
+
+static bool modify_start(struct exec_operator *op)
+{
+    struct modify_state *state = (struct modify_state *)op;
+    ASSERT(state->writer == NULL); /* a change runs once */
+    return table_writer_open(exec_evaluator(op)->session, op->plan->targets[0].relation, &state->writer,
+                             exec_error(op));
+}
+
+static void modify_close(struct exec_operator *op) { table_writer_close(((struct modify_state *)op)->writer); }
+
+static void count_changes(struct exec_operator *op, size_t count)
+{
+    if (op->plan == op->execution->counted_change) op->execution->rows_changed += count;
+}
+
+/* Puts a row that was just written into the columns of a batch. What storage computed is valid only until its next
+ * call, so it is copied. */
+static void give_written(struct exec_operator *op, const struct value *row, struct value *columns, size_t stride,
+                         size_t at)
+{
+    const struct relation *relation = op->plan->targets[0].relation;
+    for (size_t c = 0; c < relation->column_count; c++)
+        columns[c * stride + at] = relation->columns[c].generated_sql != NULL ? value_copy(&op->scratch, row[c])
+                                                                              : row[c];
+}
+
+static bool change_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct table_writer *writer = ((struct modify_state *)op)->writer;
+    const struct plan *plan = op->plan;
+    struct locked_rows locked;
+    if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
+    if (out->count == 0) return table_writer_finish(writer, exec_error(op));
+    if (out->count > 1 && plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);
+    count_changes(op, out->count);
+    if (plan->kind == PLAN_DELETE) {
+        for (size_t r = 0; r < out->count; r++)
+            if (!table_delete(writer, &locked.rows[r], exec_error(op))) return false;
+        return true;
+    }
+    size_t width = plan->exprs.count;
+    const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, out, &op->scratch, computed)) return false;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+    struct value *written = batch_allocate(&op->scratch, out->columns + plan->targets[0].first_slot, width, out->count);
+    for (size_t r = 0; r < out->count; r++) {
+        batch_read_row(computed, width, r, row);
+        if (!table_update(writer, &locked.rows[r], row, exec_error(op))) return false;
+        give_written(op, row, written, out->count, r);
+    }
+    return true;
+}
+
+const struct operator_class change_operator = {sizeof(struct modify_state), modify_start, change_next, modify_close};
+
+/* ON CONFLICT DO UPDATE. `row` is the one that was to be inserted, and becomes the updated one. */
+static bool update_conflicting(struct exec_operator *op, const struct table_row *existing, struct value *row,
+                               bool *out_written)
+{
+    const struct plan *plan = op->plan;
+    size_t width = plan->targets[0].relation->column_count, first = (size_t)plan->targets[0].first_slot;
+    const struct value *excluded = arena_copy(&op->scratch, row, width * sizeof *row), *passes = NULL;
+    struct batch both = {ARENA_ARRAY(&op->scratch, const struct value *, plan->width), 1};
+    for (size_t c = 0; c < width; c++) {
+        both.columns[first + c] = &existing->values[c];
+        both.columns[first + width + c] = &excluded[c];
+    }
+    if (plan->filter != NULL && !expr_eval(exec_evaluator(op), plan->filter, &both, &op->scratch, &passes))
+        return false;
+    *out_written = passes == NULL || value_is_true(*passes);
+    if (!*out_written) return true;
+    const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    if (!expr_eval_all(exec_evaluator(op), plan->exprs.items + width, width, &both, &op->scratch, computed))
+        return false;
+    for (size_t c = 0; c < width; c++) row[c] = value_copy(&op->scratch, computed[c][0]);
+    return table_update(((struct modify_state *)op)->writer, existing, row, exec_error(op));
+}
+
+static bool insert_row(struct exec_operator *op, struct value *row, bool *out_written)
+{
+    struct table_writer *writer = ((struct modify_state *)op)->writer;
+    const struct plan *plan = op->plan;
+    struct table_row existing = {0};
+    if (plan->on_conflict != CONFLICT_ERROR &&
+        !table_find_conflict(writer, row, plan->arbiters, plan->arbiter_count, plan->on_conflict == CONFLICT_UPDATE,
+                             &op->scratch, &existing, exec_error(op)))
+        return false;
+    *out_written = existing.values == NULL;
+    if (existing.values == NULL) return table_insert(writer, row, exec_error(op));
+    return plan->on_conflict == CONFLICT_NOTHING || update_conflicting(op, &existing, row, out_written);
+}
+
+/* RETURNING sees only the stored row, so the input's columns are not passed on. */
+static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    const struct plan *plan = op->plan;
+    size_t width = plan->targets[0].relation->column_count;
+    while (out->count == 0) {
+        struct batch in;
+        arena_reset(&op->scratch);
+        if (!exec_input(op, 0, BATCH_ROWS, &in)) return false;
+        if (in.count == 0) return table_writer_finish(((struct modify_state *)op)->writer, exec_error(op));
+        const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
+        if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &in, &op->scratch, computed)) return false;
+        struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+        struct value *written = batch_allocate(&op->scratch, out->columns + plan->targets[0].first_slot, width,
+                                               in.count);
+        for (size_t r = 0; r < in.count; r++) {
+            bool was_written;
+            batch_read_row(computed, width, r, row);
+            if (!insert_row(op, row, &was_written) || !evaluator_work(exec_evaluator(op), 16)) return false;
+            if (was_written) give_written(op, row, written, in.count, out->count++);
+        }
+    }
+    count_changes(op, out->count);
+    return true;
+}
+
+const struct operator_class insert_operator = {sizeof(struct modify_state), modify_start, insert_next, modify_close};

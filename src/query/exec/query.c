@@ -1,0 +1,271 @@
+/* query.c - prepared statements and their cursors.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/query.h"
+
+#include "base/mem.h"
+#include "query/exec/exec_internal.h"
+#include "query/sql/bind.h"
+
+#define PREPARE_BYTES_MAX ((size_t)1 << 30)
+
+struct query {
+    struct arena arena;
+    size_t references;
+    struct bound_statement statement;
+    struct query_description description; /* differs from the statement's for EXPLAIN */
+    struct finished_plan plan;
+    struct column_info *columns;
+    size_t column_count;
+    struct explain_options explain;
+};
+
+struct query_cursor {
+    struct arena arena;
+    struct query *query;
+    struct execution execution;
+    const struct value **columns;
+    /* A statement that changes rows, or EXPLAIN, runs to its end first; then these rows are given. */
+    struct row_table *results;
+    size_t position;
+    struct arena scratch;
+};
+
+/* ---- preparing ---- */
+
+bool query_handles(const PgQuery__Node *statement)
+{
+    switch (statement->node_case) {
+    case PG_QUERY__NODE__NODE_SELECT_STMT:
+    case PG_QUERY__NODE__NODE_INSERT_STMT:
+    case PG_QUERY__NODE__NODE_UPDATE_STMT:
+    case PG_QUERY__NODE__NODE_DELETE_STMT:
+    case PG_QUERY__NODE__NODE_EXPLAIN_STMT: return true;
+    default: return false;
+    }
+}
+
+static bool read_switch(struct builder *builder, const PgQuery__DefElem *option, bool *out)
+{
+    const PgQuery__Node *arg = option->arg;
+    struct value value = value_bool(true);
+    if (arg != NULL && arg->node_case == PG_QUERY__NODE__NODE_INTEGER) value = value_bool(arg->integer->ival != 0);
+    else if (arg != NULL && (arg->node_case != PG_QUERY__NODE__NODE_STRING ||
+                             !value_from_text(&builder->context, TYPE_BOOL, -1, bytes_str(arg->string->sval), &value)))
+        return sql_fail(builder->error, "42601", "%s requires a Boolean value", option->defname);
+    *out = value.i != 0;
+    return true;
+}
+
+static bool read_explain_option(struct builder *builder, const PgQuery__DefElem *option, struct explain_options *out)
+{
+    const struct {
+        const char *name;
+        bool *place;
+    } switches[] = {{"analyze", &out->analyze},
+                    {"costs", &out->costs},
+                    {"timing", &out->timing},
+                    {"summary", &out->summary},
+                    {"verbose", &out->verbose}};
+    const char *name = option->defname;
+    for (size_t i = 0; i < ARRAY_COUNT(switches); i++)
+        if (strcmp(name, switches[i].name) == 0) return read_switch(builder, option, switches[i].place);
+    if (strcmp(name, "format") == 0) {
+        const char *format = option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_STRING
+                                 ? option->arg->string->sval
+                                 : "";
+        out->json = strcmp(format, "json") == 0;
+        return out->json || strcmp(format, "text") == 0 ||
+               sql_fail(builder->error, "0A000", "EXPLAIN format \"%s\" is not supported: use text or json", format);
+    }
+    if (strcmp(name, "buffers") != 0 && strcmp(name, "wal") != 0 && strcmp(name, "settings") != 0)
+        return sql_fail(builder->error, "42601", "unrecognized EXPLAIN option \"%s\"", name);
+    bool wanted;
+    return read_switch(builder, option, &wanted) &&
+           (!wanted || sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name));
+}
+
+static void describe_explain(struct query *query)
+{
+    struct query_column column = {"QUERY PLAN", query->explain.json ? TYPE_JSON : TYPE_TEXT, -1};
+    struct query_description *description = &query->description;
+    description->kind = QUERY_EXPLAIN;
+    description->returns_rows = true;
+    description->writes &= query->explain.analyze;
+    description->columns = arena_copy(&query->arena, &column, sizeof column);
+    description->column_count = 1;
+}
+
+static bool prepare(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    struct query *query)
+{
+    struct bound_statement *statement = &query->statement;
+    bool explains = node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT;
+    query->explain = (struct explain_options){.costs = true, .timing = true, .summary = true};
+    for (size_t i = 0; explains && i < node->explain_stmt->n_options; i++)
+        if (!read_explain_option(builder, node->explain_stmt->options[i]->def_elem, &query->explain)) return false;
+    if (explains) node = node->explain_stmt->query;
+    if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
+        return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
+    if (!bind_statement(builder, node, options, statement)) return false;
+    if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
+                                                statement->modifying_cte_count, &query->plan))
+        return false;
+    query->description = statement->description;
+    query->description.point = query->plan.point;
+    query->columns = builder->columns;
+    query->column_count = builder->column_count;
+    if (explains) describe_explain(query);
+    return true;
+}
+
+bool query_prepare(struct sql_session *session, const PgQuery__Node *statement, const struct query_options *options,
+                   struct query **out, struct sql_error *err)
+{
+    struct query *query = mem_zalloc(sizeof *query);
+    query->references = 1;
+    arena_init(&query->arena, PREPARE_BYTES_MAX);
+    struct builder builder;
+    builder_init(&builder, session, &query->arena, err);
+    if (!prepare(&builder, statement, options, query)) {
+        query_unref(query);
+        return false;
+    }
+    *out = query;
+    return true;
+}
+
+const struct query_description *query_describe(const struct query *query) { return &query->description; }
+
+size_t query_size_bytes(const struct query *query) { return sizeof *query + query->arena.bytes; }
+
+struct query *query_ref(struct query *query)
+{
+    query->references++;
+    return query;
+}
+
+void query_unref(struct query *query)
+{
+    if (query == NULL || --query->references != 0) return;
+    arena_deinit(&query->arena);
+    mem_free(query);
+}
+
+bool query_view_text(struct sql_session *session, PgQuery__Node *select, struct arena *arena, const char **out,
+                     struct sql_error *err)
+{
+    struct builder builder;
+    builder_init(&builder, session, arena, err);
+    return bind_rewrite_view(&builder, select) && sql_deparse_statement(select, arena, out, err);
+}
+
+bool query_resolve_type(struct sql_session *session, const PgQuery__TypeName *name, uint32_t *out_type,
+                        int32_t *out_typmod, struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct builder builder;
+    builder_init(&builder, session, &arena, err);
+    bool ok = bind_type_of(&builder, name, out_type, out_typmod);
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* ---- running ---- */
+
+struct query_cursor *query_open(struct sql_session *session, struct query *query, const struct value *parameters)
+{
+    ASSERT(query->plan.root != NULL);
+    struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
+    cursor->query = query_ref(query);
+    execution_init(&cursor->execution, session, &query->plan, query->column_count, &cursor->arena);
+    struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
+    for (size_t i = 0; i < query->description.parameter_count; i++)
+        copies[i] = value_copy(&cursor->arena, parameters[i]);
+    cursor->execution.evaluator.parameters = copies;
+    cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);
+    return cursor;
+}
+
+/* Keeps the rows in `results` unless that is NULL. */
+static bool run_to_end(struct query_cursor *cursor, struct row_table *results)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    struct batch batch;
+    do {
+        if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
+        if (results != NULL && !row_table_add_batch(results, &batch, query->plan.result_slots)) return false;
+    } while (batch.count != 0);
+    for (size_t i = 0; i < query->statement.modifying_cte_count; i++)
+        if (!exec_finish_cte(execution, query->statement.modifying_ctes[i])) return false;
+    return true;
+}
+
+static bool explain(struct query_cursor *cursor, struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    struct sql_session *session = execution->evaluator.session;
+    const struct query *query = cursor->query;
+    uint64_t began_ns = sql_session_clock_ns(session);
+    if (query->explain.analyze) {
+        execution->counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, query->plan.operator_count);
+        if (!run_to_end(cursor, NULL)) return false;
+    }
+    struct builder builder;
+    builder_init(&builder, session, &cursor->arena, err);
+    builder.columns = query->columns;
+    builder.column_count = query->column_count;
+    struct buf text = {0};
+    bool ok = plan_explain(&builder, &query->plan, &query->explain, execution->counts,
+                           sql_session_clock_ns(session) - began_ns, &text);
+    for (size_t start = 0, end = 0; ok && end < text.n; end++) {
+        if (text.p[end] != '\n') continue;
+        struct value line = value_bytes(bytes_of(text.p + start, end - start));
+        row_table_add(cursor->results, &line, 0);
+        start = end + 1;
+    }
+    buf_deinit(&text);
+    return ok;
+}
+
+bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    const struct query_description *description = &query->description;
+    execution->evaluator.context = *sql_session_context(execution->evaluator.session);
+    execution->evaluator.context.arena = NULL;
+    execution->evaluator.context.error = err;
+    if (cursor->results == NULL && (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
+        cursor->results = row_table_new(execution, description->column_count, 0);
+        bool ok = description->kind == QUERY_EXPLAIN
+                      ? explain(cursor, err)
+                      : run_to_end(cursor, description->returns_rows ? cursor->results : NULL);
+        if (!ok) return false;
+    }
+    struct batch batch = {cursor->columns};
+    if (cursor->results != NULL) {
+        arena_reset(&cursor->scratch);
+        if (cursor->position < cursor->results->count)
+            row_table_give(cursor->results, description->column_count, &cursor->position, BATCH_ROWS, &cursor->scratch,
+                           &batch);
+    } else {
+        if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
+        for (size_t c = 0; c < description->column_count; c++)
+            cursor->columns[c] = batch.columns[query->plan.result_slots[c]];
+    }
+    *out = (struct query_batch){cursor->columns, batch.count};
+    return true;
+}
+
+uint64_t query_rows_changed(const struct query_cursor *cursor) { return cursor->execution.rows_changed; }
+
+void query_close(struct query_cursor *cursor)
+{
+    if (cursor == NULL) return;
+    execution_deinit(&cursor->execution);
+    arena_deinit(&cursor->scratch);
+    arena_deinit(&cursor->arena);
+    query_unref(cursor->query);
+    mem_free(cursor);
+}

@@ -1,0 +1,67 @@
+/* row_expression.c - expressions over one row of one relation, for storage and for DDL.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/query.h"
+#include "query/expr/eval.h"
+#include "query/plan/planner.h"
+#include "query/sql/bind.h"
+
+struct row_expression {
+    struct row_expression_description description;
+    const struct expr *expr;
+    struct column_set columns;
+    size_t column_count; /* of the relation */
+};
+
+bool row_expression_bind(struct sql_session *session, const PgQuery__Node *node,
+                         const struct row_expression_options *options, struct arena *arena,
+                         const struct row_expression **out, struct sql_error *err)
+{
+    struct builder builder;
+    builder_init(&builder, session, arena, err);
+    struct row_expression *result = ARENA_NEW(arena, struct row_expression);
+    const char *name;
+    struct expr *expr = bind_row_expression(&builder, node, options, &name);
+    if (expr == NULL || builder.failed) return false;
+    result->column_count = options->relation != NULL ? options->relation->column_count : 0;
+    result->columns = expr->columns;
+    bool *used = ARENA_ARRAY(arena, bool, result->column_count);
+    for (size_t i = 0; i < expr->columns.count; i++) used[expr->columns.ids[i]] = true;
+    result->description = (struct row_expression_description){expr->type,
+                                                              expr->typmod,
+                                                              (expr->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0,
+                                                              (expr->flags & EXPR_VOLATILE) != 0,
+                                                              used,
+                                                              name};
+    result->expr = plan_finish_expr(&builder, expr);
+    *out = result;
+    return !builder.failed;
+}
+
+bool row_expression_parse(struct sql_session *session, const char *text, const struct row_expression_options *options,
+                          struct arena *arena, const struct row_expression **out, struct sql_error *err)
+{
+    PgQuery__Node *node;
+    if (sql_parse_expression(text, arena, &node, err) && row_expression_bind(session, node, options, arena, out, err))
+        return true;
+    err->position = 0;
+    return false;
+}
+
+const struct row_expression_description *row_expression_describe(const struct row_expression *expression)
+{
+    return &expression->description;
+}
+
+bool row_expression_eval(struct sql_session *session, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err)
+{
+    struct evaluator evaluator = {.session = session, .context = *sql_session_context(session)};
+    evaluator.context.error = err;
+    struct batch batch = {arena_alloc(scratch, expression->column_count * sizeof *batch.columns), 1};
+    for (size_t i = 0; i < expression->columns.count; i++)
+        batch.columns[expression->columns.ids[i]] = &row[expression->columns.ids[i]];
+    const struct value *result;
+    if (!expr_eval(&evaluator, expression->expr, &batch, scratch, &result)) return false;
+    *out = *result;
+    return true;
+}

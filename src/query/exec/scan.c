@@ -1,0 +1,162 @@
+/* scan.c - reads a table or an index through storage, and turns its rows into batches.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/exec_internal.h"
+#include "query/value/array.h"
+
+struct scan_state {
+    struct exec_operator base;
+    struct table_scan *scan;
+    bool opened;
+    const struct table_row *rows; /* from storage, not yet given */
+    size_t row_count;
+    const struct value **join_keys;
+    size_t join_key_rows;
+};
+
+void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count)
+{
+    struct scan_state *state = (struct scan_state *)exec_operator_of(execution, scan);
+    ASSERT(scan->kind == PLAN_SCAN);
+    state->join_keys = keys;
+    state->join_key_rows = count;
+    exec_rewind(execution, scan);
+}
+
+static void scan_close(struct exec_operator *op)
+{
+    struct scan_state *state = (struct scan_state *)op;
+    table_scan_close(state->scan);
+    state->scan = NULL;
+}
+
+static bool scan_start(struct exec_operator *op)
+{
+    struct scan_state *state = (struct scan_state *)op;
+    scan_close(op);
+    state->opened = false;
+    state->row_count = 0;
+    return true;
+}
+
+/* The values of the leading keys: *out_count tuples, one after another. One with a NULL can match no row. */
+static bool compute_keys(struct scan_state *state, struct value **out, size_t *out_count)
+{
+    struct exec_operator *op = &state->base;
+    const struct scan *scan = op->plan->scan;
+    struct value fixed[INDEX_KEYS_MAX];
+    size_t count = 1;
+    for (size_t k = 0; k < scan->key_count; k++) {
+        const struct scan_key *key = &scan->keys[k];
+        fixed[k] = value_null();
+        if (key->value != NULL && !expr_eval_once(exec_evaluator(op), key->value, &op->scratch, &fixed[k]))
+            return false;
+        if (key->kind == SCAN_KEY_ANY) count = fixed[k].null ? 0 : array_count(fixed[k]);
+        if (key->kind == SCAN_KEY_JOIN) count = state->join_key_rows;
+    }
+    if (!arena_check(&op->scratch, count * (scan->key_count * sizeof **out + sizeof(struct table_range)),
+                     exec_error(op)))
+        return false;
+    struct value *tuple = *out = arena_alloc(&op->scratch, count * scan->key_count * sizeof **out);
+    *out_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool possible = true;
+        for (size_t k = 0; k < scan->key_count; k++) {
+            const struct scan_key *key = &scan->keys[k];
+            tuple[k] = key->kind == SCAN_KEY_ANY    ? array_at(fixed[k], i)
+                       : key->kind == SCAN_KEY_JOIN ? state->join_keys[key->join_key][i]
+                                                    : fixed[k];
+            possible &= !tuple[k].null || key->kind == SCAN_KEY_NULL;
+        }
+        tuple += possible ? scan->key_count : 0;
+        *out_count += possible;
+    }
+    return true;
+}
+
+/* Puts the ranges in the order of the scan, and removes repeated ones. */
+static bool order_ranges(struct exec_operator *op, struct table_range *ranges, size_t *count)
+{
+    const struct scan *scan = op->plan->scan;
+    struct row_order order[INDEX_KEYS_MAX];
+    for (size_t k = 0; k < scan->key_count; k++)
+        order[k] = (struct row_order){(int)k, type_representation(scan->index->keys[k].type),
+                                      scan->index->keys[k].descending != scan->backward};
+    struct row_table tuples = {op->execution, .count = *count,
+                               .rows = ARENA_ARRAY(&op->scratch, struct value *, *count)};
+    for (size_t i = 0; i < *count; i++) tuples.rows[i] = (struct value *)ranges[i].equal;
+    if (!row_table_sort(&tuples, order, scan->key_count)) return false;
+    *count = 0;
+    for (size_t i = 0; i < tuples.count; i++)
+        if (i == 0 || row_compare(order, scan->key_count, tuples.rows[i - 1], tuples.rows[i]) != 0)
+            ranges[(*count)++].equal = tuples.rows[i];
+    return true;
+}
+
+/* Leaves state->scan NULL if no row can match. */
+static bool open_scan(struct scan_state *state, size_t wanted)
+{
+    struct exec_operator *op = &state->base;
+    const struct scan *scan = op->plan->scan;
+    struct table_scan_options options = {scan->relation,
+                                         scan->index,
+                                         .backward = scan->backward,
+                                         .wanted = scan->wanted,
+                                         .rows_hint = wanted < BATCH_ROWS ? wanted : 0,
+                                         .will_lock = scan->will_lock};
+    struct value low = {0}, high = {0}, *tuples;
+    state->opened = true;
+    if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL) {
+        size_t count;
+        if ((scan->low != NULL && !expr_eval_once(exec_evaluator(op), scan->low, &op->scratch, &low)) ||
+            (scan->high != NULL && !expr_eval_once(exec_evaluator(op), scan->high, &op->scratch, &high)) ||
+            !compute_keys(state, &tuples, &count))
+            return false;
+        if (count == 0 || low.null || high.null) return true;
+        struct table_range *ranges = arena_alloc(&op->scratch, count * sizeof *ranges);
+        for (size_t i = 0; i < count; i++)
+            ranges[i] = (struct table_range){
+                tuples + i * scan->key_count,      scan->key_count,     scan->low != NULL ? &low : NULL,
+                scan->high != NULL ? &high : NULL, scan->low_inclusive, scan->high_inclusive};
+        if (count > 1 && !order_ranges(op, ranges, &count)) return false;
+        options.ranges = ranges;
+        options.range_count = count;
+    }
+    return table_scan_open(exec_evaluator(op)->session, &options, &state->scan, exec_error(op));
+}
+
+static void take_rows(struct scan_state *state, size_t count, struct batch *out)
+{
+    const struct plan *plan = state->base.plan;
+    size_t key_slot = plan->width - 1;
+    for (size_t c = 0; c < plan->width; c++) {
+        struct value *column = plan->scan->wanted[c] ? arena_alloc(&state->base.scratch, count * sizeof *column) : NULL;
+        for (size_t r = 0; column != NULL && r < count; r++)
+            column[r] = c == key_slot ? value_bytes(state->rows[r].key) : state->rows[r].values[c];
+        out->columns[c] = column;
+    }
+    out->count = count;
+    state->rows += count;
+    state->row_count -= count;
+}
+
+static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct scan_state *state = (struct scan_state *)op;
+    if (!state->opened && !open_scan(state, wanted)) return false;
+    for (; state->scan != NULL; wanted = exec_ask_more(op->plan, wanted)) {
+        if (state->row_count == 0 && !table_scan_next(state->scan, &state->rows, &state->row_count, exec_error(op)))
+            return false;
+        if (state->row_count == 0) {
+            scan_close(op);
+            break;
+        }
+        take_rows(state, MIN(wanted, state->row_count), out);
+        if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
+        if (out->count != 0) break;
+        arena_reset(&op->scratch);
+        if (!evaluator_work(exec_evaluator(op), wanted)) return false;
+    }
+    return true;
+}
+
+const struct operator_class scan_operator = {sizeof(struct scan_state), scan_start, scan_next, scan_close};

@@ -1,0 +1,263 @@
+/* stream.c - the operators that keep no rows: VALUES, filters, projections, set-returning functions, LIMIT, UNION ALL.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/exec_internal.h"
+
+/* For the operators whose only state is how far they have come. */
+struct position_state {
+    struct exec_operator base;
+    size_t position;
+};
+
+static bool position_start(struct exec_operator *op)
+{
+    ((struct position_state *)op)->position = 0;
+    return true;
+}
+
+static bool pass_input(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct batch in;
+    if (!exec_input(op, 0, wanted, &in)) return false;
+    memcpy(out->columns, in.columns, op->plan->inputs[0]->layout.count * sizeof *in.columns);
+    out->count = in.count;
+    return true;
+}
+
+static bool values_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    size_t *position = &((struct position_state *)op)->position, width = op->plan->width;
+    size_t count = out->count = MIN(wanted, op->plan->row_count - *position);
+    struct value *values = width != 0 ? batch_allocate(&op->scratch, out->columns, width, count) : NULL;
+    for (size_t r = 0; r < count; r++, (*position)++)
+        for (size_t c = 0; c < width; c++)
+            if (!expr_eval_once(exec_evaluator(op), op->plan->exprs.items[*position * width + c], &op->scratch,
+                                &values[c * count + r]))
+                return false;
+    return true;
+}
+
+const struct operator_class values_operator = {sizeof(struct position_state), position_start, values_next};
+
+static bool filter_start(struct exec_operator *op)
+{
+    struct value passes = value_bool(true);
+    if (op->plan->once && !expr_eval_once(exec_evaluator(op), op->plan->filter, &op->scratch, &passes)) return false;
+    op->ended = !value_is_true(passes);
+    return true;
+}
+
+static bool filter_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    for (;; wanted = exec_ask_more(op->plan, wanted)) {
+        if (!pass_input(op, wanted, out)) return false;
+        if (out->count == 0 || op->plan->once) return true;
+        if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
+        if (out->count != 0) return true;
+        arena_reset(&op->scratch);
+    }
+}
+
+const struct operator_class filter_operator = {sizeof(struct exec_operator), filter_start, filter_next};
+
+static bool map_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    const struct plan *plan = op->plan;
+    if (!pass_input(op, wanted, out)) return false;
+    return out->count == 0 || expr_eval_all(exec_evaluator(op), plan->exprs.items, plan->exprs.count, out, &op->scratch,
+                                            out->columns + plan->inputs[0]->layout.count);
+}
+
+const struct operator_class map_operator = {sizeof(struct exec_operator), NULL, map_next};
+
+static bool append_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    const struct plan *plan = op->plan;
+    for (size_t *input = &((struct position_state *)op)->position; *input < plan->input_count; (*input)++) {
+        struct batch in;
+        if (!exec_input(op, *input, wanted, &in)) return false;
+        if (in.count == 0) continue;
+        for (size_t c = 0; c < plan->width; c++)
+            out->columns[c] = in.columns[plan->exprs.items[*input * plan->width + c]->slot];
+        out->count = in.count;
+        break;
+    }
+    return true;
+}
+
+const struct operator_class append_operator = {sizeof(struct position_state), position_start, append_next};
+
+/* ---- LIMIT ---- */
+
+struct limit_state {
+    struct exec_operator base;
+    int64_t remaining, to_skip;
+    struct row_table *last_row; /* WITH TIES */
+    struct row_order *order;
+};
+
+bool exec_limit_values(struct exec_operator *op, int64_t *out_count, int64_t *out_offset)
+{
+    struct value count, offset;
+    if (!expr_eval_once(exec_evaluator(op), op->plan->exprs.items[1], &op->scratch, &offset) ||
+        !expr_eval_once(exec_evaluator(op), op->plan->exprs.items[0], &op->scratch, &count))
+        return false;
+    if (!offset.null && offset.i < 0) return sql_fail(exec_error(op), "2201X", "OFFSET must not be negative");
+    if (!count.null && count.i < 0) return sql_fail(exec_error(op), "2201W", "LIMIT must not be negative");
+    *out_count = count.null ? -1 : count.i;
+    *out_offset = offset.null ? 0 : offset.i;
+    return true;
+}
+
+static bool limit_start(struct exec_operator *op)
+{
+    struct limit_state *state = (struct limit_state *)op;
+    if (op->plan->keys.count != 0 && state->last_row == NULL) {
+        state->last_row = row_table_new(op->execution, op->plan->width, 0);
+        state->order = row_order_of(op->execution->arena, op->plan->keys);
+    }
+    if (state->last_row != NULL) row_table_clear(state->last_row);
+    if (!exec_limit_values(op, &state->remaining, &state->to_skip)) return false;
+    op->ended = state->remaining == 0;
+    if (state->remaining < 0) state->remaining = INT64_MAX;
+    return true;
+}
+
+/* After the last row that is counted: those that sort as it does. */
+static bool give_ties(struct limit_state *state, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    if (!pass_input(op, 1, out)) return false;
+    if (out->count == 0) return true;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
+    batch_read_row(out->columns, op->plan->width, 0, row);
+    if (row_compare(state->order, op->plan->keys.count, row, state->last_row->rows[0]) != 0) out->count = 0;
+    return true;
+}
+
+static bool limit_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct limit_state *state = (struct limit_state *)op;
+    for (; state->to_skip > 0; state->to_skip -= (int64_t)out->count) {
+        if (!pass_input(op, (size_t)MIN(state->to_skip, BATCH_ROWS), out)) return false;
+        if (out->count == 0) return true;
+    }
+    if (state->remaining == 0) return state->last_row == NULL || give_ties(state, out);
+    if (!pass_input(op, (size_t)MIN(state->remaining, (int64_t)wanted), out)) return false;
+    state->remaining -= (int64_t)out->count;
+    if (state->remaining == 0 && state->last_row != NULL) {
+        struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
+        batch_read_row(out->columns, op->plan->width, out->count - 1, row);
+        row_table_add(state->last_row, row, 0);
+    }
+    return true;
+}
+
+const struct operator_class limit_operator = {sizeof(struct limit_state), limit_start, limit_next};
+
+/* ---- set-returning functions ---- */
+
+struct running_set {
+    struct call call;
+    struct value *arguments;
+    struct set_state state;
+};
+
+struct expand_state {
+    struct exec_operator base;
+    struct batch input;
+    size_t row;      /* of the input */
+    int64_t ordinal; /* rows given for it so far; -1 before its sets have begun */
+    struct running_set *sets;
+    struct arena row_arena; /* what the sets of one input row keep */
+};
+
+static bool expand_start(struct exec_operator *op)
+{
+    struct expand_state *state = (struct expand_state *)op;
+    state->input.count = state->row = 0;
+    state->ordinal = -1;
+    if (state->sets == NULL) {
+        state->sets = ARENA_ARRAY(op->execution->arena, struct running_set, op->plan->call_count);
+        arena_init(&state->row_arena, op->execution->memory_bytes_max);
+    }
+    return true;
+}
+
+static bool begin_sets(struct expand_state *state)
+{
+    struct exec_operator *op = &state->base;
+    size_t input_width = op->plan->inputs[0]->layout.count;
+    arena_reset(&state->row_arena);
+    struct batch row = {ARENA_ARRAY(&state->row_arena, const struct value *, input_width), 1};
+    for (size_t c = 0; c < input_width; c++) row.columns[c] = state->input.columns[c] + state->row;
+    for (size_t i = 0; i < op->plan->call_count; i++) {
+        const struct plan_call *call = &op->plan->calls[i];
+        struct running_set *set = &state->sets[i];
+        *set = (struct running_set){{NULL, call->resolved.function, call->resolved.argument_types, call->args.count,
+                                     call->resolved.result_type, op->execution->arena, &state->row_arena,
+                                     set->call.cache},
+                                    ARENA_ARRAY(&state->row_arena, struct value, call->args.count)};
+        for (size_t a = 0; a < call->args.count; a++) {
+            const struct value *value;
+            if (!expr_eval(exec_evaluator(op), call->args.items[a], &row, &state->row_arena, &value)) return false;
+            set->arguments[a] = *value;
+            set->state.done |= value->null && (call->resolved.function->flags & FUNCTION_TAKES_NULL) == 0;
+        }
+    }
+    state->ordinal = 0;
+    return true;
+}
+
+/* The next row of all sets together; those that have ended give NULL. Results are copied, since they may point into
+ * what the sets keep for this input row alone. */
+static bool step_sets(struct expand_state *state, struct value *row, bool *out_has_row)
+{
+    struct exec_operator *op = &state->base;
+    struct sql_context context = exec_context(op, &op->scratch);
+    *out_has_row = op->plan->call_count == 0 && state->ordinal == 0;
+    for (size_t i = 0; i < op->plan->call_count; i++) {
+        struct running_set *set = &state->sets[i];
+        set->call.context = &context;
+        bool ok = set->state.done || set->call.function->next(&set->call, set->arguments, &set->state, row);
+        set->call.context = NULL;
+        if (!ok) return false;
+        *out_has_row |= !set->state.done;
+        for (size_t c = 0; c < op->plan->calls[i].result_count; c++, row++)
+            *row = set->state.done ? value_null() : value_copy(&op->scratch, *row);
+    }
+    state->ordinal++;
+    if (op->plan->ordinality) *row = value_int(state->ordinal);
+    return arena_check(&op->scratch, 0, context.error);
+}
+
+static bool expand_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct expand_state *state = (struct expand_state *)op;
+    size_t input_width = op->plan->inputs[0]->layout.count, width = op->plan->produces.count;
+    struct value *values = batch_allocate(&op->scratch, out->columns + input_width, width, wanted);
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+    uint32_t *sources = arena_alloc(&op->scratch, wanted * sizeof *sources);
+    while (out->count < wanted) {
+        if (state->row == state->input.count) {
+            if (out->count != 0) break;
+            if (!exec_input(op, 0, wanted, &state->input)) return false;
+            state->row = 0;
+            if (state->input.count == 0) return true;
+        }
+        bool has_row;
+        if ((state->ordinal < 0 && !begin_sets(state)) || !step_sets(state, row, &has_row)) return false;
+        if (!has_row) {
+            state->row++;
+            state->ordinal = -1;
+            continue;
+        }
+        for (size_t c = 0; c < width; c++) values[c * wanted + out->count] = row[c];
+        sources[out->count++] = (uint32_t)state->row;
+    }
+    batch_gather(&op->scratch, state->input.columns, input_width, sources, out->count, out->columns);
+    return true;
+}
+
+static void expand_close(struct exec_operator *op) { arena_deinit(&((struct expand_state *)op)->row_arena); }
+
+const struct operator_class expand_operator = {sizeof(struct expand_state), expand_start, expand_next, expand_close};

@@ -1,0 +1,282 @@
+/* window.c - window functions, computed one partition of the sorted input at a time.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/exec_internal.h"
+
+/* An aggregate whose frame only grows takes each row in once. When the frame's start moves, it begins again. */
+struct running_window {
+    const struct plan_call *plan;
+    struct call call;
+    struct row_table *memory; /* only for its arena, which holds the state */
+    struct value *state;
+    size_t from, to; /* the rows that the state has taken in */
+};
+
+struct window_state {
+    struct exec_operator base;
+    struct row_order *order;
+    struct running_window *calls;
+    struct sql_context context;
+    struct batch input;
+    size_t input_row;
+    bool input_ended;
+
+    struct row_table *partition; /* the input's columns, then the number of the row's peer group */
+    size_t *group_starts;        /* of each peer group, and then the number of rows */
+    size_t group_count;
+    size_t position;
+};
+
+struct span {
+    size_t from, to;
+};
+
+static struct value cell(const struct window_state *state, size_t row, const struct expr *column)
+{
+    return state->partition->rows[row][column->slot];
+}
+
+static size_t group_of(const struct window_state *state, size_t row)
+{
+    return (size_t)state->partition->rows[row][state->partition->width - 1].i;
+}
+
+static bool window_start(struct exec_operator *op)
+{
+    struct window_state *state = (struct window_state *)op;
+    const struct plan *plan = op->plan;
+    if (state->partition == NULL) {
+        state->partition = row_table_new(op->execution, plan->inputs[0]->layout.count + 1, 0);
+        state->order = row_order_of(op->execution->arena, plan->keys);
+        state->calls = ARENA_ARRAY(op->execution->arena, struct running_window, plan->call_count);
+        for (size_t i = 0; i < plan->call_count; i++) {
+            const struct resolved_call *resolved = &plan->calls[i].resolved;
+            struct row_table *memory = row_table_new(op->execution, 0, 0);
+            state->calls[i] = (struct running_window){&plan->calls[i],
+                                                      {&state->context, resolved->function, resolved->argument_types,
+                                                       plan->calls[i].args.count, resolved->result_type,
+                                                       op->execution->arena, &memory->arena},
+                                                      memory};
+        }
+    }
+    row_table_clear(state->partition);
+    state->input.count = state->input_row = state->position = 0;
+    state->input_ended = false;
+    return true;
+}
+
+static bool read_partition(struct window_state *state)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    struct row_table *rows = state->partition;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, rows->width);
+    row_table_clear(rows);
+    state->position = state->group_count = 0;
+    for (; !state->input_ended; state->input_row++) {
+        if (state->input_row == state->input.count) {
+            if (!row_table_check_memory(rows) || !exec_input(op, 0, BATCH_ROWS, &state->input)) return false;
+            state->input_row = 0;
+            state->input_ended = state->input.count == 0;
+            if (state->input_ended) break;
+        }
+        batch_read_row(state->input.columns, rows->width - 1, state->input_row, row);
+        const struct value *previous = rows->count != 0 ? rows->rows[rows->count - 1] : NULL;
+        if (previous != NULL && row_compare(state->order, plan->partition_count, previous, row) != 0) break;
+        if (previous == NULL || row_compare(state->order + plan->partition_count,
+                                            plan->keys.count - plan->partition_count, previous, row) != 0)
+            state->group_count++;
+        row[rows->width - 1] = value_int((int64_t)state->group_count - 1);
+        row_table_add(rows, row, 0);
+    }
+    state->group_starts = ARENA_ARRAY(&rows->arena, size_t, state->group_count + 1);
+    for (size_t r = rows->count; r-- > 0;) state->group_starts[group_of(state, r)] = r;
+    state->group_starts[state->group_count] = rows->count;
+    for (size_t i = 0; i < plan->call_count; i++) state->calls[i].state = NULL;
+    return row_table_check_memory(rows);
+}
+
+/* ---- frames ---- */
+
+/* position ± offset, kept between 0 and `limit`. */
+static size_t shifted(size_t position, enum frame_edge edge, int64_t offset, size_t limit)
+{
+    if (edge == FRAME_PRECEDING) return (uint64_t)offset >= position ? 0 : position - (size_t)offset;
+    return (uint64_t)offset >= limit - position ? limit : position + (size_t)offset;
+}
+
+/* The first row whose key is not before the bound; for the end of a frame, the first that is after it. */
+static bool find_range_edge(struct window_state *state, const struct frame *frame, size_t row, bool is_end, size_t *out)
+{
+    const struct row_order *sorted = &state->order[state->base.plan->partition_count];
+    struct row_order order = {0, type_representation(frame->range_key->type), sorted->descending, sorted->nulls_first};
+    struct value bound = cell(state, row, is_end ? frame->end_offset : frame->start_offset),
+                 own = cell(state, row, frame->range_key);
+    if (bound.null && !own.null)
+        return sql_fail(state->context.error, "22004", "frame %s offset must not be null",
+                        is_end ? "ending" : "starting");
+    int side = row_compare(&order, 1, &bound, &own);
+    if ((is_end ? frame->end : frame->start) == FRAME_PRECEDING ? side > 0 : side < 0)
+        return sql_fail(state->context.error, "22013", "invalid preceding or following size in window function");
+    size_t low = 0, high = state->partition->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        struct value key = cell(state, middle, frame->range_key);
+        if (row_compare(&order, 1, &key, &bound) < (is_end ? 1 : 0)) low = middle + 1;
+        else high = middle;
+    }
+    *out = low;
+    return true;
+}
+
+/* The end of a frame is the position after its last row. */
+static bool find_edge(struct window_state *state, const struct frame *frame, size_t row, bool is_end, size_t *out)
+{
+    enum frame_edge edge = is_end ? frame->end : frame->start;
+    if (edge == FRAME_UNBOUNDED) {
+        *out = is_end ? state->partition->count : 0;
+        return true;
+    }
+    if (frame->unit == FRAME_RANGE && edge != FRAME_CURRENT) return find_range_edge(state, frame, row, is_end, out);
+    struct value offset = edge == FRAME_CURRENT ? value_int(0)
+                                                : cell(state, row, is_end ? frame->end_offset : frame->start_offset);
+    if (offset.null || offset.i < 0)
+        return sql_fail(state->context.error, offset.null ? "22004" : "22013", "frame %s offset must not be %s",
+                        is_end ? "ending" : "starting", offset.null ? "null" : "negative");
+    if (frame->unit == FRAME_ROWS) *out = shifted(row + is_end, edge, offset.i, state->partition->count);
+    else *out = state->group_starts[shifted(group_of(state, row) + is_end, edge, offset.i, state->group_count)];
+    return true;
+}
+
+static bool find_frame(struct window_state *state, const struct frame *frame, size_t row, struct span *out)
+{
+    if (!find_edge(state, frame, row, false, &out->from) || !find_edge(state, frame, row, true, &out->to)) return false;
+    out->to = MAX(out->from, out->to);
+    return true;
+}
+
+static bool is_excluded(const struct window_state *state, const struct frame *frame, size_t current, size_t row)
+{
+    if (frame->exclusion == EXCLUDE_NOTHING || frame->exclusion == EXCLUDE_ROW)
+        return frame->exclusion == EXCLUDE_ROW && row == current;
+    return group_of(state, row) == group_of(state, current) && (frame->exclusion == EXCLUDE_GROUP || row != current);
+}
+
+/* ---- functions ---- */
+
+static bool compute_aggregate(struct window_state *state, struct running_window *running, size_t row, struct value *out)
+{
+    const struct plan_call *call = running->plan;
+    const struct function *function = call->resolved.function;
+    struct value arguments[FUNCTION_PARAMETERS_MAX];
+    struct span frame;
+    ASSERT(call->args.count <= FUNCTION_PARAMETERS_MAX);
+    if (!find_frame(state, &call->frame, row, &frame)) return false;
+    if (running->state == NULL || frame.from != running->from || frame.to < running->to ||
+        call->frame.exclusion != EXCLUDE_NOTHING) {
+        arena_reset(&running->memory->arena);
+        running->state = ARENA_ARRAY(&running->memory->arena, struct value, function->aggregate->state_count);
+        running->from = running->to = frame.from;
+    }
+    struct arena_mark mark = arena_mark(state->context.arena);
+    for (; running->to < frame.to; running->to++) {
+        bool skipped = is_excluded(state, &call->frame, row, running->to) ||
+                       (call->filter != NULL && !value_is_true(cell(state, running->to, call->filter)));
+        for (size_t a = 0; a < call->args.count; a++) {
+            arguments[a] = cell(state, running->to, call->args.items[a]);
+            skipped |= arguments[a].null && (function->flags & FUNCTION_TAKES_NULL) == 0;
+        }
+        if ((!skipped && !function->aggregate->step(&running->call, running->state, arguments)) ||
+            !evaluator_work(exec_evaluator(&state->base), 1))
+            return false;
+    }
+    arena_release(state->context.arena, mark);
+    if (!function->aggregate->finish(&running->call, running->state, out)) return false;
+    *out = value_copy(state->context.arena, *out);
+    return row_table_check_memory(running->memory) && arena_check(state->context.arena, 0, state->context.error);
+}
+
+/* The value in the frame's n-th row, counted from 1 at its start, or at its end. */
+static bool value_in_frame(struct window_state *state, const struct plan_call *call, size_t row, int64_t n,
+                           bool from_end, struct value *out)
+{
+    struct span frame;
+    if (!find_frame(state, &call->frame, row, &frame)) return false;
+    size_t size = frame.to - frame.from, i = 0;
+    if (call->frame.exclusion == EXCLUDE_NOTHING) {
+        i = (size_t)n - 1;
+        n = 1;
+    }
+    for (; i < size; i++) {
+        size_t at = from_end ? frame.to - 1 - i : frame.from + i;
+        if (!evaluator_work(exec_evaluator(&state->base), 1)) return false;
+        if (is_excluded(state, &call->frame, row, at) || --n != 0) continue;
+        *out = cell(state, at, call->args.items[0]);
+        break;
+    }
+    return true;
+}
+
+static struct value neighbour(const struct window_state *state, const struct plan_call *call, size_t row, int direction)
+{
+    struct value offset = call->args.count > 1 ? cell(state, row, call->args.items[1]) : value_int(1);
+    if (offset.null) return offset;
+    int64_t at = (int64_t)row + direction * offset.i;
+    if (at >= 0 && at < (int64_t)state->partition->count) return cell(state, (size_t)at, call->args.items[0]);
+    return call->args.count > 2 ? cell(state, row, call->args.items[2]) : value_null();
+}
+
+/* The first buckets have one row more than the others. */
+static int64_t bucket_of(size_t row, size_t rows, size_t buckets)
+{
+    size_t size = rows / buckets, larger = rows % buckets, in_larger = larger * (size + 1);
+    return 1 + (int64_t)(row < in_larger || size == 0 ? row / (size + 1) : larger + (row - in_larger) / size);
+}
+
+static bool compute(struct window_state *state, struct running_window *running, size_t row, struct value *out)
+{
+    const struct plan_call *call = running->plan;
+    if (call->resolved.function->kind == FUNCTION_AGGREGATE) return compute_aggregate(state, running, row, out);
+    size_t rows = state->partition->count, group = group_of(state, row), before = state->group_starts[group];
+    struct value n;
+    *out = value_null();
+    switch ((enum window_function)call->resolved.function->variant) {
+    case WINDOW_ROW_NUMBER: *out = value_int((int64_t)row + 1); break;
+    case WINDOW_RANK: *out = value_int((int64_t)before + 1); break;
+    case WINDOW_DENSE_RANK: *out = value_int((int64_t)group + 1); break;
+    case WINDOW_PERCENT_RANK: *out = value_float(rows > 1 ? (double)before / (double)(rows - 1) : 0); break;
+    case WINDOW_CUME_DIST: *out = value_float((double)state->group_starts[group + 1] / (double)rows); break;
+    case WINDOW_LAG: *out = neighbour(state, call, row, -1); break;
+    case WINDOW_LEAD: *out = neighbour(state, call, row, 1); break;
+    case WINDOW_FIRST_VALUE: return value_in_frame(state, call, row, 1, false, out);
+    case WINDOW_LAST_VALUE: return value_in_frame(state, call, row, 1, true, out);
+    case WINDOW_NTH_VALUE:
+        n = cell(state, row, call->args.items[1]);
+        if (!n.null && n.i <= 0)
+            return sql_fail(state->context.error, "22016", "argument of nth_value must be greater than zero");
+        return n.null || value_in_frame(state, call, row, n.i, false, out);
+    case WINDOW_NTILE:
+        n = cell(state, 0, call->args.items[0]);
+        if (!n.null && n.i <= 0)
+            return sql_fail(state->context.error, "22014", "argument of ntile must be greater than zero");
+        if (!n.null) *out = value_int(bucket_of(row, rows, (size_t)n.i));
+        break;
+    }
+    return true;
+}
+
+static bool window_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct window_state *state = (struct window_state *)op;
+    size_t input_width = state->partition->width - 1;
+    state->context = exec_context(op, &op->scratch);
+    if (state->position == state->partition->count && !read_partition(state)) return false;
+    size_t first = state->position;
+    row_table_give(state->partition, input_width, &state->position, wanted, &op->scratch, out);
+    struct value *results = batch_allocate(&op->scratch, out->columns + input_width, op->plan->call_count, out->count);
+    for (size_t i = 0; i < op->plan->call_count; i++)
+        for (size_t r = 0; r < out->count; r++)
+            if (!compute(state, &state->calls[i], first + r, &results[i * out->count + r])) return false;
+    return true;
+}
+
+const struct operator_class window_operator = {sizeof(struct window_state), window_start, window_next};

@@ -1,0 +1,40 @@
+/* builder.c - the bounds on preparing a statement.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/expr/builder.h"
+
+#include "env/fiber.h"
+
+/* Functions on values need up to 64 KiB, and a scan calls down into the data layer. */
+#define STACK_RESERVE_BYTES ((size_t)96 << 10)
+#define STEPS_PER_POLL      512
+
+void builder_init(struct builder *builder, struct sql_session *session, struct arena *arena, struct sql_error *error)
+{
+    *builder = (struct builder){
+        .session = session, .context = *sql_session_context(session), .arena = arena, .error = error};
+    builder->context.arena = arena;
+    builder->context.error = error;
+}
+
+int builder_add_column(struct builder *builder, struct column_info info)
+{
+    builder->columns = arena_grow(builder->arena, builder->columns, builder->column_count, sizeof info);
+    builder->columns[builder->column_count] = info;
+    return (int)builder->column_count++;
+}
+
+bool sql_check_stack(struct sql_error *error)
+{
+    if (fiber_stack_left() >= STACK_RESERVE_BYTES) return true;
+    sql_error_set(error, "54001", "stack depth limit exceeded");
+    return sql_hint(error, "The statement is nested too deeply.");
+}
+
+bool builder_step(struct builder *builder)
+{
+    if (builder->failed) return false;
+    bool ok = sql_check_stack(builder->error) && arena_check(builder->arena, 0, builder->error) &&
+              (++builder->steps % STEPS_PER_POLL != 0 || sql_session_poll(builder->session, builder->error));
+    builder->failed = !ok;
+    return ok;
+}

@@ -1,0 +1,52 @@
+/* builder.h - what the binder and the planner share while they prepare one statement.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose: memory, the table of column ids, and the bounds on stack, memory and time.
+ * Errors:  the first error sticks. Once `failed` is set, passes return what they have, and the result is discarded. */
+#ifndef CAIRN_QUERY_EXPR_BUILDER_H
+#define CAIRN_QUERY_EXPR_BUILDER_H
+
+#include "query/expr/column_set.h"
+#include "query/expr/host.h"
+#include "query/func/func.h"
+
+struct relation;
+
+/* The fields of a record, where they are known before the statement runs. */
+struct record_shape {
+    const char **names;
+    uint32_t *types;
+    size_t count;
+};
+
+struct column_info {
+    const char *name;
+    const char *table; /* the alias that EXPLAIN prints, or NULL */
+    uint32_t type;
+    int32_t typmod;
+    const struct record_shape *shape;
+    const struct relation *relation; /* if it is a stored column, at `position` */
+    int position;
+};
+
+struct builder {
+    struct sql_session *session;
+    struct sql_context context; /* with the arena and the error below */
+    struct arena *arena;
+    struct sql_error *error;
+    bool failed;
+    struct column_info *columns; /* by id; the array moves when it grows */
+    size_t column_count;
+    unsigned steps;
+};
+
+void builder_init(struct builder *builder, struct sql_session *session, struct arena *arena, struct sql_error *error);
+int builder_add_column(struct builder *builder, struct column_info info);
+
+/* Every recursive pass calls this as it descends. False if the statement has failed, now or before. */
+bool builder_step(struct builder *builder);
+
+/* Fails with 54001 if little of the stack is left. */
+bool sql_check_stack(struct sql_error *error);
+
+#endif

@@ -1,0 +1,276 @@
+/* access.c - chooses how a table is read: whole, or through which part of which index.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The scan's filter keeps all conditions, also those that its keys stand for, so a key only has to be no narrower. */
+#include <math.h>
+
+#include "query/plan/planner_internal.h"
+
+#define COST_INDEXED_ROW 3.0 /* an entry of a secondary index, and then its row */
+
+struct request {
+    struct planner *planner;
+    const struct plan *logical;
+    struct expr_list conditions, join_keys;
+    struct goal goal;
+};
+
+struct path {
+    struct scan scan;
+    struct scan_key keys[INDEX_KEYS_MAX];
+    struct expr_list used; /* the conditions that narrow the scan */
+    bool single_values;    /* each key has one value, which is not NULL */
+    bool uses_join, ordered;
+    double rows_read, cost;
+};
+
+static bool is_fixed(const struct request *request, const struct expr *expr)
+{
+    return (expr->flags & EXPR_VOLATILE) == 0 && !column_set_overlaps(expr->columns, request->logical->outputs);
+}
+
+static bool is_key(const struct request *request, struct expr *expr, struct expr *key)
+{
+    return expr_equal(request->planner->builder, expr_strip_casts(expr), expr_strip_casts(key));
+}
+
+/* Reads a condition as `key OP *out_value`. */
+static enum comparison compares_key(const struct request *request, const struct expr *condition, struct expr *key,
+                                    struct expr **out_value)
+{
+    static const enum comparison mirrored[] = {[COMPARE_EQ] = COMPARE_EQ,
+                                               [COMPARE_LT] = COMPARE_GT,
+                                               [COMPARE_LE] = COMPARE_GE,
+                                               [COMPARE_GT] = COMPARE_LT,
+                                               [COMPARE_GE] = COMPARE_LE};
+    enum comparison comparison = expr_comparison(condition);
+    for (size_t side = 0; side < 2 && comparison != COMPARE_NONE; side++) {
+        *out_value = condition->args[1 - side];
+        if (is_key(request, condition->args[side], key) && is_fixed(request, *out_value))
+            return side == 0 ? comparison : mirrored[comparison];
+    }
+    return COMPARE_NONE;
+}
+
+static bool gives_key_value(const struct request *request, struct expr *condition, struct expr *key,
+                            struct scan_key *out)
+{
+    *out = (struct scan_key){SCAN_KEY_EQUAL};
+    if (compares_key(request, condition, key, &out->value) == COMPARE_EQ) return true;
+    bool negated = condition->kind == EXPR_NOT;
+    if (key->type == TYPE_BOOL && is_key(request, negated ? condition->args[0] : condition, key)) {
+        out->value = expr_constant(request->planner->builder, TYPE_BOOL, value_bool(!negated));
+        return true;
+    }
+    if (condition->kind == EXPR_IS_NULL) *out = (struct scan_key){SCAN_KEY_NULL};
+    else if (condition->kind == EXPR_ANY && condition->function->comparison == COMPARE_EQ &&
+             is_fixed(request, condition->args[1]))
+        *out = (struct scan_key){SCAN_KEY_ANY, condition->args[1]};
+    else return false;
+    return is_key(request, condition->args[0], key);
+}
+
+/* Takes one value if there is one, else a join key, else a list. Only one key may have several values. */
+static bool match_equal_key(const struct request *request, struct expr *key, struct path *path)
+{
+    struct scan_key *chosen = &path->keys[path->scan.key_count], found;
+    struct expr *source = NULL;
+    bool has_several = path->uses_join;
+    for (size_t k = 0; k < path->scan.key_count; k++) has_several |= path->keys[k].kind == SCAN_KEY_ANY;
+    for (size_t i = 0; i < request->conditions.count && (source == NULL || chosen->kind == SCAN_KEY_ANY); i++) {
+        if (!gives_key_value(request, request->conditions.items[i], key, &found) ||
+            (found.kind == SCAN_KEY_ANY && (has_several || request->join_keys.count != 0)))
+            continue;
+        source = request->conditions.items[i];
+        *chosen = found;
+    }
+    if (source != NULL) {
+        expr_list_add(request->planner->builder, &path->used, source);
+        path->single_values &= chosen->kind == SCAN_KEY_EQUAL;
+        return true;
+    }
+    for (size_t i = 0; i < request->join_keys.count; i++) {
+        if (!is_key(request, request->join_keys.items[i], key)) continue;
+        *chosen = (struct scan_key){SCAN_KEY_JOIN, .join_key = i};
+        return path->uses_join = true;
+    }
+    return false;
+}
+
+/* key LIKE 'abc%' lies from 'abc' up to 'abd'. */
+static bool match_prefix(const struct request *request, const struct expr *condition, struct expr *key,
+                         struct scan *scan)
+{
+    if (condition->kind != EXPR_CALL || strcmp(condition->function->name, "~~") != 0 ||
+        condition->args[1]->kind != EXPR_CONSTANT || condition->args[1]->type != TYPE_TEXT ||
+        type_representation(key->type) != REPR_BYTES || !is_key(request, condition->args[0], key))
+        return false;
+    struct builder *builder = request->planner->builder;
+    struct bytes pattern = value_view(condition->args[1]->value);
+    size_t length = 0;
+    while (length < pattern.n && pattern.p[length] != '%' && pattern.p[length] != '_' && pattern.p[length] != '\\')
+        length++;
+    if (length == 0) return false;
+    uint8_t *after = arena_copy(builder->arena, pattern.p, length);
+    after[length - 1]++; /* UTF-8 has no byte 0xff */
+    scan->low = expr_constant(builder, TYPE_BYTEA, value_bytes(bytes_of(pattern.p, length)));
+    scan->high = expr_constant(builder, TYPE_BYTEA, value_bytes(bytes_of(after, length)));
+    scan->low_inclusive = true;
+    return true;
+}
+
+static void match_range(const struct request *request, struct expr *key, struct path *path)
+{
+    struct scan *scan = &path->scan;
+    for (size_t i = 0; i < request->conditions.count; i++) {
+        struct expr *condition = request->conditions.items[i], *value = NULL;
+        enum comparison comparison = compares_key(request, condition, key, &value);
+        if (scan->low == NULL && (comparison == COMPARE_GT || comparison == COMPARE_GE)) {
+            scan->low = value;
+            scan->low_inclusive = comparison == COMPARE_GE;
+        } else if (scan->high == NULL && (comparison == COMPARE_LT || comparison == COMPARE_LE)) {
+            scan->high = value;
+            scan->high_inclusive = comparison == COMPARE_LE;
+        } else if (scan->low != NULL || scan->high != NULL || !match_prefix(request, condition, key, scan)) {
+            continue;
+        }
+        expr_list_add(request->planner->builder, &path->used, condition);
+    }
+}
+
+static bool is_constant_key(const struct path *path, size_t k)
+{
+    return k < path->scan.key_count && (path->keys[k].kind == SCAN_KEY_EQUAL || path->keys[k].kind == SCAN_KEY_NULL);
+}
+
+static bool gives_order(const struct request *request, struct expr **keys, struct path *path)
+{
+    const struct index *index = path->scan.index;
+    size_t k = 0;
+    bool has_direction = false;
+    for (size_t g = 0; g < request->goal.order.count; g++) {
+        struct sort_key wanted = request->goal.order.items[g];
+        bool constant = false;
+        for (size_t c = 0; c < path->scan.key_count; c++)
+            constant |= is_constant_key(path, c) && is_key(request, wanted.column, keys[c]);
+        if (constant) continue;
+        while (is_constant_key(path, k)) k++;
+        if (k == index->key_count) return index->primary;
+        const struct index_key *key = &index->keys[k];
+        bool backward = wanted.descending != key->descending;
+        bool may_be_null = key->column < 0 || !path->scan.relation->columns[key->column].not_null;
+        if (!is_key(request, wanted.column, keys[k++]) || (has_direction && backward != path->scan.backward) ||
+            (may_be_null && (wanted.nulls_first != key->nulls_first) != backward))
+            return false;
+        path->scan.backward = backward;
+        has_direction = true;
+    }
+    return true;
+}
+
+/* A partial index can be used if the conditions repeat its predicate, or exclude the NULLs that it excludes. */
+static bool predicate_holds(const struct request *request, struct expr *predicate)
+{
+    struct builder *builder = request->planner->builder;
+    struct expr_list parts = {0};
+    split_condition(builder, predicate, &parts);
+    for (size_t i = 0; i < parts.count; i++) {
+        const struct expr *part = parts.items[i];
+        bool not_null = part->kind == EXPR_NOT && part->args[0]->kind == EXPR_IS_NULL &&
+                        part->args[0]->args[0]->kind == EXPR_COLUMN;
+        if ((part->flags & EXPR_LATE) != 0) return false;
+        if (!expr_list_has(builder, request->conditions, part) &&
+            !(not_null && rejects_nulls(builder, request->conditions, part->columns)))
+            return false;
+    }
+    return true;
+}
+
+static bool match_index(const struct request *request, size_t position, struct path *path)
+{
+    const struct scan *logical = request->logical->scan;
+    const struct index *index = &logical->relation->indexes[position];
+    const struct index_exprs *exprs = &logical->index_exprs[position];
+    if (!index->valid || !predicate_holds(request, exprs->predicate)) return false;
+    *path = (struct path){.scan = *logical, .single_values = true};
+    path->scan.index = index;
+    while (path->scan.key_count < index->key_count && match_equal_key(request, exprs->keys[path->scan.key_count], path))
+        path->scan.key_count++;
+    if (path->scan.key_count < index->key_count) match_range(request, exprs->keys[path->scan.key_count], path);
+    path->ordered = request->goal.order.count != 0 && gives_order(request, exprs->keys, path);
+    path->scan.backward &= path->ordered;
+    expr_split(request->planner->builder, EXPR_AND, exprs->predicate, &path->used);
+    return request->join_keys.count != 0 ? path->uses_join : path->used.count != 0 || path->ordered;
+}
+
+static bool reads_one_row(const struct path *path)
+{
+    return path->scan.index != NULL && path->scan.index->unique &&
+           path->scan.key_count == path->scan.index->key_count && path->single_values;
+}
+
+static void estimate_path(const struct request *request, struct path *path, double result_rows)
+{
+    struct planner *planner = request->planner;
+    const struct index *index = path->scan.index;
+    double table_rows = estimate_table_rows(planner, path->scan.relation);
+    double rows = table_rows * estimate_selectivity(planner, path->used, request->logical->outputs);
+    for (size_t k = 0; k < path->scan.key_count; k++)
+        if (path->keys[k].kind == SCAN_KEY_JOIN)
+            rows /= estimate_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+    path->rows_read = reads_one_row(path) ? 1 : estimate_clamp(rows);
+    double row_cost = index == NULL || index->primary ? 1 : COST_INDEXED_ROW;
+    path->cost = path->rows_read * row_cost;
+    if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
+    else path->cost += COST_ROUND_TRIP;
+    /* A table that is small now may not stay so while the plan is cached, and a small index scan costs little. */
+    if (index == NULL) path->cost += 4 * COST_ROUND_TRIP;
+    if (index == NULL ? planner->settings->table_scan_disabled : planner->settings->index_scan_disabled)
+        path->cost += COST_DISABLED;
+    if (request->goal.order.count != 0 && !path->ordered) path->cost += result_rows * COST_KEPT_ROW * 2;
+    else if (request->goal.rows != 0 && request->goal.rows < result_rows)
+        path->cost -= path->rows_read * row_cost * (1 - request->goal.rows / result_rows);
+}
+
+static struct plan *plan_of_path(const struct request *request, const struct path *path, double rows)
+{
+    struct builder *builder = request->planner->builder;
+    struct plan *plan = plan_copy(builder, request->logical);
+    *plan->scan = path->scan;
+    plan->scan->keys = arena_copy(builder->arena, path->keys, path->scan.key_count * sizeof *path->keys);
+    plan->scan->point = reads_one_row(path) && path->scan.index->primary && !path->uses_join;
+    plan->scan->exact = path->used.count == request->conditions.count;
+    plan->filter = join_conditions(builder, request->conditions);
+    plan->ordered = path->ordered;
+    plan->rows = rows;
+    plan->cost = path->cost;
+    plan_derive(builder, plan);
+    return plan;
+}
+
+struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                       struct expr_list join_keys, struct goal goal)
+{
+    struct request request = {planner, logical, conditions, join_keys, goal};
+    const struct relation *relation = logical->scan->relation;
+    struct path best = {.scan = *logical->scan}, path;
+    /* A whole unique key needs no statistics, which might have to be fetched. */
+    for (size_t i = 0; i < relation->index_count && join_keys.count == 0 && !planner->settings->index_scan_disabled;
+         i++) {
+        if (!relation->indexes[i].unique || !match_index(&request, i, &path) || !reads_one_row(&path)) continue;
+        path.cost = COST_ROUND_TRIP;
+        path.ordered = true;
+        return plan_of_path(&request, &path, 1);
+    }
+    double selectivity = estimate_selectivity(planner, conditions, logical->outputs);
+    double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
+    estimate_path(&request, &best, rows);
+    if (join_keys.count != 0) best.cost = INFINITY;
+    for (size_t i = 0; i < relation->index_count; i++) {
+        if (!match_index(&request, i, &path)) continue;
+        estimate_path(&request, &path, rows);
+        if (path.cost < best.cost) best = path;
+    }
+    if (join_keys.count == 0) return plan_of_path(&request, &best, rows);
+    return best.uses_join ? plan_of_path(&request, &best, fmin(rows, best.rows_read)) : NULL;
+}

@@ -1,0 +1,273 @@
+/* explain.c - prints plans in the layout of PostgreSQL's EXPLAIN.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/plan/explain.h"
+
+#include <inttypes.h>
+#include <math.h>
+
+struct printer {
+    struct builder *builder;
+    const struct explain_options *options;
+    const struct operator_counts *counts;
+    struct buf *out;
+    struct buf text; /* the title or property that is being put together */
+    int indent;      /* of the current operator's properties */
+};
+
+static void put_json_string(struct buf *out, struct bytes text)
+{
+    buf_put_u8(out, '"');
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '"' || text.p[i] == '\\') buf_put_u8(out, '\\');
+        if (text.p[i] < 0x20) buf_printf(out, "\\u%04x", text.p[i]);
+        else buf_put_u8(out, text.p[i]);
+    }
+    buf_put_u8(out, '"');
+}
+
+/* Prints the text under this label, unless it is empty. */
+static void end_property(struct printer *printer, const char *label)
+{
+    if (printer->text.n == 0) return;
+    if (printer->options->json) {
+        buf_printf(printer->out, ", \"%s\": ", label);
+        put_json_string(printer->out, buf_view(&printer->text));
+    } else {
+        buf_printf(printer->out, "%*s%s: ", printer->indent, "", label);
+        buf_put_bytes(printer->out, buf_view(&printer->text));
+        buf_put_u8(printer->out, '\n');
+    }
+    buf_clear(&printer->text);
+}
+
+static void add_item(struct printer *printer, const char *separator, const struct expr *expr)
+{
+    if (printer->text.n != 0) buf_printf(&printer->text, "%s", separator);
+    if (expr != NULL) expr_print(printer->builder, expr, &printer->text);
+}
+
+static void print_keys(struct printer *printer, const char *label, const struct sort_key *keys, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        add_item(printer, ", ", keys[i].column);
+        if (keys[i].descending) buf_printf(&printer->text, " DESC");
+        if (keys[i].nulls_first != keys[i].descending)
+            buf_printf(&printer->text, " NULLS %s", keys[i].nulls_first ? "FIRST" : "LAST");
+    }
+    end_property(printer, label);
+}
+
+static void add_index_condition(struct printer *printer, const struct plan *plan, size_t key, const char *relation,
+                                const struct expr *value, const char *end)
+{
+    const struct scan *scan = plan->scan;
+    add_item(printer, " AND ", scan->index_exprs[scan->index - scan->relation->indexes].keys[key]);
+    buf_printf(&printer->text, " %s", relation);
+    if (value != NULL) expr_print(printer->builder, value, &printer->text);
+    buf_printf(&printer->text, "%s", end);
+}
+
+static void print_index_conditions(struct printer *printer, const struct plan *plan)
+{
+    static const char *const relations[] = {[SCAN_KEY_EQUAL] = "= ",
+                                            [SCAN_KEY_ANY] = "= ANY (",
+                                            [SCAN_KEY_NULL] = "IS NULL",
+                                            [SCAN_KEY_JOIN] = "= join key"};
+    const struct scan *scan = plan->scan;
+    for (size_t i = 0; i < scan->key_count; i++)
+        add_index_condition(printer, plan, i, relations[scan->keys[i].kind], scan->keys[i].value,
+                            scan->keys[i].kind == SCAN_KEY_ANY ? ")" : "");
+    if (scan->low != NULL)
+        add_index_condition(printer, plan, scan->key_count, scan->low_inclusive ? ">= " : "> ", scan->low, "");
+    if (scan->high != NULL)
+        add_index_condition(printer, plan, scan->key_count, scan->high_inclusive ? "<= " : "< ", scan->high, "");
+    end_property(printer, "Index Cond");
+}
+
+static void print_calls(struct printer *printer, const struct plan *plan)
+{
+    for (size_t c = 0; c < plan->call_count; c++) {
+        const struct plan_call *call = &plan->calls[c];
+        add_item(printer, ", ", NULL);
+        buf_printf(&printer->text, "%s(%s", call->resolved.function->name, call->distinct ? "DISTINCT " : "");
+        for (size_t i = 0; i < call->argument_count; i++) {
+            if (i != 0) buf_printf(&printer->text, ", ");
+            expr_print(printer->builder, call->args.items[i], &printer->text);
+        }
+        buf_put_u8(&printer->text, ')');
+    }
+    end_property(printer, "Functions");
+}
+
+static void print_properties(struct printer *printer, const struct plan *plan)
+{
+    for (size_t i = 0; printer->options->verbose && i < plan->layout.count; i++) {
+        add_item(printer, ", ", NULL);
+        expr_print_column(printer->builder, plan->layout.ids[i], &printer->text);
+    }
+    end_property(printer, "Output");
+    if (plan->kind == PLAN_SCAN) print_index_conditions(printer, plan);
+    for (size_t i = 0; plan->kind == PLAN_JOIN && i < plan->exprs.count; i++)
+        add_item(printer, i % 2 == 0 ? " AND " : " = ", plan->exprs.items[i]);
+    end_property(printer, "Join Keys");
+    for (size_t i = 0; plan->kind == PLAN_MAP && i < plan->exprs.count; i++) {
+        add_item(printer, ", ", plan->exprs.items[i]);
+        buf_printf(&printer->text, " AS ");
+        expr_print_column(printer->builder, plan->produces.ids[i], &printer->text);
+    }
+    end_property(printer, "Columns");
+    if (plan->kind == PLAN_SORT) print_keys(printer, "Sort Key", plan->keys.items, plan->keys.count);
+    if (plan->kind == PLAN_AGGREGATE || plan->kind == PLAN_UNIQUE)
+        print_keys(printer, "Group Key", plan->keys.items, plan->keys.count);
+    if (plan->kind == PLAN_WINDOW) print_keys(printer, "Partition Key", plan->keys.items, plan->partition_count);
+    print_calls(printer, plan);
+    bool implied = plan->kind == PLAN_SCAN && plan->scan->exact && plan->scan->index != NULL;
+    bool recheck = plan->target_count != 0 && plan->kind != PLAN_INSERT;
+    if (plan->filter != NULL && !implied && !recheck) add_item(printer, "", plan->filter);
+    end_property(printer, plan->once ? "One-Time Filter" : plan->kind == PLAN_JOIN ? "Join Filter" : "Filter");
+}
+
+static const char *operator_name(struct printer *printer, const struct plan *plan)
+{
+    static const char *const names[] = {
+        [PLAN_FILTER] = "Filter",
+        [PLAN_MAP] = "Project",
+        [PLAN_EXPAND] = "ProjectSet",
+        [PLAN_WINDOW] = "WindowAgg",
+        [PLAN_UNIQUE] = "Unique",
+        [PLAN_LIMIT] = "Limit",
+        [PLAN_APPEND] = "Append",
+        [PLAN_INTERSECT] = "Intersect",
+        [PLAN_EXCEPT] = "Except",
+        [PLAN_RECURSE] = "Recursive Union",
+        [PLAN_WORK_SCAN] = "WorkTable Scan",
+        [PLAN_CTE_SCAN] = "CTE Scan",
+        [PLAN_LOCK] = "LockRows",
+        [PLAN_UPDATE] = "Update",
+        [PLAN_DELETE] = "Delete",
+        [PLAN_INSERT] = "Insert",
+    };
+    static const char *const joins[] = {[JOIN_INNER] = "",     [JOIN_LEFT] = " Left", [JOIN_RIGHT] = " Right",
+                                        [JOIN_FULL] = " Full", [JOIN_SEMI] = " Semi", [JOIN_ANTI] = " Anti"};
+    switch (plan->kind) {
+    case PLAN_SCAN:
+        return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
+    case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";
+    case PLAN_AGGREGATE: return plan->keys.count == 0 ? "Aggregate" : "HashAggregate";
+    case PLAN_SORT: return plan->exprs.count == 0 ? "Sort" : "Top-N Sort";
+    case PLAN_JOIN: break;
+    default: return names[plan->kind];
+    }
+    const char *method = plan->method == JOIN_LOOKUP    ? "Lookup"
+                         : plan->method == JOIN_LATERAL ? "Lateral"
+                         : plan->exprs.count != 0       ? "Hash"
+                                                        : "Nested Loop";
+    return arena_printf(printer->builder->arena, "%s%s Join", method, joins[plan->join]);
+}
+
+static const char *source_name(const struct plan *plan)
+{
+    if (plan->kind == PLAN_SCAN) return plan->scan->relation->name;
+    if (plan->kind == PLAN_CTE_SCAN || plan->kind == PLAN_WORK_SCAN) return plan->cte->name;
+    return plan->target_count != 0 && plan->kind != PLAN_LOCK ? plan->targets[0].relation->name : NULL;
+}
+
+static void print_text_title(struct printer *printer, const struct plan *plan)
+{
+    struct buf *out = printer->out;
+    const char *source = source_name(plan);
+    buf_printf(out, "%s", operator_name(printer, plan));
+    if (plan->scan != NULL && plan->scan->index != NULL) buf_printf(out, " using %s", plan->scan->index->name);
+    if (source != NULL) buf_printf(out, " on %s", source);
+    if (plan->scan != NULL && strcmp(plan->scan->alias, plan->scan->relation->name) != 0)
+        buf_printf(out, " %s", plan->scan->alias);
+    if (printer->options->costs) buf_printf(out, "  (cost=%.2f rows=%.0f)", plan->cost, plan->rows);
+    if (printer->options->analyze) {
+        const struct operator_counts *counts = &printer->counts[plan->number];
+        double runs = fmax(1, (double)counts->runs);
+        if (counts->runs == 0) buf_printf(out, " (never executed)");
+        else if (!printer->options->timing)
+            buf_printf(out, " (actual rows=%.0f loops=%" PRIu64 ")", (double)counts->rows / runs, counts->runs);
+        else
+            buf_printf(out, " (actual time=%.3f rows=%.0f loops=%" PRIu64 ")", (double)counts->time_ns / 1e6 / runs,
+                       (double)counts->rows / runs, counts->runs);
+    }
+    buf_put_u8(out, '\n');
+}
+
+static void print_json_field(struct printer *printer, const char *label, const char *text)
+{
+    if (text != NULL) buf_printf(&printer->text, "%s", text);
+    end_property(printer, label);
+}
+
+static void print_json_title(struct printer *printer, const struct plan *plan)
+{
+    struct buf *out = printer->out;
+    buf_printf(out, "{\"Node Type\": \"%s\"", operator_name(printer, plan));
+    print_json_field(printer, "Relation Name", source_name(plan));
+    print_json_field(printer, "Alias", plan->scan != NULL ? plan->scan->alias : NULL);
+    print_json_field(printer, "Index Name",
+                     plan->scan != NULL && plan->scan->index != NULL ? plan->scan->index->name : NULL);
+    if (printer->options->costs) buf_printf(out, ", \"Total Cost\": %.2f, \"Plan Rows\": %.0f", plan->cost, plan->rows);
+    if (!printer->options->analyze) return;
+    const struct operator_counts *counts = &printer->counts[plan->number];
+    double runs = fmax(1, (double)counts->runs);
+    if (printer->options->timing)
+        buf_printf(out, ", \"Actual Total Time\": %.3f", (double)counts->time_ns / 1e6 / runs);
+    buf_printf(out, ", \"Actual Rows\": %.0f, \"Actual Loops\": %" PRIu64, (double)counts->rows / runs, counts->runs);
+}
+
+static void print_operator(struct printer *printer, const struct plan *plan, const char *subplan_name,
+                           const struct finished_plan *whole);
+
+static void print_child(struct printer *printer, const struct plan *child, const char *subplan_name, size_t *printed)
+{
+    int indent = printer->indent;
+    if (printer->options->json) {
+        buf_printf(printer->out, "%s", (*printed)++ == 0 ? ", \"Plans\": [" : ", ");
+    } else {
+        if (subplan_name != NULL) buf_printf(printer->out, "%*s%s\n", indent, "", subplan_name);
+        printer->indent += subplan_name != NULL ? 2 : 0;
+        buf_printf(printer->out, "%*s->  ", printer->indent, "");
+        printer->indent += 6;
+    }
+    print_operator(printer, child, subplan_name, NULL);
+    printer->indent = indent;
+}
+
+/* The WITH queries and subqueries of the `whole` plan are printed below its root. */
+static void print_operator(struct printer *printer, const struct plan *plan, const char *subplan_name,
+                           const struct finished_plan *whole)
+{
+    struct arena *arena = printer->builder->arena;
+    if (!builder_step(printer->builder)) return;
+    if (printer->options->json) {
+        print_json_title(printer, plan);
+        print_json_field(printer, "Subplan Name", subplan_name);
+    } else {
+        print_text_title(printer, plan);
+    }
+    print_properties(printer, plan);
+    size_t printed = 0;
+    for (size_t i = 0; i < plan->input_count; i++) print_child(printer, plan->inputs[i], NULL, &printed);
+    for (size_t i = 0; whole != NULL && i < whole->cte_count; i++)
+        print_child(printer, whole->ctes[i]->finished, arena_printf(arena, "CTE %s", whole->ctes[i]->name), &printed);
+    for (size_t i = 0; whole != NULL && i < whole->subquery_count; i++)
+        print_child(printer, whole->subqueries[i]->finished, arena_printf(arena, "SubPlan %zu", i + 1), &printed);
+    if (printer->options->json) buf_printf(printer->out, "%s}", printed != 0 ? "]" : "");
+}
+
+bool plan_explain(struct builder *builder, const struct finished_plan *plan, const struct explain_options *options,
+                  const struct operator_counts *counts, uint64_t total_ns, struct buf *out)
+{
+    struct printer printer = {builder, options, counts, out, .indent = 2};
+    if (options->json) buf_printf(out, "[{\"Plan\": ");
+    print_operator(&printer, plan->root, NULL, plan);
+    bool summary = options->analyze && options->summary;
+    if (summary && options->json) buf_printf(out, ", \"Execution Time\": %.3f", (double)total_ns / 1e6);
+    else if (summary) buf_printf(out, "Execution Time: %.3f ms\n", (double)total_ns / 1e6);
+    if (options->json) buf_printf(out, "}]\n");
+    buf_deinit(&printer.text);
+    return !builder->failed;
+}

@@ -1,0 +1,21 @@
+/* explain.h - a finished plan as EXPLAIN shows it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_PLAN_EXPLAIN_H
+#define CAIRN_QUERY_PLAN_EXPLAIN_H
+
+#include "query/plan/planner.h"
+
+struct explain_options {
+    bool analyze, costs, timing, summary, verbose, json;
+};
+
+/* What one operator did while the statement ran, in all its runs together. */
+struct operator_counts {
+    uint64_t rows, runs, time_ns;
+};
+
+/* Appends lines of text, or one JSON document. With `analyze` there are counts for each plan.number. */
+bool plan_explain(struct builder *builder, const struct finished_plan *plan, const struct explain_options *options,
+                  const struct operator_counts *counts, uint64_t total_ns, struct buf *out);
+
+#endif

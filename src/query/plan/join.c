@@ -1,0 +1,183 @@
+/* join.c - chooses the method of one join, and plans outer joins.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
+
+#include "query/plan/planner_internal.h"
+
+/* Which argument of a condition is a key of the right side, equal to something of the left; or -1. */
+static int right_key_of(const struct expr *condition, struct column_set left, struct column_set right)
+{
+    if (expr_comparison(condition) != COMPARE_EQ || (condition->flags & EXPR_VOLATILE) != 0) return -1;
+    for (int side = 0; side < 2; side++) {
+        struct column_set own = condition->args[side]->columns, other = condition->args[1 - side]->columns;
+        if (column_set_overlaps(own, right) && !column_set_overlaps(own, left) && !column_set_overlaps(other, right))
+            return side;
+    }
+    return -1;
+}
+
+/* The rows of the table that a key comes from; `otherwise` if it is computed. */
+static double source_rows(struct planner *planner, struct expr *key, double otherwise)
+{
+    key = expr_strip_casts(key);
+    const struct relation *relation = key->kind == EXPR_COLUMN ? planner->builder->columns[key->number].relation : NULL;
+    return relation != NULL ? estimate_table_rows(planner, relation) : otherwise;
+}
+
+static double join_key_distinct(struct planner *planner, struct expr *key, double rows)
+{
+    return source_rows(planner, key, 0) != 0 ? estimate_distinct(planner, key, INFINITY) : rows;
+}
+
+/* The fraction of pairs whose keys are equal. Several keys are mostly the parts of one foreign key, which has no more
+ * values than its table has rows. */
+static double key_selectivity(struct planner *planner, struct expr_list keys, double left_rows, double right_rows)
+{
+    double left = 1, right = 1, left_max = 1, right_max = 1;
+    for (size_t i = 0; i < keys.count; i += 2) {
+        left *= join_key_distinct(planner, keys.items[i], left_rows);
+        right *= join_key_distinct(planner, keys.items[i + 1], right_rows);
+        left_max = fmax(left_max, source_rows(planner, keys.items[i], left_rows));
+        right_max = fmax(right_max, source_rows(planner, keys.items[i + 1], right_rows));
+    }
+    double values = fmax(fmin(left, left_max), fmin(right, right_max));
+    return 1 / (keys.count > 2 ? fmin(values, fmin(left_max, right_max)) : values);
+}
+
+static double rows_of_kind(enum join_kind kind, double pairs, double left_rows, double right_rows)
+{
+    switch (kind) {
+    case JOIN_INNER: return pairs;
+    case JOIN_SEMI: return fmin(pairs, left_rows);
+    case JOIN_ANTI: return fmax(left_rows - pairs, left_rows / 2);
+    case JOIN_FULL: return fmax(pairs, fmax(left_rows, right_rows));
+    default: return fmax(pairs, left_rows);
+    }
+}
+
+static void consider_lookup(struct planner *planner, double left_rows, const struct join_side *right,
+                            struct join_choice *choice)
+{
+    struct builder *builder = planner->builder;
+    const struct plan *scan = right->logical;
+    struct expr_list conditions = {0}, keys = {0};
+    for (; scan->kind == PLAN_FILTER && !scan->is_volatile; scan = scan->inputs[0])
+        split_condition(builder, scan->filter, &conditions);
+    if (scan->kind != PLAN_SCAN || scan->scan->relation->index_count == 0) return;
+    expr_list_add_all(builder, &conditions, right->conditions);
+    for (size_t i = 1; i < choice->keys.count; i += 2) expr_list_add(builder, &keys, choice->keys.items[i]);
+    struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
+    if (lookup == NULL) return;
+    double cost = COST_ROUND_TRIP + left_rows * lookup->cost +
+                  (planner->settings->nested_loop_disabled ? 2 * COST_DISABLED : 0);
+    if (cost >= choice->cost) return;
+    choice->method = JOIN_LOOKUP;
+    choice->right = lookup;
+    choice->cost = cost;
+}
+
+struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
+                               struct column_set left_columns, const struct join_side *right,
+                               struct expr_list conditions)
+{
+    struct builder *builder = planner->builder;
+    struct join_choice choice = {JOIN_HASH, .right = right->physical};
+    double right_rows = right->physical->rows;
+    bool lateral = column_set_overlaps(right->physical->outer, left_columns);
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        int side = lateral ? -1 : right_key_of(condition, left_columns, right->logical->outputs);
+        if (side < 0) {
+            expr_list_add(builder, &choice.rest, condition);
+            continue;
+        }
+        expr_list_add(builder, &choice.keys, condition->args[1 - side]);
+        expr_list_add(builder, &choice.keys, condition->args[side]);
+    }
+    double pairs = left_rows * right_rows * key_selectivity(planner, choice.keys, left_rows, right_rows);
+    double passing = choice.rest.count == 0
+                         ? pairs
+                         : pairs * estimate_selectivity(
+                                       planner, choice.rest,
+                                       column_set_union(builder->arena, left_columns, right->logical->outputs));
+    choice.rows = estimate_clamp(rows_of_kind(kind, passing, left_rows, right_rows));
+    if (lateral) {
+        choice.method = JOIN_LATERAL;
+        choice.cost = left_rows * right->physical->cost;
+    } else {
+        choice.cost = right->physical->cost + fmin(left_rows, right_rows) * COST_KEPT_ROW +
+                      fmax(left_rows, right_rows) * COST_OPERATOR;
+        if (choice.keys.count != 0 && planner->settings->hash_join_disabled) choice.cost += COST_DISABLED;
+        if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
+    }
+    choice.cost += pairs * COST_OPERATOR;
+    return choice;
+}
+
+/* The side that is kept should be the one that need not be read again when the query runs again, or the smaller. */
+static bool should_swap(const struct plan *left, const struct plan *right)
+{
+    if ((left->outer.count == 0) != (right->outer.count == 0)) return left->outer.count == 0;
+    return left->rows * 2 < right->rows;
+}
+
+struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
+                       bool keep_order)
+{
+    struct plan model = {.kind = PLAN_JOIN,
+                         .join = kind,
+                         .method = choice.method,
+                         .exprs = choice.keys,
+                         .filter = join_conditions(planner->builder, choice.rest),
+                         .rows = choice.rows,
+                         .cost = left->cost + choice.cost,
+                         .ordered = keep_order && left->ordered && kind != JOIN_FULL};
+    if (keep_order || choice.method != JOIN_HASH || kind == JOIN_SEMI || kind == JOIN_ANTI ||
+        !should_swap(left, choice.right))
+        return plan_make(planner->builder, &model, left, choice.right);
+    model.exprs = (struct expr_list){0};
+    for (size_t i = 0; i < choice.keys.count; i++)
+        expr_list_add(planner->builder, &model.exprs, choice.keys.items[i ^ 1]);
+    if (kind == JOIN_LEFT) model.join = JOIN_RIGHT;
+    return plan_make(planner->builder, &model, choice.right, left);
+}
+
+/* Moves the conditions that don't name `other` to `out_moved`. */
+static struct expr_list take_conditions_without(struct builder *builder, struct expr_list conditions,
+                                                struct column_set other, struct expr_list *out_moved)
+{
+    struct expr_list kept = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        bool moves = !column_set_overlaps(conditions.items[i]->columns, other) &&
+                     (conditions.items[i]->flags & EXPR_VOLATILE) == 0;
+        expr_list_add(builder, moves ? out_moved : &kept, conditions.items[i]);
+    }
+    return kept;
+}
+
+struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    enum join_kind kind = logical->join;
+    const struct plan *left = logical->inputs[0];
+    struct join_side right = {logical->inputs[1]};
+    struct expr_list on = {0}, on_left = {0};
+    split_condition(builder, logical->filter, &on);
+    if (kind != JOIN_FULL) {
+        on = take_conditions_without(builder, on, left->outputs, &right.conditions);
+        conditions = take_conditions_without(builder, conditions, right.logical->outputs, &on_left);
+    }
+    bool passes_goal = kind == JOIN_LEFT && conditions.count == 0;
+    for (size_t i = 0; i < goal.order.count; i++)
+        passes_goal &= !column_set_overlaps(goal.order.items[i].column->columns, right.logical->outputs);
+    struct plan *outer = optimize(planner, left, on_left, passes_goal ? goal : (struct goal){0});
+    right.physical = optimize(planner, right.logical, right.conditions, (struct goal){0});
+
+    bool keep_order = passes_goal && goal.order.count != 0 && outer->ordered;
+    bool stops_early = passes_goal && goal.rows != 0 && (keep_order || goal.order.count == 0);
+    struct join_choice choice = choose_join(planner, kind, stops_early ? fmin(outer->rows, goal.rows) : outer->rows,
+                                            left->outputs, &right, on);
+    if (stops_early) choice.rows = fmax(choice.rows, outer->rows);
+    return apply_conditions(planner, make_join(planner, kind, outer, choice, keep_order), conditions);
+}

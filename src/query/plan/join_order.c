@@ -1,0 +1,375 @@
+/* join_order.c - orders a run of inner joins, and turns the subqueries among their conditions into joins.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The search is greedy: from each first table in turn, it joins next the table that costs least and leaves the fewest
+ * rows, and it keeps the cheapest of these orders. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "query/plan/planner_internal.h"
+
+#define SEARCH_BUDGET 2000 /* about how many joins are estimated, beyond those of the first order */
+
+struct member {
+    struct join_side side;
+    struct column_set others; /* the columns of all other members */
+    struct column_list links; /* the conditions that name it and other members */
+    struct column_list needs; /* the members that it names LATERALly */
+    bool joined;
+};
+
+struct link {
+    struct expr *condition;
+    struct column_list members;
+};
+
+/* EXISTS or NOT EXISTS, applied after the inner joins. */
+struct existence {
+    enum join_kind kind;
+    const struct plan *inner;
+    struct expr *condition;
+};
+
+struct region {
+    struct planner *planner;
+    struct member *members;
+    size_t member_count;
+    struct expr_list conditions;
+    struct column_set columns;
+    struct link *links;
+    size_t link_count;
+    struct existence *existences;
+    size_t existence_count;
+    struct expr_list last; /* conditions that name no member */
+};
+
+static void add_member(struct region *region, const struct plan *logical)
+{
+    struct arena *arena = region->planner->builder->arena;
+    region->members = arena_grow(arena, region->members, region->member_count, sizeof *region->members);
+    region->members[region->member_count++].side.logical = logical;
+    region->columns = column_set_union(arena, region->columns, logical->outputs);
+}
+
+/* An outer join is an inner one if the conditions above it discard the rows that it would add. */
+static const struct plan *reduce_outer_join(struct region *region, const struct plan *join)
+{
+    struct builder *builder = region->planner->builder;
+    if (join->kind != PLAN_JOIN || (join->join != JOIN_LEFT && join->join != JOIN_FULL)) return join;
+    bool keeps_left = !rejects_nulls(builder, region->conditions, join->inputs[1]->outputs);
+    bool keeps_right = join->join == JOIN_FULL && !rejects_nulls(builder, region->conditions, join->inputs[0]->outputs);
+    if (keeps_left && keeps_right == (join->join == JOIN_FULL)) return join;
+    return plan_join(builder, keeps_left || keeps_right ? JOIN_LEFT : JOIN_INNER, join->inputs[keeps_right],
+                     join->inputs[!keeps_right], join->filter);
+}
+
+static void gather(struct region *region, const struct plan *logical, bool top)
+{
+    struct builder *builder = region->planner->builder;
+    logical = reduce_outer_join(region, logical);
+    bool merges = logical->kind == PLAN_FILTER || (logical->kind == PLAN_JOIN && logical->join == JOIN_INNER);
+    if (!merges || !builder_step(builder) ||
+        (!top && logical->kind == PLAN_FILTER && (logical->filter->flags & EXPR_VOLATILE) != 0)) {
+        add_member(region, logical);
+        return;
+    }
+    if (logical->filter != NULL) { /* inner conditions come first: they may guard the outer ones against errors */
+        struct expr_list conditions = {0};
+        split_condition(builder, logical->filter, &conditions);
+        expr_list_add_all(builder, &conditions, region->conditions);
+        region->conditions = conditions;
+    }
+    for (size_t i = 0; i < logical->input_count; i++) gather(region, logical->inputs[i], false);
+}
+
+/* ---- subqueries ---- */
+
+/* False if a projection has been merged into the expression, so that the subquery's plan can't be used by itself. */
+static bool passes_columns_as_they_are(const struct expr *expr)
+{
+    const struct subquery *subquery = expr->subquery;
+    for (size_t i = 0; i < subquery->outer.count; i++) {
+        const struct expr *arg = expr->args[subquery->operand_count + i];
+        if (arg->kind != EXPR_COLUMN || arg->number != subquery->outer.ids[i]) return false;
+    }
+    return true;
+}
+
+/* The conditions `operand = result` of an IN; false if it is no plain equality. */
+static bool membership_conditions(struct builder *builder, const struct expr *expr, struct expr_list *out)
+{
+    const struct subquery *subquery = expr->subquery;
+    for (size_t i = 0; i < subquery->operand_count; i++) {
+        if (subquery->operators[i].function->comparison != COMPARE_EQ) return false;
+        struct expr *args[] = {expr->args[i], expr_column(builder, subquery->results.ids[i])};
+        expr_list_add(builder, out, expr_call(builder, EXPR_CALL, &subquery->operators[i], args, 2));
+    }
+    return true;
+}
+
+/* Without the operators at its top that don't change whether there is a row. */
+static const struct plan *strip_for_existence(const struct plan *plan)
+{
+    for (;; plan = plan->inputs[0]) {
+        bool harmless_limit = plan->kind == PLAN_LIMIT && expr_is_null(plan->exprs.items[1]);
+        if (harmless_limit) {
+            const struct expr *count = expr_strip_casts(plan->exprs.items[0]);
+            harmless_limit = count->kind == EXPR_CONSTANT && count->type != TYPE_NUMERIC &&
+                             (count->value.null || count->value.i > 0);
+        }
+        if (!harmless_limit && plan->kind != PLAN_MAP && plan->kind != PLAN_SORT && plan->kind != PLAN_UNIQUE)
+            return plan;
+    }
+}
+
+/* A correlated subquery becomes a semi or anti join if only its WHERE names the outer query. */
+static bool add_existence(struct region *region, enum join_kind kind, const struct plan *plan,
+                          struct expr_list conditions)
+{
+    struct builder *builder = region->planner->builder;
+    if (plan->kind != PLAN_FILTER || column_set_overlaps(plan->inputs[0]->outer, region->columns)) return false;
+    split_condition(builder, plan->filter, &conditions);
+    bool has_key = false;
+    for (size_t i = 0; i < conditions.count; i++) {
+        const struct expr *condition = conditions.items[i];
+        has_key |= expr_comparison(condition) == COMPARE_EQ &&
+                   column_set_overlaps(condition->columns, region->columns) &&
+                   column_set_overlaps(condition->columns, plan->outputs);
+    }
+    if (!has_key) return false;
+    region->existences = arena_grow(builder->arena, region->existences, region->existence_count,
+                                    sizeof *region->existences);
+    region->existences[region->existence_count++] = (struct existence){kind, plan->inputs[0],
+                                                                       expr_combine(builder, EXPR_AND, conditions)};
+    return true;
+}
+
+/* Returns true if the condition has become a join. */
+static bool join_subquery(struct region *region, const struct expr *condition, struct expr_list *out_conditions)
+{
+    struct builder *builder = region->planner->builder;
+    bool negated = condition->kind == EXPR_NOT;
+    const struct expr *expr = negated ? condition->args[0] : condition;
+    if (expr->kind != EXPR_SUBQUERY || expr->subquery->is_volatile || (expr->flags & EXPR_VOLATILE) != 0 ||
+        !column_set_overlaps(expr->columns, region->columns) || !passes_columns_as_they_are(expr))
+        return false;
+    const struct subquery *subquery = expr->subquery;
+    struct expr_list equalities = {0};
+    if (subquery->kind == SUBQUERY_EXISTS)
+        return add_existence(region, negated ? JOIN_ANTI : JOIN_SEMI, strip_for_existence(subquery->plan), equalities);
+    if (subquery->kind != SUBQUERY_ANY || negated || !membership_conditions(builder, expr, &equalities)) return false;
+    if (column_set_overlaps(subquery->outer, region->columns))
+        return add_existence(region, JOIN_SEMI, subquery->plan, equalities);
+    if (column_set_overlaps(subquery->plan->outputs, region->columns)) return false; /* the same subquery twice */
+    add_member(region, plan_unique(builder, subquery->plan, subquery->results));
+    expr_list_add_all(builder, out_conditions, equalities);
+    return true;
+}
+
+/* ---- conditions ---- */
+
+static struct column_list members_naming(struct region *region, struct column_set columns)
+{
+    struct column_list members = {0};
+    for (size_t m = 0; m < region->member_count && columns.count != 0; m++)
+        if (column_set_overlaps(columns, region->members[m].side.logical->outputs))
+            column_list_add(region->planner->builder->arena, &members, (int)m);
+    return members;
+}
+
+static void distribute_conditions(struct region *region)
+{
+    struct builder *builder = region->planner->builder;
+    struct expr_list conditions = {0};
+    for (size_t i = 0; i < region->conditions.count; i++)
+        if (!join_subquery(region, region->conditions.items[i], &conditions))
+            expr_list_add(builder, &conditions, region->conditions.items[i]);
+    if (region->member_count > 1) propagate_equalities(builder, &conditions, region->columns);
+    for (size_t i = 0; i < conditions.count && builder_step(builder); i++) {
+        struct link link = {conditions.items[i], members_naming(region, conditions.items[i]->columns)};
+        if (link.members.count <= 1) {
+            expr_list_add(builder,
+                          link.members.count == 1 ? &region->members[link.members.ids[0]].side.conditions
+                                                  : &region->last,
+                          link.condition);
+            continue;
+        }
+        for (size_t m = 0; m < link.members.count; m++)
+            column_list_add(builder->arena, &region->members[link.members.ids[m]].links, (int)region->link_count);
+        region->links = arena_grow(builder->arena, region->links, region->link_count, sizeof link);
+        region->links[region->link_count++] = link;
+    }
+}
+
+/* ---- the order ---- */
+
+static bool all_joined(const struct region *region, struct column_list members, size_t but)
+{
+    for (size_t i = 0; i < members.count; i++)
+        if ((size_t)members.ids[i] != but && !region->members[members.ids[i]].joined) return false;
+    return true;
+}
+
+/* The conditions that can be checked once this member is joined. */
+static struct expr_list ready_conditions(struct region *region, size_t member)
+{
+    struct expr_list ready = {0};
+    struct column_list links = region->members[member].links;
+    for (size_t i = 0; i < links.count; i++)
+        if (all_joined(region, region->links[links.ids[i]].members, member))
+            expr_list_add(region->planner->builder, &ready, region->links[links.ids[i]].condition);
+    return ready;
+}
+
+static struct join_choice join_member(struct region *region, size_t member, double rows, struct expr_list conditions)
+{
+    return choose_join(region->planner, JOIN_INNER, rows, region->members[member].others, &region->members[member].side,
+                       conditions);
+}
+
+/* A cross product is considered only if no condition leads on. */
+static size_t next_member(struct region *region, double rows, struct join_choice *out)
+{
+    size_t best = SIZE_MAX;
+    for (unsigned cross = 0; cross < 2 && best == SIZE_MAX; cross++) {
+        for (size_t m = 0; m < region->member_count; m++) {
+            const struct member *member = &region->members[m];
+            if (member->joined || !all_joined(region, member->needs, m)) continue;
+            struct expr_list conditions = ready_conditions(region, m);
+            if (!cross && conditions.count == 0 && (member->side.physical->rows > 1 || member->needs.count != 0))
+                continue;
+            struct join_choice choice = join_member(region, m, rows, conditions);
+            if (best != SIZE_MAX && choice.cost + choice.rows >= out->cost + out->rows) continue;
+            best = m;
+            *out = choice;
+        }
+    }
+    ASSERT(best != SIZE_MAX);
+    return best;
+}
+
+static void start_from(struct region *region, size_t first)
+{
+    for (size_t m = 0; m < region->member_count; m++) region->members[m].joined = m == first;
+}
+
+struct outcome {
+    double rows, cost;
+};
+
+/* Estimates the order that begins with `first`, which gives `start`. Keeps none of the memory that it uses. */
+static struct outcome try_order(struct region *region, size_t first, struct outcome start)
+{
+    struct builder *builder = region->planner->builder;
+    start_from(region, first);
+    for (size_t step = 1; step < region->member_count && builder_step(builder); step++) {
+        struct arena_mark mark = arena_mark(builder->arena);
+        size_t known_tables = region->planner->table_count;
+        struct join_choice choice = {0};
+        region->members[next_member(region, start.rows, &choice)].joined = true;
+        start = (struct outcome){choice.rows, start.cost + choice.cost};
+        if (region->planner->table_count == known_tables) arena_release(builder->arena, mark);
+    }
+    return start;
+}
+
+/* `planned_rows` is how many rows of the first member are expected to be read. */
+static struct plan *build_order(struct region *region, size_t first, struct plan *plan, double planned_rows,
+                                bool keep_order)
+{
+    double scale = plan->rows / planned_rows;
+    start_from(region, first);
+    for (size_t step = 1; step < region->member_count && builder_step(region->planner->builder); step++) {
+        struct join_choice choice = {0};
+        region->members[next_member(region, estimate_clamp(plan->rows / scale), &choice)].joined = true;
+        choice.rows *= scale;
+        plan = make_join(region->planner, JOIN_INNER, plan, choice, keep_order);
+    }
+    return plan;
+}
+
+static int compare_sizes(const void *a, const void *b, void *region)
+{
+    const struct member *members = ((const struct region *)region)->members;
+    int x = *(const int *)a, y = *(const int *)b;
+    double difference = members[x].side.physical->rows - members[y].side.physical->rows;
+    return difference < 0 ? -1 : difference > 0 ? 1 : x - y;
+}
+
+/* With ORDER BY and LIMIT it may be cheaper to read one table in order, and to stop early. NULL if it is not. */
+static struct plan *order_from_goal(struct region *region, struct goal goal, struct outcome best)
+{
+    if (goal.rows == 0 || goal.order.count == 0 || goal.rows >= best.rows) return NULL;
+    struct column_set columns = {0};
+    for (size_t i = 0; i < goal.order.count; i++)
+        columns = column_set_union(region->planner->builder->arena, columns, goal.order.items[i].column->columns);
+    struct column_list members = members_naming(region, columns);
+    if (members.count != 1) return NULL;
+    size_t first = (size_t)members.ids[0];
+    const struct join_side *side = &region->members[first].side;
+    if (side->logical->kind != PLAN_SCAN || region->members[first].needs.count != 0) return NULL;
+    goal.rows = estimate_clamp(side->physical->rows * goal.rows / best.rows);
+    struct plan *scan = optimize(region->planner, side->logical, side->conditions, goal);
+    if (!scan->ordered || try_order(region, first, (struct outcome){goal.rows, scan->cost}).cost >= best.cost)
+        return NULL;
+    return build_order(region, first, scan, goal.rows, true);
+}
+
+static struct plan *order_members(struct region *region, struct goal goal)
+{
+    struct builder *builder = region->planner->builder;
+    struct column_list firsts = {0};
+    for (size_t m = 0; m < region->member_count; m++) {
+        struct member *member = &region->members[m];
+        member->side.physical = optimize(region->planner, member->side.logical, member->side.conditions,
+                                         (struct goal){0});
+        member->others = column_set_minus(builder->arena, region->columns, member->side.logical->outputs);
+        member->needs = members_naming(region, member->side.logical->outer);
+        if (member->needs.count == 0) column_list_add(builder->arena, &firsts, (int)m);
+    }
+    ASSERT(firsts.count != 0);
+    qsort_r(firsts.ids, firsts.count, sizeof *firsts.ids, compare_sizes, region);
+    size_t tries = MIN(firsts.count, 1 + SEARCH_BUDGET / (region->member_count * region->member_count)),
+           first = (size_t)firsts.ids[0];
+    struct outcome best = {0, INFINITY};
+    for (size_t i = 0; i < tries; i++) {
+        const struct plan *start = region->members[firsts.ids[i]].side.physical;
+        struct outcome outcome = try_order(region, (size_t)firsts.ids[i], (struct outcome){start->rows, start->cost});
+        if (outcome.cost >= best.cost) continue;
+        best = outcome;
+        first = (size_t)firsts.ids[i];
+    }
+    struct plan *ordered = order_from_goal(region, goal, best), *start = region->members[first].side.physical;
+    return ordered != NULL ? ordered : build_order(region, first, start, start->rows, false);
+}
+
+static struct plan *apply_existence(struct planner *planner, struct plan *plan, const struct existence *existence)
+{
+    struct join_side inner = {existence->inner};
+    struct expr_list conditions = {0}, on = {0};
+    split_condition(planner->builder, existence->condition, &conditions);
+    for (size_t i = 0; i < conditions.count; i++)
+        expr_list_add(planner->builder,
+                      column_set_overlaps(conditions.items[i]->columns, plan->outputs) ? &on : &inner.conditions,
+                      conditions.items[i]);
+    inner.physical = optimize(planner, inner.logical, inner.conditions, (struct goal){0});
+    return make_join(planner, existence->kind, plan,
+                     choose_join(planner, existence->kind, plan->rows, plan->outputs, &inner, on), true);
+}
+
+struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal)
+{
+    struct region region = {planner, .conditions = {conditions.items, conditions.count}};
+    gather(&region, logical, true);
+    distribute_conditions(&region);
+    if (planner->builder->failed) return plan_one_row(planner->builder);
+    const struct join_side *only = &region.members[0].side;
+    struct plan *plan;
+    if (region.member_count > 1) plan = order_members(&region, goal);
+    else if (only->logical->kind == PLAN_JOIN)
+        plan = optimize_outer_join(planner, only->logical, only->conditions, goal);
+    else plan = optimize(planner, only->logical, only->conditions, goal);
+    for (size_t i = 0; i < region.existence_count; i++) plan = apply_existence(planner, plan, &region.existences[i]);
+    return apply_conditions(planner, plan, region.last);
+}

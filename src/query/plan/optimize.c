@@ -1,0 +1,369 @@
+/* optimize.c - makes the physical plan of each operator, and moves conditions and wishes for an order down.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
+
+#include "query/plan/planner_internal.h"
+
+#define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
+#define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
+#define UNKNOWN_LIMIT        100.0
+#define ROWS_OF_A_SET        100.0
+#define ROWS_OF_A_ROUND      10.0
+
+static const struct expr_list no_conditions;
+static const struct goal no_goal;
+
+static struct plan *add_filter(struct planner *planner, struct plan *input, struct expr_list conditions, bool once)
+{
+    if (conditions.count == 0) return input;
+    struct plan model = {
+        .kind = PLAN_FILTER,
+        .filter = join_conditions(planner->builder, conditions),
+        .once = once,
+        .ordered = input->ordered,
+        .rows = once ? input->rows
+                     : estimate_clamp(input->rows * estimate_selectivity(planner, conditions, input->outputs)),
+        .cost = input->cost + input->rows * COST_OPERATOR};
+    return plan_make(planner->builder, &model, input, NULL);
+}
+
+/* The conditions of a subquery that compare its rows with those of an enclosing query, and the others. */
+static void split_correlated(struct builder *builder, struct expr_list conditions, struct column_set own,
+                             struct expr_list *correlated, struct expr_list *local)
+{
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        bool is_local = column_set_within(condition->columns, own) && (condition->flags & EXPR_VOLATILE) == 0;
+        expr_list_add(builder, is_local ? local : correlated, condition);
+    }
+}
+
+static bool has_outer_columns(struct expr_list conditions, struct column_set own)
+{
+    for (size_t i = 0; i < conditions.count; i++)
+        if (!column_set_within(conditions.items[i]->columns, own)) return true;
+    return false;
+}
+
+/* Decorrelation. A correlated filter over rows that never change becomes a hash join of one row, the outer values,
+ * with those rows. The join keeps its table from one run to the next, so the input is read once. NULL if the rows are
+ * too many to keep. */
+static struct plan *probe_kept_rows(struct planner *planner, struct plan *input, struct expr_list correlated)
+{
+    struct join_side side = {.logical = &(struct plan){.kind = PLAN_VALUES, .outputs = input->outputs},
+                             .physical = input};
+    struct join_choice choice = choose_join(planner, JOIN_INNER, 1, (struct column_set){0}, &side, correlated);
+    struct expr_list keys = choice.keys;
+    for (size_t i = 1; i < keys.count; i += 2)
+        if (!column_set_within(keys.items[i]->columns, input->outputs)) return NULL;
+    if (keys.count == 0 && input->rows > KEPT_ROWS_MAX) return NULL;
+    choice.cost = (keys.count == 0 ? input->rows : choice.rows) * COST_OPERATOR + 1;
+    return make_join(planner, JOIN_INNER, plan_one_row(planner->builder), choice, true);
+}
+
+struct plan *apply_conditions(struct planner *planner, struct plan *physical, struct expr_list conditions)
+{
+    struct builder *builder = planner->builder;
+    struct expr_list once = {0}, each = {0}, correlated = {0}, local = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        bool fixed = !column_set_overlaps(condition->columns, physical->outputs) &&
+                     (condition->flags & EXPR_VOLATILE) == 0;
+        expr_list_add(builder, fixed ? &once : &each, condition);
+    }
+    struct plan *plan = NULL;
+    if (physical->outer.count == 0 && !physical->is_volatile && has_outer_columns(each, physical->outputs)) {
+        split_correlated(builder, each, physical->outputs, &correlated, &local);
+        plan = probe_kept_rows(planner, add_filter(planner, physical, local, false), correlated);
+    }
+    return add_filter(planner, plan != NULL ? plan : add_filter(planner, physical, each, false), once, true);
+}
+
+static bool uses_outer_key(const struct scan *scan)
+{
+    for (size_t i = 0; i < scan->key_count; i++)
+        if (scan->keys[i].value != NULL && scan->keys[i].value->columns.count != 0) return true;
+    return (scan->low != NULL && scan->low->columns.count != 0) ||
+           (scan->high != NULL && scan->high->columns.count != 0);
+}
+
+static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal)
+{
+    struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
+    if (direct->outer.count == 0 || uses_outer_key(direct->scan)) return direct;
+    struct expr_list correlated = {0}, local = {0};
+    split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
+    struct plan *probe = probe_kept_rows(planner, plan_scan(planner, logical, local, no_conditions, no_goal),
+                                         correlated);
+    return probe != NULL ? probe : direct;
+}
+
+/* ---- moving expressions below the operator that computes their columns ---- */
+
+struct substitution {
+    struct column_list columns;
+    struct expr *const *values;
+    bool refused;
+};
+
+static struct expr *substitute_column(void *context, struct expr *expr)
+{
+    struct substitution *substitution = context;
+    if (expr->columns.count == 0) return expr;
+    int at = expr->kind == EXPR_COLUMN ? column_list_find(substitution->columns, expr->number) : -1;
+    if (at < 0) return NULL;
+    struct expr *value = substitution->values[at];
+    substitution->refused |= (value->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0;
+    return value;
+}
+
+/* NULL if it must stay above. */
+static struct expr *substitute(struct builder *builder, struct expr *expr, struct column_list columns,
+                               struct expr *const *values)
+{
+    struct substitution substitution = {columns, values};
+    struct expr *result = expr_rewrite(builder, expr, substitute_column, &substitution);
+    return substitution.refused || (result->size > expr->size && result->size > SUBSTITUTED_SIZE_MAX) ? NULL : result;
+}
+
+static struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
+{
+    struct plan *plan = plan_copy(planner->builder, logical);
+    plan->inputs[0] = input;
+    plan->rows = input->rows;
+    plan->cost = input->cost + input->rows * COST_OPERATOR;
+    plan_derive(planner->builder, plan);
+    return plan;
+}
+
+static struct plan *optimize_map(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct expr_list below = {0}, above = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *moved = substitute(builder, conditions.items[i], logical->produces, logical->exprs.items);
+        if (moved == NULL) expr_list_add(builder, &above, conditions.items[i]);
+        else split_condition(builder, moved, &below);
+    }
+    struct goal wish = {{ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count), goal.order.count},
+                        above.count == 0 ? goal.rows : 0};
+    for (size_t i = 0; i < wish.order.count; i++) {
+        wish.order.items[i] = goal.order.items[i];
+        wish.order.items[i].column = substitute(builder, goal.order.items[i].column, logical->produces,
+                                                logical->exprs.items);
+        if (wish.order.items[i].column == NULL) wish = no_goal;
+    }
+    struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
+    plan->ordered = wish.order.count != 0 && plan->inputs[0]->ordered;
+    return apply_conditions(planner, plan, above);
+}
+
+/* Plans an operator with one input, below which those conditions move that name only the `passing` columns. */
+static struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                                     struct column_set passing, struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct column_set stopped = column_set_minus(builder->arena, logical->outputs, passing);
+    struct expr_list below = {0}, above = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        bool moves = passing.count != 0 && (condition->flags & EXPR_VOLATILE) == 0 &&
+                     !column_set_overlaps(condition->columns, stopped);
+        expr_list_add(builder, moves ? &below : &above, condition);
+    }
+    *conditions = above;
+    return with_input(planner, logical, optimize(planner, logical->inputs[0], below, goal));
+}
+
+static struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count)
+{
+    struct column_list columns = {0};
+    for (size_t i = 0; i < count; i++) column_list_add(builder->arena, &columns, keys.items[i].column->number);
+    return column_set_of(builder->arena, columns);
+}
+
+static double group_count(struct planner *planner, const struct plan *plan)
+{
+    double groups = 1, rows = plan->inputs[0]->rows;
+    for (size_t i = 0; i < plan->keys.count; i++)
+        groups = fmin(rows, groups * estimate_distinct(planner, plan->keys.items[i].column, rows));
+    return estimate_clamp(groups);
+}
+
+/* min(x) or max(x) alone needs only the first row of an index on x. */
+static struct plan *optimize_extreme(struct planner *planner, const struct plan *logical)
+{
+    struct builder *builder = planner->builder;
+    const struct plan_call *call = &logical->calls[0];
+    bool is_max = strcmp(call->resolved.function->name, "max") == 0;
+    if ((!is_max && strcmp(call->resolved.function->name, "min") != 0) || call->filter != NULL || call->args.count != 1)
+        return NULL;
+    struct sort_key key = {expr_strip_casts(call->args.items[0]), is_max, is_max};
+    const struct plan *source = logical->inputs[0]->kind == PLAN_FILTER ? logical->inputs[0]->inputs[0]
+                                                                        : logical->inputs[0];
+    if (key.column->kind != EXPR_COLUMN || source->kind != PLAN_SCAN || source->scan->relation->index_count == 0 ||
+        (logical->inputs[0]->kind == PLAN_FILTER &&
+         (logical->inputs[0]->filter->flags & (EXPR_HAS_SUBQUERY | EXPR_VOLATILE)) != 0))
+        return NULL;
+    struct expr *not_null = expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, key.column));
+    struct plan *input = optimize(planner, plan_filter(builder, logical->inputs[0], not_null), no_conditions,
+                                  (struct goal){{&key, 1}, 1});
+    if (!input->ordered) return NULL;
+    struct plan limit = {.kind = PLAN_LIMIT, .rows = 1, .cost = input->cost};
+    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_int(1)));
+    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_null()));
+    return with_input(planner, logical, plan_make(builder, &limit, input, NULL));
+}
+
+static struct plan *optimize_groups(struct planner *planner, const struct plan *logical, struct expr_list *conditions)
+{
+    struct plan *plan = logical->keys.count == 0 && logical->call_count == 1 ? optimize_extreme(planner, logical)
+                                                                             : NULL;
+    if (plan != NULL) return plan;
+    size_t passing = logical->grouping_sets == NULL ? logical->keys.count : 0;
+    plan = optimize_through(planner, logical, conditions, key_columns(planner->builder, logical->keys, passing),
+                            no_goal);
+    plan->rows = group_count(planner, plan);
+    plan->cost += plan->rows * COST_KEPT_ROW;
+    return plan;
+}
+
+static struct plan *optimize_sort(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                                  struct goal goal)
+{
+    struct plan *plan = optimize_through(planner, logical, conditions, logical->outputs,
+                                         (struct goal){logical->keys, goal.order.count == 0 ? goal.rows : 0});
+    if (plan->inputs[0]->ordered) plan = plan->inputs[0];
+    else plan->cost += plan->rows * COST_KEPT_ROW * 2;
+    plan->ordered = false;
+    return plan;
+}
+
+static struct plan *optimize_limit(struct planner *planner, const struct plan *logical)
+{
+    struct expr *count = expr_simplify(planner->builder, logical->exprs.items[0]),
+                *offset = expr_simplify(planner->builder, logical->exprs.items[1]);
+    double wanted = count->kind == EXPR_CONSTANT ? fmax(1, (double)count->value.i) : UNKNOWN_LIMIT;
+    double skipped = offset->kind == EXPR_CONSTANT ? fmax(0, (double)offset->value.i) : UNKNOWN_LIMIT;
+    bool limited = !expr_is_null(count);
+    struct plan *plan = with_input(
+        planner, logical,
+        optimize(planner, logical->inputs[0], no_conditions, (struct goal){.rows = limited ? wanted + skipped : 0}));
+    if (limited) plan->rows = fmin(plan->rows, wanted);
+    struct plan *below = plan->inputs[0];
+    while (below->kind == PLAN_MAP) below = below->inputs[0];
+    if (below->kind == PLAN_SORT && limited && logical->keys.count == 0 &&
+        ((count->flags | offset->flags) & EXPR_VOLATILE) == 0) {
+        expr_list_add(planner->builder, &below->exprs, count);
+        expr_list_add(planner->builder, &below->exprs, offset);
+    }
+    return plan;
+}
+
+static struct plan *optimize_set_operation(struct planner *planner, const struct plan *logical,
+                                           struct expr_list *conditions)
+{
+    struct builder *builder = planner->builder;
+    struct plan *plan = plan_copy(builder, logical);
+    struct expr_list moving = {0}, above = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        bool moves = logical->kind != PLAN_RECURSE &&
+                     (conditions->items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+        expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
+    }
+    *conditions = above;
+    for (size_t i = 0; i < logical->input_count; i++) {
+        struct expr_list below = {0};
+        for (size_t c = 0; c < moving.count; c++)
+            expr_list_add(builder, &below,
+                          substitute(builder, moving.items[c], logical->produces,
+                                     logical->exprs.items + i * logical->produces.count));
+        plan->inputs[i] = optimize(planner, logical->inputs[i], below, no_goal);
+        double rounds = logical->kind == PLAN_RECURSE && i == 1 ? ROWS_OF_A_ROUND : 1;
+        if (i == 0 || logical->kind == PLAN_APPEND || logical->kind == PLAN_RECURSE)
+            plan->rows += rounds * plan->inputs[i]->rows;
+        plan->cost += rounds * plan->inputs[i]->cost;
+    }
+    plan_derive(builder, plan);
+    return plan;
+}
+
+/* A WITH query that is read once, and is free of side effects, is planned as a subquery in FROM would be. */
+static const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+{
+    struct plan rename = {.kind = PLAN_MAP, .produces = scan->produces};
+    for (size_t i = 0; i < scan->produces.count; i++)
+        expr_list_add(builder, &rename.exprs, expr_column(builder, scan->cte->results.ids[i]));
+    return plan_make(builder, &rename, scan->cte->plan, NULL);
+}
+
+static struct plan *optimize_leaf(struct planner *planner, const struct plan *logical)
+{
+    struct plan *plan = plan_copy(planner->builder, logical);
+    plan->rows = logical->kind == PLAN_VALUES ? (double)logical->row_count : ROWS_OF_A_ROUND;
+    if (logical->kind == PLAN_CTE_SCAN) {
+        struct cte *cte = logical->cte;
+        if (cte->finished == NULL) cte->finished = optimize(planner, cte->plan, no_conditions, no_goal);
+        plan->rows = cte->finished->rows;
+    }
+    plan->cost = plan->rows * COST_OPERATOR;
+    return plan;
+}
+
+static struct plan *optimize_change(struct planner *planner, const struct plan *logical, struct goal goal)
+{
+    struct goal wish = {.rows = logical->kind == PLAN_LOCK && goal.order.count == 0 ? goal.rows : 0};
+    struct plan *input = optimize(planner, logical->inputs[0], no_conditions, wish);
+    if ((logical->kind == PLAN_UPDATE || logical->kind == PLAN_DELETE) && input->kind == PLAN_SCAN)
+        input->scan->will_lock = input->scan->point && input->scan->exact;
+    return with_input(planner, logical, input);
+}
+
+struct plan *optimize(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                      struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct plan *plan = NULL;
+    if (!builder_step(builder)) return plan_one_row(builder);
+    switch (logical->kind) {
+    case PLAN_FILTER:
+    case PLAN_JOIN: return optimize_inner_joins(planner, logical, conditions, goal);
+    case PLAN_SCAN:
+        for (size_t i = 0; i < conditions.count; i++) /* one that names no column of it is checked once */
+            if (!column_set_overlaps(conditions.items[i]->columns, logical->outputs) &&
+                (conditions.items[i]->flags & EXPR_VOLATILE) == 0)
+                return optimize_inner_joins(planner, logical, conditions, goal);
+        return optimize_scan(planner, logical, conditions, goal);
+    case PLAN_MAP: return optimize_map(planner, logical, conditions, goal);
+    case PLAN_CTE_SCAN:
+        if (logical->cte->references == 1 && !logical->cte->materialized)
+            return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
+        plan = optimize_leaf(planner, logical);
+        break;
+    case PLAN_VALUES:
+    case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
+    case PLAN_EXPAND:
+        plan = optimize_through(planner, logical, &conditions, logical->inputs[0]->outputs, no_goal);
+        plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
+        break;
+    case PLAN_AGGREGATE:
+    case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions); break;
+    case PLAN_WINDOW:
+        plan = optimize_through(planner, logical, &conditions,
+                                key_columns(builder, logical->keys, logical->partition_count), no_goal);
+        break;
+    case PLAN_SORT: plan = optimize_sort(planner, logical, &conditions, goal); break;
+    case PLAN_LIMIT: plan = optimize_limit(planner, logical); break;
+    case PLAN_APPEND:
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT:
+    case PLAN_RECURSE: plan = optimize_set_operation(planner, logical, &conditions); break;
+    case PLAN_LOCK:
+    case PLAN_UPDATE:
+    case PLAN_DELETE:
+    case PLAN_INSERT: plan = optimize_change(planner, logical, goal); break;
+    }
+    return apply_conditions(planner, plan, conditions);
+}

@@ -1,0 +1,208 @@
+/* plan.h - the tree of operators that computes a statement's rows.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    the binder makes a logical tree: every join a plain join, every scan of the whole table. The planner
+ *             makes a physical tree from it, without changing it, and then finishes that tree for the executor.
+ * Columns:    an operator passes on the columns of its inputs and adds those that it `produces`; plan_passes_columns
+ *             says where it does not. A column that is read below the operator that provides it is an outer column.
+ * Invariants: a finished tree refers to columns by position, and holds nothing that changes while it runs. */
+#ifndef CAIRN_QUERY_PLAN_PLAN_H
+#define CAIRN_QUERY_PLAN_PLAN_H
+
+#include "query/expr/expr.h"
+#include "query/storage/table.h"
+
+enum plan_kind {
+    PLAN_SCAN,      /* produces the table's columns and then the row's key, for rows that pass the filter */
+    PLAN_VALUES,    /* exprs: row_count rows, one after another */
+    PLAN_FILTER,    /* with `once`, the filter reads no input and is computed before it */
+    PLAN_MAP,       /* exprs: one for each produced column */
+    PLAN_EXPAND,    /* calls: set-returning functions, run side by side for each row; perhaps an ordinality, last */
+    PLAN_JOIN,      /* exprs: pairs of a left and a right key that must be equal; filter: the other conditions */
+    PLAN_AGGREGATE, /* gives the keys, a column for each call, and with grouping sets the number of the set */
+    PLAN_WINDOW,    /* keys: partition_count of the partition, then those of the order, by which the input is sorted */
+    PLAN_SORT,      /* exprs: none, or LIMIT and OFFSET, beyond which no row is needed */
+    PLAN_UNIQUE,    /* the first row of those with equal keys, in the order of the input */
+    PLAN_LIMIT,     /* exprs: LIMIT and OFFSET; keys: of WITH TIES */
+    PLAN_APPEND,    /* UNION ALL: exprs are the columns of each input, one input after another */
+    PLAN_INTERSECT, /* exprs as for PLAN_APPEND */
+    PLAN_EXCEPT,
+    PLAN_RECURSE,   /* exprs as for PLAN_APPEND; the second input runs again on each round's new rows */
+    PLAN_WORK_SCAN, /* the rows of the last round of the PLAN_RECURSE of `cte` */
+    PLAN_CTE_SCAN,
+    /* Locks the rows of `targets`. filter: what a row that has changed meanwhile must still satisfy. */
+    PLAN_LOCK,
+    /* As PLAN_LOCK, of one target. exprs: the new row, which it gives in the target's columns. */
+    PLAN_UPDATE,
+    PLAN_DELETE,
+    /* exprs: the new row, then for ON CONFLICT DO UPDATE the updated row, whose condition is the filter. Produces the
+     * stored row, then for DO UPDATE the row `excluded`. */
+    PLAN_INSERT,
+};
+
+enum join_kind { JOIN_INNER, JOIN_LEFT, JOIN_RIGHT, JOIN_FULL, JOIN_SEMI, JOIN_ANTI };
+
+enum join_method {
+    JOIN_HASH,    /* keeps all right rows, by key if there are keys */
+    JOIN_LOOKUP,  /* the right input is a scan, run for the keys of each left batch */
+    JOIN_LATERAL, /* the right input reads columns of the left, and is run for each left row */
+};
+
+/* The expression is always a column of the input. */
+struct sort_key {
+    struct expr *column;
+    bool descending, nulls_first;
+};
+
+struct sort_keys {
+    struct sort_key *items;
+    size_t count;
+};
+
+enum frame_unit { FRAME_RANGE, FRAME_ROWS, FRAME_GROUPS };
+enum frame_edge { FRAME_UNBOUNDED, FRAME_PRECEDING, FRAME_CURRENT, FRAME_FOLLOWING };
+enum frame_exclusion { EXCLUDE_NOTHING, EXCLUDE_ROW, EXCLUDE_GROUP, EXCLUDE_TIES };
+
+struct frame {
+    enum frame_unit unit;
+    enum frame_edge start, end;
+    enum frame_exclusion exclusion;
+    /* Columns, or NULL. ROWS and GROUPS: the offsets. RANGE: the values of `range_key` at which the frame ends. */
+    struct expr *start_offset, *end_offset, *range_key;
+};
+
+/* A call of an aggregate, a window function or a set-returning function. */
+struct plan_call {
+    struct resolved_call resolved;
+    struct expr_list args; /* of an aggregate, followed by its sort keys; of a window function, columns */
+    size_t argument_count;
+    struct sort_key *order; /* of the sort keys; their `column` is not used */
+    struct expr *filter;
+    bool distinct;
+    size_t result_count; /* a set of records gives a column for each field */
+    struct frame frame;
+};
+
+/* The expressions of an index, over the columns of one scan. */
+struct index_exprs {
+    struct expr **keys;
+    struct expr *predicate;
+};
+
+/* How a scan gets the value of one of the leading keys of its index. */
+struct scan_key {
+    enum { SCAN_KEY_EQUAL, SCAN_KEY_ANY, SCAN_KEY_NULL, SCAN_KEY_JOIN } kind;
+    struct expr *value; /* EQUAL: the value. ANY: an array of values */
+    size_t join_key;    /* JOIN: which key of the lookup join above */
+};
+
+struct scan {
+    const struct relation *relation;
+    const char *alias;
+    const struct index_exprs *index_exprs; /* for each index */
+    const struct index *index;             /* NULL: the whole table */
+    struct scan_key *keys;
+    size_t key_count;
+    struct expr *low, *high; /* of the key after those */
+    bool low_inclusive, high_inclusive;
+    bool backward;
+    bool point;     /* it reads one whole primary key */
+    bool exact;     /* the filter says no more than the keys do */
+    bool will_lock; /* see table_scan_options */
+    const bool *wanted;
+};
+
+/* A table whose rows an operator locks or changes. */
+struct plan_target {
+    const struct relation *relation;
+    struct column_list columns; /* as its scan produces them: the key is last */
+    enum row_lock_mode mode;
+    enum row_lock_wait wait;
+    int first_slot; /* in a finished plan: where the operator keeps the locked row */
+    int key_slot;
+};
+
+struct cte {
+    const char *name;
+    struct plan *plan;
+    struct column_list results;
+    size_t references;
+    bool materialized; /* it must not be merged into the one query that reads it */
+    bool modifies;
+    int round_column; /* of a recursive one: an outer column of what reads the last round, so that nothing keeps it */
+    struct plan *finished;
+    int *result_slots; /* in what `finished` gives */
+};
+
+struct plan {
+    enum plan_kind kind;
+    struct plan **inputs;
+    size_t input_count;
+    struct column_list produces;
+    struct expr_list exprs;
+    struct expr *filter;
+    struct sort_keys keys;
+    struct plan_call *calls;
+    size_t call_count;
+
+    struct scan *scan;
+    struct cte *cte;
+    enum join_kind join;
+    enum join_method method;
+    size_t row_count;
+    size_t partition_count;
+    const bool *grouping_sets; /* for each set and key, whether the set has the key; NULL: one set of all keys */
+    size_t set_count;
+    bool once, ordinality, all;
+    struct plan_target *targets;
+    size_t target_count;
+    enum { CONFLICT_ERROR, CONFLICT_NOTHING, CONFLICT_UPDATE } on_conflict;
+    const struct index **arbiters;
+    size_t arbiter_count;
+
+    /* Derived by plan_derive. */
+    struct column_set outputs, outer;
+    bool is_volatile; /* calls a volatile function, or locks or changes rows */
+
+    /* Set by the planner. */
+    double rows, cost;
+    bool ordered; /* it has the order that its parent asked for */
+
+    /* Set when the plan is finished. The operator works on rows of `width` columns: those that its inputs give, then
+     * its own (only its own, unless it passes columns on). It gives those at `picks`, which are `layout`. */
+    size_t number;
+    size_t width;
+    struct column_list layout;
+    int *picks;
+};
+
+/* Copies the model and derives its properties. `second` may be NULL, and so may `first`. */
+struct plan *plan_make(struct builder *builder, const struct plan *model, struct plan *first, struct plan *second);
+/* A copy whose inputs and expressions can be replaced without touching the original. */
+struct plan *plan_copy(struct builder *builder, const struct plan *plan);
+void plan_derive(struct builder *builder, struct plan *plan);
+bool plan_passes_columns(const struct plan *plan);
+
+/* Calls `visit` with the place of each expression of this one operator. */
+void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr **place), void *context);
+
+struct plan *plan_one_row(struct builder *builder);
+struct plan *plan_filter(struct builder *builder, struct plan *input, struct expr *condition); /* NULL: no filter */
+struct plan *plan_join(struct builder *builder, enum join_kind kind, struct plan *left, struct plan *right,
+                       struct expr *condition);
+struct plan *plan_unique(struct builder *builder, struct plan *input, struct column_list columns);
+
+/* Collects the expressions of one PLAN_MAP. */
+struct plan_mapper {
+    struct builder *builder;
+    struct plan *input;
+    struct expr_list exprs;
+    struct column_list produces;
+};
+
+/* The id of a column that has the expression's value: the input's own if it is one, else a new one. */
+int plan_mapper_add(struct plan_mapper *mapper, struct expr *expr, const char *name);
+struct expr *plan_mapper_column(struct plan_mapper *mapper, struct expr *expr); /* the same, as an expression */
+struct plan *plan_mapper_finish(struct plan_mapper *mapper);
+
+#endif

@@ -1,0 +1,99 @@
+/* planner_internal.h - what the files of the planner share.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Errors: once the builder has failed, these return some plan that nobody will run. They never return NULL for it. */
+#ifndef CAIRN_QUERY_PLAN_PLANNER_INTERNAL_H
+#define CAIRN_QUERY_PLAN_PLANNER_INTERNAL_H
+
+#include "query/plan/planner.h"
+
+/* Costs count rows read in order from storage. */
+#define COST_ROUND_TRIP 20.0
+#define COST_KEY_FETCH  3.0 /* one of many whole keys that are fetched together */
+#define COST_OPERATOR   0.1 /* a row that passes an operator */
+#define COST_KEPT_ROW   0.3 /* a row that is hashed or sorted */
+#define COST_DISABLED   1e10
+
+struct known_table {
+    const struct relation *relation;
+    struct table_statistics statistics;
+};
+
+struct planner {
+    struct builder *builder;
+    const struct query_settings *settings;
+    struct known_table *tables;
+    size_t table_count;
+};
+
+/* What a parent would like of its input. */
+struct goal {
+    struct sort_keys order; /* here the keys may be any expressions */
+    double rows;            /* how many it will take; 0: all */
+};
+
+/* ---- optimize.c ---- */
+
+/* A physical plan for the rows of `logical` that satisfy the conditions, which are in normal form. */
+struct plan *optimize(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                      struct goal goal);
+struct plan *apply_conditions(struct planner *planner, struct plan *physical, struct expr_list conditions);
+
+/* ---- condition.c ---- */
+
+/* Appends the simplified parts of an AND, which is their normal form. `condition` may be NULL. */
+void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out);
+struct expr *join_conditions(struct builder *builder, struct expr_list conditions); /* NULL if there is none */
+/* Whether some condition is false or NULL whenever all these columns are NULL. */
+bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns);
+/* From a = b and a = 1, adds b = 1. `own` are the columns that are not fixed while the query runs. */
+void propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own);
+
+/* ---- estimate.c ---- */
+
+double estimate_table_rows(struct planner *planner, const struct relation *relation);
+double estimate_distinct(struct planner *planner, struct expr *expr, double rows); /* among so many rows */
+/* The fraction of rows that pass. Columns that are not `own` count as constants. */
+double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
+double estimate_clamp(double rows);
+
+/* ---- access.c ---- */
+
+/* For a lookup join, `join_keys` are expressions over the scan whose values each left row gives: the result is then
+ * NULL unless an index can use one of them, and its cost and rows are for one left row. */
+struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                       struct expr_list join_keys, struct goal goal);
+
+/* ---- join.c ---- */
+
+/* The right side of a join: what it is, and its best plan alone. */
+struct join_side {
+    const struct plan *logical;
+    struct expr_list conditions;
+    struct plan *physical;
+};
+
+struct join_choice {
+    enum join_method method;
+    struct expr_list keys, rest;
+    struct plan *right;
+    double rows, cost; /* the cost does not include that of the left side */
+};
+
+/* `left_columns` may include columns of tables that are joined later. */
+struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
+                               struct column_set left_columns, const struct join_side *right,
+                               struct expr_list conditions);
+/* With `keep_order` the rows come in the order of the left side. */
+struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
+                       bool keep_order);
+struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal);
+
+/* ---- join_order.c ---- */
+
+/* For a filter or an inner join, with all such operators directly below it. */
+struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal);
+
+#endif

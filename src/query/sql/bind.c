@@ -1,0 +1,169 @@
+/* bind.c - the binder's entry points, and its errors.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "query/sql/binder_internal.h"
+
+void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
+{
+    if (binder->builder->failed) return;
+    char message[sizeof binder->builder->error->message + 8];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(message, sizeof message, format, arguments);
+    va_end(arguments);
+    sql_error_set(binder->builder->error, sqlstate, "%s", message);
+    bind_failed_at(binder, location);
+}
+
+void *bind_failed_at(struct binder *binder, int location)
+{
+    binder->builder->failed = true;
+    sql_at(binder->builder->error, location);
+    return NULL;
+}
+
+void *bind_unsupported(struct binder *binder, int location, const char *what)
+{
+    return bind_fail(binder, location, "0A000", "%s is not supported", what);
+}
+
+const char *bind_type_name(struct binder *binder, uint32_t type)
+{
+    return type_format(&binder->builder->context, type, -1);
+}
+
+void named_columns_add(struct binder *binder, struct named_columns *columns, struct named_column column)
+{
+    columns->items = arena_grow(binder->arena, columns->items, columns->count, sizeof column);
+    columns->items[columns->count++] = column;
+}
+
+struct query_dependency *bind_depend_on(struct binder *binder, const struct relation *relation)
+{
+    struct bound_statement *statement = binder->statement;
+    size_t at = 0, *count = &statement->description.dependency_count;
+    while (at < *count && statement->dependencies[at].relation != relation) at++;
+    if (at == *count) {
+        statement->dependencies = arena_grow(binder->arena, statement->dependencies, (*count)++,
+                                             sizeof *statement->dependencies);
+        statement->dependencies[at].relation = relation;
+        statement->dependencies[at].used_columns = ARENA_ARRAY(binder->arena, bool, relation->column_count);
+    }
+    statement->dependencies[at].direct |= binder->view_depth == 0;
+    return &statement->dependencies[at];
+}
+
+bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
+                struct bound_query *out)
+{
+    *out = (struct bound_query){0};
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_SELECT_STMT: return bind_select(binder, node->select_stmt, options, out);
+    case PG_QUERY__NODE__NODE_INSERT_STMT: return bind_insert(binder, node->insert_stmt, out);
+    case PG_QUERY__NODE__NODE_UPDATE_STMT: return bind_update(binder, node->update_stmt, out);
+    case PG_QUERY__NODE__NODE_DELETE_STMT: return bind_delete(binder, node->delete_stmt, out);
+    case PG_QUERY__NODE__NODE_MERGE_STMT: return bind_false(binder, -1, "0A000", "MERGE is not supported");
+    default: return bind_false(binder, -1, "0A000", "this kind of statement is not supported here");
+    }
+}
+
+struct expr *bind_stored_expr(struct binder *binder, const char *text, struct from_item *item)
+{
+    PgQuery__Node *node;
+    if (!builder_step(binder->builder)) return NULL;
+    if (!sql_parse_expression(text, binder->arena, &node, binder->builder->error)) return bind_failed_at(binder, -1);
+    struct scope *enclosing = binder->scope;
+    struct scope scope = {
+        .items = &item, .item_count = item != NULL, .clause = {"stored expressions", .no_subqueries = true}};
+    binder->scope = &scope;
+    binder->view_depth++;
+    struct expr *expr = bind_expr(binder, node);
+    binder->view_depth--;
+    binder->scope = enclosing;
+    if (expr == NULL) binder->builder->error->position = 0;
+    return expr;
+}
+
+static void describe_results(struct binder *binder, struct named_columns results)
+{
+    struct query_column *columns = ARENA_ARRAY(binder->arena, struct query_column, results.count);
+    for (size_t i = 0; i < results.count; i++) {
+        const struct named_column *result = &results.items[i];
+        columns[i] = (struct query_column){.name = arena_strdup(binder->arena, result->name),
+                                           .type = result->value->type,
+                                           .typmod = result->value->typmod};
+        if (result->relation == NULL) continue;
+        columns[i].relation_oid = result->relation->oid;
+        columns[i].column_number = result->relation->columns[result->position].number;
+    }
+    binder->statement->description.columns = columns;
+    binder->statement->description.column_count = results.count;
+}
+
+static enum query_kind kind_of(const PgQuery__Node *node)
+{
+    if (NODE_IS(node, INSERT_STMT)) return QUERY_INSERT;
+    if (NODE_IS(node, UPDATE_STMT)) return QUERY_UPDATE;
+    return NODE_IS(node, DELETE_STMT) ? QUERY_DELETE : QUERY_SELECT;
+}
+
+bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    struct bound_statement *out)
+{
+    *out = (struct bound_statement){
+        .description = {.kind = kind_of(node), .parameter_count = options->parameter_count}};
+    for (size_t i = 0; i < options->parameter_count; i++) {
+        out->parameter_types = arena_grow(builder->arena, out->parameter_types, i, sizeof(uint32_t));
+        out->parameter_types[i] = options->parameter_types[i] == TYPE_UNKNOWN ? TYPE_NONE : options->parameter_types[i];
+    }
+    struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
+    struct bound_query query;
+    if (!bind_query(&binder, node, (struct select_options){0}, &query) || builder->failed) return false;
+    for (size_t i = 0; i < out->description.parameter_count; i++)
+        if (out->parameter_types[i] == TYPE_NONE)
+            return bind_false(&binder, -1, "42P18", "could not determine data type of parameter $%zu", i + 1);
+    out->plan = query.plan;
+    out->results = bind_result_ids(&binder, query.results);
+    describe_results(&binder, query.results);
+    out->description.returns_rows = out->description.kind == QUERY_SELECT || query.results.count != 0;
+    out->description.parameter_types = out->parameter_types;
+    out->description.dependencies = out->dependencies;
+    return true;
+}
+
+bool bind_rewrite_view(struct builder *builder, PgQuery__Node *select)
+{
+    struct bound_statement statement = {0};
+    struct binder binder = {builder, builder->arena, .statement = &statement, .no_parameters = true,
+                            .rewrite_for_view = true};
+    struct bound_query query;
+    if (!bind_query(&binder, select, (struct select_options){0}, &query) || builder->failed) return false;
+    if (statement.modifying_cte_count == 0) return true;
+    return bind_false(&binder, -1, "0A000", "views must not contain data-modifying statements in WITH");
+}
+
+struct expr *bind_row_expression(struct builder *builder, const PgQuery__Node *node,
+                                 const struct row_expression_options *options, const char **out_name)
+{
+    ASSERT(builder->column_count == 0);
+    struct bound_statement statement = {0};
+    struct scope scope = {
+        .clause = {options->clause != NULL ? options->clause : "this expression", .no_subqueries = true}};
+    struct binder binder = {builder, builder->arena, &scope, &statement, .no_parameters = true};
+    if (options->relation != NULL)
+        scope_add_item(&binder, bind_relation_item(&binder, options->relation, options->relation->name));
+    *out_name = arena_strdup(builder->arena, bind_result_name(node));
+    struct expr *expr = bind_expr(&binder, node);
+    if (options->type == TYPE_NONE) return bind_known(&binder, expr);
+    if (options->column_name != NULL)
+        return bind_assign(&binder, expr, options->type, options->typmod, options->column_name);
+    expr = bind_require(&binder, expr, options->type, scope.clause.name);
+    return options->typmod > 0 ? bind_coerce(&binder, expr, options->type, options->typmod, CAST_ASSIGNMENT) : expr;
+}
+
+bool bind_type_of(struct builder *builder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
+{
+    struct binder binder = {builder, builder->arena};
+    return bind_type(&binder, name, out_type, out_typmod);
+}

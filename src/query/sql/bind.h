@@ -1,0 +1,36 @@
+/* bind.h - from a syntax tree to a logical plan: names, types, casts, and the rules of SQL.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: all results lie in the builder's arena; they point into the schema, but not into the syntax tree.
+ * Errors:    false or NULL, with the builder's error filled as PostgreSQL would fill it. */
+#ifndef CAIRN_QUERY_SQL_BIND_H
+#define CAIRN_QUERY_SQL_BIND_H
+
+#include "query/exec/query.h"
+#include "query/plan/plan.h"
+
+struct bound_statement {
+    struct query_description description;
+    struct plan *plan;
+    struct column_list results;
+    struct cte **modifying_ctes; /* they run to their end whether they are read or not */
+    size_t modifying_cte_count;
+
+    /* The arrays behind the description. */
+    uint32_t *parameter_types;
+    struct query_dependency *dependencies;
+};
+
+bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    struct bound_statement *out);
+
+/* Spells out each `*` and qualifies each relation, in place. */
+bool bind_rewrite_view(struct builder *builder, PgQuery__Node *select);
+
+/* The relation's columns get the ids 0, 1, and so on: the builder must be new. */
+struct expr *bind_row_expression(struct builder *builder, const PgQuery__Node *node,
+                                 const struct row_expression_options *options, const char **out_name);
+
+bool bind_type_of(struct builder *builder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod);
+
+#endif

@@ -1,0 +1,421 @@
+/* bind_modify.c - INSERT with ON CONFLICT, UPDATE, DELETE and RETURNING.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/binder_internal.h"
+
+static struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
+{
+    const struct relation *relation = bind_find_relation(binder, name);
+    if (relation == NULL) return NULL;
+    if (relation->kind == OBJECT_SEQUENCE)
+        return bind_fail(binder, -1, "42809", "cannot change sequence \"%s\"", relation->name);
+    if (relation->kind == OBJECT_VIEW)
+        return bind_fail(binder, -1, "0A000", "cannot %s view \"%s\": updatable views are not supported", action,
+                         relation->name);
+    if (relation->kind != OBJECT_TABLE)
+        return bind_fail(binder, -1, "42501", "permission denied: \"%s\" is a system catalog", relation->name);
+    bind_depend_on(binder, relation)->written = binder->statement->description.writes = true;
+    return bind_relation_item(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name);
+}
+
+static int find_written_column(struct binder *binder, const struct relation *relation, const PgQuery__ResTarget *target)
+{
+    int position = relation_find_column(relation, target->name);
+    if (position < 0)
+        bind_error(binder, target->location, "42703", "column \"%s\" of relation \"%s\" does not exist", target->name,
+                   relation->name);
+    return position;
+}
+
+static struct expr *bind_default(struct binder *binder, const struct column *column)
+{
+    if (column->default_sql == NULL || column->generated_sql != NULL)
+        return expr_constant(binder->builder, column->type, value_null());
+    return bind_assign(binder, bind_stored_expr(binder, column->default_sql, NULL), column->type, column->typmod,
+                       column->name);
+}
+
+static bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
+                           struct bound_query *out)
+{
+    struct plan_mapper mapper = {binder->builder, plan};
+    binder->scope->clause = (struct clause){"RETURNING"};
+    if (!bind_targets(binder, targets, count, &out->results)) return false;
+    for (size_t i = 0; i < out->results.count; i++) {
+        struct named_column *result = &out->results.items[i];
+        struct expr *value = bind_known(binder, result->value);
+        if (value == NULL) return false;
+        result->value = expr_column(binder->builder, plan_mapper_add(&mapper, value, result->name));
+    }
+    out->plan = plan_mapper_finish(&mapper);
+    return true;
+}
+
+/* ---- SET ---- */
+
+/* SET a[i] = value. `old` is the column's value so far. */
+static struct expr *assign_element(struct binder *binder, const PgQuery__ResTarget *target, const struct column *column,
+                                   struct expr *old, struct expr *value)
+{
+    for (size_t i = 0; i < target->n_indirection; i++)
+        if (!NODE_IS(target->indirection[i], A_INDICES) || target->indirection[i]->a_indices->is_slice ||
+            column->type == TYPE_JSONB)
+            return bind_unsupported(binder, target->location,
+                                    "assignment to a field, a slice or a part of a jsonb value");
+    if (!type_is_array(column->type))
+        return bind_fail(binder, target->location, "42804",
+                         "cannot subscript type %s because it does not support subscripting",
+                         bind_type_name(binder, column->type));
+    struct expr_list args = {0};
+    expr_list_add(binder->builder, &args, old);
+    expr_list_add(binder->builder, &args,
+                  bind_assign(binder, value, type_element(column->type), column->typmod, column->name));
+    if (!bind_subscripts(binder, target->indirection, target->n_indirection, false, &args)) return NULL;
+    return expr_node(binder->builder, EXPR_ASSIGN, column->type, args.items, args.count);
+}
+
+/* The value of one column of SET (a, b) = ...: either syntax that is still to be bound, or a field of a subquery. */
+static bool select_from_row(struct binder *binder, const PgQuery__MultiAssignRef *ref, struct expr **subquery,
+                            const PgQuery__Node **out_node, struct expr **out_value)
+{
+    size_t count = 0, at = (size_t)ref->colno - 1;
+    if (NODE_IS(ref->source, ROW_EXPR)) {
+        count = ref->source->row_expr->n_args;
+        if (at < count) *out_node = ref->source->row_expr->args[at];
+    } else if (NODE_IS(ref->source, SUB_LINK) &&
+               ref->source->sub_link->sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK) {
+        if (at == 0) *subquery = bind_row_subquery(binder, ref->source->sub_link);
+        if (*subquery == NULL) return false;
+        count = (*subquery)->shape->count;
+        if (at < count) *out_value = bind_field(binder, *subquery, at);
+    } else {
+        return bind_false(binder, -1, "0A000",
+                          "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression");
+    }
+    return count == (size_t)ref->ncolumns ||
+           bind_false(binder, -1, "42601", "number of columns does not match number of values");
+}
+
+/* Appends the whole new row. */
+static bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
+                             size_t count, struct expr_list *out)
+{
+    const struct relation *relation = table->relation;
+    size_t first = out->count;
+    for (size_t i = 0; i < relation->column_count; i++)
+        expr_list_add(binder->builder, out, table->columns.items[i].value);
+    struct expr **row = out->items + first, *subquery = NULL;
+    binder->scope->clause = (struct clause){"UPDATE"};
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__ResTarget *target = targets[i]->res_target;
+        int position = find_written_column(binder, relation, target);
+        const PgQuery__Node *node = target->val;
+        struct expr *value = NULL;
+        if (position < 0 || (NODE_IS(node, MULTI_ASSIGN_REF) &&
+                             !select_from_row(binder, node->multi_assign_ref, &subquery, &node, &value)))
+            return false;
+        const struct column *column = &relation->columns[position];
+        bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
+        if (!is_default && (column->generated_sql != NULL || column->identity == 'a'))
+            return bind_false(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);
+        if (row[position] != table->columns.items[position].value && (!part || row[position]->kind != EXPR_ASSIGN))
+            return bind_false(binder, -1, "42601", "multiple assignments to same column \"%s\"", column->name);
+        if (value == NULL) value = is_default && !part ? bind_default(binder, column) : bind_expr(binder, node);
+        row[position] = part ? assign_element(binder, target, column, row[position], value)
+                             : bind_assign(binder, value, column->type, column->typmod, column->name);
+        if (row[position] == NULL) return false;
+    }
+    return true;
+}
+
+/* ---- INSERT ---- */
+
+struct insertion {
+    const PgQuery__InsertStmt *syntax;
+    const struct relation *relation;
+    struct column_list positions; /* of the columns that the statement gives values for */
+    struct expr **row;            /* for each column of the table; NULL: its default */
+};
+
+static bool bind_insert_columns(struct binder *binder, struct insertion *insertion)
+{
+    const PgQuery__InsertStmt *syntax = insertion->syntax;
+    for (size_t i = 0; syntax->n_cols == 0 && i < insertion->relation->column_count; i++)
+        column_list_add(binder->arena, &insertion->positions, (int)i);
+    for (size_t i = 0; i < syntax->n_cols; i++) {
+        const PgQuery__ResTarget *target = syntax->cols[i]->res_target;
+        int position = find_written_column(binder, insertion->relation, target);
+        if (position < 0) return false;
+        if (target->n_indirection != 0)
+            return bind_false(binder, target->location, "0A000", "inserting into a part of a column is not supported");
+        if (column_list_find(insertion->positions, position) >= 0)
+            return bind_false(binder, target->location, "42701", "column \"%s\" specified more than once",
+                              target->name);
+        column_list_add(binder->arena, &insertion->positions, position);
+    }
+    return true;
+}
+
+static bool check_value_count(struct binder *binder, const struct insertion *insertion, size_t count)
+{
+    if (count > insertion->positions.count)
+        return bind_false(binder, -1, "42601", "INSERT has more expressions than target columns");
+    if (count >= insertion->syntax->n_cols) return true;
+    return bind_false(binder, insertion->syntax->cols[count]->res_target->location, "42601",
+                      "INSERT has more target columns than expressions");
+}
+
+static struct expr *bind_inserted_value(struct binder *binder, const struct insertion *insertion,
+                                        const struct column *column, struct expr *value)
+{
+    PgQuery__OverridingKind overriding = insertion->syntax->override;
+    if (value == NULL) return NULL;
+    if (column->identity != 0 && overriding == PG_QUERY__OVERRIDING_KIND__OVERRIDING_USER_VALUE)
+        return bind_assign(binder, value, column->type, column->typmod, column->name) != NULL
+                   ? bind_default(binder, column)
+                   : NULL;
+    if (column->generated_sql == NULL &&
+        (column->identity != 'a' || overriding == PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE))
+        return bind_assign(binder, value, column->type, column->typmod, column->name);
+    bind_error(binder, -1, "428C9", "cannot insert a non-DEFAULT value into column \"%s\"", column->name);
+    if (column->identity != 0) sql_error_hint(binder->builder->error, "Use OVERRIDING SYSTEM VALUE to override.");
+    return NULL;
+}
+
+/* Each value takes the type of its column, whatever the other rows hold. One row needs no operator of its own. */
+static struct plan *bind_inserted_values(struct binder *binder, struct insertion *insertion,
+                                         const PgQuery__SelectStmt *select)
+{
+    struct builder *builder = binder->builder;
+    struct plan values = {.kind = PLAN_VALUES, .row_count = select->n_values_lists};
+    size_t width = select->values_lists[0]->list->n_items;
+    if (!check_value_count(binder, insertion, width)) return NULL;
+    struct expr **defaults = ARENA_ARRAY(binder->arena, struct expr *, width);
+    binder->scope->clause = (struct clause){"VALUES", .sets = values.row_count == 1};
+    for (size_t r = 0; r < values.row_count; r++) {
+        const PgQuery__List *row = select->values_lists[r]->list;
+        if (row->n_items != width) return bind_fail(binder, -1, "42601", "VALUES lists must all be the same length");
+        for (size_t i = 0; i < width; i++) {
+            const struct column *column = &insertion->relation->columns[insertion->positions.ids[i]];
+            bool is_default = NODE_IS(row->items[i], SET_TO_DEFAULT);
+            if (is_default && defaults[i] == NULL) defaults[i] = bind_default(binder, column);
+            struct expr *value = is_default
+                                     ? defaults[i]
+                                     : bind_inserted_value(binder, insertion, column, bind_expr(binder, row->items[i]));
+            if (value == NULL) return NULL;
+            expr_list_add(builder, &values.exprs, value);
+        }
+    }
+    for (size_t i = 0; i < width; i++) {
+        const struct column *column = &insertion->relation->columns[insertion->positions.ids[i]];
+        if (values.row_count > 1)
+            column_list_add(
+                binder->arena, &values.produces,
+                builder_add_column(builder, (struct column_info){column->name, NULL, column->type, column->typmod}));
+        insertion->row[insertion->positions.ids[i]] = values.row_count > 1
+                                                          ? expr_column(builder, values.produces.ids[i])
+                                                          : values.exprs.items[i];
+    }
+    if (values.row_count > 1) return plan_make(builder, &values, NULL, NULL);
+    return bind_plan_sets(binder, plan_one_row(builder), binder->scope->sets, false);
+}
+
+static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *insertion)
+{
+    if (insertion->syntax->select_stmt == NULL) return plan_one_row(binder->builder);
+    const PgQuery__SelectStmt *select = insertion->syntax->select_stmt->select_stmt;
+    if (select->n_values_lists != 0 && select->n_sort_clause == 0 && select->limit_count == NULL &&
+        select->limit_offset == NULL && select->with_clause == NULL)
+        return bind_inserted_values(binder, insertion, select);
+    struct bound_query query;
+    if (!bind_select(binder, select, (struct select_options){.keep_unknown = true}, &query) ||
+        !check_value_count(binder, insertion, query.results.count))
+        return NULL;
+    for (size_t i = 0; i < query.results.count; i++) {
+        int position = insertion->positions.ids[i];
+        insertion->row[position] = bind_inserted_value(binder, insertion, &insertion->relation->columns[position],
+                                                       query.results.items[i].value);
+        if (insertion->row[position] == NULL) return NULL;
+    }
+    return query.plan;
+}
+
+static bool index_arbitrates(struct builder *builder, const struct index *index, const struct index_exprs *exprs,
+                             struct expr_list keys, struct expr_list conditions)
+{
+    struct expr_list own = {exprs->keys, index->key_count}, predicate = {0};
+    if (!index->unique || !index->valid) return false;
+    for (size_t i = 0; i < own.count; i++)
+        if (!expr_list_has(builder, keys, own.items[i])) return false;
+    for (size_t i = 0; i < keys.count; i++)
+        if (!expr_list_has(builder, own, keys.items[i])) return false;
+    expr_split(builder, EXPR_AND, exprs->predicate, &predicate);
+    for (size_t i = 0; i < predicate.count; i++)
+        if (!expr_list_has(builder, conditions, predicate.items[i])) return false;
+    return true;
+}
+
+static bool bind_named_arbiter(struct binder *binder, const char *name, const struct relation *relation,
+                               struct plan *insert)
+{
+    for (size_t i = 0; i < relation->constraint_count; i++) {
+        const struct constraint *constraint = &relation->constraints[i];
+        if (strcmp(constraint->name, name) != 0) continue;
+        for (size_t x = 0; x < relation->index_count && constraint->kind != CONSTRAINT_FOREIGN; x++)
+            if (relation->indexes[x].oid == constraint->index_oid)
+                insert->arbiters[insert->arbiter_count++] = &relation->indexes[x];
+        return insert->arbiter_count != 0 ||
+               bind_false(binder, -1, "42809", "constraint in ON CONFLICT clause has no associated index");
+    }
+    return bind_false(binder, -1, "42704", "constraint \"%s\" for table \"%s\" does not exist", name, relation->name);
+}
+
+static bool bind_arbiters(struct binder *binder, const PgQuery__InferClause *syntax, struct from_item *table,
+                          struct plan *insert)
+{
+    struct builder *builder = binder->builder;
+    const struct relation *relation = table->relation;
+    insert->arbiters = ARENA_ARRAY(binder->arena, const struct index *, relation->index_count);
+    if (syntax->conname[0] != 0) return bind_named_arbiter(binder, syntax->conname, relation, insert);
+    struct expr_list keys = {0}, conditions = {0};
+    for (size_t i = 0; i < syntax->n_index_elems; i++) {
+        const PgQuery__IndexElem *element = syntax->index_elems[i]->index_elem;
+        int position = element->expr == NULL ? relation_find_column(relation, element->name) : 0;
+        if (position < 0)
+            return bind_false(binder, syntax->location, "42703", "column \"%s\" does not exist", element->name);
+        struct expr *key = element->expr != NULL
+                               ? bind_in_clause(binder, element->expr,
+                                                (struct clause){"index expressions", .no_subqueries = true})
+                               : table->columns.items[position].value;
+        if (key == NULL) return false;
+        expr_list_add(builder, &keys, expr_simplify(builder, key));
+    }
+    if (syntax->where_clause != NULL) {
+        struct expr *where = bind_condition(binder, syntax->where_clause, "WHERE");
+        if (where == NULL) return false;
+        expr_split(builder, EXPR_AND, expr_simplify(builder, where), &conditions);
+    }
+    const struct index_exprs *exprs = bind_index_exprs(binder, table);
+    for (size_t i = 0; exprs != NULL && i < relation->index_count; i++)
+        if (index_arbitrates(builder, &relation->indexes[i], &exprs[i], keys, conditions))
+            insert->arbiters[insert->arbiter_count++] = &relation->indexes[i];
+    return insert->arbiter_count != 0 ||
+           bind_false(binder, -1, "42P10",
+                      "there is no unique or exclusion constraint matching the ON CONFLICT specification");
+}
+
+static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictClause *syntax, struct from_item *table,
+                             struct plan *insert)
+{
+    insert->on_conflict = syntax->action == PG_QUERY__ON_CONFLICT_ACTION__ONCONFLICT_UPDATE ? CONFLICT_UPDATE
+                                                                                            : CONFLICT_NOTHING;
+    if (syntax->infer != NULL && !bind_arbiters(binder, syntax->infer, table, insert)) return false;
+    if (insert->on_conflict == CONFLICT_NOTHING) return true;
+    if (syntax->infer == NULL)
+        return bind_false(binder, syntax->location, "42601",
+                          "ON CONFLICT DO UPDATE requires inference specification or constraint name");
+    struct from_item *excluded = bind_relation_item(binder, table->relation, "excluded");
+    struct column_list ids = bind_result_ids(binder, excluded->columns);
+    column_list_add_all(binder->arena, &insert->produces, ids.ids, ids.count);
+    scope_add_item(binder, excluded);
+    if (!bind_assignments(binder, table, syntax->target_list, syntax->n_target_list, &insert->exprs)) return false;
+    if (syntax->where_clause != NULL) insert->filter = bind_condition(binder, syntax->where_clause, "WHERE");
+    binder->scope->item_count--;
+    return !binder->builder->failed;
+}
+
+static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)
+{
+    struct from_item *table = bind_with(binder, syntax->with_clause)
+                                  ? bind_written_table(binder, syntax->relation, "insert into")
+                                  : NULL;
+    if (table == NULL) return false;
+    const struct relation *relation = table->relation;
+    struct insertion insertion = {syntax, relation,
+                                  .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
+    struct plan *input = bind_insert_columns(binder, &insertion) ? bind_inserted_rows(binder, &insertion) : NULL;
+    if (input == NULL) return false;
+    struct plan_target target = {relation, .mode = ROW_LOCK_UPDATE};
+    struct plan insert = {.kind = PLAN_INSERT,
+                          .produces = bind_result_ids(binder, table->columns),
+                          .targets = arena_copy(binder->arena, &target, sizeof target),
+                          .target_count = 1};
+    for (size_t i = 0; i < relation->column_count; i++)
+        expr_list_add(binder->builder, &insert.exprs,
+                      insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
+    scope_add_item(binder, table);
+    if (binder->builder->failed ||
+        (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))
+        return false;
+    return bind_returning(binder, plan_make(binder->builder, &insert, input, NULL), syntax->returning_list,
+                          syntax->n_returning_list, out);
+}
+
+bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)
+{
+    struct scope scope = {.parent = binder->scope, .clause = {"INSERT"}};
+    binder->scope = &scope;
+    bool ok = bind_insert_in_scope(binder, syntax, out);
+    binder->scope = scope.parent;
+    return ok;
+}
+
+/* ---- UPDATE and DELETE ---- */
+
+/* A DELETE is bound as an UPDATE without assignments. */
+static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, const PgQuery__UpdateStmt *syntax,
+                                 struct bound_query *out)
+{
+    struct builder *builder = binder->builder;
+    struct scope *scope = binder->scope;
+    struct from_item *table = bind_with(binder, syntax->with_clause)
+                                  ? bind_written_table(binder, syntax->relation,
+                                                       kind == PLAN_UPDATE ? "update" : "delete from")
+                                  : NULL;
+    struct plan *input = table != NULL ? bind_scan(binder, table) : NULL;
+    if (input == NULL) return false;
+    struct plan_target target = {table->relation, input->produces, ROW_LOCK_UPDATE, ROW_WAIT};
+    scope_add_item(binder, table);
+    input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
+    if (input == NULL) return false;
+    if (syntax->where_clause != NULL) {
+        struct expr *where = bind_condition(binder, syntax->where_clause, "WHERE");
+        if (where == NULL) return false;
+        input = plan_filter(builder, input, where);
+        expr_list_add(builder, &scope->join_conditions, where);
+    }
+    struct plan change = {
+        .kind = kind, .targets = arena_copy(binder->arena, &target, sizeof target), .target_count = 1};
+    if (scope->join_conditions.count != 0) change.filter = expr_combine(builder, EXPR_AND, scope->join_conditions);
+    if (kind == PLAN_UPDATE &&
+        !bind_assignments(binder, table, syntax->target_list, syntax->n_target_list, &change.exprs))
+        return false;
+    return bind_returning(binder, plan_make(builder, &change, input, NULL), syntax->returning_list,
+                          syntax->n_returning_list, out);
+}
+
+static bool bind_change(struct binder *binder, enum plan_kind kind, const PgQuery__UpdateStmt *syntax,
+                        struct bound_query *out)
+{
+    struct scope scope = {.parent = binder->scope, .clause = {"FROM clause of their own query level"}};
+    binder->scope = &scope;
+    bool ok = bind_change_in_scope(binder, kind, syntax, out);
+    binder->scope = scope.parent;
+    return ok;
+}
+
+bool bind_update(struct binder *binder, const PgQuery__UpdateStmt *syntax, struct bound_query *out)
+{
+    return bind_change(binder, PLAN_UPDATE, syntax, out);
+}
+
+bool bind_delete(struct binder *binder, const PgQuery__DeleteStmt *syntax, struct bound_query *out)
+{
+    PgQuery__UpdateStmt update = {.relation = syntax->relation,
+                                  .where_clause = syntax->where_clause,
+                                  .n_from_clause = syntax->n_using_clause,
+                                  .from_clause = syntax->using_clause,
+                                  .n_returning_list = syntax->n_returning_list,
+                                  .returning_list = syntax->returning_list,
+                                  .with_clause = syntax->with_clause};
+    return bind_change(binder, PLAN_DELETE, &update, out);
+}

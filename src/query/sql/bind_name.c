@@ -1,0 +1,337 @@
+/* bind_name.c - what names mean: column references, `*`, and the names of results.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/binder_internal.h"
+
+#define TARGETS_MAX 1664
+
+void scope_add_item(struct binder *binder, struct from_item *item)
+{
+    struct scope *scope = binder->scope;
+    struct from_item **items = arena_alloc(binder->arena, (scope->item_count + 1) * sizeof item);
+    if (scope->item_count != 0) memcpy(items, scope->items, scope->item_count * sizeof item);
+    items[scope->item_count++] = item;
+    scope->items = items;
+    for (size_t i = 0; i < item->columns.count && item->name != NULL; i++)
+        item->columns.items[i].qualifier = item->name;
+}
+
+static bool item_find_column(struct binder *binder, const struct from_item *item, const char *name, int location,
+                             const struct named_column **out)
+{
+    for (size_t i = 0; i < item->columns.count; i++) {
+        if (strcmp(item->columns.items[i].name, name) != 0) continue;
+        if (*out != NULL) return bind_false(binder, location, "42702", "column reference \"%s\" is ambiguous", name);
+        *out = &item->columns.items[i];
+    }
+    return true;
+}
+
+bool scope_find_column(struct binder *binder, struct scope *scope, const char *name, int location,
+                       const struct named_column **out)
+{
+    *out = NULL;
+    for (size_t i = scope->first_visible; i < scope->item_count && !scope->items_hidden; i++)
+        if (!scope->items[i]->columns_hidden && !item_find_column(binder, scope->items[i], name, location, out))
+            return false;
+    return true;
+}
+
+/* Counts as a reference to the scope in which it is found. */
+static const struct from_item *find_item(struct binder *binder, const char *schema, const char *name)
+{
+    for (struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
+        for (size_t i = scope->first_visible; i < scope->item_count && !scope->items_hidden; i++) {
+            const struct from_item *item = scope->items[i];
+            if (item->name == NULL || strcmp(item->name, name) != 0) continue;
+            if (schema != NULL && (item->relation == NULL ||
+                                   item->relation != schema_find_relation(binder->builder->session, schema, name)))
+                continue;
+            scope->references++;
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* The item that all but the last field of a reference name. */
+static const struct from_item *find_qualifier(struct binder *binder, const PgQuery__ColumnRef *ref)
+{
+    if (ref->n_fields > 4)
+        return bind_fail(binder, ref->location, "42601", "improper qualified name (too many dotted names)");
+    const char *name = node_string(ref->fields[ref->n_fields - 2]);
+    const struct from_item *found = find_item(
+        binder, ref->n_fields > 2 ? node_string(ref->fields[ref->n_fields - 3]) : NULL, name);
+    if (found != NULL) return found;
+    for (const struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
+        for (size_t i = 0; i < scope->item_count; i++) {
+            const struct from_item *item = scope->items[i];
+            if ((item->name != NULL && strcmp(item->name, name) == 0) ||
+                (item->relation != NULL && strcmp(item->relation->name, name) == 0))
+                return bind_fail(binder, ref->location, "42P01",
+                                 "invalid reference to FROM-clause entry for table \"%s\"", name);
+        }
+    }
+    return bind_fail(binder, ref->location, "42P01", "missing FROM-clause entry for table \"%s\"", name);
+}
+
+static struct named_column use_column(struct binder *binder, const struct named_column *column, int location)
+{
+    if (column->used != NULL && binder->view_depth == 0) *column->used = true;
+    struct named_column use = *column;
+    use.value = arena_copy(binder->arena, column->value, sizeof *column->value);
+    use.value->location = location;
+    use.used = NULL;
+    return use;
+}
+
+static void use_all_columns(struct binder *binder, const struct from_item *item, int location,
+                            struct named_columns *out)
+{
+    for (size_t i = 0; i < item->columns.count; i++)
+        named_columns_add(binder, out, use_column(binder, &item->columns.items[i], location));
+}
+
+/* The row of a table that an outer join found no match in is NULL, not a row of NULLs. */
+static struct expr *whole_row(struct binder *binder, const struct from_item *item, int location)
+{
+    struct builder *builder = binder->builder;
+    struct named_columns fields = {0};
+    use_all_columns(binder, item, location, &fields);
+    if (item->is_scalar) return fields.items[0].value;
+    struct expr *row = bind_row(binder, fields);
+    if (row == NULL || !item->nullable) return row;
+    struct expr_list missing = {0};
+    for (size_t i = 0; i < fields.count; i++)
+        expr_list_add(builder, &missing, expr_test(builder, EXPR_IS_NULL, fields.items[i].value));
+    struct expr *args[] = {expr_combine(builder, EXPR_AND, missing), expr_constant(builder, TYPE_RECORD, value_null()),
+                           row};
+    struct expr model = {
+        .kind = EXPR_CASE, .type = TYPE_RECORD, .typmod = -1, .location = location, .shape = row->shape};
+    return expr_make(builder, &model, args, 3);
+}
+
+static struct expr *system_column(struct binder *binder, const struct from_item *item, const char *qualifier,
+                                  const char *name, int location)
+{
+    static const char *const lacking[] = {"ctid", "xmin", "xmax", "cmin", "cmax"};
+    if (item != NULL && item->relation != NULL) {
+        if (strcmp(name, "tableoid") == 0)
+            return expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid));
+        for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
+            if (strcmp(name, lacking[i]) == 0)
+                return bind_fail(binder, location, "0A000", "system column \"%s\" is not supported", name);
+    }
+    if (qualifier != NULL) return bind_fail(binder, location, "42703", "column %s.%s does not exist", qualifier, name);
+    return bind_fail(binder, location, "42703", "column \"%s\" does not exist", name);
+}
+
+static struct named_column resolve_bare_name(struct binder *binder, const char *name, int location)
+{
+    for (struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
+        const struct named_column *column;
+        if (!scope_find_column(binder, scope, name, location, &column)) return (struct named_column){0};
+        if (column == NULL) continue;
+        scope->references++;
+        return use_column(binder, column, location);
+    }
+    const struct from_item *item = find_item(binder, NULL, name);
+    if (item != NULL) return (struct named_column){.value = whole_row(binder, item, location)};
+    item = binder->scope->item_count != 0 ? binder->scope->items[0] : NULL;
+    return (struct named_column){.value = system_column(binder, item, NULL, name, location)};
+}
+
+static struct named_column resolve(struct binder *binder, const PgQuery__ColumnRef *ref)
+{
+    const PgQuery__Node *last = ref->fields[ref->n_fields - 1];
+    if (ref->n_fields == 1 && NODE_IS(last, A_STAR))
+        return (struct named_column){.value = bind_fail(binder, ref->location, "42601", "\"*\" is not allowed here")};
+    if (ref->n_fields == 1) return resolve_bare_name(binder, node_string(last), ref->location);
+    const struct from_item *item = find_qualifier(binder, ref);
+    if (item == NULL) return (struct named_column){0};
+    if (NODE_IS(last, A_STAR)) return (struct named_column){.value = whole_row(binder, item, ref->location)};
+    const struct named_column *column = NULL;
+    if (!item_find_column(binder, item, node_string(last), ref->location, &column)) return (struct named_column){0};
+    if (column != NULL) return use_column(binder, column, ref->location);
+    return (struct named_column){.value = system_column(binder, item, item->name, node_string(last), ref->location)};
+}
+
+struct expr *bind_column_ref(struct binder *binder, const PgQuery__ColumnRef *ref)
+{
+    return resolve(binder, ref).value;
+}
+
+static bool expand_star(struct binder *binder, const PgQuery__ColumnRef *ref, struct named_columns *out)
+{
+    struct scope *scope = binder->scope;
+    if (ref->n_fields > 1) {
+        const struct from_item *item = find_qualifier(binder, ref);
+        if (item != NULL) use_all_columns(binder, item, ref->location, out);
+        return item != NULL;
+    }
+    if (scope->item_count == 0)
+        return bind_false(binder, ref->location, "42601", "SELECT * with no tables specified is not valid");
+    scope->references++;
+    for (size_t i = 0; i < scope->item_count; i++)
+        if (!scope->items[i]->columns_hidden) use_all_columns(binder, scope->items[i], ref->location, out);
+    return true;
+}
+
+static bool expand_record(struct binder *binder, const PgQuery__Node *node, struct named_columns *out)
+{
+    PgQuery__AIndirection before_star = *node->a_indirection;
+    PgQuery__Node shorter = *node;
+    before_star.n_indirection--;
+    shorter.a_indirection = &before_star;
+    struct expr *record = bind_expr(binder, &shorter);
+    if (record == NULL) return false;
+    if (record->shape == NULL)
+        return bind_false(binder, record->location, "42809", "type %s is not composite",
+                          bind_type_name(binder, record->type));
+    for (size_t i = 0; i < record->shape->count; i++)
+        named_columns_add(binder, out, (struct named_column){record->shape->names[i], bind_field(binder, record, i)});
+    return true;
+}
+
+static bool is_star(const PgQuery__Node *node)
+{
+    return NODE_IS(node, COLUMN_REF) && NODE_IS(node->column_ref->fields[node->column_ref->n_fields - 1], A_STAR);
+}
+
+bool bind_target(struct binder *binder, const PgQuery__Node *node, const char *name, struct named_columns *out)
+{
+    if (is_star(node)) return expand_star(binder, node->column_ref, out);
+    if (NODE_IS(node, A_INDIRECTION) &&
+        NODE_IS(node->a_indirection->indirection[node->a_indirection->n_indirection - 1], A_STAR))
+        return expand_record(binder, node, out);
+    struct named_column target = NODE_IS(node, COLUMN_REF) ? resolve(binder, node->column_ref)
+                                                           : (struct named_column){.value = bind_expr(binder, node)};
+    target.name = name != NULL ? name : bind_result_name(node);
+    named_columns_add(binder, out, target);
+    return target.value != NULL;
+}
+
+/* The syntax of a select list's item that names one column. */
+static PgQuery__Node *target_syntax(struct binder *binder, const struct named_column *column)
+{
+    struct buf text = {0};
+    if (column->qualifier != NULL) {
+        sql_quote_identifier(bytes_str(column->qualifier), &text);
+        buf_put_u8(&text, '.');
+    }
+    sql_quote_identifier(bytes_str(column->name), &text);
+    const char *select = arena_printf(binder->arena, "SELECT %s", arena_string(binder->arena, buf_view(&text)));
+    buf_deinit(&text);
+    PgQuery__ParseResult *parsed;
+    if (!sql_parse(bytes_str(select), binder->arena, &parsed, binder->builder->error))
+        return bind_failed_at(binder, -1);
+    return parsed->stmts[0]->stmt->select_stmt->target_list[0];
+}
+
+static bool can_be_named(struct named_columns columns)
+{
+    for (size_t i = 0; i < columns.count; i++) {
+        const struct named_column *a = &columns.items[i];
+        for (const struct named_column *b = columns.items; b < a; b++)
+            if (strcmp(a->name, b->name) == 0 &&
+                (a->qualifier == NULL || b->qualifier == NULL || strcmp(a->qualifier, b->qualifier) == 0))
+                return false;
+    }
+    return true;
+}
+
+bool bind_spell_out_stars(struct binder *binder, PgQuery__SelectStmt *select)
+{
+    PgQuery__Node **targets = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < select->n_target_list; i++) {
+        PgQuery__Node *target = select->target_list[i];
+        struct named_columns columns = {0};
+        if (is_star(target->res_target->val) && !expand_star(binder, target->res_target->val->column_ref, &columns))
+            return false;
+        bool expands = columns.count != 0 && can_be_named(columns);
+        for (size_t c = 0; c < (expands ? columns.count : 1); c++) {
+            targets = arena_grow(binder->arena, targets, count, sizeof *targets);
+            targets[count++] = expands ? target_syntax(binder, &columns.items[c]) : target;
+        }
+    }
+    select->target_list = targets;
+    select->n_target_list = count;
+    return !binder->builder->failed;
+}
+
+bool bind_targets(struct binder *binder, PgQuery__Node **targets, size_t count, struct named_columns *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__ResTarget *target = targets[i]->res_target;
+        const char *name = target->name[0] != 0 ? target->name : bind_result_name(target->val);
+        if (!bind_target(binder, target->val, arena_strdup(binder->arena, name), out)) return false;
+        if (out->count > TARGETS_MAX)
+            return bind_false(binder, -1, "54011", "target lists can have at most %d entries", TARGETS_MAX);
+    }
+    return true;
+}
+
+static const char *last_name(PgQuery__Node **nodes, size_t count)
+{
+    for (size_t i = count; i > 0; i--)
+        if (NODE_IS(nodes[i - 1], STRING)) return node_string(nodes[i - 1]);
+    return NULL;
+}
+
+static const char *value_function_name(PgQuery__SQLValueFunctionOp op)
+{
+    static const char *const names[] = {
+        NULL,        "current_date", "current_time",    "current_time",   "current_timestamp", "current_timestamp",
+        "localtime", "localtime",    "localtimestamp",  "localtimestamp", "current_role",      "current_user",
+        "user",      "session_user", "current_catalog", "current_schema"};
+    return (size_t)op < ARRAY_COUNT(names) ? names[op] : NULL;
+}
+
+/* The name that a node has by itself, or else NULL and the node that may give it one. */
+static const char *own_name(const PgQuery__Node *node, const PgQuery__Node **inner)
+{
+    *inner = NULL;
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_COLUMN_REF: return last_name(node->column_ref->fields, node->column_ref->n_fields);
+    case PG_QUERY__NODE__NODE_FUNC_CALL: return last_name(node->func_call->funcname, node->func_call->n_funcname);
+    case PG_QUERY__NODE__NODE_A_EXPR:
+        return node->a_expr->kind == PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF ? "nullif" : NULL;
+    case PG_QUERY__NODE__NODE_GROUPING_FUNC: return "grouping";
+    case PG_QUERY__NODE__NODE_A_ARRAY_EXPR: return "array";
+    case PG_QUERY__NODE__NODE_ROW_EXPR: return "row";
+    case PG_QUERY__NODE__NODE_COALESCE_EXPR: return "coalesce";
+    case PG_QUERY__NODE__NODE_MIN_MAX_EXPR:
+        return node->min_max_expr->op == PG_QUERY__MIN_MAX_OP__IS_GREATEST ? "greatest" : "least";
+    case PG_QUERY__NODE__NODE_SQLVALUE_FUNCTION: return value_function_name(node->sqlvalue_function->op);
+    case PG_QUERY__NODE__NODE_TYPE_CAST: *inner = node->type_cast->arg; return NULL;
+    case PG_QUERY__NODE__NODE_COLLATE_CLAUSE: *inner = node->collate_clause->arg; return NULL;
+    case PG_QUERY__NODE__NODE_CASE_EXPR: *inner = node->case_expr->defresult; return NULL;
+    case PG_QUERY__NODE__NODE_A_INDIRECTION:
+        *inner = node->a_indirection->arg;
+        return last_name(node->a_indirection->indirection, node->a_indirection->n_indirection);
+    case PG_QUERY__NODE__NODE_SUB_LINK: break;
+    default: return NULL;
+    }
+    PgQuery__SubLinkType type = node->sub_link->sub_link_type;
+    if (type == PG_QUERY__SUB_LINK_TYPE__EXISTS_SUBLINK) return "exists";
+    if (type == PG_QUERY__SUB_LINK_TYPE__ARRAY_SUBLINK) return "array";
+    if (type != PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK) return NULL;
+    const PgQuery__SelectStmt *select = node->sub_link->subselect->select_stmt;
+    while (select->larg != NULL) select = select->larg;
+    if (select->n_target_list == 0) return "column1";
+    const PgQuery__ResTarget *first = select->target_list[0]->res_target;
+    return first->name[0] != 0 ? first->name : bind_result_name(first->val);
+}
+
+const char *bind_result_name(const PgQuery__Node *node)
+{
+    const char *fallback = NULL; /* of the outermost cast or CASE */
+    while (node != NULL) {
+        if (fallback == NULL && NODE_IS(node, CASE_EXPR)) fallback = "case";
+        if (fallback == NULL && NODE_IS(node, TYPE_CAST))
+            fallback = last_name(node->type_cast->type_name->names, node->type_cast->type_name->n_names);
+        const char *name = own_name(node, &node);
+        if (name != NULL) return name;
+    }
+    return fallback != NULL ? fallback : "?column?";
+}

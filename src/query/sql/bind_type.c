@@ -1,0 +1,186 @@
+/* bind_type.c - type names, casts, and the types of literals and parameters.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/binder_internal.h"
+
+static uint32_t find_type(struct binder *binder, const char *schema, const char *name)
+{
+    uint32_t type = TYPE_NONE;
+    if (schema == NULL || strcmp(schema, "pg_catalog") == 0) type = type_by_name(name);
+    if (type != TYPE_NONE) return type;
+    const struct relation *found = schema_find_enum(binder->builder->session, schema, name);
+    if (found != NULL) {
+        if (binder->statement != NULL) bind_depend_on(binder, found);
+        return found->oid;
+    }
+    found = name[0] == '_' ? schema_find_enum(binder->builder->session, schema, name + 1) : NULL;
+    return found != NULL ? type_array_of(found->oid) : TYPE_NONE;
+}
+
+static bool bind_type_modifier(struct binder *binder, const PgQuery__TypeName *name, uint32_t type, int32_t *out)
+{
+    int32_t numbers[4];
+    *out = -1;
+    if (name->n_typmods == 0) return true;
+    if (name->n_typmods > ARRAY_COUNT(numbers))
+        return bind_false(binder, name->location, "22023", "invalid type modifier");
+    for (size_t i = 0; i < name->n_typmods; i++) {
+        const PgQuery__Node *node = name->typmods[i];
+        if (!NODE_IS(node, A_CONST) || node->a_const->val_case != PG_QUERY__A__CONST__VAL_IVAL)
+            return bind_false(binder, name->location, "42601",
+                              "type modifiers must be simple constants or identifiers");
+        numbers[i] = node->a_const->ival->ival;
+    }
+    if (type_modifier(type, numbers, name->n_typmods, out, binder->builder->error)) return true;
+    bind_failed_at(binder, name->location);
+    return false;
+}
+
+bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
+{
+    const char *last = node_string(name->names[name->n_names - 1]);
+    const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
+    uint32_t type = find_type(binder, schema, last);
+    if (type == TYPE_NONE && type_name_is_unsupported(last))
+        return bind_false(binder, name->location, "0A000", "type %s is not supported", last);
+    if (type == TYPE_NONE && schema_find_relation(binder->builder->session, schema, last) != NULL)
+        return bind_false(binder, name->location, "0A000", "using table \"%s\" as a type is not supported", last);
+    if (type == TYPE_NONE && schema != NULL && schema_find_namespace(binder->builder->session, schema) == 0)
+        return bind_false(binder, name->location, "3F000", "schema \"%s\" does not exist", schema);
+    if (type == TYPE_NONE) return bind_false(binder, name->location, "42704", "type \"%s\" does not exist", last);
+    if (!bind_type_modifier(binder, name, type, out_typmod)) return false;
+    *out_type = name->n_array_bounds != 0 ? type_array_of(type) : type;
+    return *out_type != TYPE_NONE || bind_false(binder, name->location, "42704", "type \"%s[]\" does not exist", last);
+}
+
+/* Whether a literal means something else at another time or in another time zone, so that a plan must not keep it. */
+static bool literal_is_late(struct binder *binder, uint32_t type, struct bytes text)
+{
+    if (type_is_array(type)) type = type_element(type);
+    if (type == TYPE_TIMESTAMPTZ || type == TYPE_TIMETZ) return true;
+    if (type_category(type) != 'D') return false;
+    const char *string = arena_string(binder->arena, text);
+    return strcasestr(string, "now") != NULL || strcasestr(string, "day") != NULL ||
+           strcasestr(string, "tomorrow") != NULL;
+}
+
+static struct expr *make_cast(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod,
+                              enum cast_context where)
+{
+    struct expr model = {
+        .kind = EXPR_CAST, .type = type, .typmod = typmod, .location = expr->location, .number = (int)where};
+    return expr_make(binder->builder, &model, &expr, 1);
+}
+
+static struct expr *type_literal(struct binder *binder, struct expr *literal, uint32_t type, int32_t typmod)
+{
+    /* The fields of an interval decide how it is read: INTERVAL '1' DAY. */
+    struct expr model = {.kind = EXPR_CONSTANT,
+                         .type = type,
+                         .typmod = type == TYPE_INTERVAL ? typmod : -1,
+                         .location = literal->location,
+                         .value = value_null()};
+    if (literal->value.null) return expr_make(binder->builder, &model, NULL, 0);
+    struct bytes text = value_view(literal->value);
+    if (binder->builder->failed) return NULL;
+    if (!value_from_text(&binder->builder->context, type, model.typmod, text, &model.value))
+        return bind_failed_at(binder, literal->location);
+    if (literal_is_late(binder, type, text)) return make_cast(binder, literal, type, -1, CAST_EXPLICIT);
+    return expr_make(binder->builder, &model, NULL, 0);
+}
+
+static struct expr *type_parameter(struct binder *binder, const struct expr *parameter, uint32_t type)
+{
+    uint32_t *known = &binder->statement->parameter_types[parameter->number];
+    if (*known != TYPE_NONE && *known != type) {
+        bind_error(binder, parameter->location, "42P08", "inconsistent types deduced for parameter $%d",
+                   parameter->number + 1);
+        sql_error_detail(binder->builder->error, "%s versus %s", bind_type_name(binder, *known),
+                         bind_type_name(binder, type));
+        return NULL;
+    }
+    *known = type;
+    struct expr model = *parameter;
+    model.type = type;
+    return expr_make(binder->builder, &model, NULL, 0);
+}
+
+struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod,
+                         enum cast_context where)
+{
+    if (expr == NULL || type == TYPE_UNKNOWN || type == TYPE_ANY) return expr;
+    if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_CONSTANT) expr = type_literal(binder, expr, type, typmod);
+    else if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_PARAMETER) expr = type_parameter(binder, expr, type);
+    if (expr == NULL || (expr->type == type && (typmod < 0 || typmod == expr->typmod))) return expr;
+    return make_cast(binder, expr, type, typmod, where);
+}
+
+static bool can_coerce(const struct expr *expr, uint32_t type, enum cast_context where)
+{
+    return expr->type == TYPE_UNKNOWN || expr->type == type || cast_allowed(expr->type, type, where);
+}
+
+struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, int location)
+{
+    if (expr == NULL) return NULL;
+    if (!can_coerce(expr, type, CAST_EXPLICIT))
+        return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
+                         bind_type_name(binder, type));
+    if (expr->type == type && expr->typmod != typmod) return make_cast(binder, expr, type, typmod, CAST_EXPLICIT);
+    return bind_coerce(binder, expr, type, typmod, CAST_EXPLICIT);
+}
+
+struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, const char *column)
+{
+    if (expr == NULL) return NULL;
+    if (can_coerce(expr, type, CAST_ASSIGNMENT)) return bind_coerce(binder, expr, type, typmod, CAST_ASSIGNMENT);
+    bind_error(binder, expr->location, "42804", "column \"%s\" is of type %s but expression is of type %s", column,
+               bind_type_name(binder, type), bind_type_name(binder, expr->type));
+    sql_error_hint(binder->builder->error, "You will need to rewrite or cast the expression.");
+    return NULL;
+}
+
+struct expr *bind_require(struct binder *binder, struct expr *expr, uint32_t type, const char *construct)
+{
+    if (expr == NULL) return NULL;
+    if (can_coerce(expr, type, CAST_ASSIGNMENT)) return bind_coerce(binder, expr, type, -1, CAST_ASSIGNMENT);
+    return bind_fail(binder, expr->location, "42804", "argument of %s must be type %s, not type %s", construct,
+                     bind_type_name(binder, type), bind_type_name(binder, expr->type));
+}
+
+struct expr *bind_known(struct binder *binder, struct expr *expr)
+{
+    return expr != NULL && expr->type == TYPE_UNKNOWN ? bind_coerce(binder, expr, TYPE_TEXT, -1, CAST_IMPLICIT) : expr;
+}
+
+bool bind_unify(struct binder *binder, const char *construct, struct expr **exprs, size_t count, uint32_t *out_type,
+                int32_t *out_typmod)
+{
+    uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, count);
+    for (size_t i = 0; i < count; i++) {
+        if (exprs[i] == NULL) return false;
+        types[i] = exprs[i]->type;
+    }
+    if (binder->builder->failed) return false;
+    if (!common_type(&binder->builder->context, construct, types, count, out_type)) {
+        bind_failed_at(binder, exprs[count - 1]->location);
+        return false;
+    }
+    *out_typmod = exprs[0]->typmod;
+    for (size_t i = 0; i < count; i++) {
+        if (!can_coerce(exprs[i], *out_type, CAST_IMPLICIT))
+            return bind_false(binder, exprs[i]->location, "42846", "%s could not convert type %s to %s", construct,
+                              bind_type_name(binder, types[i]), bind_type_name(binder, *out_type));
+        exprs[i] = bind_coerce(binder, exprs[i], *out_type, -1, CAST_IMPLICIT);
+        if (exprs[i] == NULL || !builder_step(binder->builder)) return false;
+        if (exprs[i]->typmod != *out_typmod) *out_typmod = -1;
+    }
+    return true;
+}
+
+bool bind_check_ordered(struct binder *binder, const struct expr *expr, const char *operator_kind)
+{
+    if (expr == NULL) return false;
+    if (type_is_ordered(expr->type)) return true;
+    return bind_false(binder, expr->location, "42883", "could not identify %s for type %s", operator_kind,
+                      bind_type_name(binder, expr->type));
+}

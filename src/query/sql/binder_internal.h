@@ -1,0 +1,240 @@
+/* binder_internal.h - what the files of the binder share.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Errors: a function that returns a pointer returns NULL, and one that returns bool returns false, after the builder's
+ *         error is filled. Those that take expressions accept NULL and then fail without a new error. */
+#ifndef CAIRN_QUERY_SQL_BINDER_INTERNAL_H
+#define CAIRN_QUERY_SQL_BINDER_INTERNAL_H
+
+#include "query/sql/bind.h"
+
+#define NODE_IS(node, KIND) ((node) != NULL && (node)->node_case == PG_QUERY__NODE__NODE_##KIND)
+
+/* A name that a FROM item gives to a value. */
+struct named_column {
+    const char *name;
+    struct expr *value;
+    const struct relation *relation; /* if it is a column of a table or view, at `position` */
+    int position;
+    const char *qualifier; /* of the innermost FROM item with a name that has it, or NULL */
+    bool *used;            /* where to note that the statement names it, or NULL */
+};
+
+struct named_columns {
+    struct named_column *items;
+    size_t count;
+};
+
+/* A table, subquery, function or join in FROM. */
+struct from_item {
+    const char *name; /* NULL: it can't be used as a qualifier */
+    struct named_columns columns;
+    bool columns_hidden;             /* a join above it gives its columns to unqualified names */
+    bool is_scalar;                  /* a function of one column: its name stands for that value, not for a record */
+    bool nullable;                   /* on the side of an outer join that may be missing */
+    const struct relation *relation; /* or NULL */
+    const struct plan *scan;         /* if it is a stored table */
+};
+
+struct cte_binding {
+    const PgQuery__CommonTableExpr *syntax;
+    struct scope *scope;
+    struct cte *cte;
+    struct named_columns columns;
+    enum { CTE_UNBOUND, CTE_BINDING, CTE_RECURSING, CTE_BOUND } state;
+    size_t recursive_references;
+    unsigned subquery_depth; /* of the binder, where it is defined */
+    bool returns_rows;
+};
+
+/* A call whose result stands in expressions as a column, until the operator that computes it is made. */
+struct pending_call {
+    struct plan_call call;
+    int column;              /* the first of call.result_count */
+    struct sort_keys window; /* window function: partition, then order; not yet columns */
+    size_t partition_count;
+    unsigned level;            /* set-returning function: how many others lie inside its arguments */
+    struct expr_list grouping; /* GROUPING(): its arguments; then there is no call */
+    int location;
+};
+
+struct pending_calls {
+    struct pending_call *items;
+    size_t count;
+};
+
+/* The part of a statement that is being bound, and what may appear there. */
+struct clause {
+    const char *name; /* for errors: "WHERE" */
+    bool aggregates, windows, sets, no_subqueries;
+};
+
+/* One level of a query. */
+struct scope {
+    struct scope *parent;
+    struct from_item **items;
+    size_t item_count;
+    size_t first_visible; /* an ON condition sees only the items of its join */
+    bool items_hidden;    /* while a subquery in FROM that is not LATERAL is bound */
+    size_t references;    /* to its columns, so far */
+    struct cte_binding *ctes;
+    size_t cte_count;
+    bool ctes_recursive;
+    struct clause clause;
+    const PgQuery__SelectStmt *select;      /* for its WINDOW and locking clauses; or NULL */
+    const PgQuery__LockingClause *lock_all; /* of the query in whose FROM this one is */
+    struct expr_list join_conditions;       /* of inner joins that every row of the result satisfies */
+    struct pending_calls aggregates, windows, sets;
+};
+
+struct binder {
+    struct builder *builder;
+    struct arena *arena;
+    struct scope *scope;
+    struct bound_statement *statement;
+    bool no_parameters;
+    bool rewrite_for_view;
+    unsigned view_depth, subquery_depth;
+};
+
+/* A bound SELECT or RETURNING. Each result is a column that the plan gives. */
+struct bound_query {
+    struct plan *plan;
+    struct named_columns results;
+};
+
+struct select_options {
+    const PgQuery__LockingClause *lock_all;
+    /* Quoted literals and untyped parameters in the select list are left for the caller to give a type. Such a result
+     * is then that literal or parameter, and no column. */
+    bool keep_unknown;
+};
+
+/* ---- bind.c ---- */
+
+void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+#define bind_fail(...)  (bind_error(__VA_ARGS__), (void *)0)
+#define bind_false(...) (bind_error(__VA_ARGS__), sql_failed())
+void *bind_unsupported(struct binder *binder, int location, const char *what);
+/* After a call outside the binder has filled the error. Returns NULL. */
+void *bind_failed_at(struct binder *binder, int location);
+const char *bind_type_name(struct binder *binder, uint32_t type);
+struct query_dependency *bind_depend_on(struct binder *binder, const struct relation *relation);
+bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
+                struct bound_query *out);
+/* An expression stored as text, in a scope that has only this item (which may be NULL). */
+struct expr *bind_stored_expr(struct binder *binder, const char *text, struct from_item *item);
+void named_columns_add(struct binder *binder, struct named_columns *columns, struct named_column column);
+static inline const char *node_string(const PgQuery__Node *node) { return node->string->sval; }
+
+/* ---- bind_type.c ---- */
+
+bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod);
+/* The cast must be allowed. A typmod of -1 leaves the value's own. */
+struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod,
+                         enum cast_context where);
+struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, int location);
+struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, const char *column);
+/* Casts to what a construct such as WHERE or LIMIT needs. */
+struct expr *bind_require(struct binder *binder, struct expr *expr, uint32_t type, const char *construct);
+struct expr *bind_known(struct binder *binder, struct expr *expr); /* text, if its type is still open */
+/* Casts all to their common type, in place. */
+bool bind_unify(struct binder *binder, const char *construct, struct expr **exprs, size_t count, uint32_t *out_type,
+                int32_t *out_typmod);
+bool bind_check_ordered(struct binder *binder, const struct expr *expr, const char *operator_kind);
+
+/* ---- bind_name.c ---- */
+
+void scope_add_item(struct binder *binder, struct from_item *item);
+struct expr *bind_column_ref(struct binder *binder, const PgQuery__ColumnRef *ref);
+/* The column of the current scope that a bare name means, if any: *out is NULL if there is none. */
+bool scope_find_column(struct binder *binder, struct scope *scope, const char *name, int location,
+                       const struct named_column **out);
+/* Appends what an item of a select list stands for: one value, or several for `*`. */
+bool bind_target(struct binder *binder, const PgQuery__Node *node, const char *name, struct named_columns *out);
+bool bind_targets(struct binder *binder, PgQuery__Node **targets, size_t count, struct named_columns *out);
+bool bind_spell_out_stars(struct binder *binder, PgQuery__SelectStmt *select);
+const char *bind_result_name(const PgQuery__Node *node);
+
+/* ---- bind_expr.c, bind_operator.c, bind_call.c, bind_subquery.c ---- */
+
+struct expr *bind_expr(struct binder *binder, const PgQuery__Node *node);
+struct expr *bind_in_clause(struct binder *binder, const PgQuery__Node *node, struct clause clause);
+struct expr *bind_condition(struct binder *binder, const PgQuery__Node *node, const char *clause);
+struct expr *bind_row(struct binder *binder, struct named_columns fields);
+struct expr *bind_field(struct binder *binder, struct expr *record, size_t position);
+bool bind_subscripts(struct binder *binder, PgQuery__Node **indices, size_t count, bool slice, struct expr_list *out);
+
+/* Lets an expression be used several times but computed once. What bind_share returns may be used only in the body
+ * given to bind_shared_body, and not inside the body of another. */
+struct expr *bind_share(struct binder *binder, struct expr_list *shared, struct expr *expr);
+struct expr *bind_shared_body(struct binder *binder, struct expr_list shared, struct expr *body);
+struct expr *bind_operator_expr(struct binder *binder, const PgQuery__AExpr *syntax);
+struct expr *bind_operator(struct binder *binder, const char *name, struct expr *left, struct expr *right,
+                           int location);
+/* Resolves a comparison, and casts both operands in place. */
+bool bind_comparison(struct binder *binder, const char *name, struct expr **left, struct expr **right, int location,
+                     struct resolved_call *out);
+const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, size_t count, int location);
+
+struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax);
+struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location);
+struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *syntax);
+bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, struct expr *expr, struct sort_key *out);
+struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *call);
+
+struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax);
+struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *syntax); /* its one row, as a record */
+
+/* ---- bind_window.c, bind_group.c ---- */
+
+bool bind_window(struct binder *binder, const PgQuery__WindowDef *over, struct pending_call *call);
+struct plan *bind_plan_windows(struct binder *binder, struct plan *input);
+struct plan *bind_plan_sets(struct binder *binder, struct plan *input, struct pending_calls sets, bool ordinality);
+
+/* A SELECT while it is bound. `targets` has its results and then the further expressions that it is sorted by. */
+struct select_state {
+    struct plan *plan;
+    struct named_columns targets;
+    size_t result_count;
+};
+
+/* The target that an item of ORDER BY, DISTINCT ON or GROUP BY means: by name or position, or else -1 and *out. */
+bool bind_target_reference(struct binder *binder, struct select_state *select, const PgQuery__Node *node,
+                           struct clause clause, struct expr **out);
+/* Adds grouping and HAVING to the plan if the query has them, and rewrites what is computed after them. */
+bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select);
+
+/* ---- bind_from.c, bind_with.c, bind_select.c, bind_modify.c ---- */
+
+const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name);
+struct from_item *bind_relation_item(struct binder *binder, const struct relation *relation, const char *alias);
+struct plan *bind_scan(struct binder *binder, struct from_item *item);
+const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_item *item);
+/* Joins the items to `plan`, which may be NULL. */
+struct plan *bind_from(struct binder *binder, struct plan *plan, PgQuery__Node **items, size_t count);
+bool bind_rename(struct binder *binder, struct named_columns *columns, PgQuery__Node **names, size_t count,
+                 const char *what);
+const PgQuery__LockingClause *bind_lock_of(const struct scope *scope, const char *item_name);
+
+bool bind_with(struct binder *binder, const PgQuery__WithClause *with);
+/* *out_plan stays NULL if no WITH query has the name. */
+bool bind_cte_reference(struct binder *binder, const PgQuery__RangeVar *name, struct from_item *item,
+                        struct plan **out_plan);
+/* Makes a query that locks rows or is volatile run once, however often its plan is used. */
+void bind_run_once(struct binder *binder, struct bound_query *query);
+
+bool bind_select(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_options options,
+                 struct bound_query *out);
+/* Casts the results of the inputs to common types, and makes the operator that combines them. */
+bool bind_combine(struct binder *binder, struct plan model, struct bound_query *inputs, size_t count,
+                  struct bound_query *out);
+struct column_list bind_result_ids(struct binder *binder, struct named_columns results);
+bool bind_values_row(struct binder *binder, const PgQuery__List *row, struct expr_list *out);
+
+bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out);
+bool bind_update(struct binder *binder, const PgQuery__UpdateStmt *syntax, struct bound_query *out);
+bool bind_delete(struct binder *binder, const PgQuery__DeleteStmt *syntax, struct bound_query *out);
+
+#endif

@@ -1,0 +1,103 @@
+/* parse.c - the calls into libpg_query.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/parse.h"
+
+#include <pg_query.h>
+
+#include "env/fiber.h"
+#include "query/sql/nesting.h"
+#include "query/sql/unpack.h"
+
+/* Stack that the library needs, with a margin: parse_test runs the deepest statements that these allow. */
+#define PARSE_BYTES_PER_TOKEN     280
+#define DEPARSE_BYTES_PER_MESSAGE 1400
+#define LIBRARY_BYTES             ((size_t)64 << 10)
+
+static bool stack_holds(size_t bytes) { return bytes + LIBRARY_BYTES <= MIN(fiber_stack_left(), FIBER_STACK_BYTES); }
+
+static bool too_deep(struct sql_error *err)
+{
+    sql_error_set(err, "54001", "stack depth limit exceeded");
+    return sql_hint(err, "The statement is nested too deeply.");
+}
+
+/* The library counts characters from 1, and gives no SQLSTATE. */
+static bool syntax_error(struct bytes text, const PgQueryError *error, struct sql_error *err)
+{
+    bool unsupported = strstr(error->message, "not implemented") != NULL ||
+                       strstr(error->message, "not yet implemented") != NULL;
+    bool frame = strncmp(error->message, "frame ", strlen("frame ")) == 0;
+    sql_error_set(err, unsupported ? "0A000" : frame ? "42P20" : "42601", "%s", error->message);
+    if (error->cursorpos <= 0) return false;
+    size_t at = 0;
+    for (int characters = 1; characters < error->cursorpos && at < text.n; characters++) {
+        at++;
+        while (at < text.n && (text.p[at] & 0xc0) == 0x80) at++;
+    }
+    return sql_at(err, (int)at);
+}
+
+bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+{
+    size_t depth = sql_nesting_bound(text);
+    if (depth > SQL_NESTING_MAX || !stack_holds(depth * PARSE_BYTES_PER_TOKEN)) return too_deep(err);
+    PgQueryProtobufParseResult result = pg_query_parse_protobuf(arena_string(arena, text));
+    bool ok = result.error == NULL || syntax_error(text, result.error, err);
+    if (ok) {
+        struct bytes packed = bytes_of(result.parse_tree.data, result.parse_tree.len);
+        *out = sql_unpack(&pg_query__parse_result__descriptor, packed, arena, &depth);
+    }
+    pg_query_free_protobuf_parse_result(result);
+    return ok;
+}
+
+bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node **out, struct sql_error *err)
+{
+    PgQuery__ParseResult *parsed = NULL;
+    if (!sql_parse(bytes_str(arena_printf(arena, "SELECT (%s\n)", text)), arena, &parsed, err)) {
+        err->position = 0;
+        return false;
+    }
+    const PgQuery__SelectStmt *select = parsed->stmts[0]->stmt->select_stmt;
+    if (parsed->n_stmts != 1 || select->n_target_list != 1)
+        return sql_fail(err, "42601", "not one expression: %s", text);
+    *out = select->target_list[0]->res_target->val;
+    return true;
+}
+
+bool sql_deparse_statement(const PgQuery__Node *statement, struct arena *arena, const char **out, struct sql_error *err)
+{
+    PgQuery__RawStmt raw = PG_QUERY__RAW_STMT__INIT;
+    raw.stmt = (PgQuery__Node *)statement;
+    PgQuery__RawStmt *list = &raw;
+    PgQuery__ParseResult tree = PG_QUERY__PARSE_RESULT__INIT;
+    tree.version = PG_VERSION_NUM;
+    tree.n_stmts = 1;
+    tree.stmts = &list;
+
+    size_t size = pg_query__parse_result__get_packed_size(&tree), depth;
+    uint8_t *packed = arena_alloc(arena, size);
+    pg_query__parse_result__pack(&tree, packed);
+    struct arena_mark mark = arena_mark(arena);
+    sql_unpack(&pg_query__parse_result__descriptor, bytes_of(packed, size), arena, &depth);
+    arena_release(arena, mark);
+    if (!stack_holds(depth * DEPARSE_BYTES_PER_MESSAGE)) return too_deep(err);
+
+    PgQueryDeparseResult result = pg_query_deparse_protobuf((PgQueryProtobuf){.len = size, .data = (char *)packed});
+    bool ok = result.error == NULL || sql_fail(err, "0A000", "this syntax can't be stored: %s", result.error->message);
+    if (ok) *out = arena_strdup(arena, result.query);
+    pg_query_free_deparse_result(result);
+    return ok;
+}
+
+bool sql_deparse_expression(const PgQuery__Node *expression, struct arena *arena, const char **out,
+                            struct sql_error *err)
+{
+    PgQuery__ParseResult *select = NULL;
+    if (!sql_parse(BYTES_LIT("SELECT 1"), arena, &select, err)) return false;
+    PgQuery__Node *statement = select->stmts[0]->stmt;
+    statement->select_stmt->target_list[0]->res_target->val = (PgQuery__Node *)expression;
+    if (!sql_deparse_statement(statement, arena, out, err)) return false;
+    *out += strlen("SELECT ");
+    return true;
+}
