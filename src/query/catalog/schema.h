@@ -111,6 +111,7 @@ struct constraint {
 struct sequence {
     uint32_t type;
     int64_t start, increment, min, max, cache;
+    int64_t origin; /* the first value after its creation or last restart */
     bool cycle;
     uint32_t owner_oid; /* OWNED BY: the table, or 0 */
     int16_t owner_number;
@@ -130,7 +131,7 @@ struct relation {
     const char *comment;
     bool temporary;
     char on_commit;   /* of a temporary table: 0, 'd' (delete rows) or 'x' (drop) */
-    uint64_t version; /* differs after each change of the object */
+    uint64_t version; /* the commit timestamp of its last change; DATA_OWN_VERSION before the commit */
 
     struct column *columns; /* the live ones, in order: a row is an array of as many values */
     size_t column_count;
@@ -140,6 +141,10 @@ struct relation {
     struct constraint *constraints;
     size_t constraint_count;
     uint32_t storage_id; /* the prefix of its rows; TRUNCATE and rewrites take a new one */
+
+    uint32_t *children; /* the tables whose foreign keys refer to this one; some may no longer do so */
+    size_t child_count;
+    uint64_t owner_shard; /* of a temporary namespace: the node and shard of its session */
 
     const char *view_sql; /* a SELECT whose output columns are `columns`, by position */
     uint32_t *depends_on; /* of a view: the relations that it names */

@@ -1,0 +1,155 @@
+/* catalog.h - where the objects of SQL databases are stored, cached and changed.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a database is one internal ordered table. Its objects are rows of it, so DDL is transactional. Each shard
+ *            caches the newest view that it has read; a session adds its own uncommitted changes to that.
+ * Threading: one shard. Calls that take `err` block the session's fiber.
+ * Errors:    a call that finds the session's view out of date fails with 40001 and sets session->run.stale; the
+ *            session then refreshes the view and runs the statement again. */
+#ifndef CAIRN_QUERY_CATALOG_CATALOG_H
+#define CAIRN_QUERY_CATALOG_CATALOG_H
+
+#include "base/map.h"
+#include "data/data.h"
+#include "query/catalog/object.h"
+
+/* Every key of a database's table begins with four bytes, big-endian: one of these, or a storage id. */
+enum key_prefix {
+    PREFIX_VERSION = 1, /* one key, written by every transaction with DDL */
+    PREFIX_OBJECT,      /* + oid: object_encode */
+    PREFIX_NAME,        /* + namespace oid, name: empty; makes two creators of one name conflict */
+    PREFIX_OID_COUNTER, /* one key */
+    PREFIX_SEQUENCE,    /* + storage id: a counter */
+    PREFIX_STATISTICS,  /* + storage id: see statistics.c */
+    PREFIX_GARBAGE,     /* + storage id: its keys are to be deleted */
+    PREFIX_ADVISORY,    /* + lock number: only locked, never written */
+    PREFIX_DATABASE,    /* + name: its oid; in the table of the default database alone */
+};
+
+struct catalog_key {
+    uint8_t bytes[8];
+};
+static inline struct bytes catalog_key(struct catalog_key *key, uint32_t space, uint32_t id)
+{
+    put_be32(key->bytes, space);
+    put_be32(key->bytes + 4, id);
+    return bytes_of(key->bytes, 8);
+}
+/* All keys of a key space or storage id. */
+static inline struct data_range catalog_range(struct catalog_key *key, uint32_t space)
+{
+    catalog_key(key, space, space + 1);
+    return (struct data_range){bytes_of(key->bytes, 4), bytes_of(key->bytes + 4, 4)};
+}
+
+/* ---- views ---- */
+
+struct schema_view {
+    size_t references;
+    const struct relation **objects; /* by rising oid */
+    size_t object_count;
+    struct map by_oid, by_name; /* an index leads to its table */
+};
+
+struct schema_view *schema_view_new(const struct relation **objects,
+                                    size_t count); /* takes the array and its references */
+struct schema_view *schema_view_ref(struct schema_view *view);
+void schema_view_unref(struct schema_view *view); /* NULL is fine */
+
+/* The object that has this name in a namespace: a relation, the table of an index, or an enum. Namespace 0 holds the
+ * namespaces. */
+const struct relation *schema_view_find(const struct schema_view *view, uint32_t namespace_oid, const char *name);
+
+/* ---- databases ---- */
+
+/* What one shard knows of a database. It lives as long as the engine. */
+struct sql_database {
+    struct sql_engine *engine;
+    uint32_t oid, table;
+    struct schema_view *view; /* committed; NULL until it is first read */
+    uint64_t version;         /* of the PREFIX_VERSION key that the view goes with */
+    hlc_t read_at;            /* the view was current then */
+    uint32_t next_oid, oid_end;
+    struct map statistics;     /* by storage id */
+    uint64_t statistics_epoch; /* rises when an estimate has changed enough to change plans */
+    bool collecting, collect_again;
+    bool temporaries_swept;
+};
+
+struct database_entry {
+    uint32_t oid;
+    const char *name;
+};
+
+bool database_open(struct sql_session *session, const char *name, struct sql_database **out, struct sql_error *err);
+void database_free(struct sql_database *database);
+bool database_list(struct sql_session *session, struct arena *arena, struct database_entry **out, size_t *out_count,
+                   struct sql_error *err);
+bool database_create(struct sql_session *session, const char *name, struct sql_error *err);
+bool database_drop(struct sql_session *session, const char *name, struct sql_error *err);
+/* Deletes, in the background, the keys of the storage ids that committed transactions have retired. */
+void database_collect_garbage(struct sql_database *database);
+
+/* ---- a session's view ---- */
+
+struct catalog_change {
+    uint32_t oid;
+    const struct relation *object; /* NULL: dropped */
+};
+
+struct catalog_session {
+    struct schema_view *view;
+    struct schema_view *base; /* the committed view that `view` was made from */
+    uint64_t version;         /* of `base` */
+    hlc_t read_at;            /* of `base` */
+    struct buf changes;       /* of struct catalog_change: the transaction's DDL, in order */
+    struct buf guarded;       /* of uint32_t: the objects that the transaction has guarded */
+    struct buf retired;       /* of view pointers: replaced during this statement, which may still point into them */
+    uint32_t temporary_namespace;
+    bool shadowable; /* a name was found in a schema that is not the first of the path */
+};
+
+struct catalog_mark {
+    size_t changes, guarded;
+};
+
+/* Takes the shard's newest view, and reads a newer one if the shard has heard that there is one. */
+bool catalog_begin_statement(struct sql_session *session, struct sql_error *err);
+void catalog_end_statement(struct sql_session *session);
+/* Makes the view hold every change committed so far: one round trip, if there was none. */
+bool catalog_refresh(struct sql_session *session, struct sql_error *err);
+/* The transaction relies on this object: its reads and its commit fail if the object has changed. */
+void catalog_guard(struct sql_session *session, const struct relation *object);
+
+struct catalog_mark catalog_mark(const struct sql_session *session);
+void catalog_roll_back(struct sql_session *session, struct catalog_mark mark);
+bool catalog_prepare_commit(struct sql_session *session, struct sql_error *err);
+void catalog_end_transaction(struct sql_session *session);
+void catalog_session_deinit(struct catalog_session *catalog);
+
+/* ---- changing objects ---- */
+
+bool catalog_new_oid(struct sql_session *session, uint32_t *out, struct sql_error *err);
+/* Locks an object's definition: DATA_KEY_SHARE or DATA_SHARE to depend on it, DATA_EXCLUSIVE to change it, which also
+ * waits for the transactions that have locked rows of a table, and holds up new ones. */
+bool catalog_lock(struct sql_session *session, const struct relation *object, enum data_lock lock,
+                  struct sql_error *err);
+/* Stores a new object, or a changed copy of one that catalog_lock has locked. The caller keeps its own reference, and
+ * must not change the object any more. Storage ids that it no longer uses are retired. */
+bool catalog_store(struct sql_session *session, struct relation *object, struct sql_error *err);
+bool catalog_remove(struct sql_session *session, const struct relation *object, struct sql_error *err);
+
+/* ---- sequences ---- */
+
+bool sequence_next(struct sql_session *session, const struct relation *sequence, int64_t *out, struct sql_error *err);
+bool sequence_set(struct sql_session *session, const struct relation *sequence, int64_t value, bool called,
+                  struct sql_error *err);
+bool sequence_last_value(struct sql_session *session, const struct relation *sequence, int64_t *out_value,
+                         bool *out_called, struct sql_error *err);
+/* What sequence_next last gave this session: for one sequence, or for any if it is NULL. */
+bool sequence_current(struct sql_session *session, const struct relation *sequence, int64_t *out,
+                      struct sql_error *err);
+void sequence_end_statement(struct sql_session *session); /* may block: gives back values that were not used */
+void sequence_forget(struct sql_session *session);
+
+#endif

@@ -1,0 +1,260 @@
+/* object.c - the memory and the stored form of one object of a database.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The stored form is a format byte, then the fields in the order of transfer_object. A number is a zigzag varint, a
+ * text is a varint of its length plus one (0: NULL) and its bytes, and an array is its count and its items. One
+ * function lists the fields for both directions, so that they can't disagree. */
+#include "query/catalog/object.h"
+
+#include "base/mem.h"
+#include "data/data.h"
+
+enum { OBJECT_FORMAT = 1 };
+
+struct object_memory {
+    struct relation relation;
+    struct relation_cache cache;
+};
+
+/* Writes to `out`, or reads from `in` if that is NULL. */
+struct transfer {
+    struct buf *out;
+    struct reader in;
+    struct arena *arena;
+};
+
+static int64_t transfer_number(struct transfer *transfer, int64_t number)
+{
+    if (transfer->out != NULL) {
+        buf_put_varint(transfer->out, ((uint64_t)number << 1) ^ (number < 0 ? UINT64_MAX : 0));
+        return number;
+    }
+    uint64_t zigzag = reader_varint(&transfer->in);
+    return (int64_t)((zigzag >> 1) ^ ((zigzag & 1) != 0 ? UINT64_MAX : 0));
+}
+#define NUMBER(field) ((field) = (__typeof__(field))transfer_number(transfer, (int64_t)(field)))
+
+static void transfer_bytes(struct transfer *transfer, struct bytes *bytes)
+{
+    if (transfer->out != NULL) {
+        buf_put_varint(transfer->out, bytes->p != NULL ? bytes->n + 1 : 0);
+        buf_put_bytes(transfer->out, *bytes);
+        return;
+    }
+    uint64_t length = reader_varint(&transfer->in);
+    if (length == 0) return;
+    struct bytes stored = reader_bytes(&transfer->in, length - 1);
+    *bytes = bytes_of(arena_string(transfer->arena, stored), stored.n);
+}
+
+static void transfer_text(struct transfer *transfer, const char **text)
+{
+    struct bytes bytes = *text != NULL ? bytes_str(*text) : (struct bytes){0};
+    transfer_bytes(transfer, &bytes);
+    *text = (const char *)bytes.p;
+}
+#define TEXT(field) transfer_text(transfer, &(field))
+
+static void *transfer_array(struct transfer *transfer, void *items, size_t *count, size_t item_size)
+{
+    NUMBER(*count);
+    if (transfer->out != NULL) return items;
+    if (*count > reader_left(&transfer->in)) {
+        transfer->in.failed = true;
+        *count = 0;
+    }
+    return arena_zalloc(transfer->arena, *count * item_size);
+}
+#define ARRAY(items, count) ((items) = transfer_array(transfer, items, &(count), sizeof *(items)))
+
+static void transfer_column(struct transfer *transfer, struct column *column)
+{
+    TEXT(column->name);
+    NUMBER(column->number);
+    NUMBER(column->type);
+    NUMBER(column->typmod);
+    NUMBER(column->not_null);
+    NUMBER(column->identity);
+    TEXT(column->default_sql);
+    TEXT(column->generated_sql);
+    TEXT(column->comment);
+    transfer_bytes(transfer, &column->missing);
+}
+
+static void transfer_index(struct transfer *transfer, struct index *index)
+{
+    NUMBER(index->oid);
+    NUMBER(index->storage_id);
+    TEXT(index->name);
+    NUMBER(index->primary);
+    NUMBER(index->unique);
+    NUMBER(index->nulls_not_distinct);
+    NUMBER(index->valid);
+    ARRAY(index->keys, index->key_count);
+    for (size_t i = 0; i < index->key_count; i++) {
+        struct index_key *key = &index->keys[i];
+        NUMBER(key->column);
+        TEXT(key->expression_sql);
+        NUMBER(key->type);
+        NUMBER(key->descending);
+        NUMBER(key->nulls_first);
+        TEXT(key->operator_class);
+    }
+    ARRAY(index->included, index->included_count);
+    for (size_t i = 0; i < index->included_count; i++) NUMBER(index->included[i]);
+    TEXT(index->predicate_sql);
+    TEXT(index->comment);
+}
+
+static void transfer_constraint(struct transfer *transfer, struct constraint *constraint)
+{
+    NUMBER(constraint->oid);
+    TEXT(constraint->name);
+    NUMBER(constraint->kind);
+    ARRAY(constraint->columns, constraint->column_count);
+    for (size_t i = 0; i < constraint->column_count; i++) NUMBER(constraint->columns[i]);
+    NUMBER(constraint->index_oid);
+    TEXT(constraint->check_sql);
+    if (constraint->kind == CONSTRAINT_FOREIGN) {
+        NUMBER(constraint->parent_oid);
+        size_t count = constraint->column_count;
+        ARRAY(constraint->parent_numbers, count);
+        for (size_t i = 0; i < count; i++) NUMBER(constraint->parent_numbers[i]);
+        NUMBER(constraint->on_delete);
+        NUMBER(constraint->on_update);
+        NUMBER(constraint->match_full);
+    }
+    NUMBER(constraint->deferrable);
+    NUMBER(constraint->initially_deferred);
+    NUMBER(constraint->validated);
+    TEXT(constraint->comment);
+}
+
+static void transfer_sequence(struct transfer *transfer, struct sequence *sequence)
+{
+    NUMBER(sequence->type);
+    NUMBER(sequence->start);
+    NUMBER(sequence->increment);
+    NUMBER(sequence->min);
+    NUMBER(sequence->max);
+    NUMBER(sequence->cache);
+    NUMBER(sequence->origin);
+    NUMBER(sequence->cycle);
+    NUMBER(sequence->owner_oid);
+    NUMBER(sequence->owner_number);
+    NUMBER(sequence->of_identity);
+}
+
+static void transfer_labels(struct transfer *transfer, struct relation *object)
+{
+    ARRAY(object->labels, object->label_count);
+    for (size_t i = 0; i < object->label_count; i++) {
+        int64_t bits;
+        TEXT(object->labels[i].name);
+        memcpy(&bits, &object->labels[i].order, sizeof bits);
+        NUMBER(bits);
+        memcpy(&object->labels[i].order, &bits, sizeof bits);
+    }
+    size_t count = object->label_count;
+    ARRAY(object->label_oids, count);
+    for (size_t i = 0; i < count; i++) NUMBER(object->label_oids[i]);
+}
+
+static void transfer_object(struct transfer *transfer, struct relation *object)
+{
+    NUMBER(object->oid);
+    NUMBER(object->kind);
+    NUMBER(object->namespace_oid);
+    TEXT(object->name);
+    TEXT(object->comment);
+    NUMBER(object->temporary);
+    NUMBER(object->on_commit);
+    NUMBER(object->last_number);
+    NUMBER(object->storage_id);
+    ARRAY(object->columns, object->column_count);
+    for (size_t i = 0; i < object->column_count; i++) transfer_column(transfer, &object->columns[i]);
+    ARRAY(object->indexes, object->index_count);
+    for (size_t i = 0; i < object->index_count; i++) transfer_index(transfer, &object->indexes[i]);
+    ARRAY(object->constraints, object->constraint_count);
+    for (size_t i = 0; i < object->constraint_count; i++) transfer_constraint(transfer, &object->constraints[i]);
+    ARRAY(object->children, object->child_count);
+    for (size_t i = 0; i < object->child_count; i++) NUMBER(object->children[i]);
+    NUMBER(object->owner_shard);
+    TEXT(object->view_sql);
+    ARRAY(object->depends_on, object->depends_on_count);
+    for (size_t i = 0; i < object->depends_on_count; i++) NUMBER(object->depends_on[i]);
+    if (object->kind == OBJECT_SEQUENCE) transfer_sequence(transfer, &object->sequence);
+    if (object->kind == OBJECT_ENUM) transfer_labels(transfer, object);
+}
+
+static struct relation *object_empty(void)
+{
+    struct object_memory *memory = mem_zalloc(sizeof *memory);
+    memory->cache.references = 1;
+    memory->relation.cache = &memory->cache;
+    memory->relation.version = DATA_OWN_VERSION;
+    return &memory->relation;
+}
+
+struct relation *object_new(enum object_kind kind, uint32_t oid, uint32_t namespace_oid, const char *name)
+{
+    struct relation *object = object_empty();
+    object->kind = kind;
+    object->oid = oid;
+    object->namespace_oid = namespace_oid;
+    object->name = object_text(object, name);
+    return object;
+}
+
+struct relation *object_copy(const struct relation *object)
+{
+    struct buf stored = {0};
+    object_encode(object, &stored);
+    struct relation *copy = object_decode(buf_view(&stored));
+    ASSERT(copy != NULL);
+    buf_deinit(&stored);
+    return copy;
+}
+
+const struct relation *object_ref(const struct relation *object)
+{
+    object->cache->references++;
+    return object;
+}
+
+void object_unref(const struct relation *object)
+{
+    if (object == NULL || --object->cache->references > 0) return;
+    arena_deinit(&object->cache->arena);
+    mem_free(CONTAINER_OF(object->cache, struct object_memory, cache));
+}
+
+const char *object_text(const struct relation *object, const char *text)
+{
+    return text != NULL ? arena_strdup(object_arena(object), text) : NULL;
+}
+
+void *object_grow(const struct relation *object, const void *items, size_t count, size_t item_size)
+{
+    void *grown = arena_zalloc(object_arena(object), (count + 1) * item_size);
+    if (count > 0) memcpy(grown, items, count * item_size);
+    return grown;
+}
+
+void object_encode(const struct relation *object, struct buf *out)
+{
+    struct transfer transfer = {.out = out};
+    struct relation fields = *object; /* writing stores each field back unchanged */
+    buf_put_u8(out, OBJECT_FORMAT);
+    transfer_object(&transfer, &fields);
+}
+
+struct relation *object_decode(struct bytes stored)
+{
+    struct relation *object = object_empty();
+    struct transfer transfer = {.in = reader_of(stored), .arena = object_arena(object)};
+    if (reader_u8(&transfer.in) == OBJECT_FORMAT) transfer_object(&transfer, object);
+    if (reader_done(&transfer.in) && object->name != NULL) return object;
+    object_unref(object);
+    return NULL;
+}

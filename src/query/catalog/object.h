@@ -1,0 +1,46 @@
+/* object.h - the memory and the stored form of one object of a database.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: an object counts its references, and all that it points at lies in its own arena. It is changed only
+ *            between object_new or object_copy and catalog_store.
+ * Threading: one shard. */
+#ifndef CAIRN_QUERY_CATALOG_OBJECT_H
+#define CAIRN_QUERY_CATALOG_OBJECT_H
+
+#include "query/catalog/schema.h"
+#include "query/value/context.h"
+
+struct table_expressions;
+
+struct relation_cache {
+    size_t references;
+    struct arena arena;
+    const struct table_expressions *expressions; /* bound by storage at their first use, in `arena` */
+    const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
+    size_t quoted_schema_bytes;
+};
+
+struct relation *object_new(enum object_kind kind, uint32_t oid, uint32_t namespace_oid, const char *name);
+struct relation *object_copy(const struct relation *object);
+const struct relation *object_ref(const struct relation *object);
+void object_unref(const struct relation *object); /* NULL is fine */
+
+static inline struct arena *object_arena(const struct relation *object) { return &object->cache->arena; }
+const char *object_text(const struct relation *object, const char *text); /* a copy in the object; NULL stays NULL */
+
+/* Adds a zeroed item to one of the object's arrays, and gives a pointer to it. The array moves. */
+#define OBJECT_APPEND(object, array, count) \
+    ((array) = object_grow(object, array, count, sizeof *(array)), &(array)[(count)++])
+void *object_grow(const struct relation *object, const void *items, size_t count, size_t item_size);
+#define OBJECT_REMOVE(array, count, position) \
+    memmove(&(array)[position], &(array)[(position) + 1], (--(count) - (size_t)(position)) * sizeof *(array))
+
+void object_encode(const struct relation *object, struct buf *out);
+struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, or of a later format */
+
+static inline bool object_is_relation(const struct relation *object)
+{
+    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM;
+}
+
+#endif

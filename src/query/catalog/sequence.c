@@ -1,0 +1,189 @@
+/* sequence.c - nextval and its kin.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A sequence is a counter outside transactions, which holds the sum of the increments handed out: the value after
+ * `sum` is origin + sum. A statement that needs many values takes them in growing blocks, and gives the rest of its last
+ * block back if nobody has taken values since. So one client sees no gaps, and a bulk load needs few log writes. */
+#include <inttypes.h>
+
+#include "query/session/session_internal.h"
+
+enum { BLOCK_VALUES_MAX = 4096 };
+
+__extension__ typedef __int128 wide_int;
+
+struct sequence_use {
+    uint32_t oid, storage_id;
+    int64_t increment;
+    int64_t next_sum, end_sum; /* the block that this session holds */
+    bool keeps_block;          /* CACHE: the block outlives the statement */
+    int64_t taken;             /* in this statement */
+    bool has_current;
+    int64_t current;
+};
+
+static struct sequence_use *find_use(struct sql_session *session, uint32_t oid)
+{
+    for (size_t i = 0; i < BUF_COUNT(session->sequences, struct sequence_use); i++)
+        if (BUF_ITEMS(session->sequences, struct sequence_use)[i].oid == oid)
+            return &BUF_ITEMS(session->sequences, struct sequence_use)[i];
+    return NULL;
+}
+
+static struct sequence_use *use_of(struct sql_session *session, const struct relation *sequence)
+{
+    struct sequence_use *use = find_use(session, sequence->oid);
+    if (use == NULL) {
+        use = (struct sequence_use *)(void *)buf_extend(&session->sequences, sizeof *use);
+        *use = (struct sequence_use){.oid = sequence->oid};
+    }
+    if (use->storage_id != sequence->storage_id) use->next_sum = use->end_sum = 0;
+    use->storage_id = sequence->storage_id;
+    use->increment = sequence->sequence.increment;
+    use->keeps_block = sequence->sequence.cache > 1;
+    return use;
+}
+
+static bool exhausted(const struct relation *sequence, struct sql_error *err)
+{
+    bool rising = sequence->sequence.increment > 0;
+    return sql_fail(err, "2200H", "nextval: reached %s value of sequence \"%s\" (%" PRId64 ")",
+                    rising ? "maximum" : "minimum", sequence->name,
+                    rising ? sequence->sequence.max : sequence->sequence.min);
+}
+
+/* The value that is handed out when the counter stands at `sum`; false if the sequence has run out. */
+static bool value_at(const struct sequence *sequence, wide_int sum, int64_t *out)
+{
+    wide_int value = sequence->origin + sum, step = sequence->increment;
+    wide_int beyond = step > 0 ? value - sequence->max : sequence->min - value;
+    if (beyond > 0) {
+        if (!sequence->cycle) return false;
+        wide_int size = step > 0 ? step : -step, period = ((wide_int)sequence->max - sequence->min) / size + 1;
+        value = (step > 0 ? sequence->min : sequence->max) + (beyond - 1) / size % period * step;
+    }
+    *out = (int64_t)value;
+    return true;
+}
+
+static enum status add(struct sql_session *session, uint32_t storage_id, int64_t delta, int64_t *out_sum)
+{
+    struct catalog_key key;
+    return data_sequence(session->side, session->database->table, catalog_key(&key, PREFIX_SEQUENCE, storage_id), delta,
+                         out_sum, &session->data_error);
+}
+
+static enum status put(struct sql_session *session, struct bytes key, int64_t sum)
+{
+    char text[24];
+    return data_put(session->side, session->database->table, key, bytes_of(text, i64_to_text(sum, text)),
+                    &session->data_error);
+}
+
+bool sequence_next(struct sql_session *session, const struct relation *sequence, int64_t *out, struct sql_error *err)
+{
+    catalog_guard(session, sequence);
+    struct sequence_use *use = use_of(session, sequence);
+    if (use->next_sum == use->end_sum) {
+        int64_t count = use->keeps_block ? sequence->sequence.cache : MIN(MAX(use->taken * 4 - 4, 1), BLOCK_VALUES_MAX),
+                delta;
+        if (__builtin_mul_overflow(count, use->increment, &delta)) delta = use->increment;
+        enum status st = add(session, use->storage_id, delta, &use->end_sum);
+        if (st != ST_OK) use->end_sum = use->next_sum;
+        if (st == ST_INVALID) return exhausted(sequence, err);
+        if (!session_data_ok(session, st, err)) return false;
+        use->next_sum = use->end_sum - delta;
+    }
+    if (!value_at(&sequence->sequence, use->next_sum, out)) return exhausted(sequence, err);
+    use->next_sum += use->increment;
+    use->taken++;
+    use->has_current = true;
+    use->current = *out;
+    session->last_sequence = sequence->oid;
+    return true;
+}
+
+bool sequence_set(struct sql_session *session, const struct relation *sequence, int64_t value, bool called,
+                  struct sql_error *err)
+{
+    const struct sequence *definition = &sequence->sequence;
+    wide_int sum = (wide_int)value - definition->origin + (called ? definition->increment : 0);
+    if (value < definition->min || value > definition->max || sum != (int64_t)sum)
+        return sql_fail(err, "22003",
+                        "setval: value %" PRId64 " is out of bounds for sequence \"%s\" (%" PRId64 "..%" PRId64 ")",
+                        value, sequence->name, definition->min, definition->max);
+    catalog_guard(session, sequence);
+    struct catalog_key key;
+    if (!session_data_ok(session, put(session, catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id), (int64_t)sum),
+                         err))
+        return false;
+    struct sequence_use *use = use_of(session, sequence);
+    use->next_sum = use->end_sum = 0;
+    use->has_current = use->has_current || called;
+    if (called) use->current = value;
+    return true;
+}
+
+bool sequence_last_value(struct sql_session *session, const struct relation *sequence, int64_t *out_value,
+                         bool *out_called, struct sql_error *err)
+{
+    const struct sequence *definition = &sequence->sequence;
+    struct catalog_key key;
+    struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
+    struct data_value stored;
+    enum status st = data_get(session->side, session->database->table, &counter, 1, DATA_NO_LOCK, DATA_LATEST, &stored,
+                              &session->data_error);
+    if (!session_data_ok(session, st, err)) return false;
+    int64_t sum = 0;
+    if (stored.found && !bytes_to_i64(stored.value, &sum))
+        return sql_fail(err, "XX001", "sequence \"%s\" is corrupt", sequence->name);
+    wide_int before = (wide_int)definition->origin + sum - definition->increment;
+    *out_called = sum != 0 && (definition->increment > 0 ? before >= definition->min : before <= definition->max);
+    if (!value_at(definition, (wide_int)sum - (*out_called ? definition->increment : 0), out_value))
+        *out_value = definition->increment > 0 ? definition->max : definition->min;
+    return true;
+}
+
+bool sequence_current(struct sql_session *session, const struct relation *sequence, int64_t *out, struct sql_error *err)
+{
+    const struct sequence_use *use = find_use(session, sequence != NULL ? sequence->oid : session->last_sequence);
+    if (use != NULL && use->has_current) {
+        *out = use->current;
+        return true;
+    }
+    if (sequence == NULL) return sql_fail(err, "55000", "lastval is not yet defined in this session");
+    return sql_fail(err, "55000", "currval of sequence \"%s\" is not yet defined in this session", sequence->name);
+}
+
+/* A failure here only leaves a gap. */
+static void give_back(struct sql_session *session, const struct sequence_use *use)
+{
+    struct catalog_key key;
+    struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, use->storage_id);
+    struct data_value stored;
+    int64_t sum;
+    txn_begin(session->side, (struct txn_options){0});
+    enum status st = data_get(session->side, session->database->table, &counter, 1, DATA_UPDATE, DATA_LATEST, &stored,
+                              &session->data_error);
+    if (st == ST_OK && stored.found && bytes_to_i64(stored.value, &sum) && sum == use->end_sum &&
+        put(session, counter, use->next_sum) == ST_OK)
+        txn_commit(session->side, &session->data_error);
+    txn_abort(session->side);
+}
+
+void sequence_end_statement(struct sql_session *session)
+{
+    for (size_t i = 0; i < BUF_COUNT(session->sequences, struct sequence_use); i++) {
+        struct sequence_use *use = &BUF_ITEMS(session->sequences, struct sequence_use)[i];
+        use->taken = 0;
+        if (use->keeps_block || use->next_sum == use->end_sum) continue;
+        give_back(session, use);
+        use->next_sum = use->end_sum;
+    }
+}
+
+void sequence_forget(struct sql_session *session)
+{
+    buf_deinit(&session->sequences);
+    session->last_sequence = 0;
+}

@@ -1,0 +1,354 @@
+/* alter_table.c - ALTER TABLE.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/ddl_internal.h"
+
+#define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
+
+/* ---- rewriting ---- */
+
+bool table_renew_storage(struct ddl *ddl, struct relation *table)
+{
+    for (size_t i = 0; i < table->column_count; i++) table->columns[i].missing = (struct bytes){0};
+    for (size_t i = 0; i < table->index_count; i++)
+        if (!table->indexes[i].primary && !catalog_new_oid(ddl->session, &table->indexes[i].storage_id, ddl->err))
+            return false;
+    return catalog_new_oid(ddl->session, &table->storage_id, ddl->err);
+}
+
+/* The new definition has the old one's columns, and perhaps one more at the end. */
+struct conversion {
+    struct sql_session *session;
+    size_t old_count, new_count;
+    int column;
+    const struct row_expression *expression;
+};
+
+static bool convert_row(void *ctx, const struct value *old_values, struct value *new_values, struct arena *scratch,
+                        struct sql_error *err)
+{
+    const struct conversion *conversion = ctx;
+    for (size_t i = 0; i < conversion->new_count; i++)
+        new_values[i] = i < conversion->old_count ? old_values[i] : value_null();
+    return conversion->expression == NULL ||
+           row_expression_eval(conversion->session, conversion->expression, old_values, scratch,
+                               &new_values[conversion->column], err);
+}
+
+bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const struct row_expression *expression)
+{
+    const struct relation *old = ddl_object(ddl, table->oid);
+    struct conversion conversion = {ddl->session, old->column_count, table->column_count, column, expression};
+    return table_renew_storage(ddl, table) && ddl_store(ddl, table) &&
+           storage_rewrite(ddl->session, old, table, convert_row, &conversion, ddl->err);
+}
+
+/* ---- columns ---- */
+
+/* A default that is the same for all rows is noted in the column, and no row is touched. */
+static bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *column)
+{
+    const struct row_expression *expression = NULL;
+    struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod, column->name};
+    if (column->default_sql != NULL &&
+        !row_expression_parse(ddl->session, column->default_sql, &options, ddl->arena, &expression, ddl->err))
+        return false;
+    if (column->generated_sql != NULL || (expression != NULL && row_expression_describe(expression)->is_volatile))
+        return table_rewrite(ddl, table, (int)table->column_count - 1, expression);
+    struct value value = value_null();
+    if (expression != NULL && !row_expression_eval(ddl->session, expression, NULL, ddl->arena, &value, ddl->err))
+        return false;
+    if (!value.null) {
+        struct buf stored = {0};
+        value_encode(column->type, value, &stored);
+        column->missing = bytes_of(arena_copy(object_arena(table), stored.p, stored.n), stored.n);
+        buf_deinit(&stored);
+    }
+    return ddl_store(ddl, table) &&
+           (!value.null || !column->not_null || storage_validate_rows(ddl->session, table, ddl->err));
+}
+
+static bool add_column(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    const PgQuery__ColumnDef *definition = command->def->column_def;
+    if (relation_find_column(table, definition->colname) >= 0) {
+        if (!command->missing_ok)
+            return sql_fail(ddl->err, "42701", "column \"%s\" of relation \"%s\" already exists", definition->colname,
+                            table->name);
+        session_notice(ddl->session, "NOTICE", "42701", "column \"%s\" of relation \"%s\" already exists, skipping",
+                       definition->colname, table->name);
+        return true;
+    }
+    return column_add(ddl, table, definition) && column_set_generated(ddl, table, definition) &&
+           fill_new_column(ddl, table, &table->columns[table->column_count - 1]) &&
+           constraints_add(ddl, table->oid, &command->def, 1);
+}
+
+static bool check_type_can_change(struct ddl *ddl, const struct relation *table, int position)
+{
+    const struct relation *view;
+    if (!view_using_column(ddl, table, position, &view)) return false;
+    if (view != NULL) {
+        sql_error_set(ddl->err, "0A000", "cannot alter type of a column used by a view or rule");
+        return sql_detail(ddl->err, "View %s depends on column \"%s\".", view->name, table->columns[position].name);
+    }
+    for (size_t i = 0; i < table->column_count; i++) {
+        bool used;
+        if (!expression_uses_column(ddl, table, table->columns[i].generated_sql, position, &used)) return false;
+        if (used) return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by a generated column");
+    }
+    return true;
+}
+
+static bool retype_index_keys(struct ddl *ddl, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++) {
+        for (size_t k = 0; k < table->indexes[i].key_count; k++) {
+            struct index_key *key = &table->indexes[i].keys[k];
+            struct row_expression_options options = {.relation = table, .clause = "index expressions"};
+            const struct row_expression *expression;
+            if (key->column < 0 &&
+                !row_expression_parse(ddl->session, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
+                return false;
+            key->type = key->column >= 0 ? table->columns[key->column].type : row_expression_describe(expression)->type;
+            if (!type_is_ordered(key->type))
+                return sql_fail(ddl->err, "42704", "the new type can't be a key of index \"%s\"",
+                                table->indexes[i].name);
+        }
+    }
+    return true;
+}
+
+/* Checks the foreign keys of `child` that have this column of `table` on either side. */
+static bool recheck_foreign_keys(struct ddl *ddl, const struct relation *child, const struct relation *table,
+                                 int position)
+{
+    for (size_t i = 0; child != NULL && i < child->constraint_count; i++) {
+        const struct constraint *foreign = &child->constraints[i];
+        bool involved = false;
+        for (size_t k = 0; foreign->kind == CONSTRAINT_FOREIGN && k < foreign->column_count; k++)
+            involved = involved || (child->oid == table->oid && foreign->columns[k] == position) ||
+                       (foreign->parent_oid == table->oid &&
+                        foreign->parent_numbers[k] == table->columns[position].number);
+        if (involved && (!foreign_check_types(ddl, child, foreign) || !constraint_validate(ddl, child, foreign)))
+            return false;
+    }
+    return true;
+}
+
+static bool retype_identity(struct ddl *ddl, const struct relation *table, const struct column *column,
+                            PgQuery__TypeName *type)
+{
+    PgQuery__Node argument = PG_QUERY__NODE__INIT, option = PG_QUERY__NODE__INIT, *options[] = {&option};
+    PgQuery__DefElem as = PG_QUERY__DEF_ELEM__INIT;
+    argument.node_case = PG_QUERY__NODE__NODE_TYPE_NAME;
+    argument.type_name = type;
+    as.defname = "as";
+    as.arg = &argument;
+    option.def_elem = &as;
+    return column->identity == 0 ||
+           alter_sequence(ddl, owned_sequence(ddl, table->oid, column->number)->oid, options, 1);
+}
+
+static bool alter_type(struct ddl *ddl, struct relation *table, int position, const PgQuery__ColumnDef *definition)
+{
+    const struct relation *old = ddl_object(ddl, table->oid);
+    struct column *column = &table->columns[position];
+    const struct column *was = &old->columns[position];
+    if (!query_resolve_type(ddl->session, definition->type_name, &column->type, &column->typmod, ddl->err) ||
+        !check_type_can_change(ddl, old, position))
+        return false;
+    if (definition->coll_clause != NULL &&
+        !column_check_collation(ddl, definition->coll_clause->collname, definition->coll_clause->n_collname))
+        return false;
+    if (type_category(column->type) == 'P')
+        return sql_fail(ddl->err, "42P16", "column \"%s\" has a pseudo-type", column->name);
+    const struct row_expression *conversion, *checked;
+    struct row_expression_options options = {old, "transform expressions", column->type, column->typmod, column->name};
+    const char *itself = ddl_qualified(ddl, "t", column->name) + strlen("t.");
+    if (definition->raw_default != NULL
+            ? !row_expression_bind(ddl->session, definition->raw_default, &options, ddl->arena, &conversion, ddl->err)
+            : !row_expression_parse(ddl->session, itself, &options, ddl->arena, &conversion, ddl->err)) {
+        if (definition->raw_default != NULL || strcmp(ddl->err->sqlstate, "42804") != 0) return false;
+        struct sql_context context = session_context(ddl->session, ddl->arena, ddl->err);
+        sql_error_set(ddl->err, "42804", "column \"%s\" cannot be cast automatically to type %s", column->name,
+                      type_format(&context, column->type, -1));
+        return sql_hint(ddl->err, "You might need to specify \"USING %s::%s\".", itself,
+                        type_format(&context, column->type, column->typmod));
+    }
+    if (column->default_sql != NULL &&
+        !row_expression_parse(ddl->session, column->default_sql, &options, ddl->arena, &checked, ddl->err))
+        return sql_fail(ddl->err, "42804", "default for column \"%s\" cannot be cast automatically to its new type",
+                        column->name);
+    if (!retype_index_keys(ddl, table) || !retype_identity(ddl, table, column, definition->type_name)) return false;
+    bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
+                     (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
+    bool wider = both_text && (column->typmod < 0 || (was->typmod >= 0 && column->typmod >= was->typmod));
+    if (definition->raw_default == NULL && (wider || (was->type == column->type && was->typmod == column->typmod)))
+        return ddl_store(ddl, table);
+    if (!table_rewrite(ddl, table, position, conversion) || !recheck_foreign_keys(ddl, table, table, position))
+        return false;
+    for (size_t i = 0; i < table->child_count; i++)
+        if (table->children[i] != table->oid &&
+            !recheck_foreign_keys(ddl, ddl_object(ddl, table->children[i]), table, position))
+            return false;
+    return true;
+}
+
+static bool drop_not_null(struct ddl *ddl, struct relation *table, int position)
+{
+    const struct index *primary = relation_primary(table);
+    struct column *column = &table->columns[position];
+    if (column->identity != 0)
+        return sql_fail(ddl->err, "42601", "column \"%s\" of relation \"%s\" is an identity column", column->name,
+                        table->name);
+    for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
+        if (primary->keys[i].column == position)
+            return sql_fail(ddl->err, "42P16", "column \"%s\" is in a primary key", column->name);
+    column->not_null = false;
+    return ddl_store(ddl, table);
+}
+
+static bool alter_identity(struct ddl *ddl, struct relation *table, struct column *column,
+                           const PgQuery__AlterTableCmd *command)
+{
+    if (command->subtype == COMMAND(AddIdentity)) {
+        if (!column->not_null || column->default_sql != NULL)
+            return sql_fail(
+                ddl->err, "55000",
+                "column \"%s\" of relation \"%s\" must be NOT NULL and have no default before identity can be added",
+                column->name, table->name);
+        return column_set_identity(ddl, table, column, command->def->constraint) && ddl_store(ddl, table);
+    }
+    if (column->identity == 0)
+        return command->missing_ok ||
+               sql_fail(ddl->err, "55000", "column \"%s\" of relation \"%s\" is not an identity column", column->name,
+                        table->name);
+    uint32_t sequence_oid = owned_sequence(ddl, table->oid, column->number)->oid;
+    if (command->subtype == COMMAND(DropIdentity)) {
+        column->identity = 0;
+        column->default_sql = NULL;
+        return ddl_store(ddl, table) && drop_object(ddl, sequence_oid);
+    }
+    const PgQuery__List *options = command->def->list;
+    for (size_t i = 0; i < options->n_items; i++)
+        if (strcmp(options->items[i]->def_elem->defname, "generated") == 0)
+            column->identity = (char)options->items[i]->def_elem->arg->integer->ival;
+    return ddl_store(ddl, table) && alter_sequence(ddl, sequence_oid, options->items, options->n_items);
+}
+
+static bool alter_column(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    int position;
+    if (command->subtype == COMMAND(DropColumn) && command->missing_ok &&
+        relation_find_column(table, command->name) < 0) {
+        session_notice(ddl->session, "NOTICE", "00000", "column \"%s\" of relation \"%s\" does not exist, skipping",
+                       command->name, table->name);
+        return true;
+    }
+    if (!ddl_find_column(ddl, table, command->name, &position)) return false;
+    struct column *column = &table->columns[position];
+    switch (command->subtype) {
+    case COMMAND(DropColumn): return drop_column(ddl, table->oid, command->name);
+    case COMMAND(AlterColumnType): return alter_type(ddl, table, position, command->def->column_def);
+    case COMMAND(DropNotNull): return drop_not_null(ddl, table, position);
+    case COMMAND(SetNotNull):
+        if (column->not_null) return true;
+        column->not_null = true;
+        return ddl_store(ddl, table) && storage_validate_rows(ddl->session, table, ddl->err);
+    case COMMAND(ColumnDefault):
+        if (column->identity != 0 || column->generated_sql != NULL)
+            return sql_fail(ddl->err, "42601", "column \"%s\" of relation \"%s\" is %s column", column->name,
+                            table->name, column->identity != 0 ? "an identity" : "a generated");
+        return column_set_default(ddl, table, column, command->def) && ddl_store(ddl, table);
+    case COMMAND(DropExpression):
+        if (column->generated_sql == NULL && !command->missing_ok)
+            return sql_fail(ddl->err, "55000", "column \"%s\" of relation \"%s\" is not a stored generated column",
+                            column->name, table->name);
+        column->generated_sql = NULL;
+        return ddl_store(ddl, table);
+    case COMMAND(SetStatistics):
+    case COMMAND(SetStorage): return true; /* they tune PostgreSQL's own storage */
+    default: return alter_identity(ddl, table, column, command);
+    }
+}
+
+/* ---- constraints ---- */
+
+static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    const char *name = command->subtype == COMMAND(AlterConstraint) ? command->def->constraint->conname : command->name;
+    struct constraint *constraint;
+    if (command->missing_ok && constraint_find(table, name) == NULL) {
+        session_notice(ddl->session, "NOTICE", "00000", "constraint \"%s\" of relation \"%s\" does not exist, skipping",
+                       name, table->name);
+        return true;
+    }
+    if (!constraint_require(ddl, table, name, &constraint)) return false;
+    if (command->subtype == COMMAND(DropConstraint)) return drop_constraint(ddl, table->oid, constraint->oid);
+    if (command->subtype == COMMAND(ValidateConstraint)) {
+        if (constraint->validated) return true;
+        constraint->validated = true;
+        return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
+    }
+    if (constraint->kind != CONSTRAINT_FOREIGN)
+        return sql_fail(ddl->err, "42809", "constraint \"%s\" of relation \"%s\" is not a foreign key constraint", name,
+                        table->name);
+    constraint->deferrable = command->def->constraint->deferrable;
+    constraint->initially_deferred = command->def->constraint->initdeferred;
+    return ddl_store(ddl, table);
+}
+
+static bool run_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command)
+{
+    if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
+    if (found->kind != OBJECT_TABLE)
+        return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported", ddl_kind_name(found->kind),
+                        found->name);
+    struct relation *table = ddl_edit(ddl, found->oid);
+    if (table == NULL) return false;
+    ddl->cascade = command->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+    switch (command->subtype) {
+    case COMMAND(AddColumn): return add_column(ddl, table, command);
+    case COMMAND(DropColumn):
+    case COMMAND(AlterColumnType):
+    case COMMAND(DropNotNull):
+    case COMMAND(SetNotNull):
+    case COMMAND(ColumnDefault):
+    case COMMAND(DropExpression):
+    case COMMAND(SetStatistics):
+    case COMMAND(SetStorage):
+    case COMMAND(AddIdentity):
+    case COMMAND(SetIdentity):
+    case COMMAND(DropIdentity): return alter_column(ddl, table, command);
+    case COMMAND(AddConstraint): return constraint_add(ddl, table->oid, command->def->constraint, NULL);
+    case COMMAND(DropConstraint):
+    case COMMAND(ValidateConstraint):
+    case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
+    case COMMAND(SetRelOptions):
+    case COMMAND(ResetRelOptions):
+        return ddl_check_storage_options(ddl, command->def->list->items, command->def->list->n_items);
+    case COMMAND(SetLogged):
+    case COMMAND(SetUnLogged): return true; /* every table is logged */
+    case COMMAND(EnableRowSecurity):
+    case COMMAND(ForceRowSecurity): return sql_unsupported(ddl->err, "row-level security");
+    default: break;
+    }
+    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(&pg_query__alter_table_type__descriptor,
+                                                                           (int)command->subtype);
+    return sql_fail(ddl->err, "0A000", "the ALTER TABLE action %s is not supported",
+                    value != NULL ? value->name + strlen("AT_") : "");
+}
+
+bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
+{
+    const struct relation *table;
+    if (node->objtype == OBJECT_TYPE(INDEX) || node->objtype == OBJECT_TYPE(TYPE))
+        return sql_unsupported(ddl->err, "this form of ALTER INDEX or ALTER TYPE");
+    if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
+    if (table != NULL && storage_has_deferred(ddl->session, table->oid))
+        return sql_fail(ddl->err, "55006", "cannot ALTER TABLE \"%s\" because it has pending trigger events",
+                        table->name);
+    for (size_t i = 0; table != NULL && i < node->n_cmds; i++)
+        if (!run_command(ddl, table, node->cmds[i]->alter_table_cmd)) return false;
+    return true;
+}

@@ -1,0 +1,466 @@
+/* ddl.c - finds the code for a DDL statement; names, and temporary tables.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <strings.h>
+
+#include "query/ddl/ddl_internal.h"
+
+typedef struct relation *object_pointer;
+
+/* ---- objects ---- */
+
+static struct ddl ddl_begin(struct sql_session *session, struct sql_error *err)
+{
+    return (struct ddl){.session = session, .arena = &session->arena, .err = err};
+}
+
+static void ddl_end(struct ddl *ddl)
+{
+    for (size_t i = 0; i < BUF_COUNT(ddl->copies, object_pointer); i++)
+        object_unref(BUF_ITEMS(ddl->copies, object_pointer)[i]);
+    buf_deinit(&ddl->copies);
+    buf_deinit(&ddl->dropping);
+}
+
+static struct relation *hold(struct ddl *ddl, struct relation *object)
+{
+    buf_put(&ddl->copies, &object, sizeof(object_pointer));
+    return object;
+}
+
+struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid, const char *name)
+{
+    uint32_t oid, next = 0;
+    do { /* an enum needs an even oid, and the next one for its array type */
+        if (!catalog_new_oid(ddl->session, &oid, ddl->err)) return NULL;
+        if (kind == OBJECT_ENUM && oid % 2 == 0 && !catalog_new_oid(ddl->session, &next, ddl->err)) return NULL;
+    } while (kind == OBJECT_ENUM && next != oid + 1);
+    struct relation *object = hold(ddl, object_new(kind, oid, namespace_oid, name));
+    object->temporary = namespace_oid != 0 && namespace_oid == ddl->session->catalog.temporary_namespace;
+    if (kind == OBJECT_TABLE || kind == OBJECT_SEQUENCE) object->storage_id = oid;
+    return object;
+}
+
+struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
+{
+    const struct relation *object = ddl_object(ddl, oid);
+    if (object == NULL) session_stale(ddl->session, ddl->err);
+    if (object == NULL || !catalog_lock(ddl->session, object, DATA_EXCLUSIVE, ddl->err)) return NULL;
+    return hold(ddl, object_copy(object));
+}
+
+/* ---- names ---- */
+
+const char *ddl_kind_name(enum object_kind kind)
+{
+    switch (kind) {
+    case OBJECT_NAMESPACE: return "schema";
+    case OBJECT_VIEW: return "view";
+    case OBJECT_SEQUENCE: return "sequence";
+    case OBJECT_ENUM: return "type";
+    default: return "table";
+    }
+}
+
+const char *ddl_qualified(struct ddl *ddl, const char *schema, const char *name)
+{
+    struct buf text = {0};
+    sql_quote_identifier(bytes_str(schema), &text);
+    buf_put_u8(&text, '.');
+    if (name != NULL) sql_quote_identifier(bytes_str(name), &text);
+    const char *result = arena_string(ddl->arena, buf_view(&text));
+    buf_deinit(&text);
+    return result;
+}
+
+PgQuery__RangeVar ddl_name_of(PgQuery__Node *const *names, size_t count)
+{
+    PgQuery__RangeVar name = PG_QUERY__RANGE_VAR__INIT;
+    if (count > 0) name.relname = names[count - 1]->string->sval;
+    if (count > 1) name.schemaname = names[count - 2]->string->sval;
+    name.location = -1;
+    return name;
+}
+
+bool ddl_find_relation(struct sql_session *session, const PgQuery__RangeVar *name, bool missing_ok,
+                       const struct relation **out, struct sql_error *err)
+{
+    const char *schema = name->schemaname;
+    if (*name->catalogname != 0 && strcmp(name->catalogname, session->database_name) != 0)
+        return sql_unsupported(err, "a cross-database reference");
+    *out = schema_find_relation(session, schema, name->relname);
+    if (*out != NULL) return true;
+    if (schema_find_index(session, schema, name->relname, NULL) != NULL)
+        return sql_fail(err, "42809", "\"%s\" is an index", name->relname);
+    if (missing_ok) {
+        session_notice(session, "NOTICE", "00000", "relation \"%s\" does not exist, skipping", name->relname);
+        return true;
+    }
+    if (*schema != 0 && schema_find_namespace(session, schema) == 0)
+        return sql_fail(err, "3F000", "schema \"%s\" does not exist", schema);
+    return sql_fail(err, "42P01", "relation \"%s%s%s\" does not exist", schema, *schema != 0 ? "." : "", name->relname);
+}
+
+bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
+              const struct relation **out)
+{
+    if (!ddl_find_relation(ddl->session, name, missing_ok, out, ddl->err)) return false;
+    if (*out == NULL) return true;
+    if ((*out)->cache == NULL)
+        return sql_fail(ddl->err, "42501", "permission denied: \"%s\" is a system catalog", name->relname);
+    return kind == 0 || (*out)->kind == kind ||
+           sql_fail(ddl->err, "42809", "\"%s\" is not a %s", name->relname, ddl_kind_name(kind));
+}
+
+bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out)
+{
+    *out = schema_find_enum(ddl->session, name.schemaname, name.relname);
+    if (*out == NULL && missing_ok)
+        session_notice(ddl->session, "NOTICE", "00000", "type \"%s\" does not exist, skipping", name.relname);
+    return *out != NULL || missing_ok || sql_fail(ddl->err, "42704", "type \"%s\" does not exist", name.relname);
+}
+
+bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *name, int *out)
+{
+    *out = relation_find_column(table, name);
+    return *out >= 0 ||
+           sql_fail(ddl->err, "42703", "column \"%s\" of relation \"%s\" does not exist", name, table->name);
+}
+
+bool ddl_already_there(struct ddl *ddl, uint32_t namespace_oid, const char *name)
+{
+    if (schema_view_find(ddl->session->catalog.view, namespace_oid, name) == NULL) return false;
+    session_notice(ddl->session, "NOTICE", namespace_oid == 0 ? "42P06" : "42P07", "%s \"%s\" already exists, skipping",
+                   namespace_oid == 0 ? "schema" : "relation", name);
+    return true;
+}
+
+static int whole_characters(const char *text, size_t length)
+{
+    while (length > 0 && (text[length] & 0xc0) == 0x80) length--;
+    return (int)length;
+}
+
+static bool name_is_used(struct ddl *ddl, uint32_t namespace_oid, const char *name)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    for (size_t i = 0; i < count; i++)
+        if (objects[i]->namespace_oid == namespace_oid && constraint_find(objects[i], name) != NULL) return true;
+    return schema_view_find(ddl->session->catalog.view, namespace_oid, name) != NULL;
+}
+
+const char *ddl_choose_name(struct ddl *ddl, uint32_t namespace_oid, const char *first, const char *second,
+                            const char *label)
+{
+    for (unsigned number = 0;; number++) {
+        const char *suffix = number == 0 ? label : arena_printf(ddl->arena, "%s%u", label, number);
+        size_t first_length = strlen(first), second_length = second != NULL ? strlen(second) : 0;
+        size_t room = NAME_BYTES_MAX - strlen(suffix) - (second != NULL ? 2 : 1);
+        while (first_length + second_length > room) --*(first_length > second_length ? &first_length : &second_length);
+        const char *name = arena_printf(ddl->arena, "%.*s", whole_characters(first, first_length), first);
+        if (second != NULL)
+            name = arena_printf(ddl->arena, "%s_%.*s", name, whole_characters(second, second_length), second);
+        name = arena_printf(ddl->arena, "%s_%s", name, suffix);
+        if (!name_is_used(ddl, namespace_oid, name)) return name;
+    }
+}
+
+/* ---- options ---- */
+
+const char *option_text(const PgQuery__DefElem *option, struct arena *arena)
+{
+    const PgQuery__Node *value = option->arg;
+    if (NODE_IS(value, STRING)) return string_of(value);
+    if (NODE_IS(value, INTEGER)) return arena_printf(arena, "%d", value->integer->ival);
+    if (NODE_IS(value, FLOAT)) return value->float_->fval;
+    if (NODE_IS(value, BOOLEAN)) return value->boolean->boolval ? "true" : "false";
+    if (NODE_IS(value, TYPE_NAME)) return string_of(value->type_name->names[value->type_name->n_names - 1]);
+    if (!NODE_IS(value, A_CONST)) return NULL;
+    if (value->a_const->val_case == PG_QUERY__A__CONST__VAL_IVAL)
+        return arena_printf(arena, "%d", value->a_const->ival->ival);
+    return value->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL ? value->a_const->sval->sval : NULL;
+}
+
+bool option_bool(const PgQuery__DefElem *option, struct arena *arena, bool *out, struct sql_error *err)
+{
+    static const char *const words[] = {"false", "true", "off", "on", "0", "1"};
+    const char *text = option->arg == NULL ? "true" : option_text(option, arena);
+    for (size_t i = 0; text != NULL && i < ARRAY_COUNT(words); i++) {
+        *out = i % 2 == 1;
+        if (strcasecmp(text, words[i]) == 0) return true;
+    }
+    return sql_fail(err, "42601", "%s requires a Boolean value", option->defname);
+}
+
+/* Those that tune PostgreSQL's pages and its vacuum change no result, and are accepted. */
+bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
+{
+    static const char *const harmless[] = {"fillfactor",         "autovacuum_",      "vacuum_",
+                                           "toast_tuple_target", "parallel_workers", "deduplicate_items"};
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        bool known = false, with_oids = true;
+        for (size_t k = 0; k < ARRAY_COUNT(harmless); k++)
+            known = known || strncmp(option->defname, harmless[k], strlen(harmless[k])) == 0;
+        if (strcmp(option->defname, "oids") == 0)
+            known = option_bool(option, ddl->arena, &with_oids, ddl->err) && !with_oids;
+        if (!known)
+            return sql_fail(ddl->err, "0A000", "the storage parameter \"%s\" is not supported", option->defname);
+    }
+    return true;
+}
+
+/* ---- temporary tables ---- */
+
+static uint64_t own_shard(const struct sql_session *session)
+{
+    return (uint64_t)session->engine->options.node_id << 16 | session->engine->options.shard;
+}
+
+static bool has_session(struct sql_engine *engine, const struct sql_database *database, uint32_t namespace_oid)
+{
+    uint64_t id;
+    void *value;
+    for (size_t at = 0; map_each(&engine->sessions, &at, &id, &value);) {
+        const struct sql_session *session = value;
+        if (session->database == database && session->catalog.temporary_namespace == namespace_oid) return true;
+    }
+    return false;
+}
+
+/* Notices about what goes with them are of no use to the client. */
+static bool drop_quietly(struct ddl *ddl, uint32_t oid)
+{
+    bool notices = ddl->session->settings.notices, cascade = ddl->cascade;
+    ddl->session->settings.notices = false;
+    ddl->cascade = true;
+    bool ok = drop_object(ddl, oid);
+    ddl->session->settings.notices = notices;
+    ddl->cascade = cascade;
+    return ok;
+}
+
+/* Drops the temporary namespaces that sessions of this shard left behind, as when the node was killed. */
+static bool drop_abandoned(struct ddl *ddl)
+{
+    struct sql_session *session = ddl->session;
+    size_t count;
+    const struct relation *const *objects = schema_objects(session, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct relation *object = objects[i];
+        if (object->kind != OBJECT_NAMESPACE || !object->temporary || object->owner_shard != own_shard(session))
+            continue;
+        if (!has_session(session->engine, session->database, object->oid) && !drop_quietly(ddl, object->oid))
+            return false;
+    }
+    return true;
+}
+
+static bool temporary_namespace(struct ddl *ddl, uint32_t *out)
+{
+    *out = schema_find_namespace(ddl->session, "pg_temp");
+    if (*out != 0) return true;
+    if (!drop_abandoned(ddl)) return false;
+    struct relation *namespace = ddl_new(ddl, OBJECT_NAMESPACE, 0, "");
+    if (namespace == NULL) return false;
+    namespace->name = arena_printf(object_arena(namespace), "pg_temp_%u", namespace->oid);
+    namespace->temporary = true;
+    namespace->owner_shard = own_shard(ddl->session);
+    *out = ddl->session->catalog.temporary_namespace = namespace->oid;
+    return ddl_store(ddl, namespace);
+}
+
+bool ddl_creation_namespace(struct ddl *ddl, const PgQuery__RangeVar *name, uint32_t *out)
+{
+    const char *schema = name->schemaname;
+    if (*name->catalogname != 0 && strcmp(name->catalogname, ddl->session->database_name) != 0)
+        return sql_unsupported(ddl->err, "a cross-database reference");
+    if (strcmp(schema, "pg_temp") == 0 || (name->relpersistence[0] == 't' && *schema == 0))
+        return temporary_namespace(ddl, out);
+    if (name->relpersistence[0] == 't')
+        return sql_fail(ddl->err, "42P16", "cannot create temporary relation in non-temporary schema");
+    if (*schema != 0) *out = schema_find_namespace(ddl->session, schema);
+    else if (schema_search_path(ddl->session, false, out, 1) == 0)
+        return sql_fail(ddl->err, "3F000", "no schema has been selected to create in");
+    if (*out == 0) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", schema);
+    if (ddl_object(ddl, *out) != NULL) return true;
+    return sql_fail(ddl->err, "42501", "permission denied to create \"%s.%s\"",
+                    schema_namespace_name(ddl->session, *out), name->relname);
+}
+
+bool ddl_drop_temporary(struct sql_session *session, struct sql_error *err)
+{
+    uint32_t oid = schema_find_namespace(session, "pg_temp");
+    struct ddl ddl = ddl_begin(session, err);
+    bool ok = oid == 0 || drop_quietly(&ddl, oid);
+    ddl_end(&ddl);
+    return ok;
+}
+
+static bool was_written(const struct sql_session *session, const struct relation *table)
+{
+    for (size_t i = 0; i < BUF_COUNT(session->catalog.guarded, uint32_t); i++)
+        if (BUF_ITEMS(session->catalog.guarded, uint32_t)[i] == table->oid) return true;
+    return table->version == DATA_OWN_VERSION;
+}
+
+bool ddl_before_commit(struct sql_session *session, struct sql_error *err)
+{
+    if (session->catalog.temporary_namespace == 0) return true;
+    struct ddl ddl = ddl_begin(session, err);
+    size_t count;
+    const struct relation *const *objects = schema_objects(session, &count);
+    bool ok = true;
+    for (size_t i = 0; ok && i < count; i++) {
+        if (objects[i]->namespace_oid != session->catalog.temporary_namespace) continue;
+        if (objects[i]->on_commit == 'x') ok = drop_quietly(&ddl, objects[i]->oid);
+        if (objects[i]->on_commit != 'd' || !was_written(session, objects[i])) continue;
+        struct relation *table = ddl_edit(&ddl, objects[i]->oid);
+        ok = table != NULL && table_renew_storage(&ddl, table) && ddl_store(&ddl, table);
+    }
+    ddl_end(&ddl);
+    return ok;
+}
+
+/* ---- dispatch ---- */
+
+static const char *object_word(PgQuery__ObjectType type)
+{
+    switch (type) {
+    case OBJECT_TYPE(TABLE):
+    case OBJECT_TYPE(COLUMN):
+    case OBJECT_TYPE(TABCONSTRAINT): return "TABLE";
+    case OBJECT_TYPE(INDEX): return "INDEX";
+    case OBJECT_TYPE(VIEW): return "VIEW";
+    case OBJECT_TYPE(SEQUENCE): return "SEQUENCE";
+    case OBJECT_TYPE(SCHEMA): return "SCHEMA";
+    case OBJECT_TYPE(TYPE): return "TYPE";
+    case OBJECT_TYPE(DATABASE): return "DATABASE";
+    default: return NULL;
+    }
+}
+
+static const char *tag_for(struct ddl *ddl, const char *verb, PgQuery__ObjectType type)
+{
+    if (object_word(type) != NULL) return arena_printf(ddl->arena, "%s %s", verb, object_word(type));
+    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(&pg_query__object_type__descriptor,
+                                                                           (int)type);
+    sql_error_set(ddl->err, "0A000", "%s %s is not supported", verb,
+                  value != NULL ? value->name + strlen("OBJECT_") : "of this object");
+    return NULL;
+}
+
+/* The first words of the statement name it best: CREATE TRIGGER, GRANT, LISTEN. */
+static const char *unsupported_statement(struct ddl *ddl, const struct statement *statement)
+{
+    static const struct {
+        PgQuery__Node__NodeCase node;
+        const char *name;
+    } names[] = {
+        {PG_QUERY__NODE__NODE_CREATE_TRIG_STMT, "CREATE TRIGGER"},
+        {PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT, "CREATE FUNCTION or PROCEDURE"},
+        {PG_QUERY__NODE__NODE_DO_STMT, "DO"},
+        {PG_QUERY__NODE__NODE_CALL_STMT, "CALL"},
+        {PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT, "CREATE EXTENSION"},
+        {PG_QUERY__NODE__NODE_LISTEN_STMT, "LISTEN"},
+        {PG_QUERY__NODE__NODE_NOTIFY_STMT, "NOTIFY"},
+        {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
+        {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
+        {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
+        {PG_QUERY__NODE__NODE_GRANT_STMT, "GRANT or REVOKE"},
+        {PG_QUERY__NODE__NODE_CREATE_ROLE_STMT, "CREATE ROLE or USER"},
+        {PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT, "CREATE DOMAIN"},
+        {PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT, "a composite type"},
+        {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
+        {PG_QUERY__NODE__NODE_MERGE_STMT, "MERGE"},
+        {PG_QUERY__NODE__NODE_REINDEX_STMT, "REINDEX"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (names[i].node != statement->node->node_case) continue;
+        sql_unsupported(ddl->err, names[i].name);
+        return NULL;
+    }
+    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(&pg_query__node__descriptor,
+                                                                                    statement->node->node_case);
+    char *words = arena_strdup(ddl->arena, field->name); /* such as alter_database_set_stmt */
+    for (char *c = words; *c != 0; c++) *c = (char)(*c == '_' ? ' ' : *c - 'a' + 'A');
+    sql_error_set(ddl->err, "0A000", "%.*s is not supported", (int)(strlen(words) - strlen(" STMT")), words);
+    return NULL;
+}
+
+/* NULL, with an error, for a statement that Cairn lacks. */
+static const char *tag_of(struct ddl *ddl, const struct statement *statement)
+{
+    const PgQuery__Node *node = statement->node;
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
+    case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT: return "CREATE TABLE AS";
+    case PG_QUERY__NODE__NODE_SELECT_STMT: return "SELECT INTO";
+    case PG_QUERY__NODE__NODE_INDEX_STMT: return "CREATE INDEX";
+    case PG_QUERY__NODE__NODE_VIEW_STMT: return "CREATE VIEW";
+    case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: return "CREATE SEQUENCE";
+    case PG_QUERY__NODE__NODE_ALTER_SEQ_STMT: return "ALTER SEQUENCE";
+    case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return "CREATE SCHEMA";
+    case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return "CREATE TYPE";
+    case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return "ALTER TYPE";
+    case PG_QUERY__NODE__NODE_CREATEDB_STMT: return "CREATE DATABASE";
+    case PG_QUERY__NODE__NODE_DROPDB_STMT: return "DROP DATABASE";
+    case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return "TRUNCATE TABLE";
+    case PG_QUERY__NODE__NODE_COMMENT_STMT: return "COMMENT";
+    case PG_QUERY__NODE__NODE_DROP_STMT: return tag_for(ddl, "DROP", node->drop_stmt->remove_type);
+    case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return tag_for(ddl, "ALTER", node->alter_table_stmt->objtype);
+    case PG_QUERY__NODE__NODE_RENAME_STMT:
+        return tag_for(ddl, "ALTER",
+                       node->rename_stmt->relation_type == OBJECT_TYPE(VIEW) ? OBJECT_TYPE(VIEW)
+                                                                             : node->rename_stmt->rename_type);
+    case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT:
+        return tag_for(ddl, "ALTER", node->alter_object_schema_stmt->object_type);
+    case PG_QUERY__NODE__NODE_ALTER_OWNER_STMT: return tag_for(ddl, "ALTER", node->alter_owner_stmt->object_type);
+    default: return unsupported_statement(ddl, statement);
+    }
+}
+
+static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *node)
+{
+    const struct relation *sequence;
+    return ddl_find(ddl, node->sequence, OBJECT_SEQUENCE, node->missing_ok, &sequence) &&
+           (sequence == NULL || alter_sequence(ddl, sequence->oid, node->options, node->n_options));
+}
+
+static bool dispatch(struct ddl *ddl, struct portal *portal)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
+    case PG_QUERY__NODE__NODE_SELECT_STMT: return create_table_as(ddl, portal);
+    case PG_QUERY__NODE__NODE_INDEX_STMT: return create_index(ddl, node->index_stmt);
+    case PG_QUERY__NODE__NODE_VIEW_STMT: return create_view(ddl, node->view_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: return create_sequence(ddl, node->create_seq_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_SEQ_STMT: return run_alter_sequence(ddl, node->alter_seq_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return create_schema(ddl, node->create_schema_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return create_enum(ddl, node->create_enum_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return alter_enum(ddl, node->alter_enum_stmt);
+    case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
+    case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
+    case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);
+    case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on(ddl, node->comment_stmt);
+    case PG_QUERY__NODE__NODE_DROP_STMT: return drop_objects(ddl, node->drop_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return alter_table(ddl, node->alter_table_stmt);
+    case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_object(ddl, node->rename_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT: return move_to_schema(ddl, node->alter_object_schema_stmt);
+    default: return true; /* OWNER TO: without users, every name is the one owner */
+    }
+}
+
+bool ddl_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    struct ddl ddl = ddl_begin(session, err);
+    const char *tag = tag_of(&ddl, portal->statement);
+    if (tag == NULL || !transaction_check_writable(session, tag, err)) return false;
+    snprintf(portal->tag, sizeof portal->tag, "%s", tag);
+    bool ok = (session->run.fresh || catalog_refresh(session, err)) && dispatch(&ddl, portal);
+    ddl_end(&ddl);
+    return ok;
+}

@@ -1,0 +1,29 @@
+/* ddl.h - statements that create, alter and drop objects.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's fiber, inside its transaction.
+ * Errors:    false; the session then rolls the statement back, so nothing here undoes its own work. */
+#ifndef CAIRN_QUERY_DDL_DDL_H
+#define CAIRN_QUERY_DDL_DDL_H
+
+#include "query/sql/parse.h"
+
+struct portal;
+struct relation;
+struct sql_session;
+
+/* Runs the portal's statement and sets its tag. A statement that Cairn lacks is error 0A000. */
+bool ddl_run(struct sql_session *session, struct portal *portal, struct sql_error *err);
+
+bool ddl_before_commit(struct sql_session *session, struct sql_error *err); /* ON COMMIT of temporary tables */
+bool ddl_drop_temporary(struct sql_session *session, struct sql_error *err);
+
+/* The relation that a name means, or error 42P01. With missing_ok, *out is NULL after a notice instead. */
+bool ddl_find_relation(struct sql_session *session, const PgQuery__RangeVar *name, bool missing_ok,
+                       const struct relation **out, struct sql_error *err);
+
+/* The value of an option such as `FORMAT csv` as text; NULL if it has none, or it is a list. */
+const char *option_text(const PgQuery__DefElem *option, struct arena *arena);
+bool option_bool(const PgQuery__DefElem *option, struct arena *arena, bool *out, struct sql_error *err);
+
+#endif

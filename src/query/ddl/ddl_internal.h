@@ -1,0 +1,151 @@
+/* ddl_internal.h - what the files of ddl/ share.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A step of DDL takes a copy of an object (ddl_edit), changes it and stores it (ddl_store); the next step finds the object
+ * again by its oid. So CREATE TABLE is an empty table followed by the steps of ALTER TABLE. */
+#ifndef CAIRN_QUERY_DDL_DDL_INTERNAL_H
+#define CAIRN_QUERY_DDL_DDL_INTERNAL_H
+
+#include "query/ddl/ddl.h"
+#include "query/session/session_internal.h"
+
+/* One statement. */
+struct ddl {
+    struct sql_session *session;
+    struct arena *arena;
+    struct sql_error *err;
+    struct buf copies;    /* of struct relation *: the references that ddl_new and ddl_edit hold */
+    struct buf dropping;  /* of uint32_t: objects that the statement drops, which therefore depend on nothing */
+    uint32_t empty_table; /* the table that the statement creates, whose rows need no pass */
+    bool cascade;
+};
+
+#define NODE_IS(node, kind) ((node) != NULL && (node)->node_case == PG_QUERY__NODE__NODE_##kind)
+#define OBJECT_TYPE(kind)   PG_QUERY__OBJECT_TYPE__OBJECT_##kind
+
+static inline const char *string_of(const PgQuery__Node *node) { return node->string->sval; }
+static inline const struct relation *ddl_object(struct ddl *ddl, uint32_t oid)
+{
+    return schema_object(ddl->session, oid);
+}
+
+/* ---- ddl.c ---- */
+
+struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid,
+                         const char *name);               /* NULL: failed */
+struct relation *ddl_edit(struct ddl *ddl, uint32_t oid); /* NULL: failed */
+static inline bool ddl_store(struct ddl *ddl, struct relation *object)
+{
+    return catalog_store(ddl->session, object, ddl->err);
+}
+
+/* The last two names of a list such as `schema.name`. */
+PgQuery__RangeVar ddl_name_of(PgQuery__Node *const *names, size_t count);
+/* Where an object of this name is to be made; the temporary namespace is created if need be. */
+bool ddl_creation_namespace(struct ddl *ddl, const PgQuery__RangeVar *name, uint32_t *out);
+bool ddl_already_there(struct ddl *ddl, uint32_t namespace_oid,
+                       const char *name); /* for IF NOT EXISTS: gives a notice */
+/* As ddl_find_relation, and error 42809 unless it is of this kind; kind 0 takes any that users can change. */
+bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
+              const struct relation **out);
+bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out);
+bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *name, int *out);
+/* "first_second_label", shortened to fit and numbered until nothing in the namespace has it. `second` may be NULL. */
+const char *ddl_choose_name(struct ddl *ddl, uint32_t namespace_oid, const char *first, const char *second,
+                            const char *label);
+const char *ddl_kind_name(enum object_kind kind);
+const char *ddl_qualified(struct ddl *ddl, const char *schema, const char *name); /* quoted as SQL needs it */
+bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count);
+
+/* ---- stored_text.c ---- */
+
+/* Checks an expression, and gives its text to store in the arena of `owner`. `out_description` may be NULL. */
+bool expression_store(struct ddl *ddl, const struct relation *owner, PgQuery__Node *node,
+                      struct row_expression_options options, const char **out_text,
+                      const struct row_expression_description **out_description);
+bool expression_uses_column(struct ddl *ddl, const struct relation *table, const char *text, int column, bool *out);
+const char *sequence_literal(struct ddl *ddl, const struct relation *sequence); /* as stored text names it */
+/* Fails if a default, check or index of a table with this enum may spell out the label. */
+bool texts_check_label_unused(struct ddl *ddl, const struct relation *enumeration, const char *label);
+/* Rewrites the stored texts of a table that is being edited. */
+bool texts_rename_column(struct ddl *ddl, struct relation *table, const char *from, const char *to);
+/* Rewrites every stored text that names this object. NULL names: any object of the schema. */
+bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
+                         const char *to_name);
+
+/* ---- create_table.c ---- */
+
+bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node);
+bool create_table_as(struct ddl *ddl, struct portal *portal);
+struct column *column_append(struct ddl *ddl, struct relation *table, const char *name, uint32_t type,
+                             int32_t typmod); /* NULL: failed */
+/* Adds a column with its NOT NULL, default and identity to a table that is being edited. */
+bool column_add(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDef *definition);
+bool column_set_generated(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDef *definition);
+bool column_set_default(struct ddl *ddl, struct relation *table, struct column *column, PgQuery__Node *expression);
+bool column_set_identity(struct ddl *ddl, struct relation *table, struct column *column,
+                         const PgQuery__Constraint *identity);
+bool column_check_collation(struct ddl *ddl, PgQuery__Node *const *names, size_t count);
+/* Adds the constraints of columns and of the table: keys first, so that a foreign key can refer to its own table. */
+bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count);
+
+/* ---- index.c ---- */
+
+bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);
+/* Adds the index that `table`, which is being edited, has as its last; stores the table, and fills the index. */
+bool index_finish(struct ddl *ddl, struct relation *table);
+struct index *index_append(struct ddl *ddl, struct relation *table); /* NULL: failed */
+bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
+bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
+const char *index_key_names(struct ddl *ddl, const struct relation *table, const struct index *index); /* "a_b" */
+
+/* ---- constraint.c ---- */
+
+/* `column` names the column in whose definition it stood, or is NULL. */
+bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constraint *node, const char *column);
+struct constraint *constraint_find(const struct relation *table, const char *name); /* or NULL */
+bool constraint_require(struct ddl *ddl, const struct relation *table, const char *name, struct constraint **out);
+bool constraint_validate(struct ddl *ddl, const struct relation *table, const struct constraint *constraint);
+bool foreign_check_types(struct ddl *ddl, const struct relation *table, const struct constraint *foreign);
+
+/* ---- alter_table.c ---- */
+
+bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node);
+bool table_renew_storage(struct ddl *ddl,
+                         struct relation *table); /* of a table that is being edited: it has no rows then */
+/* Stores the edited table under new storage ids, and copies its rows. With an expression, that computes one column. */
+bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const struct row_expression *expression);
+
+/* ---- drop.c ---- */
+
+bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node);
+bool drop_object(struct ddl *ddl, uint32_t oid);
+bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name);
+bool drop_constraint(struct ddl *ddl, uint32_t table_oid, uint32_t constraint_oid);
+bool drop_index(struct ddl *ddl, uint32_t index_oid);
+bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node);
+/* The first view that names this column, or NULL. */
+bool view_using_column(struct ddl *ddl, const struct relation *table, int column, const struct relation **out);
+/* The first sequence that this column owns (number 0: any column), or NULL. */
+const struct relation *owned_sequence(struct ddl *ddl, uint32_t table_oid, int16_t number);
+
+/* ---- sequence_ddl.c, objects.c, rename.c ---- */
+
+bool create_sequence(struct ddl *ddl, const PgQuery__CreateSeqStmt *node);
+/* For serial and identity: makes the sequence, and sets the column's default. */
+bool create_owned_sequence(struct ddl *ddl, struct relation *table, struct column *column,
+                           PgQuery__Node *const *options, size_t count);
+bool alter_sequence(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options, size_t count);
+bool restart_sequence(struct ddl *ddl, uint32_t oid);
+
+bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node);
+bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node);
+bool create_enum(struct ddl *ddl, const PgQuery__CreateEnumStmt *node);
+bool alter_enum(struct ddl *ddl, const PgQuery__AlterEnumStmt *node);
+bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node);
+bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node);
+bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node);
+bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node);
+bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node);
+
+#endif

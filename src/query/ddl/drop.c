@@ -1,0 +1,383 @@
+/* drop.c - DROP and TRUNCATE, and what depends on what.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Dependencies are not stored apart; they are found by looking through the view. Whoever makes an object depend on
+ * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
+#include "query/ddl/ddl_internal.h"
+
+static bool is_listed(const struct buf *oids, uint32_t oid)
+{
+    for (size_t i = 0; i < BUF_COUNT(*oids, uint32_t); i++)
+        if (BUF_ITEMS(*oids, uint32_t)[i] == oid) return true;
+    return false;
+}
+
+static const char *describe(struct ddl *ddl, const struct relation *object)
+{
+    return arena_printf(ddl->arena, "%s %s", ddl_kind_name(object->kind), object->name);
+}
+
+/* A dependent is about to go too: that needs CASCADE, unless the statement drops its owner anyway. */
+static bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid)
+{
+    if (is_listed(&ddl->dropping, owner_oid)) return true;
+    if (ddl->cascade) {
+        session_notice(ddl->session, "NOTICE", "00000", "drop cascades to %s", dependent);
+        return true;
+    }
+    sql_error_set(ddl->err, "2BP01", "cannot drop %s because other objects depend on it", target);
+    sql_error_detail(ddl->err, "%s depends on %s", dependent, target);
+    return sql_hint(ddl->err, "Use DROP ... CASCADE to drop the dependent objects too.");
+}
+
+static bool lock_for_drop(struct ddl *ddl, const struct relation *object)
+{
+    return object->version == DATA_OWN_VERSION ||
+           (catalog_lock(ddl->session, object, DATA_EXCLUSIVE, ddl->err) && catalog_refresh(ddl->session, ddl->err));
+}
+
+static bool view_names(const struct relation *view, uint32_t oid)
+{
+    for (size_t i = 0; i < view->depends_on_count; i++)
+        if (view->depends_on[i] == oid) return true;
+    return false;
+}
+
+const struct relation *owned_sequence(struct ddl *ddl, uint32_t table_oid, int16_t number)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct sequence *sequence = &objects[i]->sequence;
+        if (objects[i]->kind == OBJECT_SEQUENCE && sequence->owner_oid == table_oid &&
+            (number == 0 || sequence->owner_number == number))
+            return objects[i];
+    }
+    return NULL;
+}
+
+bool view_using_column(struct ddl *ddl, const struct relation *table, int column, const struct relation **out)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    *out = NULL;
+    for (size_t i = 0; i < count && *out == NULL; i++) {
+        if (!view_names(objects[i], table->oid)) continue;
+        PgQuery__ParseResult *tree;
+        struct query *query;
+        if (!sql_parse(bytes_str(objects[i]->view_sql), ddl->arena, &tree, ddl->err) ||
+            !query_prepare(ddl->session, tree->stmts[0]->stmt,
+                           &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+            return false;
+        const struct query_description *description = query_describe(query);
+        for (size_t k = 0; k < description->dependency_count; k++) {
+            const struct query_dependency *dependency = &description->dependencies[k];
+            if (dependency->relation->oid == table->oid && dependency->direct && dependency->used_columns[column])
+                *out = objects[i];
+        }
+        query_unref(query);
+    }
+    return true;
+}
+
+/* ---- indexes and constraints ---- */
+
+/* Drops the foreign keys that refer to a table: all of them, or those that use one of its indexes. */
+static bool drop_references(struct ddl *ddl, const struct relation *parent, uint32_t index_oid, const char *target)
+{
+    for (size_t c = 0; c < parent->child_count; c++) {
+        const struct relation *child = ddl_object(ddl, parent->children[c]);
+        for (size_t i = 0; child != NULL && i < child->constraint_count; i++) {
+            const struct constraint *foreign = &child->constraints[i];
+            if (foreign->parent_oid != parent->oid || (index_oid != 0 && foreign->index_oid != index_oid)) continue;
+            const char *dependent = arena_printf(ddl->arena, "constraint %s on table %s", foreign->name, child->name);
+            if (!may_cascade(ddl, target, dependent, child->oid) || !drop_constraint(ddl, child->oid, foreign->oid))
+                return false;
+        }
+    }
+    return true;
+}
+
+/* The constraint that the index serves goes with it. */
+bool drop_index(struct ddl *ddl, uint32_t index_oid)
+{
+    const struct relation *current;
+    const struct index *index = schema_index(ddl->session, index_oid, &current);
+    if (index == NULL) return true;
+    if (!drop_references(ddl, current, index_oid, arena_printf(ddl->arena, "index %s", index->name))) return false;
+    struct relation *table = ddl_edit(ddl, current->oid);
+    if (table == NULL) return false;
+    for (size_t i = table->constraint_count; i-- > 0;)
+        if (table->constraints[i].index_oid == index_oid) OBJECT_REMOVE(table->constraints, table->constraint_count, i);
+    for (size_t i = table->index_count; i-- > 0;)
+        if (table->indexes[i].oid == index_oid) OBJECT_REMOVE(table->indexes, table->index_count, i);
+    return index->primary ? table_rewrite(ddl, table, -1, NULL) : ddl_store(ddl, table);
+}
+
+bool drop_constraint(struct ddl *ddl, uint32_t table_oid, uint32_t constraint_oid)
+{
+    struct relation *table = ddl_edit(ddl, table_oid);
+    for (size_t i = 0; table != NULL && i < table->constraint_count; i++) {
+        const struct constraint *constraint = &table->constraints[i];
+        if (constraint->oid != constraint_oid) continue;
+        if (constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE)
+            return drop_index(ddl, constraint->index_oid);
+        OBJECT_REMOVE(table->constraints, table->constraint_count, i);
+        return ddl_store(ddl, table);
+    }
+    return table != NULL;
+}
+
+/* ---- columns ---- */
+
+static bool index_uses_column(struct ddl *ddl, const struct relation *table, const struct index *index, int column,
+                              bool *out)
+{
+    if (!expression_uses_column(ddl, table, index->predicate_sql, column, out)) return false;
+    for (size_t i = 0; i < index->included_count; i++) *out = *out || index->included[i] == column;
+    for (size_t i = 0; i < index->key_count && !*out; i++) {
+        if (index->keys[i].column >= 0) *out = index->keys[i].column == column;
+        else if (!expression_uses_column(ddl, table, index->keys[i].expression_sql, column, out)) return false;
+    }
+    return true;
+}
+
+/* `table` stays the definition from before; what is dropped is named by oid or name. */
+static bool drop_column_dependents(struct ddl *ddl, const struct relation *table, int column)
+{
+    const char *target = arena_printf(ddl->arena, "column %s of table %s", table->columns[column].name, table->name);
+    for (const struct relation *view;;) {
+        if (!view_using_column(ddl, table, column, &view)) return false;
+        if (view == NULL) break;
+        if (!may_cascade(ddl, target, describe(ddl, view), view->oid) || !drop_object(ddl, view->oid)) return false;
+    }
+    for (size_t i = 0; i < table->constraint_count; i++) {
+        const struct constraint *constraint = &table->constraints[i];
+        bool has_index = constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE;
+        for (size_t k = 0; !has_index && k < constraint->column_count; k++)
+            if (constraint->columns[k] == column && !drop_constraint(ddl, table->oid, constraint->oid)) return false;
+    }
+    bool used;
+    for (size_t i = table->index_count; i-- > 0;)
+        if (!index_uses_column(ddl, table, &table->indexes[i], column, &used) ||
+            (used && !drop_index(ddl, table->indexes[i].oid)))
+            return false;
+    for (size_t i = 0; i < table->column_count; i++) {
+        if (!expression_uses_column(ddl, table, table->columns[i].generated_sql, column, &used)) return false;
+        const char *dependent = used ? arena_printf(ddl->arena, "column %s of table %s", table->columns[i].name,
+                                                    table->name)
+                                     : NULL;
+        if (used &&
+            (!may_cascade(ddl, target, dependent, table->oid) || !drop_column(ddl, table->oid, table->columns[i].name)))
+            return false;
+    }
+    return true;
+}
+
+static void close_gap(int *columns, size_t count, int dropped)
+{
+    for (size_t i = 0; i < count; i++) columns[i] -= columns[i] > dropped;
+}
+
+static bool drop_owned_sequences(struct ddl *ddl, uint32_t table_oid, int16_t number)
+{
+    for (const struct relation *sequence; (sequence = owned_sequence(ddl, table_oid, number)) != NULL;)
+        if (!drop_object(ddl, sequence->oid)) return false;
+    return true;
+}
+
+/* The rows keep the column's values until they are next written. */
+bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name)
+{
+    const struct relation *before = ddl_object(ddl, table_oid);
+    if (before == NULL || relation_find_column(before, name) < 0) return true;
+    if (!lock_for_drop(ddl, before) || !drop_column_dependents(ddl, before, relation_find_column(before, name)))
+        return false;
+    struct relation *table = ddl_edit(ddl, table_oid);
+    if (table == NULL) return false;
+    int column = relation_find_column(table, name);
+    int16_t number = table->columns[column].number;
+    OBJECT_REMOVE(table->columns, table->column_count, column);
+    for (size_t i = 0; i < table->constraint_count; i++)
+        close_gap(table->constraints[i].columns, table->constraints[i].column_count, column);
+    for (size_t i = 0; i < table->index_count; i++) {
+        close_gap(table->indexes[i].included, table->indexes[i].included_count, column);
+        for (size_t k = 0; k < table->indexes[i].key_count; k++)
+            close_gap(&table->indexes[i].keys[k].column, 1, column);
+    }
+    return ddl_store(ddl, table) && drop_owned_sequences(ddl, table_oid, number);
+}
+
+/* ---- whole objects ---- */
+
+static bool drop_dependent_column(struct ddl *ddl, const struct relation *object, const struct relation *user,
+                                  size_t position, const char *literal)
+{
+    const struct column *column = &user->columns[position];
+    bool has_type = object->kind == OBJECT_ENUM && (column->type & ~1u) == object->oid;
+    if (!has_type && (literal == NULL || column->default_sql == NULL || strstr(column->default_sql, literal) == NULL))
+        return true;
+    if (ddl_object(ddl, user->oid) == NULL) return true;
+    const char *dependent = arena_printf(ddl->arena, "%scolumn %s of %s", has_type ? "" : "default value for ",
+                                         column->name, describe(ddl, user));
+    if (column->identity != 0 && !is_listed(&ddl->dropping, user->oid))
+        return sql_fail(ddl->err, "2BP01", "cannot drop sequence %s because column %s of table %s requires it",
+                        object->name, column->name, user->name);
+    if (!may_cascade(ddl, describe(ddl, object), dependent, user->oid)) return false;
+    if (is_listed(&ddl->dropping, user->oid)) return true;
+    if (has_type)
+        return user->kind == OBJECT_VIEW ? drop_object(ddl, user->oid) : drop_column(ddl, user->oid, column->name);
+    struct relation *table = ddl_edit(ddl, user->oid);
+    if (table == NULL) return false;
+    table->columns[relation_find_column(table, column->name)].default_sql = NULL;
+    return ddl_store(ddl, table);
+}
+
+static bool drop_dependents(struct ddl *ddl, const struct relation *object)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    const char *literal = object->kind == OBJECT_SEQUENCE ? sequence_literal(ddl, object) : NULL;
+    for (size_t i = 0; i < count; i++) { /* the members of a schema may depend on each other in any order */
+        if (objects[i]->namespace_oid != object->oid) continue;
+        if (!may_cascade(ddl, describe(ddl, object), describe(ddl, objects[i]), objects[i]->oid)) return false;
+        buf_put(&ddl->dropping, &objects[i]->oid, sizeof(uint32_t));
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct relation *other = objects[i];
+        if (other->namespace_oid == object->oid ||
+            (view_names(other, object->oid) && ddl_object(ddl, other->oid) != NULL)) {
+            if (!may_cascade(ddl, describe(ddl, object), describe(ddl, other), other->oid) ||
+                !drop_object(ddl, other->oid))
+                return false;
+            continue;
+        }
+        for (size_t k = 0; (literal != NULL || object->kind == OBJECT_ENUM) && k < other->column_count; k++)
+            if (!drop_dependent_column(ddl, object, other, k, literal)) return false;
+    }
+    return drop_references(ddl, object, 0, describe(ddl, object));
+}
+
+bool drop_object(struct ddl *ddl, uint32_t oid)
+{
+    const struct relation *object = ddl_object(ddl, oid);
+    if (object == NULL) return true;
+    if (fiber_stack_left() < FIBER_STACK_BYTES / 4) return sql_fail(ddl->err, "54001", "stack depth limit exceeded");
+    if (storage_has_deferred(ddl->session, oid))
+        return sql_fail(ddl->err, "55006", "cannot DROP TABLE \"%s\" because it has pending trigger events",
+                        object->name);
+    buf_put(&ddl->dropping, &oid, sizeof oid);
+    return lock_for_drop(ddl, object) && drop_dependents(ddl, object) &&
+           catalog_remove(ddl->session, object, ddl->err) &&
+           (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));
+}
+
+/* ---- statements ---- */
+
+static bool missing(struct ddl *ddl, bool missing_ok, const char *sqlstate, const char *kind, const char *name)
+{
+    if (missing_ok) session_notice(ddl->session, "NOTICE", "00000", "%s \"%s\" does not exist, skipping", kind, name);
+    return missing_ok || sql_fail(ddl->err, sqlstate, "%s \"%s\" does not exist", kind, name);
+}
+
+static bool find_index_to_drop(struct ddl *ddl, const PgQuery__RangeVar *name, bool missing_ok, uint32_t *out)
+{
+    const struct relation *table;
+    const struct index *index = schema_find_index(ddl->session, name->schemaname, name->relname, &table);
+    if (index == NULL)
+        return table != NULL ? sql_fail(ddl->err, "42809", "\"%s\" is not an index", name->relname)
+                             : missing(ddl, missing_ok, "42704", "index", name->relname);
+    const struct constraint *constraint = constraint_find(table, index->name);
+    *out = index->oid;
+    if (constraint == NULL || constraint->index_oid != index->oid || constraint->kind == CONSTRAINT_FOREIGN)
+        return true;
+    return sql_fail(ddl->err, "2BP01", "cannot drop index %s because constraint %s on table %s requires it",
+                    index->name, constraint->name, table->name);
+}
+
+/* *out stays 0 if it is missing and that is fine. */
+static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const PgQuery__Node *target, uint32_t *out)
+{
+    const struct relation *object;
+    if (node->remove_type == OBJECT_TYPE(SCHEMA)) {
+        *out = schema_find_namespace(ddl->session, string_of(target));
+        if (*out == 0) return missing(ddl, node->missing_ok, "3F000", "schema", string_of(target));
+        return ddl_object(ddl, *out) != NULL ||
+               sql_fail(ddl->err, "2BP01", "cannot drop schema %s because it is required by the database system",
+                        string_of(target));
+    }
+    if (node->remove_type == OBJECT_TYPE(TYPE)) {
+        if (!ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), node->missing_ok,
+                           &object))
+            return false;
+        if (object != NULL) *out = object->oid;
+        return true;
+    }
+    PgQuery__RangeVar name = ddl_name_of(target->list->items, target->list->n_items);
+    if (node->remove_type == OBJECT_TYPE(INDEX)) return find_index_to_drop(ddl, &name, node->missing_ok, out);
+    enum object_kind kind = node->remove_type == OBJECT_TYPE(VIEW)       ? OBJECT_VIEW
+                            : node->remove_type == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE
+                                                                         : OBJECT_TABLE;
+    if (ddl_find(ddl, &name, kind, false, &object)) *out = object->oid;
+    else if (strcmp(ddl->err->sqlstate, "42P01") == 0 || (node->missing_ok && strcmp(ddl->err->sqlstate, "3F000") == 0))
+        return missing(ddl, node->missing_ok, "42P01", ddl_kind_name(kind), name.relname);
+    return *out != 0;
+}
+
+bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
+{
+    if (node->concurrent && !transaction_check_alone(ddl->session, "DROP INDEX CONCURRENTLY", ddl->err)) return false;
+    uint32_t *oids = ARENA_ARRAY(ddl->arena, uint32_t, node->n_objects);
+    ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+    for (size_t i = 0; i < node->n_objects; i++)
+        if (!find_to_drop(ddl, node, node->objects[i], &oids[i])) return false;
+    buf_put(&ddl->dropping, oids, node->n_objects * sizeof *oids);
+    for (size_t i = 0; i < node->n_objects; i++)
+        if (oids[i] != 0 &&
+            !(node->remove_type == OBJECT_TYPE(INDEX) ? drop_index(ddl, oids[i]) : drop_object(ddl, oids[i])))
+            return false;
+    return true;
+}
+
+/* Adds the tables that refer to this one to ddl->dropping, which here lists the tables to be emptied. */
+static bool add_children(struct ddl *ddl, const struct relation *table)
+{
+    for (size_t c = 0; c < table->child_count; c++) {
+        const struct relation *child = ddl_object(ddl, table->children[c]);
+        for (size_t i = 0; child != NULL && i < child->constraint_count; i++) {
+            if (child->constraints[i].parent_oid != table->oid || is_listed(&ddl->dropping, child->oid)) continue;
+            if (!ddl->cascade) {
+                sql_error_set(ddl->err, "0A000", "cannot truncate a table referenced in a foreign key constraint");
+                sql_error_detail(ddl->err, "Table \"%s\" references \"%s\".", child->name, table->name);
+                return sql_hint(ddl->err, "Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.",
+                                child->name);
+            }
+            session_notice(ddl->session, "NOTICE", "00000", "truncate cascades to table \"%s\"", child->name);
+            buf_put(&ddl->dropping, &child->oid, sizeof child->oid);
+        }
+    }
+    return true;
+}
+
+bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
+{
+    ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+    for (size_t i = 0; i < node->n_relations; i++) {
+        const struct relation *table;
+        if (!ddl_find(ddl, node->relations[i]->range_var, OBJECT_TABLE, false, &table)) return false;
+        buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
+    }
+    for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
+        struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
+        if (table == NULL || !add_children(ddl, table)) return false;
+        if (storage_has_deferred(ddl->session, table->oid))
+            return sql_fail(ddl->err, "55006", "cannot TRUNCATE \"%s\" because it has pending trigger events",
+                            table->name);
+        if (!table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
+        for (size_t k = 0; node->restart_seqs && k < table->column_count; k++) {
+            const struct relation *sequence = owned_sequence(ddl, table->oid, table->columns[k].number);
+            if (sequence != NULL && !restart_sequence(ddl, sequence->oid)) return false;
+        }
+    }
+    return true;
+}

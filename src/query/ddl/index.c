@@ -1,0 +1,195 @@
+/* index.c - CREATE INDEX, and the indexes of constraints.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/ddl_internal.h"
+
+enum { ONLINE_ATTEMPTS_MAX = 30 };
+
+struct index *index_append(struct ddl *ddl, struct relation *table)
+{
+    struct index *index = OBJECT_APPEND(table, table->indexes, table->index_count);
+    if (!catalog_new_oid(ddl->session, &index->oid, ddl->err)) return NULL;
+    index->storage_id = index->oid;
+    index->valid = true;
+    return index;
+}
+
+static struct index_key *append_key(struct ddl *ddl, struct relation *table, struct index *index, int column,
+                                    uint32_t type)
+{
+    struct sql_context context = session_context(ddl->session, ddl->arena, ddl->err);
+    if (index->key_count == INDEX_KEYS_MAX) {
+        sql_error_set(ddl->err, "54011", "cannot use more than %d columns in an index", INDEX_KEYS_MAX);
+    } else if (!type_is_ordered(type)) {
+        sql_error_set(ddl->err, "42704", "data type %s has no default operator class for access method \"btree\"",
+                      type_format(&context, type, -1));
+    } else {
+        struct index_key *key = OBJECT_APPEND(table, index->keys, index->key_count);
+        *key = (struct index_key){.column = column, .type = type};
+        return key;
+    }
+    return NULL;
+}
+
+bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name)
+{
+    int column = relation_find_column(table, column_name);
+    if (column < 0) return sql_fail(ddl->err, "42703", "column \"%s\" does not exist", column_name);
+    return append_key(ddl, table, index, column, table->columns[column].type) != NULL;
+}
+
+bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name)
+{
+    int *column = OBJECT_APPEND(table, index->included, index->included_count);
+    *column = relation_find_column(table, column_name);
+    return *column >= 0 || sql_fail(ddl->err, "42703", "column \"%s\" does not exist", column_name);
+}
+
+static const char *key_name(struct ddl *ddl, const struct relation *table, const struct index_key *key)
+{
+    if (key->column >= 0) return table->columns[key->column].name;
+    const struct row_expression *expression;
+    struct row_expression_options options = {.relation = table, .clause = "index expressions"};
+    if (!row_expression_parse(ddl->session, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
+        return "expr";
+    const char *name = row_expression_describe(expression)->name;
+    return name == NULL || strcmp(name, "?column?") == 0 ? "expr" : name;
+}
+
+const char *index_key_names(struct ddl *ddl, const struct relation *table, const struct index *index)
+{
+    const char *names = key_name(ddl, table, &index->keys[0]);
+    for (size_t i = 1; i < index->key_count; i++)
+        names = arena_printf(ddl->arena, "%s_%s", names, key_name(ddl, table, &index->keys[i]));
+    for (size_t i = 0; i < index->included_count; i++)
+        names = arena_printf(ddl->arena, "%s_%s", names, table->columns[index->included[i]].name);
+    return names;
+}
+
+/* The rows are ordered by the primary key, so a table that gets one is rewritten. */
+bool index_finish(struct ddl *ddl, struct relation *table)
+{
+    struct index index = table->indexes[table->index_count - 1];
+    bool has_rows = table->oid != ddl->empty_table;
+    if (!index.primary)
+        return ddl_store(ddl, table) &&
+               (!has_rows ||
+                storage_build_index(ddl->session, table, &table->indexes[table->index_count - 1], ddl->err));
+    if (table->index_count > 1 && table->indexes[0].primary)
+        return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
+    memmove(table->indexes + 1, table->indexes, (table->index_count - 1) * sizeof index);
+    index.storage_id = 0;
+    table->indexes[0] = index;
+    for (size_t i = 0; i < index.key_count; i++) table->columns[index.keys[i].column].not_null = true;
+    return has_rows ? table_rewrite(ddl, table, -1, NULL) : ddl_store(ddl, table);
+}
+
+static bool add_expression_key(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *expression)
+{
+    if (NODE_IS(expression, COLUMN_REF) && expression->column_ref->n_fields == 1 &&
+        NODE_IS(expression->column_ref->fields[0], STRING))
+        return index_add_column_key(ddl, table, index, string_of(expression->column_ref->fields[0]));
+    const struct row_expression_description *description;
+    const char *text;
+    if (!expression_store(ddl, table, expression,
+                          (struct row_expression_options){.relation = table, .clause = "index expressions"}, &text,
+                          &description))
+        return false;
+    if (!description->immutable)
+        return sql_fail(ddl->err, "42P17", "functions in index expression must be marked IMMUTABLE");
+    struct index_key *key = append_key(ddl, table, index, -1,
+                                       description->type == TYPE_UNKNOWN ? TYPE_TEXT : description->type);
+    if (key != NULL) key->expression_sql = text;
+    return key != NULL;
+}
+
+static bool add_key(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexElem *element)
+{
+    if (!column_check_collation(ddl, element->collation, element->n_collation)) return false;
+    if (element->expr != NULL ? !add_expression_key(ddl, table, index, element->expr)
+                              : !index_add_column_key(ddl, table, index, element->name))
+        return false;
+    struct index_key *key = &index->keys[index->key_count - 1];
+    key->descending = element->ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
+    key->nulls_first = element->nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST ||
+                       (key->descending && element->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_LAST);
+    if (element->n_opclass == 0) return true;
+    const char *name = string_of(element->opclass[element->n_opclass - 1]), *suffix = strchr(name, '_');
+    if (suffix == NULL || (strcmp(suffix, "_ops") != 0 && strcmp(suffix, "_pattern_ops") != 0))
+        return sql_fail(ddl->err, "42704", "operator class \"%s\" does not exist for access method \"btree\"", name);
+    key->operator_class = object_text(table, name);
+    return true;
+}
+
+static bool define_index(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node)
+{
+    index->unique = node->unique;
+    index->nulls_not_distinct = node->nulls_not_distinct;
+    for (size_t i = 0; i < node->n_index_params; i++)
+        if (!add_key(ddl, table, index, node->index_params[i]->index_elem)) return false;
+    for (size_t i = 0; i < node->n_index_including_params; i++)
+        if (!index_add_included(ddl, table, index, node->index_including_params[i]->index_elem->name)) return false;
+    if (node->where_clause != NULL) {
+        const struct row_expression_description *description;
+        struct row_expression_options options = {table, "index predicates", TYPE_BOOL, -1, NULL};
+        if (!expression_store(ddl, table, node->where_clause, options, &index->predicate_sql, &description))
+            return false;
+        if (!description->immutable)
+            return sql_fail(ddl->err, "42P17", "functions in index predicate must be marked IMMUTABLE");
+    }
+    const char *name = *node->idxname != 0 ? node->idxname
+                                           : ddl_choose_name(ddl, table->namespace_oid, table->name,
+                                                             index_key_names(ddl, table, index), "idx");
+    index->name = object_text(table, name);
+    return true;
+}
+
+/* One try at filling the index and marking it valid, on the newest definition of its table. */
+static bool complete_online(struct ddl *ddl, uint32_t index_oid, bool *filled)
+{
+    struct sql_session *session = ddl->session;
+    const struct relation *current;
+    if (!catalog_refresh(session, ddl->err)) return false;
+    const struct index *index = schema_index(session, index_oid, &current);
+    if (index == NULL) return sql_fail(ddl->err, "42704", "the index was dropped while it was built");
+    if (!*filled && !storage_build_index_online(session, current, index, ddl->err)) return false;
+    *filled = true;
+    if (!catalog_lock(session, current, DATA_EXCLUSIVE, ddl->err)) return false;
+    struct relation *table = ddl_edit(ddl, current->oid);
+    if (table == NULL) return false;
+    table->indexes[index - current->indexes].valid = true;
+    return ddl_store(ddl, table) && transaction_restart(session, ddl->err);
+}
+
+/* Once the first transaction has committed, the guards let no writer commit that does not keep the index up. As in
+ * PostgreSQL, a failure after that leaves an index that is not valid, for the user to drop. */
+static bool create_online(struct ddl *ddl, struct relation *table, struct index *index)
+{
+    struct sql_session *session = ddl->session;
+    bool filled = false;
+    index->valid = false;
+    if (!ddl_store(ddl, table) || !transaction_restart(session, ddl->err)) return false;
+    for (int attempt = 1; !complete_online(ddl, index->oid, &filled); attempt++) {
+        if (strncmp(ddl->err->sqlstate, "40", 2) != 0 || attempt == ONLINE_ATTEMPTS_MAX) return false;
+        session->run.stale = false;
+        txn_abort(session->data);
+        if (!transaction_restart(session, ddl->err)) return false;
+    }
+    return true;
+}
+
+bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
+{
+    const struct relation *found;
+    if (node->concurrent && !transaction_check_alone(ddl->session, "CREATE INDEX CONCURRENTLY", ddl->err)) return false;
+    if (strcmp(node->access_method, "btree") != 0)
+        return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", node->access_method);
+    if (*node->table_space != 0) return sql_unsupported(ddl->err, "TABLESPACE");
+    if (!ddl_check_storage_options(ddl, node->options, node->n_options) ||
+        !ddl_find(ddl, node->relation, OBJECT_TABLE, false, &found))
+        return false;
+    if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
+    struct relation *table = ddl_edit(ddl, found->oid);
+    struct index *index = table != NULL ? index_append(ddl, table) : NULL;
+    if (index == NULL || !define_index(ddl, table, index, node)) return false;
+    return node->concurrent ? create_online(ddl, table, index) : index_finish(ddl, table);
+}

@@ -1,0 +1,121 @@
+/* rename.c - RENAME and SET SCHEMA.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/ddl_internal.h"
+
+static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
+{
+    struct relation *object = ddl_edit(ddl, found->oid);
+    if (object == NULL || !catalog_refresh(ddl->session, ddl->err)) return false; /* to see every view that names it */
+    if (namespace_oid == found->namespace_oid && strcmp(name, found->name) == 0)
+        return sql_fail(ddl->err, "42P07", "\"%s\" already exists", name);
+    object->namespace_oid = namespace_oid;
+    object->name = object_text(object, name);
+    return ddl_store(ddl, object) &&
+           texts_rename_object(ddl, schema_namespace_name(ddl->session, found->namespace_oid), found->name,
+                               schema_namespace_name(ddl->session, namespace_oid), name);
+}
+
+/* Its members are stored again unchanged, so that the guards of plans that found them by the old name fail. */
+static bool rename_schema(struct ddl *ddl, const char *from, const char *to)
+{
+    const struct relation *found = schema_view_find(ddl->session->catalog.view, 0, from);
+    if (found == NULL) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", from);
+    if (strncmp(to, "pg_", 3) == 0) return sql_fail(ddl->err, "42939", "unacceptable schema name \"%s\"", to);
+    if (schema_find_namespace(ddl->session, to) != 0)
+        return sql_fail(ddl->err, "42P06", "schema \"%s\" already exists", to);
+    struct relation *namespace = ddl_edit(ddl, found->oid);
+    if (namespace == NULL || !catalog_refresh(ddl->session, ddl->err)) return false;
+    namespace->name = object_text(namespace, to);
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (objects[i]->namespace_oid != found->oid) continue;
+        struct relation *member = ddl_edit(ddl, objects[i]->oid);
+        if (member == NULL || !ddl_store(ddl, member)) return false;
+    }
+    return ddl_store(ddl, namespace) && texts_rename_object(ddl, from, NULL, to, NULL);
+}
+
+static bool rename_column(struct ddl *ddl, const struct relation *found, const char *from, const char *to)
+{
+    struct relation *table = ddl_edit(ddl, found->oid);
+    const struct relation *view;
+    if (table == NULL || !catalog_refresh(ddl->session, ddl->err)) return false;
+    int column = relation_find_column(table, from);
+    if (column < 0 || table->kind == OBJECT_SEQUENCE)
+        return sql_fail(ddl->err, "42703", "column \"%s\" does not exist", from);
+    if (relation_find_column(table, to) >= 0)
+        return sql_fail(ddl->err, "42701", "column \"%s\" of relation \"%s\" already exists", to, table->name);
+    if (!view_using_column(ddl, found, column, &view)) return false;
+    if (view != NULL)
+        return sql_fail(ddl->err, "0A000", "renaming a column that view \"%s\" uses is not supported", view->name);
+    table->columns[column].name = object_text(table, to);
+    return texts_rename_column(ddl, table, from, to) && ddl_store(ddl, table);
+}
+
+/* A primary key or unique constraint and its index have one name. */
+static bool rename_part(struct ddl *ddl, const struct relation *found, const char *from, const char *to, bool is_index)
+{
+    struct relation *table = ddl_edit(ddl, found->oid);
+    if (table == NULL) return false;
+    struct constraint *constraint = constraint_find(table, from);
+    if (!is_index && !constraint_require(ddl, table, from, &constraint)) return false;
+    bool shared = constraint != NULL &&
+                  (constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE);
+    if ((shared || !is_index) && constraint_find(table, to) != NULL)
+        return sql_fail(ddl->err, "42710", "constraint \"%s\" for relation \"%s\" already exists", to, table->name);
+    if (shared || !is_index) constraint->name = object_text(table, to);
+    for (size_t i = 0; (shared || is_index) && i < table->index_count; i++)
+        if (strcmp(table->indexes[i].name, from) == 0) table->indexes[i].name = object_text(table, to);
+    return ddl_store(ddl, table);
+}
+
+/* ALTER TABLE takes any relation, as in PostgreSQL. */
+static bool find_target(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__RangeVar *relation,
+                        const PgQuery__Node *object, bool missing_ok, const struct relation **out)
+{
+    if (type == OBJECT_TYPE(TYPE))
+        return ddl_find_enum(ddl, ddl_name_of(object->list->items, object->list->n_items), missing_ok, out);
+    if (relation == NULL) return sql_unsupported(ddl->err, "renaming a database");
+    return ddl_find(ddl, relation,
+                    type == OBJECT_TYPE(VIEW)       ? OBJECT_VIEW
+                    : type == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE
+                                                    : 0,
+                    missing_ok, out);
+}
+
+bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
+{
+    const struct relation *found;
+    PgQuery__ObjectType type = node->rename_type;
+    if (type == OBJECT_TYPE(SCHEMA)) return rename_schema(ddl, node->subname, node->newname);
+    if ((type == OBJECT_TYPE(INDEX) || type == OBJECT_TYPE(TABLE)) &&
+        schema_find_index(ddl->session, node->relation->schemaname, node->relation->relname, &found) != NULL)
+        return rename_part(ddl, found, node->relation->relname, node->newname, true);
+    if (!find_target(ddl, type, node->relation, node->object, node->missing_ok, &found)) return false;
+    if (found == NULL) return true;
+    if (type == OBJECT_TYPE(COLUMN)) return rename_column(ddl, found, node->subname, node->newname);
+    if (type == OBJECT_TYPE(TABCONSTRAINT)) return rename_part(ddl, found, node->subname, node->newname, false);
+    return move_object(ddl, found, found->namespace_oid, node->newname);
+}
+
+bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node)
+{
+    const struct relation *found, *namespace = schema_view_find(ddl->session->catalog.view, 0, node->newschema);
+    if (!find_target(ddl, node->object_type, node->relation, node->object, node->missing_ok, &found)) return false;
+    if (found == NULL) return true;
+    if (namespace == NULL) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", node->newschema);
+    if (namespace->temporary || found->temporary)
+        return sql_fail(ddl->err, "0A000", "cannot move objects into or out of temporary schemas");
+    if (found->sequence.owner_oid != 0)
+        return sql_fail(ddl->err, "0A000", "cannot move an owned sequence into another schema");
+    if (namespace->oid == found->namespace_oid) return true;
+    if (!move_object(ddl, found, namespace->oid, found->name)) return false;
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    for (size_t i = 0; i < count; i++)
+        if (objects[i]->sequence.owner_oid == found->oid &&
+            !move_object(ddl, objects[i], namespace->oid, objects[i]->name))
+            return false;
+    return true;
+}

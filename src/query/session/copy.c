@@ -1,0 +1,435 @@
+/* copy.c - COPY between a table or a query and the client.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "query/ddl/ddl.h"
+#include "query/session/copy_format.h"
+#include "query/session/session_internal.h"
+
+enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
+
+struct copy {
+    struct sql_session *session;
+    const PgQuery__CopyStmt *node;
+    struct copy_format format;
+    enum header_mode header;
+    const PgQuery__Node *force_quote, *force_null, *force_not_null; /* lists of names, or `*`; NULL: none */
+
+    const struct relation *table; /* NULL: a query */
+    size_t column_count;          /* of the rows that are copied */
+    const char **names;
+    int *positions; /* in the table */
+    uint64_t row_count, line;
+    struct arena scratch; /* for one row */
+};
+
+/* ---- options ---- */
+
+struct copy_texts {
+    const char *format, *delimiter, *null, *quote, *escape, *encoding;
+};
+
+static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struct copy_texts *texts,
+                        struct sql_error *err)
+{
+    struct arena *arena = &copy->session->arena;
+    const char *name = option->defname, *text = option_text(option, arena);
+    const struct {
+        const char *name, **text;
+        const PgQuery__Node **list;
+    } known[] = {{"format", &texts->format},
+                 {"delimiter", &texts->delimiter},
+                 {"null", &texts->null},
+                 {"quote", &texts->quote},
+                 {"escape", &texts->escape},
+                 {"encoding", &texts->encoding},
+                 {"force_quote", NULL, &copy->force_quote},
+                 {"force_null", NULL, &copy->force_null},
+                 {"force_not_null", NULL, &copy->force_not_null}};
+    for (size_t i = 0; i < ARRAY_COUNT(known); i++) {
+        if (strcmp(known[i].name, name) != 0) continue;
+        if (known[i].text != NULL ? *known[i].text != NULL : *known[i].list != NULL)
+            return sql_fail(err, "42601", "conflicting or redundant options");
+        if (option->arg == NULL || (known[i].text != NULL) != (text != NULL))
+            return sql_fail(err, "22023", "invalid argument to option \"%s\"", name);
+        if (known[i].text != NULL) *known[i].text = text;
+        else *known[i].list = option->arg;
+        return true;
+    }
+    bool header = strcmp(name, "header") == 0, match = header && text != NULL && strcasecmp(text, "match") == 0,
+         on = true;
+    if (!header && strcmp(name, "freeze") != 0) return sql_fail(err, "42601", "option \"%s\" not recognized", name);
+    if (!match && !option_bool(option, arena, &on, err)) return false;
+    if (header) copy->header = match ? HEADER_MATCH : on ? HEADER_PRESENT : HEADER_NONE;
+    return true;
+}
+
+static bool one_byte(const char *text, const char *what, uint8_t *out, struct sql_error *err)
+{
+    if (text == NULL) return true;
+    if (strlen(text) != 1) return sql_fail(err, "0A000", "COPY %s must be a single one-byte character", what);
+    if (*text == '\n' || *text == '\r')
+        return sql_fail(err, "22023", "COPY %s cannot be newline or carriage return", what);
+    *out = (uint8_t)*text;
+    return true;
+}
+
+static bool read_options(struct copy *copy, struct sql_error *err)
+{
+    struct copy_texts texts = {0};
+    for (size_t i = 0; i < copy->node->n_options; i++)
+        if (!read_option(copy, copy->node->options[i]->def_elem, &texts, err)) return false;
+    bool csv = texts.format != NULL && strcmp(texts.format, "csv") == 0,
+         binary = texts.format != NULL && strcmp(texts.format, "binary") == 0;
+    if (texts.format != NULL && !csv && !binary && strcmp(texts.format, "text") != 0)
+        return sql_fail(err, "22023", "COPY format \"%s\" not recognized", texts.format);
+    if (texts.encoding != NULL && strcasecmp(texts.encoding, "utf8") != 0 && strcasecmp(texts.encoding, "utf-8") != 0)
+        return sql_unsupported(err, "a COPY encoding other than UTF8");
+    if (binary && (texts.delimiter != NULL || texts.null != NULL || copy->header != HEADER_NONE))
+        return sql_fail(err, "42601", "cannot specify DELIMITER, NULL or HEADER in BINARY mode");
+    bool forces_input = copy->force_null != NULL || copy->force_not_null != NULL;
+    if (!csv && (texts.quote != NULL || texts.escape != NULL || copy->force_quote != NULL || forces_input))
+        return sql_fail(err, "0A000", "COPY quote, escape and force options are available only in CSV mode");
+    if (copy->node->is_from ? copy->force_quote != NULL : forces_input || copy->header == HEADER_MATCH)
+        return sql_fail(err, "0A000", "an option of this COPY is available only in the other direction");
+    struct copy_format *format = &copy->format;
+    *format = (struct copy_format){.encoding = csv      ? COPY_CSV
+                                               : binary ? COPY_BINARY
+                                                        : COPY_TEXT,
+                                   .delimiter = csv ? ',' : '\t',
+                                   .quote = '"'};
+    format->null_text = bytes_str(texts.null != NULL ? texts.null : csv ? "" : "\\N");
+    if (!one_byte(texts.delimiter, "delimiter", &format->delimiter, err) ||
+        !one_byte(texts.quote, "quote", &format->quote, err))
+        return false;
+    format->escape = format->quote;
+    if (!one_byte(texts.escape, "escape", &format->escape, err)) return false;
+    if (csv ? format->delimiter == format->quote
+            : strchr("\\.abcdefghijklmnopqrstuvwxyz0123456789", format->delimiter) != NULL)
+        return sql_fail(err, "22023", "COPY delimiter cannot be \"%c\"", format->delimiter);
+    if (strpbrk((const char *)format->null_text.p, "\r\n") != NULL)
+        return sql_fail(err, "22023", "COPY null representation cannot use newline or carriage return");
+    if (strchr((const char *)format->null_text.p, format->delimiter) != NULL)
+        return sql_fail(err, "0A000", "COPY delimiter must not appear in the NULL specification");
+    return true;
+}
+
+/* For each copied column, whether an option such as FORCE_QUOTE names it. */
+static bool *named_columns(const struct copy *copy, const PgQuery__Node *list, struct sql_error *err)
+{
+    bool *named = ARENA_ARRAY(&copy->session->arena, bool, copy->column_count + 1);
+    if (list == NULL) return named;
+    if (list->node_case != PG_QUERY__NODE__NODE_LIST) memset(named, true, copy->column_count);
+    for (size_t i = 0; list->node_case == PG_QUERY__NODE__NODE_LIST && i < list->list->n_items; i++) {
+        const char *name = list->list->items[i]->string->sval;
+        size_t column = 0;
+        while (column < copy->column_count && strcmp(copy->names[column], name) != 0) column++;
+        if (column == copy->column_count) {
+            sql_error_set(err, "42P10", "column \"%s\" is not referenced by COPY", name);
+            return NULL;
+        }
+        named[column] = true;
+    }
+    return named;
+}
+
+static bool choose_columns(struct copy *copy, struct sql_error *err)
+{
+    const struct relation *table = copy->table;
+    size_t listed = copy->node->n_attlist, count = listed > 0 ? listed : table->column_count;
+    copy->names = ARENA_ARRAY(&copy->session->arena, const char *, count);
+    copy->positions = ARENA_ARRAY(&copy->session->arena, int, count);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = listed > 0 ? copy->node->attlist[i]->string->sval : table->columns[i].name;
+        int position = listed > 0 ? relation_find_column(table, name) : (int)i;
+        if (position < 0)
+            return sql_fail(err, "42703", "column \"%s\" of relation \"%s\" does not exist", name, table->name);
+        if (table->columns[position].generated_sql != NULL && listed == 0) continue;
+        if (table->columns[position].generated_sql != NULL)
+            return sql_fail(err, "42P10", "column \"%s\" is a generated column", name);
+        for (size_t k = 0; k < copy->column_count; k++)
+            if (copy->positions[k] == position)
+                return sql_fail(err, "42701", "column \"%s\" specified more than once", name);
+        copy->names[copy->column_count] = name;
+        copy->positions[copy->column_count++] = position;
+    }
+    return true;
+}
+
+/* ---- from the client ---- */
+
+struct copy_in {
+    struct copy *copy;
+    struct table_writer *writer;
+    const struct row_expression **defaults; /* for each column of the table */
+    const struct row_expression *filter;
+    const bool *force_null, *force_not_null;
+    const char *failed_column;
+};
+
+static bool bind_expressions(struct copy_in *in, struct sql_error *err)
+{
+    typedef const struct row_expression *expression_pointer;
+    struct copy *copy = in->copy;
+    struct arena *arena = &copy->session->arena;
+    in->defaults = ARENA_ARRAY(arena, expression_pointer, copy->table->column_count);
+    for (size_t i = 0; i < copy->table->column_count; i++) {
+        const struct column *column = &copy->table->columns[i];
+        bool copied = false;
+        for (size_t k = 0; k < copy->column_count; k++) copied = copied || copy->positions[k] == (int)i;
+        struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
+                                                 column->name};
+        if (!copied && column->default_sql != NULL &&
+            !row_expression_parse(copy->session, column->default_sql, &options, arena, &in->defaults[i], err))
+            return false;
+    }
+    struct row_expression_options options = {copy->table, "COPY FROM WHERE conditions", TYPE_BOOL, -1, NULL};
+    return copy->node->where_clause == NULL ||
+           row_expression_bind(copy->session, copy->node->where_clause, &options, arena, &in->filter, err);
+}
+
+static bool check_header(const struct copy *copy, const struct copy_field *fields, size_t count, struct sql_error *err)
+{
+    if (copy->header != HEADER_MATCH) return true;
+    if (count != copy->column_count)
+        return sql_fail(err, "22P04", "wrong number of fields in header line: got %zu, expected %zu", count,
+                        copy->column_count);
+    for (size_t i = 0; i < count; i++)
+        if (!bytes_equal(fields[i].text, bytes_str(copy->names[i])))
+            return sql_fail(err, "22P04", "column name mismatch in header line field %zu: expected \"%s\"", i + 1,
+                            copy->names[i]);
+    return true;
+}
+
+static bool insert_row(struct copy_in *in, const struct copy_field *fields, size_t count, struct sql_error *err)
+{
+    struct copy *copy = in->copy;
+    const struct relation *table = copy->table;
+    if (copy->column_count == 0 && count == 1 && fields[0].text.n == 0) count = 0;
+    if (count > copy->column_count) return sql_fail(err, "22P04", "extra data after last expected column");
+    if (count < copy->column_count) return sql_fail(err, "22P04", "missing data for column \"%s\"", copy->names[count]);
+    arena_reset(&copy->scratch);
+    struct sql_context context = session_context(copy->session, &copy->scratch, err);
+    struct value *values = arena_alloc(&copy->scratch, table->column_count * sizeof *values), wanted = value_bool(true);
+    for (size_t i = 0; i < table->column_count; i++) values[i] = value_null();
+    for (size_t i = 0; i < count; i++) {
+        const struct column *column = &table->columns[copy->positions[i]];
+        struct value *value = &values[copy->positions[i]];
+        if (fields[i].null ? !in->force_not_null[i]
+                           : in->force_null[i] && bytes_equal(fields[i].text, copy->format.null_text))
+            continue;
+        if (copy->format.encoding == COPY_BINARY
+                ? value_from_binary(&context, column->type, column->typmod, fields[i].text, value)
+                : value_from_text(&context, column->type, column->typmod, fields[i].text, value))
+            continue;
+        in->failed_column = column->name;
+        return false;
+    }
+    for (size_t i = 0; i < table->column_count; i++)
+        if (in->defaults[i] != NULL &&
+            !row_expression_eval(copy->session, in->defaults[i], NULL, &copy->scratch, &values[i], err))
+            return false;
+    if (in->filter != NULL && !row_expression_eval(copy->session, in->filter, values, &copy->scratch, &wanted, err))
+        return false;
+    if (!value_is_true(wanted)) return true;
+    copy->row_count++;
+    return table_insert(in->writer, values, err);
+}
+
+static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql_error *err)
+{
+    struct copy *copy = in->copy;
+    struct sql_session *session = copy->session;
+    for (copy->line = 1;;) {
+        const struct copy_field *fields;
+        size_t count;
+        struct bytes data;
+        switch (copy_reader_next(reader, &fields, &count, err)) {
+        case COPY_END: return true;
+        case COPY_FAILED: return false;
+        case COPY_NEED_INPUT:
+            if (!session->frontend->copy_read(session->frontend_ctx, &data, err)) return false;
+            copy_reader_feed(reader, data);
+            break;
+        case COPY_ROW:
+            if (copy->line == 1 && copy->header != HEADER_NONE ? !check_header(copy, fields, count, err)
+                                                               : !insert_row(in, fields, count, err))
+                return false;
+            if (copy->line++ % 256 == 0 && !sql_session_poll(session, err)) return false;
+            break;
+        }
+    }
+}
+
+static bool copy_from_client(struct copy *copy, struct sql_error *err)
+{
+    struct sql_session *session = copy->session;
+    struct copy_in in = {.copy = copy};
+    if (!copy->table->temporary && !transaction_check_writable(session, "COPY FROM", err)) return false;
+    in.force_null = named_columns(copy, copy->force_null, err);
+    in.force_not_null = named_columns(copy, copy->force_not_null, err);
+    if (in.force_null == NULL || in.force_not_null == NULL || !bind_expressions(&in, err) ||
+        !table_writer_open(session, copy->table, &in.writer, err))
+        return false;
+    session->storage.streaming = session->run.irrevocable = true;
+    session->frontend->copy_begin(session->frontend_ctx, true, copy->format.encoding == COPY_BINARY,
+                                  copy->column_count);
+    struct copy_reader reader = {.format = copy->format};
+    bool ok = read_rows(&in, &reader, err);
+    if (!ok && strcmp(err->sqlstate, "23505") != 0) /* duplicates are found in batches, at a later line */
+        snprintf(err->context, sizeof err->context, "COPY %s, line %" PRIu64 "%s%s", copy->table->name, copy->line,
+                 in.failed_column != NULL ? ", column " : "", in.failed_column != NULL ? in.failed_column : "");
+    ok = ok && table_writer_finish(in.writer, err);
+    copy_reader_deinit(&reader);
+    table_writer_close(in.writer);
+    return ok;
+}
+
+/* ---- to the client ---- */
+
+struct copy_out {
+    struct copy *copy;
+    uint32_t *types;
+    const bool *force_quote;
+    struct buf line, text;
+    bool begun;
+};
+
+/* Not before there is a row, or the end: until then the statement may yet be run again. */
+static bool begin_output(struct copy_out *out, struct sql_error *err)
+{
+    struct copy *copy = out->copy;
+    struct sql_session *session = copy->session;
+    buf_clear(&out->line);
+    if (out->begun) return true;
+    out->begun = session->run.irrevocable = true;
+    session->frontend->copy_begin(session->frontend_ctx, false, copy->format.encoding == COPY_BINARY,
+                                  copy->column_count);
+    if (copy->format.encoding == COPY_BINARY) buf_put_bytes(&out->line, COPY_BINARY_HEADER);
+    if (copy->header == HEADER_NONE) return true;
+    for (size_t i = 0; i < copy->column_count; i++) {
+        if (i > 0) buf_put_u8(&out->line, copy->format.delimiter);
+        copy_put_field(&copy->format, bytes_str(copy->names[i]), false, &out->line);
+    }
+    buf_put_u8(&out->line, '\n');
+    bool ok = session->frontend->copy_write(session->frontend_ctx, buf_view(&out->line), err);
+    buf_clear(&out->line);
+    return ok;
+}
+
+static bool write_row(struct copy_out *out, const struct value *row, struct sql_error *err)
+{
+    struct copy *copy = out->copy;
+    bool binary = copy->format.encoding == COPY_BINARY;
+    if (!begin_output(out, err)) return false;
+    arena_reset(&copy->scratch);
+    struct sql_context context = session_context(copy->session, &copy->scratch, err);
+    if (binary) buf_put_be16(&out->line, (uint16_t)copy->column_count);
+    for (size_t i = 0; i < copy->column_count; i++) {
+        struct value value = row[copy->positions[i]];
+        buf_clear(&out->text);
+        if (!value.null && !(binary ? value_to_binary : value_to_text)(&context, out->types[i], value, &out->text))
+            return false;
+        if (binary) buf_put_be32(&out->line, value.null ? UINT32_MAX : (uint32_t)out->text.n);
+        else if (i > 0) buf_put_u8(&out->line, copy->format.delimiter);
+        if (binary) buf_put_bytes(&out->line, buf_view(&out->text));
+        else if (value.null) buf_put_bytes(&out->line, copy->format.null_text);
+        else copy_put_field(&copy->format, buf_view(&out->text), out->force_quote[i], &out->line);
+    }
+    if (!binary) buf_put_u8(&out->line, '\n');
+    if (++copy->row_count % 1024 == 0 && !sql_session_poll(copy->session, err)) return false;
+    return copy->session->frontend->copy_write(copy->session->frontend_ctx, buf_view(&out->line), err);
+}
+
+static bool write_table(struct copy_out *out, struct sql_error *err)
+{
+    struct table_scan *scan;
+    if (!table_scan_open(out->copy->session, &(struct table_scan_options){.relation = out->copy->table}, &scan, err))
+        return false;
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, err);
+        for (size_t i = 0; ok && i < count; i++) ok = write_row(out, rows[i].values, err);
+    }
+    table_scan_close(scan);
+    return ok;
+}
+
+static bool write_query(struct copy_out *out, struct portal *query, struct sql_error *err)
+{
+    struct sql_session *session = out->copy->session;
+    if (!portal_start(session, query, err)) return false;
+    while (portal_step(session, query, true, err)) {
+        if (query->row == NULL) return true;
+        if (!write_row(out, query->row, err)) return false;
+    }
+    return false;
+}
+
+static bool copy_to_client(struct copy *copy, struct portal *query, struct sql_error *err)
+{
+    struct sql_session *session = copy->session;
+    struct copy_out out = {.copy = copy, .types = ARENA_ARRAY(&session->arena, uint32_t, copy->column_count)};
+    for (size_t i = 0; i < copy->column_count; i++)
+        out.types[i] = query != NULL ? query->shape.columns[i].type : copy->table->columns[copy->positions[i]].type;
+    out.force_quote = named_columns(copy, copy->force_quote, err);
+    bool ok = out.force_quote != NULL && (query != NULL ? write_query(&out, query, err) : write_table(&out, err)) &&
+              begin_output(&out, err);
+    if (ok && copy->format.encoding == COPY_BINARY) {
+        buf_put_be16(&out.line, UINT16_MAX);
+        ok = session->frontend->copy_write(session->frontend_ctx, buf_view(&out.line), err);
+    }
+    if (ok) session->frontend->copy_end(session->frontend_ctx);
+    buf_deinit(&out.line);
+    buf_deinit(&out.text);
+    return ok;
+}
+
+static bool copy_query(struct copy *copy, const struct portal *portal, struct sql_error *err)
+{
+    struct sql_session *session = copy->session;
+    struct portal *query;
+    if (!utility_inner_portal(session, portal, copy->node->query, NULL, &query, err)) return false;
+    copy->column_count = query->shape.column_count;
+    copy->names = ARENA_ARRAY(&session->arena, const char *, copy->column_count);
+    copy->positions = ARENA_ARRAY(&session->arena, int, copy->column_count);
+    for (size_t i = 0; i < copy->column_count; i++) {
+        copy->names[i] = query->shape.columns[i].name;
+        copy->positions[i] = (int)i;
+    }
+    bool ok = query->shape.returns_rows ? copy_to_client(copy, query, err)
+                                        : sql_fail(err, "0A000", "COPY query must have a RETURNING clause");
+    portal_free(session, query);
+    return ok;
+}
+
+static bool copy_table(struct copy *copy, struct sql_error *err)
+{
+    if (!catalog_refresh(copy->session, err) ||
+        !ddl_find_relation(copy->session, copy->node->relation, false, &copy->table, err))
+        return false;
+    if (copy->table->kind != OBJECT_TABLE) {
+        sql_error_set(err, "42809", "cannot copy %s \"%s\", which is not a table", copy->node->is_from ? "to" : "from",
+                      copy->table->name);
+        return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
+    }
+    return choose_columns(copy, err) &&
+           (copy->node->is_from ? copy_from_client(copy, err) : copy_to_client(copy, NULL, err));
+}
+
+bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    struct copy copy = {.session = session, .node = portal->statement->node->copy_stmt};
+    if (*copy.node->filename != 0 || copy.node->is_program) {
+        sql_unsupported(err, "COPY with a file or a program on the server");
+        return sql_hint(err, "Use STDIN or STDOUT, or psql's \\copy.");
+    }
+    bool ok = read_options(&copy, err) &&
+              (copy.node->query != NULL ? copy_query(&copy, portal, err) : copy_table(&copy, err));
+    arena_deinit(&copy.scratch);
+    snprintf(portal->tag, sizeof portal->tag, "COPY %" PRIu64, copy.row_count);
+    return ok;
+}

@@ -1,0 +1,317 @@
+/* execute.c - runs statements for the simple and the extended protocol.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A statement is started in attempts. One that fails because its view of the schema was out of date, or for a conflict
+ * at READ COMMITTED, is rolled back and tried again, as long as the client has seen nothing of it. So that this covers
+ * the commit too, a statement that changes rows and is all of its transaction commits before it returns rows. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "query/session/session_internal.h"
+
+enum { ATTEMPTS_MAX = 30 };
+
+static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
+
+static bool only_reads(const struct portal *portal)
+{
+    return is_query(portal) && portal->plan != NULL && !query_describe(portal->plan->query)->writes;
+}
+
+/* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
+static bool confirm_view(struct sql_session *session, const struct portal *portal, struct sql_error *err)
+{
+    if (session->run.fresh || session->transaction.schema_checked || (session->run.alone && portal->rows_changed > 0))
+        return true;
+    return catalog_refresh(session, err) &&
+           (portal->plan->view == session->catalog.view || session_stale(session, err));
+}
+
+static bool run_attempt(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    if (!portal_plan(session, portal, true, err)) return false;
+    bool ok;
+    if (is_query(portal)) {
+        ok = portal_start(session, portal, err) && confirm_view(session, portal, err);
+    } else {
+        ok = utility_run(session, portal, err) && storage_finish_statement(session, err);
+        portal->state = PORTAL_STORED;
+    }
+    sequence_end_statement(session);
+    if (!ok || !session->run.alone || session->transaction.block != BLOCK_NONE || only_reads(portal)) return ok;
+    return transaction_commit(session, err);
+}
+
+/* Any error may come of a view that is out of date: a column that is new, or a constraint that is gone. */
+static bool may_try_again(struct sql_session *session, uint64_t view_version, const struct sql_error *err)
+{
+    const struct sql_run *run = &session->run;
+    if (run->irrevocable) return false;
+    if (run->conflicted) return session->settings.isolation == SQL_READ_COMMITTED;
+    bool of_the_moment = err->sqlstate[0] == '5' || strncmp(err->sqlstate, "40", 2) == 0 ||
+                         strncmp(err->sqlstate, "08", 2) == 0;
+    if (!run->stale && (run->fresh || of_the_moment)) return false;
+    struct sql_error ignored;
+    return catalog_refresh(session, &ignored) && session->catalog.version != view_version;
+}
+
+static bool start(struct sql_session *session, struct portal *portal, struct savepoint *out_mark, struct sql_error *err)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, err);
+    if (!portals_store_running(session, portal, false, err)) return false;
+    for (int attempt = 1;; attempt++) {
+        uint64_t view_version = session->catalog.version;
+        session->run.stale = session->run.conflicted = session->run.read_latest = false;
+        if (!transaction_enter(session, err) || !catalog_begin_statement(session, err)) return false;
+        *out_mark = transaction_mark(session);
+        if (run_attempt(session, portal, err)) return true;
+        portal_rewind(portal);
+        portal->state = PORTAL_FAILED;
+        transaction_roll_back(session, out_mark);
+        if (attempt == ATTEMPTS_MAX || !may_try_again(session, view_version, err)) return false;
+        portal->state = PORTAL_READY;
+        if (session->run.alone) txn_abort(session->data);
+        uint64_t pause_ns = session->run.conflicted
+                                ? env_random_u64(session->engine->env) % ((uint64_t)attempt * 2 * NS_PER_MS)
+                                : 0;
+        if (pause_ns != 0 && !session_data_ok(session, data_sleep(session->data, pause_ns, &session->data_error), err))
+            return false;
+    }
+}
+
+/* Sends up to rows_max rows. *out_ended says whether the last has gone. */
+static bool send_rows(struct sql_session *session, struct portal *portal, uint64_t rows_max, uint64_t *out_sent,
+                      bool *out_ended, struct sql_error *err)
+{
+    *out_ended = false;
+    for (*out_sent = 0; rows_max == 0 || *out_sent < rows_max; ++*out_sent) {
+        if (!portal_step(session, portal, true, err)) return false;
+        *out_ended = portal->row == NULL;
+        if (*out_ended) break;
+        if (!session->frontend->row(session->frontend_ctx, &portal->shape, portal->row, err)) return false;
+        if (*out_sent % 1024 == 1023 && session->transaction.used && !sql_session_poll(session, err)) return false;
+    }
+    return true;
+}
+
+static bool run_portal(struct sql_session *session, struct portal *portal, const struct sql_execute *execute,
+                       struct sql_error *err)
+{
+    const struct sql_frontend *frontend = session->frontend;
+    struct sql_transaction *transaction = &session->transaction;
+    const PgQuery__Node *node = portal->statement->node;
+    source_blame(session, portal->statement->source);
+    if (node == NULL) {
+        if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);
+        frontend->complete(session->frontend_ctx, NULL);
+        return true;
+    }
+    if (!transaction_check_usable(session, node, err)) return false;
+    bool starting = portal->state == PORTAL_READY, ended;
+    struct savepoint mark = {0};
+    session->run.alone = starting && transaction->block == BLOCK_NONE && !transaction->used && !transaction->several &&
+                         (execute->then_sync || utility_must_run_alone(node));
+    if (!starting && !portal->shape.returns_rows)
+        return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
+    if (starting && !start(session, portal, &mark, err)) return false;
+    if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);
+    uint64_t sent;
+    if (!send_rows(session, portal, execute->rows_max, &sent, &ended, err)) return false;
+    if (!ended) {
+        frontend->suspended(session->frontend_ctx);
+        return true;
+    }
+    sequence_end_statement(session);
+    if (starting && only_reads(portal) &&
+        txn_active(session->data)) { /* later DDL need not fail the transaction for this read */
+        txn_rollback_to(session->data, mark.data);
+        catalog_roll_back(session, mark.catalog);
+    }
+    if (execute->then_sync && transaction->block == BLOCK_NONE && !transaction_commit(session, err)) return false;
+    char tag[TAG_BYTES];
+    if (portal->tag[0] == 0) snprintf(tag, sizeof tag, "SELECT %" PRIu64, sent);
+    frontend->complete(session->frontend_ctx, portal->tag[0] != 0 ? portal->tag : tag);
+    return true;
+}
+
+static bool run_and_release(struct sql_session *session, struct portal *portal, const struct sql_execute *execute,
+                            struct sql_error *err)
+{
+    portal->in_use = true;
+    bool ok = run_portal(session, portal, execute, err);
+    portal->in_use = false;
+    if (portal->dropped) portal_free(session, portal);
+    return ok;
+}
+
+/* ---- the simple protocol ---- */
+
+/* Takes the caller's reference to the statement. */
+static bool run_simple(struct sql_session *session, struct statement *statement, bool last, struct sql_error *err)
+{
+    struct portal *portal;
+    bool ok = portal_new(session, NULL, statement, &portal, err);
+    statement_unref(statement);
+    if (!ok) return false;
+    portal->dropped = portal->simple = true;
+    return run_and_release(session, portal, &(struct sql_execute){.describe = true, .then_sync = last}, err);
+}
+
+bool sql_session_query(struct sql_session *session, struct bytes text, struct sql_error *err)
+{
+    struct statement *statement;
+    struct source *source = NULL;
+    session_begin_message(session, err);
+    sql_session_close_statement(session, "");
+    sql_session_close_portal(session, "");
+    if (!statement_get(session, text, NULL, 0, true, &statement, &source, err)) return false;
+    if (statement != NULL) return run_simple(session, statement, true, err);
+    bool ok = session->transaction.several = true;
+    for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
+        session_begin_message(session, err);
+        ok = run_simple(session, statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true),
+                        i + 1 == source->tree->n_stmts, err);
+    }
+    session->transaction.several = false;
+    source_unref(source);
+    return ok;
+}
+
+/* ---- the extended protocol ---- */
+
+bool sql_session_prepare(struct sql_session *session, const char *name, struct bytes text, const uint32_t *types,
+                         size_t type_count, struct sql_error *err)
+{
+    struct statement *statement;
+    struct source *source = NULL;
+    session_begin_message(session, err);
+    if (*name == 0) sql_session_close_statement(session, name);
+    for (size_t i = 0; i < type_count; i++)
+        if (types[i] != 0 && !type_exists(types[i]))
+            return sql_fail(err, "0A000", "the type with oid %u, of parameter $%zu, is not supported", types[i], i + 1);
+    if (!statement_get(session, text, types, type_count, false, &statement, &source, err)) return false;
+    source_unref(source);
+    if (statement == NULL) return sql_fail(err, "42601", "cannot insert multiple commands into a prepared statement");
+    source_blame(session, statement->source);
+    bool ok = transaction_check_usable(session, statement->node, err) && prepared_add(session, name, statement, err);
+    statement_unref(statement);
+    return ok;
+}
+
+static bool read_parameter(struct sql_context *context, uint32_t type, const struct sql_parameter *parameter,
+                           struct value *out)
+{
+    *out = value_null();
+    if (parameter->null) return true;
+    if (type == 0) type = TYPE_TEXT;
+    bool ok = parameter->binary ? value_from_binary(context, type, -1, parameter->data, out)
+                                : value_from_text(context, type, -1, parameter->data, out);
+    if (ok) *out = value_copy(context->arena, *out);
+    return ok;
+}
+
+static bool bind_parameters(struct sql_session *session, struct portal *portal, const struct sql_bind *bind,
+                            struct sql_error *err)
+{
+    struct sql_context context = session_context(session, &portal->arena, err);
+    for (size_t i = 0; i < bind->parameter_count; i++) {
+        uint32_t type = portal->parameter_types[i];
+        if (read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i])) continue;
+        bool names_object = type >= TYPE_FIRST_USER || type == TYPE_REGCLASS || type == TYPE_REGTYPE ||
+                            type == TYPE_REGNAMESPACE;
+        if (names_object && catalog_refresh(session, err) &&
+            read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i]))
+            continue;
+        snprintf(err->context, sizeof err->context, "portal parameter $%zu", i + 1);
+        return false;
+    }
+    return true;
+}
+
+bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, struct sql_error *err)
+{
+    session_begin_message(session, err);
+    const struct prepared *prepared = prepared_find(session, bind->statement, err);
+    if (prepared == NULL) return false;
+    size_t count = prepared->parameter_count;
+    if (bind->parameter_count != count)
+        return sql_fail(err, "08P01",
+                        "bind message supplies %zu parameters, but prepared statement \"%s\" requires %zu",
+                        bind->parameter_count, bind->statement, count);
+    if (!transaction_check_usable(session, prepared->statement->node, err)) return false;
+    if (*bind->portal == 0) sql_session_close_portal(session, "");
+    struct portal *portal;
+    if (!portal_new(session, bind->portal, prepared->statement, &portal, err)) return false;
+    portal->shape_hash = prepared->shape_hash;
+    portal->parameter_count = count;
+    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, count);
+    if (count > 0)
+        portal->parameter_types = arena_copy(&portal->arena, prepared->parameter_types, count * sizeof(uint32_t));
+    portal->binary_result_count = bind->binary_result_count;
+    if (bind->binary_result_count > 0)
+        portal->binary_results = arena_copy(&portal->arena, bind->binary_results, bind->binary_result_count);
+    if (bind_parameters(session, portal, bind, err)) return true;
+    portal_free(session, portal);
+    return false;
+}
+
+/* Afterwards the portal's result can't change its types unnoticed. */
+static bool describe(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    if (portal->state != PORTAL_READY) return true;
+    bool has_plan = statement_is_query(node) || (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT);
+    if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh(session, err))) return false;
+    if (!portal_plan(session, portal, false, err)) return false;
+    if (has_plan) portal->shape_hash = result_shape_hash(query_describe(portal->plan->query));
+    return true;
+}
+
+bool sql_session_describe_statement(struct sql_session *session, const char *name, const uint32_t **out_types,
+                                    size_t *out_type_count, struct sql_result_shape *out, struct sql_error *err)
+{
+    session_begin_message(session, err);
+    struct prepared *prepared = prepared_find(session, name, err);
+    struct portal *portal;
+    if (prepared == NULL || !portal_new(session, NULL, prepared->statement, &portal, err)) return false;
+    portal->shape_hash = prepared->shape_hash;
+    bool ok = describe(session, portal, err);
+    if (ok) {
+        struct query_column *columns = ARENA_ARRAY(&session->arena, struct query_column, portal->shape.column_count);
+        for (size_t i = 0; i < portal->shape.column_count; i++) {
+            columns[i] = portal->shape.columns[i];
+            columns[i].name = arena_strdup(&session->arena, columns[i].name);
+        }
+        *out = (struct sql_result_shape){portal->shape.returns_rows, columns, portal->shape.column_count, NULL};
+        *out_types = prepared->parameter_types;
+        *out_type_count = prepared->parameter_count;
+        prepared->shape_hash = portal->shape_hash;
+    }
+    portal_free(session, portal);
+    return ok;
+}
+
+static struct portal *find_portal(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    session_begin_message(session, err);
+    struct portal *portal = portal_find(session, name);
+    if (portal == NULL) sql_error_set(err, "34000", "portal \"%s\" does not exist", name);
+    return portal;
+}
+
+bool sql_session_describe_portal(struct sql_session *session, const char *name, struct sql_result_shape *out,
+                                 struct sql_error *err)
+{
+    struct portal *portal = find_portal(session, name, err);
+    if (portal == NULL || !describe(session, portal, err)) return false;
+    *out = portal->shape;
+    return true;
+}
+
+bool sql_session_execute(struct sql_session *session, const struct sql_execute *execute, struct sql_error *err)
+{
+    struct portal *portal = find_portal(session, execute->portal, err);
+    return portal != NULL && run_and_release(session, portal, execute, err);
+}

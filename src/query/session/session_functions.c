@@ -1,0 +1,235 @@
+/* session_functions.c - the SQL functions that need a session: sequences, settings, advisory locks.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/func.h"
+#include "query/session/session_internal.h"
+#include "query/value/array.h"
+
+enum { ADVISORY_SHARED = 1, ADVISORY_TRANSACTION = 2, ADVISORY_TRY = 4 };
+
+static struct sql_session *session_of(const struct call *call) { return call->context->session; }
+
+static struct value text_result(struct call *call, const char *text)
+{
+    return text != NULL ? value_string(arena_strdup(call->context->arena, text)) : value_null();
+}
+
+static const char *text_argument(struct call *call, struct value value)
+{
+    return arena_string(call->context->arena, value_view(value));
+}
+
+static struct value void_result(void) { return value_string(""); }
+
+/* ---- sequences ---- */
+
+static bool sequence_argument(struct call *call, struct value oid, const struct relation **out)
+{
+    struct sql_session *session = session_of(call);
+    const struct relation *table;
+    *out = schema_object(session, (uint32_t)oid.i);
+    if (*out != NULL && (*out)->kind == OBJECT_SEQUENCE) return true;
+    const struct index *index = schema_index(session, (uint32_t)oid.i, &table);
+    if (*out == NULL && index == NULL)
+        return sql_fail(call->context->error, "42P01", "relation with OID %u does not exist", (uint32_t)oid.i);
+    return sql_fail(call->context->error, "42809", "\"%s\" is not a sequence",
+                    *out != NULL ? (*out)->name : index->name);
+}
+
+static bool next_value(struct call *call, const struct value *arguments, struct value *out)
+{
+    const struct relation *sequence;
+    *out = value_int(0);
+    return sequence_argument(call, arguments[0], &sequence) &&
+           (sequence->temporary || transaction_check_writable(session_of(call), "nextval()", call->context->error)) &&
+           sequence_next(session_of(call), sequence, &out->i, call->context->error);
+}
+
+static bool current_value(struct call *call, const struct value *arguments, struct value *out)
+{
+    const struct relation *sequence = NULL;
+    *out = value_int(0);
+    if (call->argument_count > 0 && !sequence_argument(call, arguments[0], &sequence)) return false;
+    return sequence_current(session_of(call), sequence, &out->i, call->context->error);
+}
+
+static bool set_value(struct call *call, const struct value *arguments, struct value *out)
+{
+    const struct relation *sequence;
+    *out = arguments[1];
+    return sequence_argument(call, arguments[0], &sequence) &&
+           (sequence->temporary || transaction_check_writable(session_of(call), "setval()", call->context->error)) &&
+           sequence_set(session_of(call), sequence, arguments[1].i, call->argument_count < 3 || arguments[2].i != 0,
+                        call->context->error);
+}
+
+/* ---- settings and names ---- */
+
+static bool current_setting(struct call *call, const struct value *arguments, struct value *out)
+{
+    const char *name = text_argument(call, arguments[0]);
+    *out = text_result(call, sql_settings_get(&session_of(call)->settings, name, NULL));
+    if (!out->null || (call->argument_count > 1 && arguments[1].i != 0)) return true;
+    return sql_fail(call->context->error, "42704", "unrecognized configuration parameter \"%s\"", name);
+}
+
+static bool set_config(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_session *session = session_of(call);
+    if (arguments[0].null) return sql_fail(call->context->error, "22004", "SET requires parameter name");
+    const char *name = text_argument(call, arguments[0]),
+               *value = arguments[1].null ? NULL : text_argument(call, arguments[1]);
+    if (!sql_settings_set(&session->settings, name, value,
+                          value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION, call->context->error))
+        return false;
+    session_apply_settings(session);
+    *out = text_result(call, sql_settings_get(&session->settings, name, NULL));
+    return true;
+}
+
+static bool current_database(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = text_result(call, session_of(call)->database_name);
+    return true;
+}
+
+static bool current_user(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = text_result(call, session_of(call)->user);
+    return true;
+}
+
+static bool current_schemas(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_session *session = session_of(call);
+    uint32_t path[64];
+    struct value names[ARRAY_COUNT(path)];
+    size_t count = schema_search_path(session, call->argument_count > 0 && arguments[0].i != 0, path,
+                                      ARRAY_COUNT(path));
+    for (size_t i = 0; i < count; i++) names[i] = text_result(call, schema_namespace_name(session, path[i]));
+    if (call->argument_count > 0) return array_make(call->context, TYPE_NAME, names, count, out);
+    *out = count > 0 ? names[0] : value_null();
+    return true;
+}
+
+/* ---- sessions ---- */
+
+static bool backend_pid(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = value_int(session_of(call)->key.process_id);
+    return true;
+}
+
+static bool signal_backend(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_session *session = session_of(call);
+    struct sql_signal signal = {
+        .process_id = (uint32_t)arguments[0].i, .trusted = true, .terminate = call->function->variant != 0};
+    if (signal.process_id >> 24 != session->key.process_id >> 24)
+        return sql_unsupported(call->context->error, "signalling a session of another node");
+    sql_engine_broadcast(session->engine, &signal);
+    *out = value_bool(true);
+    return true;
+}
+
+static bool sleep_seconds(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_session *session = session_of(call);
+    uint64_t ns = arguments[0].f > 0 ? (uint64_t)(MIN(arguments[0].f, 1e9) * 1e9) : 0;
+    *out = void_result();
+    return session_data_ok(session, data_sleep(session->data, ns, &session->data_error), call->context->error);
+}
+
+/* From a counter of the database, so that ids rise and are never given twice. */
+static bool transaction_id(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_session *session = session_of(call);
+    struct catalog_key key;
+    enum status st = ST_OK;
+    if (session->transaction.id == 0)
+        st = data_sequence(session->side, session->database->table, catalog_key(&key, PREFIX_OID_COUNTER, 2), 1,
+                           &session->transaction.id, &session->data_error);
+    *out = value_int(session->transaction.id);
+    return session_data_ok(session, st, call->context->error);
+}
+
+/* ---- advisory locks ---- */
+
+static struct advisory_request advisory_request(const struct call *call, const struct value *arguments)
+{
+    int variant = call->function->variant;
+    bool pair = call->argument_count == 2;
+    return (struct advisory_request){
+        .number = pair ? (int64_t)((uint64_t)arguments[0].i << 32 | (uint32_t)arguments[1].i) : arguments[0].i,
+        .pair = pair,
+        .shared = (variant & ADVISORY_SHARED) != 0,
+        .for_transaction = (variant & ADVISORY_TRANSACTION) != 0,
+        .wait = (variant & ADVISORY_TRY) == 0};
+}
+
+static bool lock(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct advisory_request request = advisory_request(call, arguments);
+    bool granted;
+    if (!advisory_lock(session_of(call), request, &granted, call->context->error)) return false;
+    *out = request.wait ? void_result() : value_bool(granted);
+    return true;
+}
+
+static bool unlock(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct advisory_request request = advisory_request(call, arguments);
+    *out = value_bool(advisory_unlock(session_of(call), request));
+    if (out->i == 0)
+        session_notice(session_of(call), "WARNING", "01000", "you don't own a lock of type %s",
+                       request.shared ? "ShareLock" : "ExclusiveLock");
+    return true;
+}
+
+static bool unlock_all(struct call *call, const struct value *arguments, struct value *out)
+{
+    advisory_unlock_all(session_of(call));
+    *out = void_result();
+    return true;
+}
+
+#define STABLE   .flags = FUNCTION_SESSION | FUNCTION_STABLE
+#define VOLATILE .flags = FUNCTION_SESSION | FUNCTION_VOLATILE
+#define ADVISORY(sql_name, implementation, result_type, kind)                                      \
+    SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT8), VOLATILE, .variant = (kind)), \
+        SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT4, TYPE_INT4), VOLATILE, .variant = (kind))
+
+extern const struct function session_functions[];
+const struct function session_functions[] = {
+    SQL_FUNCTION("nextval", next_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),
+    SQL_FUNCTION("currval", current_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),
+    SQL_FUNCTION("lastval", current_value, TYPE_INT8, (TYPE_NONE), VOLATILE),
+    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8), VOLATILE),
+    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8, TYPE_BOOL), VOLATILE),
+    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT), STABLE),
+    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT, TYPE_BOOL), STABLE),
+    SQL_FUNCTION("set_config", set_config, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_BOOL),
+                 VOLATILE | FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), STABLE),
+    SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), STABLE),
+    SQL_FUNCTION("session_user", current_user, TYPE_NAME, (TYPE_NONE), STABLE),
+    SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), STABLE),
+    SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), STABLE),
+    SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), STABLE),
+    SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), VOLATILE),
+    SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), VOLATILE, .variant = 1),
+    SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), VOLATILE),
+    SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), STABLE),
+    ADVISORY("pg_advisory_lock", lock, TYPE_VOID, 0),
+    ADVISORY("pg_advisory_lock_shared", lock, TYPE_VOID, ADVISORY_SHARED),
+    ADVISORY("pg_advisory_xact_lock", lock, TYPE_VOID, ADVISORY_TRANSACTION),
+    ADVISORY("pg_advisory_xact_lock_shared", lock, TYPE_VOID, ADVISORY_TRANSACTION | ADVISORY_SHARED),
+    ADVISORY("pg_try_advisory_lock", lock, TYPE_BOOL, ADVISORY_TRY),
+    ADVISORY("pg_try_advisory_lock_shared", lock, TYPE_BOOL, ADVISORY_TRY | ADVISORY_SHARED),
+    ADVISORY("pg_try_advisory_xact_lock", lock, TYPE_BOOL, ADVISORY_TRY | ADVISORY_TRANSACTION),
+    ADVISORY("pg_try_advisory_xact_lock_shared", lock, TYPE_BOOL,
+             ADVISORY_TRY | ADVISORY_TRANSACTION | ADVISORY_SHARED),
+    ADVISORY("pg_advisory_unlock", unlock, TYPE_BOOL, 0),
+    ADVISORY("pg_advisory_unlock_shared", unlock, TYPE_BOOL, ADVISORY_SHARED),
+    SQL_FUNCTION("pg_advisory_unlock_all", unlock_all, TYPE_VOID, (TYPE_NONE), VOLATILE),
+    {0},
+};

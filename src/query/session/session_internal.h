@@ -1,0 +1,270 @@
+/* session_internal.h - the state of a SQL session, shared by session/, catalog/, storage/ and ddl/.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_SESSION_SESSION_INTERNAL_H
+#define CAIRN_QUERY_SESSION_SESSION_INTERNAL_H
+
+#include "query/catalog/catalog.h"
+#include "query/session/session.h"
+#include "query/session/sql_settings.h"
+#include "query/storage/storage.h"
+
+enum { STATEMENT_CACHE_SLOTS = 1024, TAG_BYTES = 64 };
+
+/* A struct buf that holds an array. */
+#define BUF_ITEMS(buffer, type) ((type *)(void *)(buffer).p)
+#define BUF_COUNT(buffer, type) ((buffer).n / sizeof(type))
+
+/* One parsed statement and its newest plan. Sessions of a shard share it through the statement cache. */
+struct statement {
+    size_t references;
+    struct source *source; /* the text, and the tree of all its statements */
+    PgQuery__Node *node;   /* NULL: the text is empty */
+    uint32_t *declared_types;
+    size_t declared_count;
+    bool no_parameters;
+    struct plan *plan; /* or NULL */
+};
+
+struct source {
+    size_t references;
+    struct arena arena;
+    struct bytes text;
+    PgQuery__ParseResult *tree;
+};
+
+/* A prepared query, and what it was prepared with. */
+struct plan {
+    size_t references;
+    struct query *query;
+    struct schema_view *view;
+    uint64_t settings_hash, statistics_epoch, made_ns;
+    bool self_checking; /* its one table's guard tells if the plan is out of date, so the view needs no refresh first */
+};
+
+struct cache_slot {
+    uint64_t hash;
+    struct statement *statement; /* NULL: the text was seen once */
+};
+
+struct sql_engine {
+    struct sql_engine_options options;
+    struct env *env;
+    struct map sessions;  /* by process id */
+    struct map databases; /* by oid */
+    uint32_t sessions_opened;
+    uint64_t last_row_id;
+    uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */
+    struct cache_slot cache[STATEMENT_CACHE_SLOTS];
+};
+
+/* A statement with a name in one session. */
+struct prepared {
+    char name[NAME_BYTES_MAX + 1];
+    struct statement *statement;
+    uint32_t *parameter_types;
+    size_t parameter_count;
+    uint64_t shape_hash; /* of the result's types as the client knows them; 0: it has not been told */
+};
+
+enum portal_state { PORTAL_READY, PORTAL_RUNNING, PORTAL_STORED, PORTAL_FAILED };
+
+/* A statement with its parameters, and how far its rows have been read. */
+struct portal {
+    struct link link;
+    char name[NAME_BYTES_MAX + 1];
+    struct arena arena;
+    struct statement *statement;
+    struct plan *plan;
+    struct value *parameters;
+    uint32_t *parameter_types;
+    size_t parameter_count;
+    uint64_t shape_hash;
+    bool *binary_results;
+    size_t binary_result_count;
+    struct sql_result_shape shape;
+
+    enum portal_state state;
+    struct query_cursor *cursor; /* PORTAL_RUNNING */
+    struct query_batch batch;
+    size_t batch_at;
+    struct buf rows;      /* PORTAL_STORED: of struct value, column_count for each row */
+    uint64_t stored_from; /* how many rows came before the first stored one */
+    uint64_t stored_count;
+    uint64_t position; /* of the last row that was returned: 0 before the first, one more than all after the last */
+    const struct value *row; /* the one at `position` */
+    struct value *row_buffer;
+    char tag[TAG_BYTES]; /* of a statement that is not a SELECT */
+
+    bool in_use, dropped; /* its statement runs; and has ended the portal's transaction */
+    bool simple;          /* of the simple protocol, where a BINARY cursor chooses the format of FETCH */
+    uint64_t rows_changed;
+    bool binary, scroll, hold, committed; /* of a cursor */
+    size_t savepoint_depth;
+};
+
+/* What a transaction can go back to. */
+struct savepoint {
+    char name[NAME_BYTES_MAX + 1];
+    uint64_t data;
+    struct catalog_mark catalog;
+    size_t deferred_bytes, settings_undo;
+};
+
+enum block_state { BLOCK_NONE, BLOCK_OPEN, BLOCK_FAILED };
+
+struct sql_transaction {
+    enum block_state block;
+    bool timed;          /* context.transaction_time_us is set */
+    bool used;           /* a statement has run in it */
+    bool several;        /* it is that of a simple query with several statements */
+    bool schema_checked; /* the view was found current at some time in it */
+    bool historic;       /* cairn.as_of */
+    int64_t id;          /* txid_current; 0: not asked for */
+    struct buf savepoints;
+};
+
+/* Of the statement that runs. */
+struct sql_run {
+    bool active;      /* false while the session waits for its client */
+    bool alone;       /* it is all of its transaction, and commits when it ends */
+    bool fresh;       /* the view was refreshed since it arrived */
+    bool stale;       /* it failed because the view was out of date */
+    bool conflicted;  /* it failed for a conflict that another attempt may not meet */
+    bool irrevocable; /* the client has seen or sent rows, or a part is committed: it can't be run again */
+    bool read_latest; /* it reads one key, so it needs no snapshot */
+};
+
+struct sql_session {
+    struct sql_engine *engine;
+    const struct sql_frontend *frontend;
+    void *frontend_ctx;
+    struct sql_signal key;
+    char user[NAME_BYTES_MAX + 1], database_name[NAME_BYTES_MAX + 1];
+    struct sql_database *database;
+
+    struct data_session *data;
+    struct data_session *side;    /* for what lies outside the transaction: the catalog, sequences, statistics */
+    struct data_session *waiting; /* that of an advisory lock, while it is waited for */
+    struct error data_error;
+    bool abandoned;
+
+    struct sql_settings settings;
+    struct arena arena; /* of the statement that runs */
+    struct sql_context context;
+    struct sql_transaction transaction;
+    struct sql_run run;
+    struct catalog_session catalog;
+    struct storage_session storage;
+    struct buf sequences; /* see sequence.c */
+    uint32_t last_sequence;
+    struct buf advisory_locks; /* see advisory.c */
+
+    struct map prepared; /* by a hash of the name */
+    struct list portals;
+    size_t portal_count;
+    struct source *error_source;
+    struct env_timer idle_timer;
+};
+
+/* ---- session.c ---- */
+
+/* True for ST_OK. Otherwise turns the status and session->data_error into a SQL error. */
+bool session_data_ok(struct sql_session *session, enum status st, struct sql_error *err);
+bool session_stale(struct sql_session *session, struct sql_error *err); /* fails, asking for another attempt */
+void session_notice(struct sql_session *session, const char *severity, const char *sqlstate, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* The session's context, with this arena and error. */
+struct sql_context session_context(const struct sql_session *session, struct arena *arena, struct sql_error *err);
+int64_t session_clock_us(const struct sql_session *session);
+void session_apply_settings(struct sql_session *session); /* after any change of them */
+void session_begin_message(struct sql_session *session,
+                           struct sql_error *err); /* the client has asked for something: the time-out starts */
+
+/* ---- transaction.c ---- */
+
+bool transaction_enter(struct sql_session *session, struct sql_error *err);  /* before a statement that uses data */
+bool transaction_commit(struct sql_session *session, struct sql_error *err); /* ends it, also on failure */
+void transaction_abort(struct sql_session *session);
+/* Commits what a statement has done so far, and begins its next transaction. Only for one that runs alone. */
+bool transaction_restart(struct sql_session *session, struct sql_error *err);
+struct savepoint transaction_mark(struct sql_session *session);
+void transaction_roll_back(struct sql_session *session, const struct savepoint *mark);
+bool transaction_control(struct sql_session *session, const PgQuery__TransactionStmt *node, char *tag,
+                         struct sql_error *err);
+bool transaction_set_modes(struct sql_session *session, PgQuery__Node *const *options, size_t count, bool as_default,
+                           struct sql_error *err);
+bool transaction_check_writable(struct sql_session *session, const char *command, struct sql_error *err);
+bool transaction_check_alone(struct sql_session *session, const char *command, struct sql_error *err);
+bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err);
+
+/* ---- statement.c ---- */
+
+bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err);
+void source_unref(struct source *source);
+void source_blame(struct sql_session *session, struct source *source); /* error positions refer to it from now on */
+struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
+                                bool no_parameters);
+void statement_unref(struct statement *statement);
+/* From the cache, or parsed. If the text has several statements, *out is NULL and the caller gets *out_source. */
+bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
+                   bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err);
+/* A plan for the session's view; the caller gets a reference. */
+bool statement_plan(struct sql_session *session, struct statement *statement, struct plan **out, struct sql_error *err);
+void plan_unref(struct plan *plan);
+bool statement_is_query(const PgQuery__Node *node);
+
+bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err);
+struct prepared *prepared_find(struct sql_session *session, const char *name, struct sql_error *err);
+void prepared_remove_all(struct sql_session *session);
+uint64_t result_shape_hash(const struct query_description *description);
+
+/* ---- portal.c ---- */
+
+bool portal_new(struct sql_session *session, const char *name, struct statement *statement, struct portal **out,
+                struct sql_error *err);
+struct portal *portal_find(struct sql_session *session, const char *name);
+void portal_free(struct sql_session *session, struct portal *portal);
+/* Plans it and sets its shape. With `current`, it first refreshes the view, unless a guard can stand in for that. */
+bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err);
+bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err); /* up to its first rows */
+void portal_rewind(struct portal *portal);                                                    /* to PORTAL_READY */
+bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err); /* reads all other rows */
+void portal_add_row(struct portal *portal, const struct value *values);
+/* Moves by one row. portal->row is NULL beyond either end. */
+bool portal_step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err);
+bool portals_store_running(struct sql_session *session, const struct portal *except, bool held_only,
+                           struct sql_error *err);
+void portals_end_transaction(struct sql_session *session, bool committed);
+void portals_leave_savepoint(struct sql_session *session, size_t depth, bool rolled_back);
+
+/* ---- utility.c: statements that are no queries ---- */
+
+/* Sets the portal's shape without running it. */
+bool utility_describe(struct sql_session *session, struct portal *portal, struct sql_error *err);
+bool utility_must_run_alone(const PgQuery__Node *node);
+bool utility_needs_data(const PgQuery__Node *node);
+PgQuery__Node *utility_inner_query(const PgQuery__Node *node); /* of DECLARE or CREATE TABLE AS; else NULL */
+/* Sets the portal's tag, and adds the rows that the statement returns to it. */
+bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err);
+/* Turns a portal of EXECUTE into one of the prepared statement. */
+bool utility_resolve_execute(struct sql_session *session, struct portal *portal, struct sql_error *err);
+/* A portal without a name for a query inside another statement, with that one's parameters. */
+bool utility_inner_portal(struct sql_session *session, const struct portal *outer, PgQuery__Node *query,
+                          const char *name, struct portal **out, struct sql_error *err);
+
+/* ---- copy.c, advisory.c ---- */
+
+bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err);
+
+struct advisory_request {
+    int64_t number;
+    bool pair; /* the number is two integers, which are locks apart from the bigints */
+    bool shared, for_transaction, wait;
+};
+bool advisory_lock(struct sql_session *session, struct advisory_request request, bool *out_granted,
+                   struct sql_error *err);
+bool advisory_unlock(struct sql_session *session, struct advisory_request request); /* false: it was not held */
+void advisory_unlock_all(struct sql_session *session);
+void advisory_end_transaction(struct sql_session *session);
+
+#endif

@@ -1,0 +1,72 @@
+/* sql_settings.h - the settings of one SQL session: SET, SHOW and RESET.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   checks and normalises values, and undoes changes when a transaction rolls back.
+ * Threading: pure.
+ * A value that PostgreSQL accepts and Cairn would not honour is error 0A000. A name with a dot is the user's own. */
+#ifndef CAIRN_QUERY_SESSION_SQL_SETTINGS_H
+#define CAIRN_QUERY_SESSION_SQL_SETTINGS_H
+
+#include "query/expr/host.h"
+#include "query/value/context.h"
+#include "table/level.h"
+
+enum sql_isolation { SQL_READ_COMMITTED, SQL_REPEATABLE_READ, SQL_SERIALIZABLE };
+
+enum setting_scope {
+    SETTING_STARTUP, /* what RESET returns to */
+    SETTING_SESSION,
+    SETTING_LOCAL, /* until the transaction ends */
+};
+
+struct setting_value;
+struct setting_undo;
+
+/* The fields before `values` follow from the settings, and are for reading. */
+struct sql_settings {
+    struct time_zone time_zone;
+    const char *search_path, *as_of;
+    int extra_float_digits;
+    uint64_t statement_timeout_ns, lock_timeout_ns, idle_in_transaction_timeout_ns, idle_session_timeout_ns;
+    enum sql_isolation isolation;
+    bool read_only;
+    bool notices, warnings; /* whether the client wants them */
+    struct level level;
+    struct query_settings query;
+    uint64_t plan_hash; /* of all that a plan may depend on */
+
+    bool transaction_started; /* set by the session: the isolation level is fixed */
+
+    struct setting_value *values; /* those that were ever set */
+    size_t value_count;
+    struct setting_undo *undo;
+    size_t undo_count;
+    bool reports_due;
+    uint64_t reported[16]; /* hashes of what the client was last told */
+};
+
+void sql_settings_init(struct sql_settings *settings);
+void sql_settings_deinit(struct sql_settings *settings);
+
+/* A NULL value resets. */
+bool sql_settings_set(struct sql_settings *settings, const char *name, const char *value, enum setting_scope scope,
+                      struct sql_error *err);
+void sql_settings_reset_all(struct sql_settings *settings);
+/* NULL if there is no such setting. out_name, which may be NULL, gets the name in its usual case. */
+const char *sql_settings_get(const struct sql_settings *settings, const char *name, const char **out_name);
+bool sql_settings_takes_names(const char *name); /* its value is a list of identifiers, quoted as in SQL */
+
+/* Settings of the transaction: roll back to an earlier undo_count, or end it (roll back to 0 first to abort). */
+void sql_settings_roll_back(struct sql_settings *settings, size_t undo_count);
+void sql_settings_end_transaction(struct sql_settings *settings);
+
+bool sql_settings_next_report(struct sql_settings *settings, const char **out_name, const char **out_value);
+
+struct setting_description {
+    const char *name, *value, *default_value;
+    const char *type; /* as pg_settings.vartype */
+};
+/* Lists the built-in settings by name; false past the end. */
+bool sql_settings_at(const struct sql_settings *settings, size_t index, struct setting_description *out);
+
+#endif

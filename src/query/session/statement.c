@@ -1,0 +1,265 @@
+/* statement.c - parsed statements, their plans, the shard's cache of both, and a session's names for them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "query/session/session_internal.h"
+
+enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000 };
+#define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
+
+bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
+{
+    struct source *source = mem_zalloc(sizeof *source);
+    source->references = 1;
+    source->text = bytes_of(arena_string(&source->arena, text), text.n);
+    source_blame(session, source);
+    if (!sql_check_utf8(text, err) || !sql_parse(source->text, &source->arena, &source->tree, err)) {
+        source_unref(source);
+        return false;
+    }
+    *out = source;
+    return true;
+}
+
+void source_unref(struct source *source)
+{
+    if (source == NULL || --source->references > 0) return;
+    arena_deinit(&source->arena);
+    mem_free(source);
+}
+
+void source_blame(struct sql_session *session, struct source *source)
+{
+    if (source != NULL) source->references++;
+    source_unref(session->error_source);
+    session->error_source = source;
+}
+
+struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
+                                bool no_parameters)
+{
+    struct statement *statement = mem_zalloc(sizeof *statement);
+    source->references++;
+    *statement = (struct statement){
+        .references = 1, .source = source, .node = node, .declared_count = type_count, .no_parameters = no_parameters};
+    if (type_count > 0) statement->declared_types = mem_copy(types, type_count * sizeof *types);
+    return statement;
+}
+
+void statement_unref(struct statement *statement)
+{
+    if (statement == NULL || --statement->references > 0) return;
+    plan_unref(statement->plan);
+    source_unref(statement->source);
+    mem_free(statement->declared_types);
+    mem_free(statement);
+}
+
+bool statement_is_query(const PgQuery__Node *node)
+{
+    if (node == NULL || !query_handles(node)) return false;
+    if (node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT) return true;
+    const PgQuery__SelectStmt *first = node->select_stmt;
+    while (first->larg != NULL) first = first->larg;
+    return first->into_clause == NULL;
+}
+
+/* A literal such as 'now' or 'today' gets its value when the statement is planned. */
+static bool names_the_time(const char *text)
+{
+    static const char *const words[] = {"now", "today", "tomorrow", "yesterday"};
+    for (const char *quote = strchr(text, '\''); quote != NULL; quote = strchr(quote + 1, '\''))
+        for (size_t i = 0; i < ARRAY_COUNT(words); i++)
+            if (strncasecmp(quote + 1, words[i], strlen(words[i])) == 0) return true;
+    return false;
+}
+
+static bool is_cacheable(const struct statement *statement)
+{
+    const PgQuery__Node *node = statement->node;
+    if (node == NULL || statement->source->text.n > CACHED_TEXT_BYTES_MAX) return false;
+    if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) return true;
+    return statement_is_query(node) && !names_the_time((const char *)statement->source->text.p);
+}
+
+static bool is_same(const struct statement *statement, struct bytes text, struct bytes types, bool no_parameters)
+{
+    return bytes_equal(statement->source->text, text) && statement->no_parameters == no_parameters &&
+           bytes_equal(bytes_of(statement->declared_types, statement->declared_count * sizeof(uint32_t)), types);
+}
+
+/* A text enters the cache when it is seen for the second time, so that texts which come once displace nothing. */
+bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
+                   bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err)
+{
+    struct bytes type_bytes = bytes_of(types, type_count * sizeof *types);
+    uint64_t hash = hash64(text, hash64(type_bytes, (uint64_t)session->database->oid << 1 | no_parameters));
+    struct cache_slot *slot = &session->engine->cache[hash % STATEMENT_CACHE_SLOTS];
+    *out = NULL;
+    if (slot->statement != NULL && is_same(slot->statement, text, type_bytes, no_parameters)) {
+        *out = slot->statement;
+        slot->statement->references++;
+        return true;
+    }
+    struct source *source;
+    if (!source_parse(session, text, &source, err)) return false;
+    if (source->tree->n_stmts > 1) {
+        *out_source = source;
+        return true;
+    }
+    *out = statement_new(source, source->tree->n_stmts == 1 ? source->tree->stmts[0]->stmt : NULL, types, type_count,
+                         no_parameters);
+    source_unref(source);
+    if (slot->hash == hash && is_cacheable(*out)) {
+        statement_unref(slot->statement);
+        slot->statement = *out;
+        slot->statement->references++;
+    }
+    slot->hash = hash;
+    return true;
+}
+
+/* ---- plans ---- */
+
+void plan_unref(struct plan *plan)
+{
+    if (plan == NULL || --plan->references > 0) return;
+    query_unref(plan->query);
+    schema_view_unref(plan->view);
+    mem_free(plan);
+}
+
+static uint64_t plan_settings_hash(const struct sql_session *session)
+{
+    return hash64(bytes_str(session->user), session->settings.plan_hash + session->catalog.temporary_namespace);
+}
+
+static bool plan_is_usable(struct sql_session *session, const struct plan *plan)
+{
+    if (plan == NULL || plan->view != session->catalog.view || plan->settings_hash != plan_settings_hash(session))
+        return false;
+    const struct query_description *description = query_describe(plan->query);
+    if (description->point) return true;
+    return description->kind != QUERY_EXPLAIN && plan->statistics_epoch == session->database->statistics_epoch &&
+           sql_session_clock_ns(session) < plan->made_ns + PLAN_LIFE_NS;
+}
+
+bool statement_plan(struct sql_session *session, struct statement *statement, struct plan **out, struct sql_error *err)
+{
+    if (plan_is_usable(session, statement->plan)) {
+        *out = statement->plan;
+        statement->plan->references++;
+        return true;
+    }
+    struct query_options options = {.parameter_types = statement->declared_types,
+                                    .parameter_count = statement->declared_count,
+                                    .no_parameters = statement->no_parameters};
+    struct query *query;
+    session->catalog.shadowable = false;
+    if (!query_prepare(session, statement->node, &options, &query, err)) return false;
+    const struct query_description *description = query_describe(query);
+    struct plan *plan = mem_alloc(sizeof *plan);
+    *plan = (struct plan){.references = 2,
+                          .query = query,
+                          .view = schema_view_ref(session->catalog.view),
+                          .settings_hash = plan_settings_hash(session),
+                          .statistics_epoch = session->database->statistics_epoch,
+                          .made_ns = sql_session_clock_ns(session)};
+    plan->self_checking = !session->catalog.shadowable && description->kind != QUERY_EXPLAIN &&
+                          description->dependency_count == 1 &&
+                          description->dependencies[0].relation->kind == OBJECT_TABLE;
+    plan_unref(statement->plan);
+    *out = statement->plan = plan;
+    return true;
+}
+
+uint64_t result_shape_hash(const struct query_description *description)
+{
+    uint64_t hash = 1;
+    for (size_t i = 0; i < description->column_count; i++) hash = hash_u64(hash + description->columns[i].type);
+    return hash | 1;
+}
+
+/* ---- names ---- */
+
+/* Names count with their first NAME_BYTES_MAX bytes, as in PostgreSQL. */
+static uint64_t name_hash(const char *name) { return hash64(bytes_of(name, strnlen(name, NAME_BYTES_MAX)), 0); }
+
+static void prepared_free(struct prepared *prepared)
+{
+    if (prepared == NULL) return;
+    statement_unref(prepared->statement);
+    mem_free(prepared->parameter_types);
+    mem_free(prepared);
+}
+
+struct prepared *prepared_find(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    struct prepared *prepared = map_get(&session->prepared, name_hash(name));
+    if (prepared != NULL) return prepared;
+    if (*name == 0) sql_error_set(err, "26000", "unnamed prepared statement does not exist");
+    else sql_error_set(err, "26000", "prepared statement \"%s\" does not exist", name);
+    return NULL;
+}
+
+/* The unnamed statement is planned on the cached view if that works; running it then shows whether the view was current. */
+static bool plan_to_prepare(struct sql_session *session, struct statement *statement, bool named, struct plan **out,
+                            struct sql_error *err)
+{
+    if (!catalog_begin_statement(session, err)) return false;
+    if (!named && statement_plan(session, statement, out, err)) return true;
+    return (session->run.fresh || catalog_refresh(session, err)) && statement_plan(session, statement, out, err);
+}
+
+bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)
+{
+    if (map_get(&session->prepared, name_hash(name)) != NULL)
+        return sql_fail(err, "42P05", "prepared statement \"%s\" already exists", name);
+    if (session->prepared.count >= PREPARED_MAX)
+        return sql_fail(err, "54000", "a session can have at most %d prepared statements", PREPARED_MAX);
+    struct plan *plan = NULL;
+    PgQuery__Node *node = statement->node;
+    bool ok = true;
+    if (statement_is_query(node)) {
+        ok = plan_to_prepare(session, statement, *name != 0, &plan, err);
+    } else if (utility_inner_query(node) != NULL) { /* its parameters are those of the query in it */
+        struct statement *inner = statement_new(statement->source, utility_inner_query(node), statement->declared_types,
+                                                statement->declared_count, false);
+        ok = plan_to_prepare(session, inner, true, &plan, err);
+        statement_unref(inner);
+    }
+    if (!ok) return false;
+    struct prepared *prepared = mem_zalloc(sizeof *prepared);
+    const struct query_description *description = plan != NULL ? query_describe(plan->query) : NULL;
+    snprintf(prepared->name, sizeof prepared->name, "%s", name);
+    prepared->statement = statement;
+    statement->references++;
+    prepared->parameter_count = plan != NULL ? description->parameter_count : statement->declared_count;
+    if (prepared->parameter_count > 0)
+        prepared->parameter_types = mem_copy(plan != NULL ? description->parameter_types : statement->declared_types,
+                                             prepared->parameter_count * sizeof(uint32_t));
+    if (*name != 0 && plan != NULL && statement_is_query(node)) prepared->shape_hash = result_shape_hash(description);
+    plan_unref(plan);
+    map_set(&session->prepared, name_hash(name), prepared);
+    return true;
+}
+
+void sql_session_close_statement(struct sql_session *session, const char *name)
+{
+    prepared_free(map_remove(&session->prepared, name_hash(name)));
+}
+
+/* The unnamed statement stays. */
+void prepared_remove_all(struct sql_session *session)
+{
+    struct prepared *unnamed = map_remove(&session->prepared, name_hash(""));
+    uint64_t hash;
+    void *prepared;
+    for (size_t at = 0; map_each(&session->prepared, &at, &hash, &prepared);) prepared_free(prepared);
+    map_deinit(&session->prepared);
+    session->prepared = (struct map){0};
+    if (unnamed != NULL) map_set(&session->prepared, name_hash(""), unnamed);
+}

@@ -1,0 +1,269 @@
+/* transaction.c - transaction blocks and savepoints.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "query/ddl/ddl.h"
+#include "query/session/session_internal.h"
+
+enum { SAVEPOINTS_MAX = 100000 };
+
+/* cairn.as_of is a timestamp, or an interval before now such as '-10s'. */
+static bool read_as_of(struct sql_session *session, hlc_t *out, struct sql_error *err)
+{
+    const char *setting = session->settings.as_of;
+    struct buf text = {0};
+    buf_printf(&text, "%s", setting[0] == '-' ? "now() + interval " : "timestamptz ");
+    sql_quote_literal(bytes_str(setting), &text);
+    const char *sql = arena_string(&session->arena, buf_view(&text));
+    buf_deinit(&text);
+    const struct row_expression *expression;
+    struct value time;
+    if (!row_expression_parse(session, sql, &(struct row_expression_options){.clause = "cairn.as_of"}, &session->arena,
+                              &expression, err) ||
+        !row_expression_eval(session, expression, NULL, &session->arena, &time, err)) {
+        err->position = 0;
+        return sql_hint(err, "cairn.as_of takes a timestamp, or a negative interval such as '-10s'.");
+    }
+    if (time.i <= 0 || time.i > session_clock_us(session))
+        return sql_fail(err, "22023", "cairn.as_of must lie in the recent past");
+    *out = hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000);
+    return true;
+}
+
+bool transaction_enter(struct sql_session *session, struct sql_error *err)
+{
+    static const enum txn_isolation levels[] = {[SQL_READ_COMMITTED] = TXN_READ_COMMITTED,
+                                                [SQL_REPEATABLE_READ] = TXN_REPEATABLE_READ,
+                                                [SQL_SERIALIZABLE] = TXN_SERIALIZABLE};
+    session->transaction.used = session->settings.transaction_started = true;
+    if (txn_active(session->data)) {
+        txn_statement(session->data);
+        return true;
+    }
+    struct txn_options options = {.isolation = levels[session->settings.isolation]};
+    session->transaction.historic = session->settings.as_of[0] != 0;
+    if (session->transaction.historic && !read_as_of(session, &options.as_of, err)) return false;
+    txn_begin(session->data, options);
+    /* Savepoints that were set before the first statement mark the transaction's beginning. */
+    for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)
+        BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i].data = txn_savepoint(session->data);
+    if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
+    return session_data_ok(session, txn_snapshot(session->data, &session->database->table, 1, &session->data_error),
+                           err);
+}
+
+/* Leaves the session's own part of the transaction open: its block, settings and portals. */
+static bool commit_data(struct sql_session *session, struct sql_error *err)
+{
+    bool ok = true, changed_schema = false;
+    if (txn_active(session->data)) {
+        ok = storage_check_deferred(session, err) && ddl_before_commit(session, err) &&
+             catalog_prepare_commit(session, err);
+        changed_schema = session->catalog.changes.n > 0;
+        ok = ok && session_data_ok(session, txn_commit(session->data, &session->data_error), err);
+        txn_abort(session->data);
+    }
+    storage_end_transaction(session, ok);
+    catalog_end_transaction(session);
+    if (ok && changed_schema) {
+        struct sql_error ignored; /* the guards of the next statement ask for the refresh again */
+        catalog_refresh(session, &ignored);
+        database_collect_garbage(session->database);
+    }
+    return ok;
+}
+
+static void end_transaction(struct sql_session *session, bool committed)
+{
+    portals_end_transaction(session, committed);
+    if (!committed) sql_settings_roll_back(&session->settings, 0);
+    sql_settings_end_transaction(&session->settings);
+    advisory_end_transaction(session);
+    buf_deinit(&session->transaction.savepoints);
+    session->transaction = (struct sql_transaction){.several = session->transaction.several};
+}
+
+bool transaction_commit(struct sql_session *session, struct sql_error *err)
+{
+    if (!portals_store_running(session, NULL, true, err)) {
+        transaction_abort(session);
+        return false;
+    }
+    bool ok = commit_data(session, err);
+    end_transaction(session, ok);
+    return ok;
+}
+
+static void abort_data(struct sql_session *session)
+{
+    txn_abort(session->data);
+    storage_end_transaction(session, false);
+    catalog_end_transaction(session);
+}
+
+void transaction_abort(struct sql_session *session)
+{
+    abort_data(session);
+    end_transaction(session, false);
+}
+
+bool transaction_restart(struct sql_session *session, struct sql_error *err)
+{
+    ASSERT(session->run.alone);
+    if (!commit_data(session, err)) return false;
+    session->run.irrevocable = true;
+    txn_begin(session->data, (struct txn_options){0});
+    return true;
+}
+
+struct savepoint transaction_mark(struct sql_session *session)
+{
+    return (struct savepoint){.data = txn_active(session->data) ? txn_savepoint(session->data) : 0,
+                              .catalog = catalog_mark(session),
+                              .deferred_bytes = session->storage.deferred.n,
+                              .settings_undo = session->settings.undo_count};
+}
+
+void transaction_roll_back(struct sql_session *session, const struct savepoint *mark)
+{
+    if (txn_active(session->data)) txn_rollback_to(session->data, mark->data);
+    storage_discard_statement(session);
+    session->storage.deferred.n = MIN(session->storage.deferred.n, mark->deferred_bytes);
+    catalog_roll_back(session, mark->catalog);
+    sql_settings_roll_back(&session->settings, mark->settings_undo);
+}
+
+/* Without a savepoint to return to, the locks go at once, so that the others of a deadlock can go on. */
+void sql_session_fail(struct sql_session *session)
+{
+    if (session->transaction.block == BLOCK_NONE) {
+        transaction_abort(session);
+        return;
+    }
+    session->transaction.block = BLOCK_FAILED;
+    storage_discard_statement(session);
+    if (session->transaction.savepoints.n == 0) abort_data(session);
+}
+
+bool sql_session_sync(struct sql_session *session, struct sql_error *err)
+{
+    if (session->transaction.block != BLOCK_NONE) return true;
+    if (session->transaction.used) session_begin_message(session, err);
+    return transaction_commit(session, err);
+}
+
+bool transaction_check_writable(struct sql_session *session, const char *command, struct sql_error *err)
+{
+    if (!session->settings.read_only && !session->transaction.historic) return true;
+    sql_error_set(err, "25006", "cannot execute %s in a read-only transaction", command);
+    return session->transaction.historic ? sql_hint(err, "RESET cairn.as_of to write again.") : false;
+}
+
+bool transaction_check_alone(struct sql_session *session, const char *command, struct sql_error *err)
+{
+    return session->run.alone || sql_fail(err, "25001", "%s cannot run inside a transaction block", command);
+}
+
+bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err)
+{
+    if (session->transaction.block != BLOCK_FAILED || node == NULL) return true;
+    if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) {
+        PgQuery__TransactionStmtKind kind = node->transaction_stmt->kind;
+        if (kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO)
+            return true;
+    }
+    return sql_fail(err, "25P02", "current transaction is aborted, commands ignored until end of transaction block");
+}
+
+bool transaction_set_modes(struct sql_session *session, PgQuery__Node *const *options, size_t count, bool as_default,
+                           struct sql_error *err)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        const char *name = arena_printf(&session->arena, "%s%s", as_default ? "default_" : "", option->defname);
+        if (!sql_settings_set(&session->settings, name, option_text(option, &session->arena),
+                              as_default ? SETTING_SESSION : SETTING_LOCAL, err))
+            return false;
+    }
+    return true;
+}
+
+static bool end_block(struct sql_session *session, bool commit, bool chain, char *tag, struct sql_error *err)
+{
+    static const char *const levels[] = {"read committed", "repeatable read", "serializable"};
+    const char *level = levels[session->settings.isolation], *read_only = session->settings.read_only ? "on" : "off";
+    if (session->transaction.block == BLOCK_NONE) {
+        if (chain)
+            return sql_fail(err, "25P01", "%s AND CHAIN can only be used in transaction blocks",
+                            commit ? "COMMIT" : "ROLLBACK");
+        session_notice(session, "WARNING", "25P01", "there is no transaction in progress");
+    }
+    commit = commit && session->transaction.block != BLOCK_FAILED;
+    snprintf(tag, TAG_BYTES, "%s", commit ? "COMMIT" : "ROLLBACK");
+    if (!commit) transaction_abort(session);
+    else if (!transaction_commit(session, err)) return false;
+    if (!chain) return true;
+    session->transaction.block = BLOCK_OPEN;
+    return sql_settings_set(&session->settings, "transaction_isolation", level, SETTING_LOCAL, err) &&
+           sql_settings_set(&session->settings, "transaction_read_only", read_only, SETTING_LOCAL, err);
+}
+
+static bool check_in_block(struct sql_session *session, const char *command, struct sql_error *err)
+{
+    return session->transaction.block != BLOCK_NONE ||
+           sql_fail(err, "25P01", "%s can only be used in transaction blocks", command);
+}
+
+static bool add_savepoint(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    if (!check_in_block(session, "SAVEPOINT", err)) return false;
+    if (BUF_COUNT(session->transaction.savepoints, struct savepoint) >= SAVEPOINTS_MAX)
+        return sql_fail(err, "54000", "a transaction can have at most %d savepoints", SAVEPOINTS_MAX);
+    struct savepoint savepoint = transaction_mark(session);
+    snprintf(savepoint.name, sizeof savepoint.name, "%s", name);
+    buf_put(&session->transaction.savepoints, &savepoint, sizeof savepoint);
+    return true;
+}
+
+static bool leave_savepoint(struct sql_session *session, const char *name, bool roll_back, struct sql_error *err)
+{
+    if (!check_in_block(session, roll_back ? "ROLLBACK TO SAVEPOINT" : "RELEASE SAVEPOINT", err)) return false;
+    struct savepoint *savepoints = BUF_ITEMS(session->transaction.savepoints, struct savepoint);
+    size_t depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
+    while (depth > 0 && strcmp(savepoints[depth - 1].name, name) != 0) depth--;
+    if (depth == 0) return sql_fail(err, "3B001", "savepoint \"%s\" does not exist", name);
+    portals_leave_savepoint(session, depth, roll_back);
+    if (roll_back) transaction_roll_back(session, &savepoints[depth - 1]);
+    session->transaction.savepoints.n = (roll_back ? depth : depth - 1) * sizeof *savepoints;
+    session->transaction.block = BLOCK_OPEN;
+    return true;
+}
+
+bool transaction_control(struct sql_session *session, const PgQuery__TransactionStmt *node, char *tag,
+                         struct sql_error *err)
+{
+    switch (node->kind) {
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN:
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_START:
+        snprintf(tag, TAG_BYTES, "%s",
+                 node->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN ? "BEGIN" : "START TRANSACTION");
+        if (session->transaction.block != BLOCK_NONE)
+            session_notice(session, "WARNING", "25001", "there is already a transaction in progress");
+        session->transaction.block = BLOCK_OPEN;
+        return transaction_set_modes(session, node->options, node->n_options, false, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT: return end_block(session, true, node->chain, tag, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK: return end_block(session, false, node->chain, tag, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_SAVEPOINT:
+        snprintf(tag, TAG_BYTES, "SAVEPOINT");
+        return add_savepoint(session, node->savepoint_name, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE:
+        snprintf(tag, TAG_BYTES, "RELEASE");
+        return leave_savepoint(session, node->savepoint_name, false, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO:
+        snprintf(tag, TAG_BYTES, "ROLLBACK");
+        return leave_savepoint(session, node->savepoint_name, true, err);
+    default: return sql_unsupported(err, "two-phase commit (PREPARE TRANSACTION)");
+    }
+}

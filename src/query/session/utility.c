@@ -1,0 +1,477 @@
+/* utility.c - statements that are neither queries nor DDL: SET, SHOW, PREPARE, cursors, LOCK, ANALYZE, DISCARD.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "query/ddl/ddl.h"
+#include "query/session/session_internal.h"
+
+/* As the parser numbers them. */
+enum { CURSOR_BINARY = 0x01, CURSOR_SCROLL = 0x02, CURSOR_HOLD = 0x20, LOCK_MODE_SHARE = 5 };
+
+static bool set_tag(struct portal *portal, const char *tag)
+{
+    snprintf(portal->tag, sizeof portal->tag, "%s", tag);
+    return true;
+}
+
+/* ---- SET and SHOW ---- */
+
+static bool put_setting_argument(const PgQuery__VariableSetStmt *node, const PgQuery__Node *argument, struct buf *text,
+                                 struct sql_error *err)
+{
+    if (argument->node_case != PG_QUERY__NODE__NODE_A_CONST) { /* SET TIME ZONE INTERVAL '+02:00' */
+        const PgQuery__Node *inner = argument->node_case == PG_QUERY__NODE__NODE_TYPE_CAST ? argument->type_cast->arg
+                                                                                           : argument;
+        if (inner->node_case != PG_QUERY__NODE__NODE_A_CONST ||
+            inner->a_const->val_case != PG_QUERY__A__CONST__VAL_SVAL)
+            return sql_fail(err, "42601", "SET %s takes constants only", node->name);
+        const char *offset = inner->a_const->sval->sval, *digits = offset + strspn(offset, "+-");
+        buf_printf(text, "<%c%s>%c%s", *offset == '-' ? '-' : '+', digits, *offset == '-' ? '+' : '-', digits);
+        return true;
+    }
+    const PgQuery__AConst *constant = argument->a_const;
+    if (constant->val_case == PG_QUERY__A__CONST__VAL_IVAL) buf_printf(text, "%d", constant->ival->ival);
+    else if (constant->val_case == PG_QUERY__A__CONST__VAL_FVAL) buf_printf(text, "%s", constant->fval->fval);
+    else if (constant->val_case != PG_QUERY__A__CONST__VAL_SVAL)
+        return sql_fail(err, "42601", "SET %s takes constants only", node->name);
+    else if (sql_settings_takes_names(node->name)) sql_quote_identifier(bytes_str(constant->sval->sval), text);
+    else buf_printf(text, "%s", constant->sval->sval);
+    return true;
+}
+
+static bool set_value(struct sql_session *session, const PgQuery__VariableSetStmt *node, enum setting_scope scope,
+                      struct sql_error *err)
+{
+    if (node->n_args > 1 && !sql_settings_takes_names(node->name) && strcasecmp(node->name, "datestyle") != 0)
+        return sql_fail(err, "22023", "SET %s takes only one argument", node->name);
+    struct buf text = {0};
+    bool ok = true;
+    for (size_t i = 0; ok && i < node->n_args; i++) {
+        if (i > 0) buf_printf(&text, ", ");
+        ok = put_setting_argument(node, node->args[i], &text, err);
+    }
+    buf_put_u8(&text, 0);
+    ok = ok &&
+         sql_settings_set(&session->settings, node->name, node->n_args > 0 ? (const char *)text.p : NULL, scope, err);
+    buf_deinit(&text);
+    return ok;
+}
+
+static void warn_outside_block(struct sql_session *session, const char *command)
+{
+    if (session->run.alone)
+        session_notice(session, "WARNING", "25P01", "%s can only be used in transaction blocks", command);
+}
+
+static bool run_set(struct sql_session *session, struct portal *portal, const PgQuery__VariableSetStmt *node,
+                    struct sql_error *err)
+{
+    bool reset = node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET ||
+                 node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL;
+    set_tag(portal, reset ? "RESET" : "SET");
+    if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) {
+        sql_settings_reset_all(&session->settings);
+        return true;
+    }
+    if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI) {
+        if (strcmp(node->name, "TRANSACTION SNAPSHOT") == 0) return sql_unsupported(err, "SET TRANSACTION SNAPSHOT");
+        bool as_default = strcmp(node->name, "TRANSACTION") != 0;
+        if (!as_default) warn_outside_block(session, "SET TRANSACTION");
+        return transaction_set_modes(session, node->args, node->n_args, as_default, err);
+    }
+    if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT) return sql_unsupported(err, "SET FROM CURRENT");
+    if (strcmp(node->name, "role") == 0 || strcmp(node->name, "session_authorization") == 0)
+        return node->n_args == 0 || sql_unsupported(err, "SET ROLE or SET SESSION AUTHORIZATION");
+    if (node->is_local) warn_outside_block(session, "SET LOCAL");
+    return set_value(session, node, node->is_local ? SETTING_LOCAL : SETTING_SESSION, err);
+}
+
+static bool describe_show(struct sql_session *session, struct portal *portal, const char *name, struct sql_error *err)
+{
+    static const struct query_column all[] = {
+        {"name", TYPE_TEXT, -1}, {"setting", TYPE_TEXT, -1}, {"description", TYPE_TEXT, -1}};
+    if (strcasecmp(name, "all") == 0) {
+        portal->shape = (struct sql_result_shape){true, all, ARRAY_COUNT(all), NULL};
+        return true;
+    }
+    struct query_column *column = ARENA_NEW(&portal->arena, struct query_column);
+    *column = (struct query_column){.type = TYPE_TEXT, .typmod = -1};
+    portal->shape = (struct sql_result_shape){true, column, 1, NULL};
+    return sql_settings_get(&session->settings, name, &column->name) != NULL ||
+           sql_fail(err, "42704", "unrecognized configuration parameter \"%s\"", name);
+}
+
+static bool run_show(struct sql_session *session, struct portal *portal, const char *name)
+{
+    struct setting_description setting;
+    if (portal->shape.column_count == 1)
+        portal_add_row(portal, (struct value[]){value_string(sql_settings_get(&session->settings, name, NULL))});
+    for (size_t i = 0; portal->shape.column_count > 1 && sql_settings_at(&session->settings, i, &setting); i++)
+        portal_add_row(portal,
+                       (struct value[]){value_string(setting.name), value_string(setting.value), value_string("")});
+    return set_tag(portal, "SHOW");
+}
+
+/* ---- PREPARE and EXECUTE ---- */
+
+static bool run_prepare(struct sql_session *session, struct portal *portal, const PgQuery__PrepareStmt *node,
+                        struct sql_error *err)
+{
+    uint32_t *types = ARENA_ARRAY(&session->arena, uint32_t, node->n_argtypes);
+    for (size_t i = 0; i < node->n_argtypes; i++) {
+        int32_t typmod;
+        if (!query_resolve_type(session, node->argtypes[i]->type_name, &types[i], &typmod, err)) return false;
+    }
+    if (!statement_is_query(node->query)) return sql_unsupported(err, "PREPARE of this kind of statement");
+    struct statement *statement = statement_new(portal->statement->source, node->query, types, node->n_argtypes, false);
+    bool ok = prepared_add(session, node->name, statement, err);
+    statement_unref(statement);
+    return ok && set_tag(portal, "PREPARE");
+}
+
+bool utility_resolve_execute(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    const PgQuery__ExecuteStmt *node = portal->statement->node->execute_stmt;
+    const struct prepared *prepared = prepared_find(session, node->name, err);
+    if (prepared == NULL) return false;
+    if (!statement_is_query(prepared->statement->node))
+        return sql_unsupported(err, "EXECUTE of a statement that is not a query");
+    size_t count = prepared->parameter_count;
+    if (count > 0 && node->n_params != count) {
+        sql_error_set(err, "42601", "wrong number of parameters for prepared statement \"%s\"", node->name);
+        return sql_detail(err, "Expected %zu parameters but got %zu.", count, node->n_params);
+    }
+    struct value *values = ARENA_ARRAY(&portal->arena, struct value, count);
+    for (size_t i = 0; i < count; i++) {
+        struct row_expression_options options = {NULL, "EXECUTE parameters", prepared->parameter_types[i], -1,
+                                                 arena_printf(&session->arena, "$%zu", i + 1)};
+        const struct row_expression *expression;
+        if (!row_expression_bind(session, node->params[i], &options, &portal->arena, &expression, err) ||
+            !row_expression_eval(session, expression, NULL, &portal->arena, &values[i], err))
+            return false;
+    }
+    portal->parameters = values;
+    portal->parameter_count = count;
+    if (count > 0)
+        portal->parameter_types = arena_copy(&portal->arena, prepared->parameter_types, count * sizeof(uint32_t));
+    portal->shape_hash = prepared->shape_hash;
+    prepared->statement->references++;
+    statement_unref(portal->statement);
+    portal->statement = prepared->statement;
+    return true;
+}
+
+static bool run_deallocate(struct sql_session *session, struct portal *portal, const char *name, struct sql_error *err)
+{
+    if (*name == 0) prepared_remove_all(session);
+    else if (prepared_find(session, name, err) != NULL) sql_session_close_statement(session, name);
+    else return false;
+    return set_tag(portal, *name == 0 ? "DEALLOCATE ALL" : "DEALLOCATE");
+}
+
+/* ---- cursors ---- */
+
+PgQuery__Node *utility_inner_query(const PgQuery__Node *node)
+{
+    PgQuery__Node *query = NULL;
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT)
+        query = node->declare_cursor_stmt->query;
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT)
+        query = node->create_table_as_stmt->query;
+    return statement_is_query(query) ? query : NULL;
+}
+
+bool utility_inner_portal(struct sql_session *session, const struct portal *outer, PgQuery__Node *query,
+                          const char *name, struct portal **out, struct sql_error *err)
+{
+    size_t count = outer->parameter_count;
+    if (!statement_is_query(query)) return sql_unsupported(err, "this kind of statement in place of a query");
+    struct statement *statement = statement_new(outer->statement->source, query, outer->parameter_types, count,
+                                                count == 0);
+    struct portal *portal;
+    bool ok = portal_new(session, name, statement, &portal, err);
+    statement_unref(statement);
+    if (!ok) return false;
+    portal->parameter_count = count;
+    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, count);
+    portal->parameter_types = ARENA_ARRAY(&portal->arena, uint32_t, count);
+    for (size_t i = 0; i < count; i++) {
+        portal->parameters[i] = value_copy(&portal->arena, outer->parameters[i]);
+        portal->parameter_types[i] = outer->parameter_types[i];
+    }
+    ok = (session->run.fresh || catalog_refresh(session, err)) && portal_plan(session, portal, true, err);
+    if (ok) *out = portal;
+    else portal_free(session, portal);
+    return ok;
+}
+
+static bool run_declare(struct sql_session *session, struct portal *portal, const PgQuery__DeclareCursorStmt *node,
+                        struct sql_error *err)
+{
+    if ((node->options & CURSOR_HOLD) == 0 && session->transaction.block == BLOCK_NONE && !session->transaction.several)
+        return sql_fail(err, "25P01", "DECLARE CURSOR can only be used in transaction blocks");
+    struct portal *cursor;
+    if (!utility_inner_portal(session, portal, node->query, node->portalname, &cursor, err)) return false;
+    cursor->binary = (node->options & CURSOR_BINARY) != 0;
+    cursor->scroll = (node->options & CURSOR_SCROLL) != 0;
+    cursor->hold = (node->options & CURSOR_HOLD) != 0;
+    if (portal_start(session, cursor, err)) return set_tag(portal, "DECLARE CURSOR");
+    portal_free(session, cursor);
+    return false;
+}
+
+static struct portal *find_cursor(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    struct portal *cursor = portal_find(session, name);
+    if (cursor == NULL || cursor->in_use) sql_error_set(err, "34000", "cursor \"%s\" does not exist", name);
+    else if (cursor->state == PORTAL_READY)
+        sql_unsupported(err, "FETCH or CLOSE of a portal that has not been executed");
+    else return cursor;
+    return NULL;
+}
+
+static bool describe_fetch(struct sql_session *session, struct portal *portal, const PgQuery__FetchStmt *node,
+                           struct sql_error *err)
+{
+    const struct portal *cursor = find_cursor(session, node->portalname, err);
+    if (cursor == NULL || node->ismove) return cursor != NULL;
+    size_t count = cursor->shape.column_count;
+    struct query_column *columns = ARENA_ARRAY(&portal->arena, struct query_column, count);
+    bool *binary = ARENA_ARRAY(&portal->arena, bool, count);
+    for (size_t i = 0; i < count; i++) {
+        columns[i] = cursor->shape.columns[i];
+        columns[i].name = arena_strdup(&portal->arena, columns[i].name);
+        binary[i] = cursor->binary && portal->simple;
+    }
+    portal->shape = (struct sql_result_shape){true, columns, count, binary};
+    return true;
+}
+
+/* Moves by up to `count` rows, and adds those that it stops at to `into`, unless that is NULL. */
+static bool move(struct sql_session *session, struct portal *cursor, bool forward, uint64_t count, struct portal *into,
+                 uint64_t *out_moved, struct sql_error *err)
+{
+    for (*out_moved = 0; *out_moved < count; ++*out_moved) {
+        if (!portal_step(session, cursor, forward, err)) return false;
+        if (cursor->row == NULL) break;
+        if (into == NULL) continue;
+        portal_add_row(into, cursor->row);
+        if (into->arena.bytes + into->rows.n > session->settings.query.memory_bytes_max)
+            return sql_fail(err, "53200", "the rows of one FETCH do not fit into cairn.statement_memory");
+    }
+    return true;
+}
+
+static bool run_fetch(struct sql_session *session, struct portal *portal, const PgQuery__FetchStmt *node,
+                      struct sql_error *err)
+{
+    struct portal *cursor = find_cursor(session, node->portalname, err), *into = node->ismove ? NULL : portal;
+    if (cursor == NULL) return false;
+    int64_t distance = node->how_many;
+    uint64_t moved = 0;
+    bool one_row = node->direction == PG_QUERY__FETCH_DIRECTION__FETCH_ABSOLUTE ||
+                   node->direction == PG_QUERY__FETCH_DIRECTION__FETCH_RELATIVE;
+    if (node->direction == PG_QUERY__FETCH_DIRECTION__FETCH_BACKWARD) distance = -distance;
+    if (node->direction == PG_QUERY__FETCH_DIRECTION__FETCH_ABSOLUTE) {
+        if (distance >= 0) distance -= (int64_t)cursor->position;
+        else if (!move(session, cursor, true, UINT64_MAX, NULL, &moved, err)) return false;
+    }
+    if (distance == 0 && cursor->position > 0) { /* the current row again */
+        if (!portal_step(session, cursor, false, err)) return false;
+        distance = 1;
+    }
+    uint64_t count = (uint64_t)(distance < 0 ? -distance : distance);
+    if (one_row && count > 0) {
+        if (!move(session, cursor, distance > 0, count - 1, NULL, &moved, err)) return false;
+        count = 1;
+    }
+    if (!move(session, cursor, distance > 0, count, into, &moved, err)) return false;
+    snprintf(portal->tag, sizeof portal->tag, "%s %" PRIu64, node->ismove ? "MOVE" : "FETCH", moved);
+    return true;
+}
+
+static void close_all_cursors(struct sql_session *session)
+{
+    for (struct link *link = list_first(&session->portals), *next; link != NULL; link = next) {
+        next = list_next(&session->portals, link);
+        portal_free(session, CONTAINER_OF(link, struct portal, link));
+    }
+}
+
+static bool run_close(struct sql_session *session, struct portal *portal, const char *name, struct sql_error *err)
+{
+    if (*name == 0) close_all_cursors(session);
+    else if (find_cursor(session, name, err) != NULL) sql_session_close_portal(session, name);
+    else return false;
+    return set_tag(portal, *name == 0 ? "CLOSE CURSOR ALL" : "CLOSE CURSOR");
+}
+
+/* ---- the rest ---- */
+
+static bool run_discard(struct sql_session *session, struct portal *portal, PgQuery__DiscardMode mode,
+                        struct sql_error *err)
+{
+    bool all = mode == PG_QUERY__DISCARD_MODE__DISCARD_ALL, temporary = mode == PG_QUERY__DISCARD_MODE__DISCARD_TEMP;
+    bool sequences = mode == PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES;
+    if (all && !transaction_check_alone(session, "DISCARD ALL", err)) return false;
+    if ((all || temporary) && !ddl_drop_temporary(session, err)) return false;
+    if (all || sequences) sequence_forget(session);
+    if (all) {
+        close_all_cursors(session);
+        prepared_remove_all(session);
+        advisory_unlock_all(session);
+        sql_settings_reset_all(&session->settings);
+    }
+    return set_tag(portal, all         ? "DISCARD ALL"
+                           : temporary ? "DISCARD TEMP"
+                           : sequences ? "DISCARD SEQUENCES"
+                                       : "DISCARD PLANS");
+}
+
+/* SHARE and the stronger modes keep writers out. No mode keeps readers out, and the weaker ones wait for nobody. */
+static bool run_lock(struct sql_session *session, struct portal *portal, const PgQuery__LockStmt *node,
+                     struct sql_error *err)
+{
+    if (session->run.alone) return sql_fail(err, "25P01", "LOCK TABLE can only be used in transaction blocks");
+    if (!catalog_refresh(session, err)) return false;
+    for (size_t i = 0; i < node->n_relations; i++) {
+        const struct relation *table;
+        struct catalog_key key;
+        if (!ddl_find_relation(session, node->relations[i]->range_var, false, &table, err)) return false;
+        if (node->mode < LOCK_MODE_SHARE) continue;
+        if (table->kind != OBJECT_TABLE)
+            return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
+        enum status st = data_lock_range(session->data, session->database->table,
+                                         catalog_range(&key, table->storage_id), node->nowait ? DATA_NOWAIT : 0u,
+                                         &session->data_error);
+        if (st == ST_LOCKED && node->nowait)
+            return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", table->name);
+        if (!session_data_ok(session, st, err)) return false;
+    }
+    return set_tag(portal, "LOCK TABLE");
+}
+
+/* Old row versions go by themselves, so VACUUM has nothing to do but its ANALYZE. */
+static bool run_vacuum(struct sql_session *session, struct portal *portal, const PgQuery__VacuumStmt *node,
+                       struct sql_error *err)
+{
+    bool analyze = !node->is_vacuumcmd;
+    if (node->is_vacuumcmd && !transaction_check_alone(session, "VACUUM", err)) return false;
+    for (size_t i = 0; i < node->n_options; i++)
+        if (strcmp(node->options[i]->def_elem->defname, "analyze") == 0 &&
+            !option_bool(node->options[i]->def_elem, &session->arena, &analyze, err))
+            return false;
+    if (!catalog_refresh(session, err)) return false;
+    size_t count = node->n_rels;
+    const struct relation *const *all = count == 0 ? schema_objects(session, &count) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct relation *table = all != NULL ? all[i] : NULL;
+        if (all == NULL && !ddl_find_relation(session, node->rels[i]->vacuum_relation->relation, false, &table, err))
+            return false;
+        if (analyze && table->kind == OBJECT_TABLE && !statistics_analyze(session, table, err)) return false;
+    }
+    return set_tag(portal, node->is_vacuumcmd ? "VACUUM" : "ANALYZE");
+}
+
+static bool set_named_constraints(struct sql_session *session, const PgQuery__RangeVar *name, bool deferred,
+                                  struct sql_error *err)
+{
+    uint32_t path[64];
+    size_t path_count = 1, count;
+    if (*name->schemaname != 0) path[0] = schema_find_namespace(session, name->schemaname);
+    else path_count = schema_search_path(session, true, path, ARRAY_COUNT(path));
+    const struct relation *const *objects = schema_objects(session, &count);
+    bool found = false;
+    for (size_t p = 0; p < path_count && !found; p++) {
+        for (size_t i = 0; i < count; i++) {
+            for (size_t k = 0; objects[i]->namespace_oid == path[p] && k < objects[i]->constraint_count; k++) {
+                const struct constraint *constraint = &objects[i]->constraints[k];
+                if (strcmp(constraint->name, name->relname) != 0) continue;
+                if (deferred && !constraint->deferrable)
+                    return sql_fail(err, "42809", "constraint \"%s\" is not deferrable", name->relname);
+                if (!storage_set_timing(session, constraint->oid, deferred, err)) return false;
+                found = true;
+            }
+        }
+    }
+    return found || sql_fail(err, "42704", "constraint \"%s\" does not exist", name->relname);
+}
+
+static bool run_set_constraints(struct sql_session *session, struct portal *portal,
+                                const PgQuery__ConstraintsSetStmt *node, struct sql_error *err)
+{
+    warn_outside_block(session, "SET CONSTRAINTS");
+    if (node->n_constraints == 0 && !storage_set_timing(session, 0, node->deferred, err)) return false;
+    for (size_t i = 0; i < node->n_constraints; i++)
+        if (!set_named_constraints(session, node->constraints[i]->range_var, node->deferred, err)) return false;
+    return set_tag(portal, "SET CONSTRAINTS");
+}
+
+/* ---- dispatch ---- */
+
+bool utility_describe(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    portal->shape = (struct sql_result_shape){0};
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT)
+        return describe_show(session, portal, node->variable_show_stmt->name, err);
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_FETCH_STMT)
+        return describe_fetch(session, portal, node->fetch_stmt, err);
+    return true;
+}
+
+bool utility_needs_data(const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_TRANSACTION_STMT:
+    case PG_QUERY__NODE__NODE_VARIABLE_SET_STMT:
+    case PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT:
+    case PG_QUERY__NODE__NODE_FETCH_STMT:
+    case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
+    case PG_QUERY__NODE__NODE_DEALLOCATE_STMT: return false;
+    default: return true;
+    }
+}
+
+bool utility_must_run_alone(const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATEDB_STMT:
+    case PG_QUERY__NODE__NODE_DROPDB_STMT:
+    case PG_QUERY__NODE__NODE_DISCARD_STMT: return true;
+    case PG_QUERY__NODE__NODE_VACUUM_STMT: return node->vacuum_stmt->is_vacuumcmd;
+    case PG_QUERY__NODE__NODE_INDEX_STMT: return node->index_stmt->concurrent;
+    case PG_QUERY__NODE__NODE_DROP_STMT: return node->drop_stmt->concurrent;
+    default: return false;
+    }
+}
+
+bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_TRANSACTION_STMT:
+        return transaction_control(session, node->transaction_stmt, portal->tag, err);
+    case PG_QUERY__NODE__NODE_VARIABLE_SET_STMT: return run_set(session, portal, node->variable_set_stmt, err);
+    case PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT: return run_show(session, portal, node->variable_show_stmt->name);
+    case PG_QUERY__NODE__NODE_PREPARE_STMT: return run_prepare(session, portal, node->prepare_stmt, err);
+    case PG_QUERY__NODE__NODE_DEALLOCATE_STMT: return run_deallocate(session, portal, node->deallocate_stmt->name, err);
+    case PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT: return run_declare(session, portal, node->declare_cursor_stmt, err);
+    case PG_QUERY__NODE__NODE_FETCH_STMT: return run_fetch(session, portal, node->fetch_stmt, err);
+    case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
+        return run_close(session, portal, node->close_portal_stmt->portalname, err);
+    case PG_QUERY__NODE__NODE_DISCARD_STMT: return run_discard(session, portal, node->discard_stmt->target, err);
+    case PG_QUERY__NODE__NODE_LOCK_STMT: return run_lock(session, portal, node->lock_stmt, err);
+    case PG_QUERY__NODE__NODE_VACUUM_STMT: return run_vacuum(session, portal, node->vacuum_stmt, err);
+    case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
+        return run_set_constraints(session, portal, node->constraints_set_stmt, err);
+    case PG_QUERY__NODE__NODE_COPY_STMT: return copy_run(session, portal, err);
+    case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
+        return set_tag(portal, "UNLISTEN"); /* pools send it; nothing can be listened to */
+    case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
+        return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
+    default: return ddl_run(session, portal, err);
+    }
+}

@@ -1,0 +1,179 @@
+/* build.c - the passes over a whole table that DDL needs: rewrite it, build an index, check its rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/storage/storage_internal.h"
+
+enum { ONLINE_BATCH_ROWS = 256, ONLINE_ATTEMPTS_MAX = 100 };
+
+struct pass {
+    struct sql_session *session;
+    const struct relation *table; /* the new definition */
+    const struct index *index;
+    struct table_writer *writer;
+    row_converter convert;
+    void *ctx;
+    struct arena scratch;
+    struct buf entry;
+};
+
+static bool each_row(struct pass *pass, const struct relation *table,
+                     bool (*visit)(struct pass *, const struct table_row *, struct sql_error *), struct sql_error *err)
+{
+    struct sql_session *session = pass->session;
+    struct table_scan *scan = scan_open(session, &(struct table_scan_options){.relation = table},
+                                        DATA_LATEST | DATA_VALIDATE);
+    session->storage.streaming = true;
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0; arena_reset(&pass->scratch)) {
+        const struct table_row *rows;
+        ok = sql_session_poll(session, err) && table_scan_next(scan, &rows, &count, err);
+        for (size_t i = 0; ok && i < count; i++) ok = visit(pass, &rows[i], err);
+    }
+    table_scan_close(scan);
+    arena_deinit(&pass->scratch);
+    buf_deinit(&pass->entry);
+    return ok && pending_flush(session, err);
+}
+
+static bool index_not_created(struct sql_error *err)
+{
+    if (strcmp(err->sqlstate, "23505") != 0) return false;
+    struct sql_error cause = *err;
+    const char *key_end = strstr(cause.detail, " already exists.");
+    sql_error_set(err, "23505", "could not create unique index \"%s\"", cause.constraint);
+    if (key_end != NULL) sql_error_detail(err, "%.*s is duplicated.", (int)(key_end - cause.detail), cause.detail);
+    memcpy(err->schema, cause.schema, sizeof err->schema);
+    memcpy(err->table, cause.table, sizeof err->table);
+    memcpy(err->constraint, cause.constraint, sizeof err->constraint);
+    return false;
+}
+
+static bool copy_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
+{
+    struct value *values = ARENA_ARRAY(&pass->scratch, struct value, pass->table->column_count);
+    if (!pass->convert(pass->ctx, row->values, values, &pass->scratch, err)) return false;
+    if (table_insert(pass->writer, values, err)) return true;
+    if (strcmp(err->sqlstate, "23502") == 0)
+        row_check(pass->session, pass->table, values, true, &pass->scratch, err); /* rewords it */
+    return false;
+}
+
+bool storage_rewrite(struct sql_session *session, const struct relation *from, const struct relation *to,
+                     row_converter convert, void *ctx, struct sql_error *err)
+{
+    struct pass pass = {.session = session, .table = to, .convert = convert, .ctx = ctx};
+    if (!table_writer_open(session, to, &pass.writer, err)) return false;
+    writer_skip_foreign_keys(pass.writer);
+    bool ok = each_row(&pass, from, copy_row, err) && table_writer_finish(pass.writer, err);
+    table_writer_close(pass.writer);
+    return ok || index_not_created(err);
+}
+
+static bool index_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
+{
+    enum entry_kind kind;
+    if (!index_entry(pass->session, pass->table, pass->index, row->values, row->key, &pass->scratch, &pass->entry,
+                     &kind, err))
+        return false;
+    return kind == ENTRY_NONE || (pending_add(pass->session, buf_view(&pass->entry), key_without_prefix(row->key),
+                                              kind == ENTRY_UNIQUE, err) &&
+                                  pending_make_room(pass->session, err));
+}
+
+bool storage_build_index(struct sql_session *session, const struct relation *table, const struct index *index,
+                         struct sql_error *err)
+{
+    struct pass pass = {.session = session, .table = table, .index = index};
+    return each_row(&pass, table, index_row, err) || index_not_created(err);
+}
+
+static bool check_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
+{
+    return row_check(pass->session, pass->table, row->values, true, &pass->scratch, err);
+}
+
+bool storage_validate_rows(struct sql_session *session, const struct relation *table, struct sql_error *err)
+{
+    struct pass pass = {.session = session, .table = table};
+    return each_row(&pass, table, check_row, err);
+}
+
+/* ---- building an index while the table is written ---- */
+
+/* Writers may have made some of the entries already; one that another row holds is a duplicate. */
+static bool add_missing_entries(struct pass *pass, struct table_row *rows, size_t count, struct sql_error *err)
+{
+    struct sql_session *session = pass->session;
+    enum row_lock_outcome *outcomes = arena_alloc(&pass->scratch, count * sizeof *outcomes);
+    struct bytes *entries = arena_alloc(&pass->scratch, count * sizeof *entries),
+                 *owners = arena_alloc(&pass->scratch, count * sizeof *owners);
+    struct data_value *found = arena_alloc(&pass->scratch, count * sizeof *found);
+    size_t entry_count = 0;
+    if (!table_lock_rows(session, pass->table, rows, count, ROW_LOCK_SHARE, ROW_WAIT, &pass->scratch, outcomes, err))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        enum entry_kind kind = ENTRY_NONE;
+        if (outcomes[i] != ROW_GONE && !index_entry(session, pass->table, pass->index, rows[i].values, rows[i].key,
+                                                    &pass->scratch, &pass->entry, &kind, err))
+            return false;
+        if (kind == ENTRY_NONE) continue;
+        entries[entry_count] = arena_bytes(&pass->scratch, buf_view(&pass->entry));
+        owners[entry_count++] = key_without_prefix(rows[i].key);
+    }
+    if (pass->index->unique && !storage_get(session, entries, entry_count, DATA_EXCLUSIVE, DATA_LATEST, found, err))
+        return false;
+    for (size_t i = 0; i < entry_count; i++) {
+        if (pass->index->unique && found[i].found && !bytes_equal(found[i].value, owners[i]))
+            return storage_report_duplicate(session, entries[i], err);
+        if (!pending_add(session, entries[i], owners[i], false, err)) return false;
+    }
+    return pending_flush(session, err);
+}
+
+/* Indexes the first rows from the key `from` on. `next` gets the key to go on from, or stays empty at the end. */
+static bool build_batch(struct pass *pass, struct bytes from, struct buf *next, struct sql_error *err)
+{
+    struct sql_session *session = pass->session;
+    struct catalog_key key;
+    struct data_range range = {from, catalog_range(&key, pass->table->storage_id).hi};
+    catalog_guard(session, pass->table);
+    struct data_cursor *cursor = data_scan(session->data, session->database->table, range, DATA_LATEST | DATA_KEYS_ONLY,
+                                           ONLINE_BATCH_ROWS);
+    const struct data_row *page;
+    size_t count = 0;
+    bool ok = session_data_ok(session, data_next(cursor, &page, &count, &session->data_error), err);
+    count = ok ? MIN(count, (size_t)ONLINE_BATCH_ROWS) : 0;
+    struct table_row rows[ONLINE_BATCH_ROWS];
+    for (size_t i = 0; i < count; i++) rows[i] = (struct table_row){.key = arena_bytes(&pass->scratch, page[i].key)};
+    data_cursor_close(cursor);
+    buf_clear(next);
+    if (count == 0) return ok;
+    buf_put_bytes(next, rows[count - 1].key);
+    buf_put_u8(next, 0);
+    return add_missing_entries(pass, rows, count, err) && transaction_restart(session, err);
+}
+
+bool storage_build_index_online(struct sql_session *session, const struct relation *table, const struct index *index,
+                                struct sql_error *err)
+{
+    struct pass pass = {.session = session, .table = table, .index = index};
+    struct buf from = {0}, next = {0};
+    buf_put_be32(&from, table->storage_id);
+    bool ok = true;
+    for (int attempts = 0; ok && from.n > 0; arena_reset(&pass.scratch)) {
+        if (build_batch(&pass, buf_view(&from), &next, err)) {
+            buf_clear(&from);
+            buf_put_bytes(&from, buf_view(&next));
+            attempts = 0;
+            continue;
+        }
+        ok = strncmp(err->sqlstate, "40", 2) == 0 && !session->run.stale && ++attempts < ONLINE_ATTEMPTS_MAX;
+        txn_abort(session->data);
+        pending_clear(&session->storage);
+        ok = ok && transaction_restart(session, err);
+    }
+    arena_deinit(&pass.scratch);
+    buf_deinit(&pass.entry);
+    buf_deinit(&from);
+    buf_deinit(&next);
+    return ok || index_not_created(err);
+}

@@ -1,0 +1,582 @@
+/* foreign.c - checks foreign keys, and runs their actions.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A change notes the key values that it adds to a child or takes from a parent. Once the statement's writes have reached
+ * the transaction, the actions run, in rounds, since each may note more keys. Then one rule is checked for each key that
+ * is left: a parent has it, or no child has it. The parent's key is locked either way, and the commit validates both
+ * reads, so the rule holds even if a failover loses the lock. */
+#include "base/hash.h"
+#include "base/mutation.h"
+#include "query/storage/storage_internal.h"
+
+enum { FOREIGN_BATCH_KEYS = 1024 };
+
+enum note_kind {
+    NOTE_CHILD_ADDED,
+    NOTE_PARENT_DELETED,
+    NOTE_PARENT_UPDATED,
+    NOTE_PARENT_GONE /* its action has run */
+};
+
+/* In a buffer it is followed by the values in the parent's types: the key, and after an update the new key. */
+struct note {
+    uint32_t child_oid, constraint_oid, kind, size;
+};
+
+struct timing {
+    uint32_t constraint_oid;
+    bool deferred;
+};
+
+/* A foreign key, with both its tables. */
+struct reference {
+    const struct constraint *constraint;
+    const struct relation *child, *parent;
+    size_t count;
+    int parent_columns[INDEX_KEYS_MAX];
+    uint32_t parent_types[INDEX_KEYS_MAX];
+};
+
+struct noted_key {
+    struct value *values, *new_values;
+    struct bytes parent_key; /* in the parent's unique index */
+};
+
+/* Different keys of one reference. */
+struct batch {
+    struct sql_session *session;
+    struct reference reference;
+    enum note_kind kind;
+    struct arena arena;
+    struct noted_key keys[FOREIGN_BATCH_KEYS];
+    size_t count;
+    struct map by_key;
+    struct buf key; /* scratch */
+};
+
+static bool reference_of(struct sql_session *session, const struct relation *child, const struct constraint *constraint,
+                         struct reference *out)
+{
+    out->constraint = constraint;
+    out->child = child;
+    out->parent = schema_object(session, constraint->parent_oid);
+    out->count = constraint->column_count;
+    for (size_t i = 0; out->parent != NULL && i < out->count; i++) {
+        out->parent_columns[i] = relation_column_by_number(out->parent, constraint->parent_numbers[i]);
+        if (out->parent_columns[i] < 0) return false;
+        out->parent_types[i] = out->parent->columns[out->parent_columns[i]].type;
+    }
+    return out->parent != NULL;
+}
+
+/* False if the constraint has been dropped since. */
+static bool reference_of_note(struct sql_session *session, const struct note *note, struct reference *out)
+{
+    const struct relation *child = schema_object(session, note->child_oid);
+    for (size_t i = 0; child != NULL && i < child->constraint_count; i++)
+        if (child->constraints[i].oid == note->constraint_oid)
+            return reference_of(session, child, &child->constraints[i], out);
+    return false;
+}
+
+/* Types of one representation compare as they are, so that a bigint too large for an integer key is just not found. */
+static bool convert(struct sql_session *session, uint32_t from, uint32_t to, struct value value, struct arena *arena,
+                    struct value *out, struct sql_error *err)
+{
+    *out = value;
+    if (from == to || (type_representation(from) == type_representation(to) && type_category(from) != 'D')) return true;
+    struct sql_context context = session_context(session, arena, err);
+    return value_cast(&context, from, to, -1, CAST_ASSIGNMENT, value, out);
+}
+
+static bool child_key(struct sql_session *session, const struct reference *reference, const struct value *row,
+                      struct arena *arena, struct value *out, size_t *out_nulls, struct sql_error *err)
+{
+    *out_nulls = 0;
+    for (size_t i = 0; i < reference->count; i++) {
+        int column = reference->constraint->columns[i];
+        *out_nulls += row[column].null;
+        if (!convert(session, reference->child->columns[column].type, reference->parent_types[i], row[column], arena,
+                     &out[i], err))
+            return false;
+    }
+    return true;
+}
+
+/* ---- noting ---- */
+
+static void put_note(struct buf *notes, const struct reference *reference, enum note_kind kind, const struct value *key,
+                     const struct value *new_key)
+{
+    size_t start = notes->n;
+    buf_extend(notes, sizeof(struct note));
+    for (size_t i = 0; i < reference->count; i++) value_encode(reference->parent_types[i], key[i], notes);
+    for (size_t i = 0; new_key != NULL && i < reference->count; i++)
+        value_encode(reference->parent_types[i], new_key[i], notes);
+    struct note note = {reference->child->oid, reference->constraint->oid, kind,
+                        (uint32_t)(notes->n - start - sizeof note)};
+    memcpy(notes->p + start, &note, sizeof note);
+}
+
+static bool same_columns(const struct relation *table, const int *columns, size_t count, const struct value *a,
+                         const struct value *b)
+{
+    for (size_t i = 0; i < count; i++)
+        if (value_compare(table->columns[columns[i]].type, a[columns[i]], b[columns[i]]) != 0) return false;
+    return true;
+}
+
+static bool note_child(struct sql_session *session, const struct reference *reference, const struct value *row,
+                       struct buf *notes, struct sql_error *err)
+{
+    struct value key[INDEX_KEYS_MAX];
+    size_t nulls;
+    struct arena scratch = {0};
+    bool ok = child_key(session, reference, row, &scratch, key, &nulls, err);
+    if (ok && nulls == 0) put_note(notes, reference, NOTE_CHILD_ADDED, key, NULL);
+    arena_deinit(&scratch);
+    if (!ok || nulls == 0 || nulls == reference->count || !reference->constraint->match_full) return ok;
+    sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"",
+                  reference->child->name, reference->constraint->name);
+    sql_error_detail(err, "MATCH FULL does not allow mixing of null and nonnull key values.");
+    return blame_constraint(session, reference->child, reference->constraint->name, err);
+}
+
+static void note_parent(const struct reference *reference, const struct value *old_row, const struct value *new_row,
+                        struct buf *notes)
+{
+    struct value key[INDEX_KEYS_MAX], new_key[INDEX_KEYS_MAX];
+    if (new_row != NULL &&
+        same_columns(reference->parent, reference->parent_columns, reference->count, old_row, new_row))
+        return;
+    for (size_t i = 0; i < reference->count; i++) {
+        key[i] = old_row[reference->parent_columns[i]];
+        if (key[i].null) return;
+        if (new_row != NULL) new_key[i] = new_row[reference->parent_columns[i]];
+    }
+    put_note(notes, reference, new_row != NULL ? NOTE_PARENT_UPDATED : NOTE_PARENT_DELETED, key,
+             new_row != NULL ? new_key : NULL);
+}
+
+bool foreign_note_change(struct sql_session *session, const struct relation *table, const struct value *old_values,
+                         const struct value *new_values, struct sql_error *err)
+{
+    struct buf *notes = &session->storage.checks;
+    struct reference reference;
+    for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
+        const struct constraint *constraint = &table->constraints[i];
+        if (constraint->kind != CONSTRAINT_FOREIGN) continue;
+        if (old_values != NULL &&
+            same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
+            continue;
+        if (!reference_of(session, table, constraint, &reference)) return session_stale(session, err);
+        if (!note_child(session, &reference, new_values, notes, err)) return false;
+    }
+    for (size_t c = 0; old_values != NULL && c < table->child_count; c++) {
+        const struct relation *child = schema_object(session, table->children[c]);
+        for (size_t i = 0; child != NULL && i < child->constraint_count; i++) {
+            if (child->constraints[i].parent_oid != table->oid) continue;
+            if (!reference_of(session, child, &child->constraints[i], &reference)) return session_stale(session, err);
+            note_parent(&reference, old_values, new_values, notes);
+        }
+    }
+    if (notes->n + session->storage.deferred.n <= session->settings.query.memory_bytes_max) return true;
+    return sql_fail(err, "53200", "the foreign keys that wait to be checked do not fit into cairn.statement_memory");
+}
+
+/* ---- batches of keys ---- */
+
+/* Puts into batch->key the key of these values in the parent's unique index, whose columns may be in another order. */
+static void make_parent_key(struct batch *batch, const struct value *values)
+{
+    const struct reference *reference = &batch->reference;
+    const struct index *index = schema_index(batch->session, reference->constraint->index_oid, NULL);
+    struct value ordered[INDEX_KEYS_MAX];
+    ASSERT(index != NULL && index->key_count == reference->count);
+    for (size_t k = 0; k < index->key_count; k++)
+        for (size_t i = 0; i < reference->count; i++)
+            if (reference->parent_columns[i] == index->keys[k].column) ordered[k] = values[i];
+    buf_clear(&batch->key);
+    index_put_keys(reference->parent, index, ordered, index->key_count, &batch->key);
+}
+
+/* The entry for batch->key. Keys whose hashes collide take the following numbers. */
+static struct noted_key *probe(struct batch *batch, uint64_t *hash)
+{
+    for (*hash = hash64(buf_view(&batch->key), 0);; ++*hash) {
+        struct noted_key *key = map_get(&batch->by_key, *hash);
+        if (key == NULL || bytes_equal(key->parent_key, buf_view(&batch->key))) return key;
+    }
+}
+
+static void batch_index(struct batch *batch, struct noted_key key)
+{
+    uint64_t hash;
+    make_parent_key(batch, key.values);
+    if (probe(batch, &hash) != NULL) return;
+    key.parent_key = arena_bytes(&batch->arena, buf_view(&batch->key));
+    batch->keys[batch->count] = key;
+    map_set(&batch->by_key, hash, &batch->keys[batch->count++]);
+}
+
+static void batch_add(struct batch *batch, struct bytes encoded)
+{
+    size_t count = batch->reference.count;
+    struct value *values = ARENA_ARRAY(&batch->arena, struct value, 2 * count);
+    struct reader in = reader_of(encoded);
+    for (size_t i = 0; reader_left(&in) > 0; i++)
+        ASSERT(value_decode(&batch->arena, batch->reference.parent_types[i % count], &in, &values[i]));
+    batch_index(batch, (struct noted_key){.values = values, .new_values = values + count});
+}
+
+static void batch_forget_keys(struct batch *batch)
+{
+    map_deinit(&batch->by_key);
+    batch->by_key = (struct map){0};
+    batch->count = 0;
+}
+
+/* Locks the keys in the parent. With `only_missing`, those that the parent has are taken out of the batch. */
+static bool lock_parents(struct batch *batch, bool only_missing, struct sql_error *err)
+{
+    size_t count = batch->count;
+    struct bytes *keys = arena_alloc(&batch->arena, count * sizeof *keys);
+    struct data_value *found = arena_alloc(&batch->arena, count * sizeof *found);
+    for (size_t i = 0; i < count; i++) keys[i] = batch->keys[i].parent_key;
+    catalog_guard(batch->session, batch->reference.parent);
+    enum data_lock lock = batch->kind == NOTE_CHILD_ADDED ? DATA_KEY_SHARE : DATA_EXCLUSIVE;
+    if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
+    if (!storage_get(batch->session, keys, count, lock, DATA_LATEST, found, err)) return false;
+    if (!only_missing) return true;
+    batch_forget_keys(batch);
+    for (size_t i = 0; i < count; i++)
+        if (!found[i].found) batch_index(batch, batch->keys[i]);
+    return true;
+}
+
+/* An index of the child that begins with the foreign key's columns. order[k] says which of them its key k is. */
+static const struct index *child_index(const struct reference *reference, size_t *order)
+{
+    for (size_t n = 0; n < reference->child->index_count; n++) {
+        const struct index *index = &reference->child->indexes[n];
+        size_t matched = 0;
+        uint64_t used = 0;
+        for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
+            for (size_t i = 0; i < reference->count; i++) {
+                if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
+                uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];
+                if (type != parent_type &&
+                    (type_representation(type) != type_representation(parent_type) || type_category(type) == 'D'))
+                    continue;
+                used |= UINT64_C(1) << i;
+                order[k] = i;
+                matched++;
+                break;
+            }
+        }
+        if (matched == reference->count && index->valid && index->predicate_sql == NULL) return index;
+    }
+    return NULL;
+}
+
+/* A scan that has at least the children of the batch's keys. */
+static struct table_scan *scan_children(struct batch *batch)
+{
+    const struct reference *reference = &batch->reference;
+    size_t order[INDEX_KEYS_MAX] = {0};
+    struct table_scan_options options = {.relation = reference->child, .index = child_index(reference, order)};
+    struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
+    for (size_t i = 0; options.index != NULL && i < batch->count; i++) {
+        struct value *equal = ARENA_ARRAY(&batch->arena, struct value, reference->count);
+        for (size_t k = 0; k < reference->count; k++) equal[k] = batch->keys[i].values[order[k]];
+        ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = reference->count};
+    }
+    options.ranges = ranges;
+    return scan_open(batch->session, &options, DATA_LATEST | DATA_VALIDATE);
+}
+
+/* *out is NULL if the row refers to none of the batch's keys. */
+static bool key_of_child(struct batch *batch, const struct value *row, struct arena *scratch,
+                         const struct noted_key **out, struct sql_error *err)
+{
+    struct value key[INDEX_KEYS_MAX];
+    size_t nulls;
+    uint64_t hash;
+    if (!child_key(batch->session, &batch->reference, row, scratch, key, &nulls, err)) return false;
+    make_parent_key(batch, key);
+    *out = nulls == 0 ? probe(batch, &hash) : NULL;
+    return true;
+}
+
+static bool violation(struct batch *batch, const struct noted_key *key, struct sql_error *err)
+{
+    const struct reference *reference = &batch->reference;
+    const char *child = reference->child->name, *parent = reference->parent->name, *name = reference->constraint->name;
+    bool added = batch->kind == NOTE_CHILD_ADDED;
+    struct sql_context context = session_context(batch->session, &batch->arena, err);
+    const char *names = "", *values = "";
+    for (size_t i = 0; i < reference->count; i++) {
+        const struct column *column = added ? &reference->child->columns[reference->constraint->columns[i]]
+                                            : &reference->parent->columns[reference->parent_columns[i]];
+        names = arena_printf(context.arena, "%s%s%s", names, i > 0 ? ", " : "", column->name);
+        values = arena_printf(context.arena, "%s%s%s", values, i > 0 ? ", " : "",
+                              value_describe(&context, reference->parent_types[i], key->values[i]));
+    }
+    if (added) {
+        sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"", child,
+                      name);
+        sql_error_detail(err, "Key (%s)=(%s) is not present in table \"%s\".", names, values, parent);
+    } else {
+        sql_error_set(err, "23503",
+                      "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", parent,
+                      name, child);
+        sql_error_detail(err, "Key (%s)=(%s) is still referenced from table \"%s\".", names, values, child);
+    }
+    return blame_constraint(batch->session, reference->child, name, err);
+}
+
+/* ---- actions ---- */
+
+static enum foreign_action action_of(const struct constraint *constraint, enum note_kind kind)
+{
+    return kind == NOTE_PARENT_DELETED   ? constraint->on_delete
+           : kind == NOTE_PARENT_UPDATED ? constraint->on_update
+                                         : FOREIGN_NO_ACTION;
+}
+
+static bool changes_children(enum foreign_action action)
+{
+    return action != FOREIGN_NO_ACTION && action != FOREIGN_RESTRICT;
+}
+
+static bool act_on_row(struct batch *batch, struct table_writer *writer, const struct table_row *row,
+                       const struct noted_key *key, struct arena *scratch, struct sql_error *err)
+{
+    const struct reference *reference = &batch->reference;
+    enum foreign_action action = action_of(reference->constraint, batch->kind);
+    if (action == FOREIGN_CASCADE && batch->kind == NOTE_PARENT_DELETED) return table_delete(writer, row, err);
+    struct value *values = arena_copy(scratch, row->values, reference->child->column_count * sizeof *values);
+    struct sql_context context = session_context(batch->session, scratch, err);
+    for (size_t i = 0; i < reference->count; i++) {
+        const struct column *column = &reference->child->columns[reference->constraint->columns[i]];
+        struct value *value = &values[reference->constraint->columns[i]];
+        *value = value_null();
+        if (action == FOREIGN_CASCADE) {
+            if (!value_cast(&context, reference->parent_types[i], column->type, column->typmod, CAST_ASSIGNMENT,
+                            key->new_values[i], value))
+                return false;
+        } else if (action == FOREIGN_SET_DEFAULT && column->default_sql != NULL) {
+            struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
+                                                     column->name};
+            const struct row_expression *expression;
+            if (!row_expression_parse(batch->session, column->default_sql, &options, scratch, &expression, err) ||
+                !row_expression_eval(batch->session, expression, NULL, scratch, value, err))
+                return false;
+        }
+    }
+    if (action == FOREIGN_SET_DEFAULT)
+        put_note(&batch->session->storage.checks, reference, NOTE_PARENT_GONE, key->values, NULL);
+    return table_update(writer, row, values, err);
+}
+
+/* Without a writer, any child of the batch's keys is a violation. */
+static bool visit_rows(struct batch *batch, struct table_writer *writer, const struct table_row *rows, size_t count,
+                       struct arena *scratch, struct sql_error *err)
+{
+    struct table_row *children = arena_alloc(scratch, count * sizeof *children);
+    const struct noted_key *key;
+    size_t child_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!key_of_child(batch, rows[i].values, scratch, &key, err)) return false;
+        if (key != NULL && writer == NULL) return violation(batch, key, err);
+        if (key != NULL) children[child_count++] = rows[i];
+    }
+    enum row_lock_outcome *outcomes = arena_alloc(scratch, child_count * sizeof *outcomes);
+    if (!table_lock_rows(batch->session, batch->reference.child, children, child_count, ROW_LOCK_UPDATE, ROW_WAIT,
+                         scratch, outcomes, err))
+        return false;
+    for (size_t i = 0; i < child_count; i++) {
+        if (outcomes[i] == ROW_GONE) continue;
+        if (!key_of_child(batch, children[i].values, scratch, &key, err)) return false;
+        if (key != NULL && !act_on_row(batch, writer, &children[i], key, scratch, err)) return false;
+    }
+    return sql_session_poll(batch->session, err);
+}
+
+static bool run_batch(struct batch *batch, struct sql_error *err)
+{
+    enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
+    if (!lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
+    if (batch->count == 0) return true;
+    struct table_writer *writer = NULL;
+    if (changes_children(action) && !table_writer_open(batch->session, batch->reference.child, &writer, err))
+        return false;
+    struct table_scan *scan = scan_children(batch);
+    struct arena scratch = {0};
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
+    }
+    ok = ok && (writer == NULL || table_writer_finish(writer, err));
+    arena_deinit(&scratch);
+    table_scan_close(scan);
+    table_writer_close(writer);
+    return ok && pending_flush(batch->session, err);
+}
+
+/* ---- running the notes ---- */
+
+static bool next_note(struct reader *in, struct note *out, struct bytes *out_values)
+{
+    if (reader_left(in) == 0) return false;
+    reader_take(in, out, sizeof *out);
+    *out_values = reader_bytes(in, out->size);
+    return true;
+}
+
+static void copy_note(struct buf *to, const struct note *note, struct bytes values)
+{
+    buf_put(to, note, sizeof *note);
+    buf_put_bytes(to, values);
+}
+
+/* Runs the notes of the first note's constraint and kind, and leaves the others in `rest`. */
+static bool run_first_group(struct sql_session *session, struct bytes notes, struct buf *rest, struct sql_error *err)
+{
+    struct note first, note;
+    memcpy(&first, notes.p, sizeof first);
+    struct batch batch;
+    batch.session = session;
+    batch.kind = first.kind;
+    batch.arena = (struct arena){0};
+    batch.count = 0;
+    batch.by_key = (struct map){0};
+    batch.key = (struct buf){0};
+    bool exists = reference_of_note(session, &first, &batch.reference), ok = true;
+    struct reader in = reader_of(notes);
+    size_t added = 0;
+    for (struct bytes values; ok && next_note(&in, &note, &values);) {
+        if (note.constraint_oid != first.constraint_oid || note.kind != first.kind) copy_note(rest, &note, values);
+        else if (exists) batch_add(&batch, values);
+        if (batch.count == 0 || (batch.count < FOREIGN_BATCH_KEYS && ++added % 65536 != 0 && reader_left(&in) > 0))
+            continue;
+        ok = run_batch(&batch, err);
+        batch_forget_keys(&batch);
+        arena_reset(&batch.arena);
+    }
+    arena_deinit(&batch.arena);
+    buf_deinit(&batch.key);
+    return ok;
+}
+
+/* Takes the buffer. */
+static bool run_notes(struct sql_session *session, struct buf notes, struct sql_error *err)
+{
+    bool ok = true;
+    while (ok && notes.n > 0) {
+        struct buf rest = {0};
+        ok = run_first_group(session, buf_view(&notes), &rest, err);
+        buf_deinit(&notes);
+        notes = rest;
+    }
+    buf_deinit(&notes);
+    return ok;
+}
+
+static bool is_deferred(const struct sql_session *session, const struct constraint *constraint)
+{
+    bool deferred = constraint->initially_deferred;
+    for (size_t i = 0; constraint->deferrable && i < BUF_COUNT(session->storage.timings, struct timing); i++) {
+        const struct timing *timing = &BUF_ITEMS(session->storage.timings, struct timing)[i];
+        if (timing->constraint_oid == 0 || timing->constraint_oid == constraint->oid) deferred = timing->deferred;
+    }
+    return deferred;
+}
+
+/* Copies each note to the buffer of its time. A buffer may be NULL. */
+static void sort_notes(struct sql_session *session, struct bytes notes, struct buf *actions, struct buf *checks,
+                       struct buf *deferred)
+{
+    struct reader in = reader_of(notes);
+    struct reference reference = {0};
+    struct note note;
+    for (struct bytes values; next_note(&in, &note, &values);) {
+        if (reference.constraint == NULL || reference.constraint->oid != note.constraint_oid) {
+            if (!reference_of_note(session, &note, &reference)) continue;
+        }
+        enum foreign_action action = action_of(reference.constraint, note.kind);
+        struct buf *to = action != FOREIGN_NO_ACTION                  ? actions
+                         : is_deferred(session, reference.constraint) ? deferred
+                                                                      : checks;
+        if (to != NULL) copy_note(to, &note, values);
+    }
+}
+
+bool storage_finish_statement(struct sql_session *session, struct sql_error *err)
+{
+    struct storage_session *storage = &session->storage;
+    struct buf checks = {0};
+    bool ok = pending_flush(session, err);
+    storage->streaming = false;
+    while (ok && storage->checks.n > 0) {
+        struct buf actions = {0};
+        sort_notes(session, buf_view(&storage->checks), &actions, &checks, &storage->deferred);
+        buf_deinit(&storage->checks);
+        ok = run_notes(session, actions, err);
+    }
+    if (!ok) buf_clear(&checks);
+    return run_notes(session, checks, err) && ok;
+}
+
+bool storage_check_deferred(struct sql_session *session, struct sql_error *err)
+{
+    struct buf notes = session->storage.deferred;
+    session->storage.deferred = (struct buf){0};
+    return run_notes(session, notes, err);
+}
+
+/* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again. */
+bool storage_set_timing(struct sql_session *session, uint32_t constraint_oid, bool deferred, struct sql_error *err)
+{
+    struct storage_session *storage = &session->storage;
+    struct timing timing = {constraint_oid, deferred};
+    if (constraint_oid == 0) buf_clear(&storage->timings);
+    buf_put(&storage->timings, &timing, sizeof timing);
+    if (deferred) return true;
+    struct buf due = {0};
+    sort_notes(session, buf_view(&storage->deferred), NULL, &due, NULL);
+    return run_notes(session, due, err);
+}
+
+bool storage_has_deferred(struct sql_session *session, uint32_t table_oid)
+{
+    struct reader in = reader_of(buf_view(&session->storage.deferred));
+    struct reference reference;
+    struct note note;
+    for (struct bytes values; next_note(&in, &note, &values);) {
+        if (!reference_of_note(session, &note, &reference) || !is_deferred(session, reference.constraint)) continue;
+        if ((note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent)->oid == table_oid) return true;
+    }
+    return false;
+}
+
+bool storage_validate_foreign(struct sql_session *session, const struct relation *table,
+                              const struct constraint *foreign, struct sql_error *err)
+{
+    struct reference reference;
+    if (!reference_of(session, table, foreign, &reference)) return session_stale(session, err);
+    struct table_scan *scan = scan_open(session, &(struct table_scan_options){.relation = table},
+                                        DATA_LATEST | DATA_VALIDATE);
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        struct buf notes = {0};
+        ok = table_scan_next(scan, &rows, &count, err);
+        for (size_t i = 0; ok && i < count; i++) ok = note_child(session, &reference, rows[i].values, &notes, err);
+        if (!ok) buf_clear(&notes);
+        ok = run_notes(session, notes, err) && ok;
+    }
+    table_scan_close(scan);
+    return ok;
+}

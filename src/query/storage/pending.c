@@ -1,0 +1,171 @@
+/* pending.c - the writes of one statement, until they are passed to the transaction.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Holding them back keeps the statement from reading its own changes, and lets one round trip check the uniqueness of
+ * many keys. */
+#include "base/hash.h"
+#include "base/mutation.h"
+#include "query/storage/storage_internal.h"
+
+enum {
+    STREAM_BATCH_BYTES = 1 << 20,
+    CHECK_BATCH_KEYS = 1024,
+    LOCKED_CHECKS_MAX =
+        10000, /* further keys of a statement are checked without a lock, which a leader would have to keep */
+};
+
+typedef struct pending *pending_pointer;
+
+/* Keys whose hashes collide take the following numbers. */
+static struct pending *probe(const struct storage_session *storage, struct bytes key, uint64_t *hash)
+{
+    for (*hash = hash64(key, 0);; ++*hash) {
+        struct pending *pending = map_get(&storage->pending_by_key, *hash);
+        if (pending == NULL || bytes_equal(pending->key, key)) return pending;
+    }
+}
+
+struct pending *pending_find(const struct sql_session *session, struct bytes key)
+{
+    uint64_t hash;
+    return probe(&session->storage, key, &hash);
+}
+
+static struct pending *pending_of(struct storage_session *storage, struct bytes key)
+{
+    uint64_t hash;
+    struct pending *pending = probe(storage, key, &hash);
+    if (pending != NULL) return pending;
+    pending = ARENA_NEW(&storage->arena, struct pending);
+    pending->key = arena_bytes(&storage->arena, key);
+    map_set(&storage->pending_by_key, hash, pending);
+    buf_put(&storage->pending, &pending, sizeof(pending_pointer));
+    return pending;
+}
+
+void pending_note_locked(struct sql_session *session, struct bytes key, const struct data_value *found)
+{
+    struct pending *pending = pending_of(&session->storage, key);
+    pending->locked = true;
+    if (found->found) pending->seen = arena_bytes(&session->storage.arena, found->value);
+}
+
+void pending_remove(struct sql_session *session, struct bytes key)
+{
+    pending_of(&session->storage, key)->removes = true;
+}
+
+bool pending_add(struct sql_session *session, struct bytes key, struct bytes value, bool unique, struct sql_error *err)
+{
+    struct pending *pending = pending_of(&session->storage, key);
+    if (pending->adds) return storage_report_duplicate(session, key, err);
+    pending->adds = true;
+    pending->unique = unique && !MUTATION("sql_unique_not_checked");
+    pending->value = arena_bytes(&session->storage.arena, value);
+    return true;
+}
+
+bool pending_make_room(struct sql_session *session, struct sql_error *err)
+{
+    struct storage_session *storage = &session->storage;
+    if (storage->streaming) return storage->arena.bytes < STREAM_BATCH_BYTES || pending_flush(session, err);
+    if (storage->arena.bytes <= session->settings.query.memory_bytes_max) return true;
+    sql_error_set(err, "53200", "the statement changes more rows than fit into cairn.statement_memory");
+    return sql_hint(err, "Raise the setting, or change the rows in several statements.");
+}
+
+static bool must_be_absent(const struct pending *pending)
+{
+    return pending->adds && pending->unique && !pending->removes;
+}
+
+static bool check_batch(struct sql_session *session, struct pending **batch, size_t count, struct sql_error *err)
+{
+    struct storage_session *storage = &session->storage;
+    struct bytes *keys = arena_alloc(&storage->arena, count * sizeof *keys);
+    struct data_value *found = arena_alloc(&storage->arena, count * sizeof *found);
+    bool lock = storage->keys_checked < LOCKED_CHECKS_MAX;
+    storage->keys_checked += count;
+    for (size_t i = 0; i < count; i++) keys[i] = batch[i]->key;
+    if (!storage_get(session, keys, count, lock ? DATA_EXCLUSIVE : DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
+    for (size_t i = 0; i < count; i++) {
+        if (found[i].found) return storage_report_duplicate(session, keys[i], err);
+        batch[i]->locked = lock;
+    }
+    return true;
+}
+
+/* A statement that commits when it ends leaves this to the commit, which saves a round trip. */
+static bool check_uniqueness(struct sql_session *session, struct sql_error *err)
+{
+    struct pending *batch[CHECK_BATCH_KEYS];
+    size_t count = 0;
+    for (size_t i = 0; i < BUF_COUNT(session->storage.pending, pending_pointer); i++) {
+        struct pending *pending = BUF_ITEMS(session->storage.pending, pending_pointer)[i];
+        if (!must_be_absent(pending)) continue;
+        if (pending->seen.p != NULL) return storage_report_duplicate(session, pending->key, err);
+        if (pending->locked || session->run.alone) continue;
+        batch[count++] = pending;
+        if (count < CHECK_BATCH_KEYS) continue;
+        if (!check_batch(session, batch, count, err)) return false;
+        count = 0;
+    }
+    return count == 0 || check_batch(session, batch, count, err);
+}
+
+bool pending_flush(struct sql_session *session, struct sql_error *err)
+{
+    struct storage_session *storage = &session->storage;
+    if (storage->pending.n == 0) return true;
+    if (!check_uniqueness(session, err)) return false;
+    struct data_session *data = session->data;
+    uint32_t table = session->database->table;
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(storage->pending, pending_pointer); i++) {
+        const struct pending *pending = BUF_ITEMS(storage->pending, pending_pointer)[i];
+        if (must_be_absent(pending) && !pending->locked)
+            st = data_insert(data, table, pending->key, pending->value, &session->data_error);
+        else if (pending->adds) st = data_put(data, table, pending->key, pending->value, &session->data_error);
+        else if (pending->removes) st = data_delete(data, table, pending->key, &session->data_error);
+        if (st == ST_OK && i % 1024 == 1023) st = data_yield(data, &session->data_error);
+    }
+    pending_clear(storage);
+    return session_data_ok(session, st, err);
+}
+
+void pending_clear(struct storage_session *storage)
+{
+    if (storage->pending.n == 0) return;
+    arena_reset(&storage->arena);
+    map_deinit(&storage->pending_by_key);
+    storage->pending_by_key = (struct map){0};
+    buf_clear_keep(&storage->pending, 4096);
+}
+
+void storage_discard_statement(struct sql_session *session)
+{
+    struct storage_session *storage = &session->storage;
+    pending_clear(storage);
+    buf_deinit(&storage->checks);
+    storage->streaming = false;
+    storage->keys_checked = 0;
+}
+
+void storage_end_transaction(struct sql_session *session, bool committed)
+{
+    storage_discard_statement(session);
+    buf_deinit(&session->storage.deferred);
+    buf_deinit(&session->storage.timings);
+    statistics_end_transaction(session, committed);
+}
+
+void storage_session_deinit(struct storage_session *storage)
+{
+    arena_deinit(&storage->arena);
+    map_deinit(&storage->pending_by_key);
+    buf_deinit(&storage->pending);
+    buf_deinit(&storage->checks);
+    buf_deinit(&storage->deferred);
+    buf_deinit(&storage->timings);
+    buf_deinit(&storage->counts);
+}

@@ -1,0 +1,310 @@
+/* scan.c - reads and locks the rows of tables, sequences and virtual relations.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "query/storage/storage_internal.h"
+
+/* The keys that one struct table_range stands for. */
+struct span {
+    struct data_range range;
+    bool single; /* range.lo alone */
+};
+
+struct virtual_rows {
+    struct arena *arena;
+    size_t column_count;
+    struct buf rows; /* of struct table_row */
+};
+
+struct table_scan {
+    struct sql_session *session;
+    const struct relation *relation;
+    bool through_index; /* the spans hold index entries, not rows */
+    bool will_lock;
+    const bool *wanted;
+    unsigned flags;
+    size_t rows_hint;
+    struct arena arena, batch_arena;
+
+    struct span *spans;
+    size_t span_count, next_span;
+    struct data_cursor *cursor;
+    const struct data_row *page; /* the rest of the cursor's last page */
+    size_t page_left;
+
+    struct virtual_rows computed;
+    bool is_computed;
+    size_t next_computed;
+};
+
+bool storage_get(struct sql_session *session, const struct bytes *keys, size_t count, enum data_lock lock,
+                 unsigned flags, struct data_value *out, struct sql_error *err)
+{
+    enum status st = data_get(session->data, session->database->table, keys, count, lock, flags, out,
+                              &session->data_error);
+    if (st == ST_OK && count > 0) session->transaction.schema_checked = true;
+    return session_data_ok(session, st, err);
+}
+
+/* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A
+ * hidden row id does not begin with it either. */
+static struct bytes bound_key(struct arena *arena, struct buf *key, const struct index_key *part,
+                              const struct value *value, bool after)
+{
+    size_t length = key->n;
+    if (value != NULL) value_encode_key(part->type, *value, index_key_flags(part), key);
+    if (after) buf_put_u8(key, 0xff);
+    struct bytes copy = arena_bytes(arena, buf_view(key));
+    key->n = length;
+    return copy;
+}
+
+static struct span span_of(struct table_scan *scan, const struct index *index, const struct table_range *range,
+                           struct buf *key)
+{
+    struct arena *arena = &scan->arena;
+    buf_clear(key);
+    index_put_keys(scan->relation, index, range->equal, range->equal_count, key);
+    if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
+        return (struct span){.range.lo = arena_bytes(arena, buf_view(key)), .single = true};
+    if (index == NULL || (range->low == NULL && range->high == NULL))
+        return (struct span){
+            .range = {bound_key(arena, key, NULL, NULL, false), bound_key(arena, key, NULL, NULL, true)}};
+    if ((range->low != NULL && range->low->null) || (range->high != NULL && range->high->null)) return (struct span){0};
+
+    const struct index_key *part = &index->keys[range->equal_count];
+    const struct value *first = part->descending ? range->high : range->low,
+                       *last = part->descending ? range->low : range->high;
+    bool first_inclusive = part->descending ? range->high_inclusive : range->low_inclusive;
+    bool last_inclusive = part->descending ? range->low_inclusive : range->high_inclusive;
+    const struct value null = value_null();
+    struct span span = {0};
+    if (first != NULL) span.range.lo = bound_key(arena, key, part, first, !first_inclusive);
+    else span.range.lo = bound_key(arena, key, part, part->nulls_first ? &null : NULL, part->nulls_first);
+    if (last != NULL) span.range.hi = bound_key(arena, key, part, last, last_inclusive);
+    else span.range.hi = bound_key(arena, key, part, part->nulls_first ? NULL : &null, part->nulls_first);
+    return span;
+}
+
+struct table_scan *scan_open(struct sql_session *session, const struct table_scan_options *options, unsigned flags)
+{
+    const struct relation *relation = options->relation;
+    struct table_scan *scan = mem_zalloc(sizeof *scan);
+    scan->session = session;
+    scan->relation = relation;
+    scan->through_index = options->index != NULL && !options->index->primary;
+    scan->will_lock = options->will_lock && !scan->through_index;
+    scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
+    scan->rows_hint = (size_t)options->rows_hint;
+    if (relation->kind != OBJECT_VIRTUAL) catalog_guard(session, relation);
+    if (relation->kind != OBJECT_TABLE) return scan;
+    if (options->wanted != NULL && relation->column_count > 0)
+        scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
+
+    static const struct table_range whole = {0};
+    size_t count = options->index != NULL ? options->range_count : 0;
+    struct buf key = {0};
+    scan->spans = arena_alloc(&scan->arena, (count + 1) * sizeof *scan->spans);
+    for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
+        struct span span = span_of(scan, options->index, count > 0 ? &options->ranges[i] : &whole, &key);
+        if (span.single || bytes_compare(span.range.lo, span.range.hi) < 0) scan->spans[scan->span_count++] = span;
+    }
+    buf_deinit(&key);
+    return scan;
+}
+
+bool table_scan_open(struct sql_session *session, const struct table_scan_options *options, struct table_scan **out,
+                     struct sql_error *err)
+{
+    /* An older snapshot may lack the rows or index entries that the definition promises. */
+    const struct relation *relation = options->relation;
+    hlc_t snapshot = txn_snapshot_time(session->data);
+    if (relation->kind == OBJECT_TABLE && snapshot != 0 && relation->version != DATA_OWN_VERSION &&
+        snapshot < relation->version)
+        return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
+                        relation->name);
+    *out = scan_open(session, options, session->run.read_latest ? DATA_LATEST : 0u);
+    return true;
+}
+
+void table_scan_close(struct table_scan *scan)
+{
+    if (scan == NULL) return;
+    data_cursor_close(scan->cursor);
+    buf_deinit(&scan->computed.rows);
+    arena_deinit(&scan->arena);
+    arena_deinit(&scan->batch_arena);
+    mem_free(scan);
+}
+
+/* ---- rows that are computed ---- */
+
+void virtual_rows_add(struct virtual_rows *rows, const struct value *values)
+{
+    struct table_row row = {.values = arena_alloc(rows->arena, rows->column_count * sizeof *values)};
+    for (size_t i = 0; i < rows->column_count; i++) row.values[i] = value_copy(rows->arena, values[i]);
+    buf_put(&rows->rows, &row, sizeof row);
+}
+
+static bool compute_rows(struct table_scan *scan, struct sql_error *err)
+{
+    const struct relation *relation = scan->relation;
+    scan->is_computed = true;
+    scan->computed = (struct virtual_rows){.arena = &scan->arena, .column_count = relation->column_count};
+    if (relation->kind == OBJECT_VIRTUAL) return relation->produce(scan->session, &scan->arena, &scan->computed, err);
+    ASSERT(relation->kind == OBJECT_SEQUENCE && relation->column_count == 3);
+    int64_t last_value;
+    bool called;
+    if (!sequence_last_value(scan->session, relation, &last_value, &called, err)) return false;
+    virtual_rows_add(&scan->computed, (struct value[]){value_int(last_value), value_int(0), value_bool(called)});
+    return true;
+}
+
+/* ---- rows that are stored ---- */
+
+/* Keys and values of the table or of an index. */
+struct entries {
+    struct data_row *items;
+    size_t count;
+};
+
+/* Replaces each value by that of its key, and leaves out the keys that are absent. */
+static bool fetch(struct table_scan *scan, struct entries *entries, bool lock, unsigned flags, struct sql_error *err)
+{
+    struct arena *arena = &scan->batch_arena;
+    struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
+    struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
+    for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
+    if (!storage_get(scan->session, keys, entries->count, lock ? DATA_UPDATE : DATA_NO_LOCK,
+                     flags & ~(unsigned)DATA_REVERSE, found, err))
+        return false;
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        if (!found[i].found) continue;
+        if (lock) pending_note_locked(scan->session, keys[i], &found[i]);
+        entries->items[kept++] = (struct data_row){keys[i], arena_bytes(arena, found[i].value), found[i].version};
+    }
+    entries->count = kept;
+    return true;
+}
+
+static bool next_single_keys(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    size_t count = 0;
+    const struct span *spans = scan->spans + scan->next_span;
+    while (scan->next_span + count < scan->span_count && spans[count].single && count < TABLE_BATCH_ROWS) count++;
+    scan->next_span += count;
+    *out = (struct entries){arena_alloc(&scan->batch_arena, count * sizeof *out->items), count};
+    for (size_t i = 0; i < count; i++) out->items[i].key = spans[i].range.lo;
+    return fetch(scan, out, scan->will_lock, scan->flags, err);
+}
+
+/* May give no entries although there are more. */
+static bool next_entries(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    struct sql_session *session = scan->session;
+    if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
+    if (scan->cursor == NULL)
+        scan->cursor = data_scan(session->data, session->database->table, scan->spans[scan->next_span].range,
+                                 scan->flags, scan->rows_hint);
+    if (scan->page_left == 0) {
+        if (!session_data_ok(session, data_next(scan->cursor, &scan->page, &scan->page_left, &session->data_error),
+                             err))
+            return false;
+        session->transaction.schema_checked = true;
+    }
+    size_t count = MIN(scan->page_left, (size_t)TABLE_BATCH_ROWS);
+    *out = (struct entries){.count = count};
+    if (count == 0) {
+        data_cursor_close(scan->cursor);
+        scan->cursor = NULL;
+        scan->next_span++;
+        return true;
+    }
+    out->items = arena_copy(&scan->batch_arena, scan->page, count * sizeof *out->items);
+    scan->page += count;
+    scan->page_left -= count;
+    return true;
+}
+
+static bool follow_index_entries(struct table_scan *scan, struct entries *entries, struct sql_error *err)
+{
+    for (size_t i = 0; i < entries->count; i++) {
+        struct bytes rest = entries->items[i].value;
+        uint8_t *key = arena_alloc(&scan->batch_arena, PREFIX_BYTES + rest.n);
+        put_be32(key, scan->relation->storage_id);
+        memcpy(key + PREFIX_BYTES, rest.p, rest.n);
+        entries->items[i].key = bytes_of(key, PREFIX_BYTES + rest.n);
+    }
+    return fetch(scan, entries, false, scan->flags & ~(unsigned)DATA_VALIDATE, err);
+}
+
+bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
+                     struct sql_error *err)
+{
+    if (scan->relation->kind != OBJECT_TABLE) {
+        if (!scan->is_computed && !compute_rows(scan, err)) return false;
+        *out_count = MIN(BUF_COUNT(scan->computed.rows, struct table_row) - scan->next_computed,
+                         (size_t)TABLE_BATCH_ROWS);
+        *out_rows = *out_count > 0 ? BUF_ITEMS(scan->computed.rows, struct table_row) + scan->next_computed : NULL;
+        scan->next_computed += *out_count;
+        return true;
+    }
+    struct entries entries = {0};
+    while (entries.count == 0 && scan->next_span < scan->span_count) {
+        arena_reset(&scan->batch_arena);
+        if (!next_entries(scan, &entries, err)) return false;
+        if (scan->through_index && entries.count > 0 && !follow_index_entries(scan, &entries, err)) return false;
+    }
+    struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
+    for (size_t i = 0; i < entries.count; i++) {
+        rows[i].key = entries.items[i].key;
+        if (!row_decode(scan->relation, entries.items[i].value, scan->wanted, &scan->batch_arena, &rows[i].values, err))
+            return false;
+    }
+    *out_rows = rows;
+    *out_count = entries.count;
+    return true;
+}
+
+/* ---- locks ---- */
+
+bool table_lock_rows(struct sql_session *session, const struct relation *relation, struct table_row *rows, size_t count,
+                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     enum row_lock_outcome *outcomes, struct sql_error *err)
+{
+    static const enum data_lock locks[] = {
+        [ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE, [ROW_LOCK_SHARE] = DATA_SHARE, [ROW_LOCK_UPDATE] = DATA_UPDATE};
+    if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
+    struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
+    size_t *positions = arena_alloc(arena, count * sizeof *positions);
+    size_t asked = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct pending *pending = pending_find(session, rows[i].key);
+        outcomes[i] = ROW_GONE;
+        if (pending != NULL && pending->removes) continue;
+        if (pending != NULL && pending->seen.p != NULL) {
+            outcomes[i] = ROW_LOCKED;
+            if (!row_decode(relation, arena_bytes(arena, pending->seen), NULL, arena, &rows[i].values, err))
+                return false;
+            continue;
+        }
+        keys[asked] = rows[i].key;
+        positions[asked++] = i;
+    }
+    if (asked == 0) return true;
+    struct data_value *found = arena_alloc(arena, asked * sizeof *found);
+    unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
+    if (!storage_get(session, keys, asked, locks[mode], flags, found, err)) {
+        if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
+            sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", relation->name);
+        return false;
+    }
+    hlc_t snapshot = txn_snapshot_time(session->data);
+    for (size_t k = 0; k < asked; k++) {
+        size_t i = positions[k];
+        if (!found[k].found || found[k].skipped) continue;
+        outcomes[i] = found[k].version != DATA_OWN_VERSION && found[k].version > snapshot ? ROW_CHANGED : ROW_LOCKED;
+        if (!row_decode(relation, arena_bytes(arena, found[k].value), NULL, arena, &rows[i].values, err)) return false;
+    }
+    return true;
+}

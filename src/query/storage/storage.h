@@ -1,0 +1,63 @@
+/* storage.h - what the session and DDL use of table storage; the executor uses table.h.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's fiber. */
+#ifndef CAIRN_QUERY_STORAGE_STORAGE_H
+#define CAIRN_QUERY_STORAGE_STORAGE_H
+
+#include "base/map.h"
+#include "query/storage/table.h"
+#include "query/value/value.h"
+
+struct sql_database;
+
+struct storage_session {
+    /* The statement's writes, held back so that its own scans do not see them (pending.c). */
+    struct arena arena;
+    struct map pending_by_key;
+    struct buf pending; /* of pointers, in the order of arrival */
+    bool streaming;     /* the statement does not read what it writes, so its writes are passed on in batches */
+    uint64_t keys_checked;
+
+    /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
+    struct buf checks, deferred;
+    struct buf timings; /* SET CONSTRAINTS */
+    struct buf counts;  /* rows changed in each table, for the statistics */
+};
+
+/* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
+bool storage_finish_statement(struct sql_session *session, struct sql_error *err);
+void storage_discard_statement(struct sql_session *session);
+bool storage_check_deferred(struct sql_session *session, struct sql_error *err); /* before the commit */
+/* SET CONSTRAINTS. Oid 0 is all of them. */
+bool storage_set_timing(struct sql_session *session, uint32_t constraint_oid, bool deferred, struct sql_error *err);
+bool storage_has_deferred(struct sql_session *session, uint32_t table_oid);
+void storage_end_transaction(struct sql_session *session, bool committed);
+void storage_session_deinit(struct storage_session *storage);
+/* After ST_EXISTS from the data API: reports the unique index that the key belongs to. Returns false. */
+bool storage_report_duplicate(struct sql_session *session, struct bytes key, struct sql_error *err);
+
+/* ---- for DDL. These read the newest rows, and the commit fails if others have changed them since. ---- */
+
+/* Computes a row of the new definition from one of the old. */
+typedef bool (*row_converter)(void *ctx, const struct value *old_values, struct value *new_values,
+                              struct arena *scratch, struct sql_error *err);
+/* Copies all rows into the new storage ids of `to`, checking all its constraints but the foreign keys. */
+bool storage_rewrite(struct sql_session *session, const struct relation *from, const struct relation *to,
+                     row_converter convert, void *ctx, struct sql_error *err);
+bool storage_build_index(struct sql_session *session, const struct relation *table, const struct index *index,
+                         struct sql_error *err);
+/* The same for an index that writers already keep up, in many short transactions. */
+bool storage_build_index_online(struct sql_session *session, const struct relation *table, const struct index *index,
+                                struct sql_error *err);
+bool storage_validate_rows(struct sql_session *session, const struct relation *table,
+                           struct sql_error *err); /* NOT NULL, CHECK */
+bool storage_validate_foreign(struct sql_session *session, const struct relation *table,
+                              const struct constraint *foreign, struct sql_error *err);
+
+/* ---- statistics ---- */
+
+bool statistics_analyze(struct sql_session *session, const struct relation *table, struct sql_error *err);
+void statistics_free(struct sql_database *database);
+
+#endif

@@ -1,0 +1,238 @@
+/* writer.c - inserts, updates and deletes rows, and keeps the indexes of their table.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "query/storage/storage_internal.h"
+
+struct table_writer {
+    struct sql_session *session;
+    const struct relation *table;
+    const struct table_expressions *expressions;
+    bool foreign_keys;    /* are to be checked */
+    struct arena scratch; /* for one row */
+    struct buf row_key, row, old_entry, new_entry;
+    int64_t net_rows;
+    uint64_t changed_rows;
+};
+
+bool table_writer_open(struct sql_session *session, const struct relation *relation, struct table_writer **out,
+                       struct sql_error *err)
+{
+    const struct table_expressions *expressions;
+    if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
+    if (!table_expressions(session, relation, &expressions, err)) return false;
+    catalog_guard(session, relation);
+    struct table_writer *writer = mem_zalloc(sizeof *writer);
+    *writer = (struct table_writer){.session = session, .table = relation, .expressions = expressions};
+    writer->foreign_keys = relation->child_count > 0;
+    for (size_t i = 0; i < relation->constraint_count; i++)
+        if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
+    *out = writer;
+    return true;
+}
+
+void writer_skip_foreign_keys(struct table_writer *writer) { writer->foreign_keys = false; }
+
+bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
+{
+    statistics_note_changes(writer->session, writer->table, writer->net_rows, writer->changed_rows);
+    return true;
+}
+
+void table_writer_close(struct table_writer *writer)
+{
+    if (writer == NULL) return;
+    arena_deinit(&writer->scratch);
+    buf_deinit(&writer->row_key);
+    buf_deinit(&writer->row);
+    buf_deinit(&writer->old_entry);
+    buf_deinit(&writer->new_entry);
+    mem_free(writer);
+}
+
+static bool complete_row(struct table_writer *writer, struct value *values, struct sql_error *err)
+{
+    for (size_t i = 0; i < writer->table->column_count; i++) {
+        const struct row_expression *generated = writer->expressions->generated[i];
+        struct value result;
+        if (generated == NULL) continue;
+        if (!row_expression_eval(writer->session, generated, values, &writer->scratch, &result, err)) return false;
+        values[i] = result;
+    }
+    return row_check(writer->session, writer->table, values, false, &writer->scratch, err);
+}
+
+/* The key of a row of a table without a primary key rises with time, so that a scan gives rows about as they came. */
+static void put_hidden_key(struct sql_engine *engine, struct buf *out)
+{
+    engine->last_row_id = MAX(engine->last_row_id + 1, env_wall_ms(engine->env) << 20);
+    buf_put_be64(out, engine->last_row_id);
+    buf_put_be32(out, engine->row_id_suffix);
+}
+
+static bool make_row_key(struct table_writer *writer, const struct table_row *old, const struct value *values,
+                         struct sql_error *err)
+{
+    const struct index *primary = relation_primary(writer->table);
+    enum entry_kind kind;
+    if (primary != NULL)
+        return index_entry(writer->session, writer->table, primary, values, (struct bytes){0}, &writer->scratch,
+                           &writer->row_key, &kind, err);
+    buf_clear(&writer->row_key);
+    if (old != NULL) {
+        buf_put_bytes(&writer->row_key, old->key);
+    } else {
+        buf_put_be32(&writer->row_key, writer->table->storage_id);
+        put_hidden_key(writer->session->engine, &writer->row_key);
+    }
+    return true;
+}
+
+/* While a unique index is being built the table may hold duplicates, and the entry may belong to the other row. */
+static bool owns_entry(struct table_writer *writer, struct bytes entry, struct bytes row_key, bool *out,
+                       struct sql_error *err)
+{
+    struct data_value stored;
+    if (!storage_get(writer->session, &entry, 1, DATA_EXCLUSIVE, DATA_LATEST, &stored, err)) return false;
+    *out = stored.found && bytes_equal(stored.value, key_without_prefix(row_key));
+    return true;
+}
+
+static bool keep_index(struct table_writer *writer, const struct index *index, const struct table_row *old,
+                       const struct value *values, struct sql_error *err)
+{
+    struct sql_session *session = writer->session;
+    struct bytes row_key = buf_view(&writer->row_key);
+    enum entry_kind old_kind = ENTRY_NONE, new_kind = ENTRY_NONE;
+    if (old != NULL && !index_entry(session, writer->table, index, old->values, old->key, &writer->scratch,
+                                    &writer->old_entry, &old_kind, err))
+        return false;
+    if (values != NULL && !index_entry(session, writer->table, index, values, row_key, &writer->scratch,
+                                       &writer->new_entry, &new_kind, err))
+        return false;
+    struct bytes old_entry = buf_view(&writer->old_entry), new_entry = buf_view(&writer->new_entry);
+    if (old_kind != ENTRY_NONE && new_kind != ENTRY_NONE && bytes_equal(old_entry, new_entry) &&
+        bytes_equal(old->key, row_key))
+        return true;
+    bool remove = old_kind != ENTRY_NONE;
+    if (old_kind == ENTRY_UNIQUE && !index->valid && !owns_entry(writer, old_entry, old->key, &remove, err))
+        return false;
+    if (remove && !(values != NULL && MUTATION("sql_index_entry_left"))) pending_remove(session, old_entry);
+    return new_kind == ENTRY_NONE ||
+           pending_add(session, new_entry, key_without_prefix(row_key), new_kind == ENTRY_UNIQUE, err);
+}
+
+static bool change_row(struct table_writer *writer, const struct table_row *old, struct value *values,
+                       struct sql_error *err)
+{
+    struct sql_session *session = writer->session;
+    const struct relation *table = writer->table;
+    bool has_primary = relation_primary(table) != NULL;
+    if (old != NULL) {
+        const struct pending *pending = pending_find(session, old->key);
+        if (pending != NULL && pending->removes) return true; /* a join gave the row twice within one batch of locks */
+    }
+    arena_reset(&writer->scratch);
+    if (values != NULL && (!complete_row(writer, values, err) || !make_row_key(writer, old, values, err))) return false;
+    if (old != NULL) pending_remove(session, old->key);
+    if (values != NULL) {
+        buf_clear(&writer->row);
+        row_encode(table, values, &writer->row);
+        if (writer->row.n > ROW_BYTES_MAX)
+            return sql_fail(err, "54000", "row is too big: size %zu, maximum size %d", writer->row.n, ROW_BYTES_MAX);
+        if (!pending_add(session, buf_view(&writer->row_key), buf_view(&writer->row), has_primary, err)) return false;
+    }
+    for (size_t i = has_primary; i < table->index_count; i++)
+        if (!keep_index(writer, &table->indexes[i], old, values, err)) return false;
+    if (writer->foreign_keys && !foreign_note_change(session, table, old != NULL ? old->values : NULL, values, err))
+        return false;
+    writer->net_rows += (values != NULL) - (old != NULL);
+    writer->changed_rows++;
+    return pending_make_room(session, err);
+}
+
+bool table_insert(struct table_writer *writer, struct value *values, struct sql_error *err)
+{
+    struct value none;
+    return change_row(writer, NULL, values != NULL ? values : &none, err); /* a table may have no columns */
+}
+
+bool table_update(struct table_writer *writer, const struct table_row *old, struct value *values, struct sql_error *err)
+{
+    return change_row(writer, old, values, err);
+}
+
+bool table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err)
+{
+    return change_row(writer, old, NULL, err);
+}
+
+/* ---- ON CONFLICT ---- */
+
+/* The newest value of a key as this statement has left it, locked. p == NULL: it is absent. */
+static bool locked_value(struct sql_session *session, struct bytes key, struct bytes *out, bool *out_own,
+                         struct sql_error *err)
+{
+    const struct pending *pending = pending_find(session, key);
+    if (pending == NULL || !(pending->adds || pending->removes || pending->locked)) {
+        struct data_value found;
+        /* Without DATA_LATEST, so that a row which is newer than a fixed snapshot is a conflict, as in PostgreSQL. */
+        if (!storage_get(session, &key, 1, DATA_UPDATE, 0, &found, err)) return false;
+        pending_note_locked(session, key, &found);
+        pending = pending_find(session, key);
+    }
+    *out_own = pending->adds;
+    *out = pending->adds ? pending->value : pending->removes ? (struct bytes){0} : pending->seen;
+    return true;
+}
+
+/* Looks in one index. out->values stays NULL if the row collides with none. */
+static bool find_conflict_in(struct table_writer *writer, const struct index *index, const struct value *values,
+                             bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
+{
+    struct sql_session *session = writer->session;
+    static const uint8_t no_row[PREFIX_BYTES];
+    enum entry_kind kind;
+    if (!index_entry(session, writer->table, index, values, bytes_of(no_row, sizeof no_row), &writer->scratch,
+                     &writer->new_entry, &kind, err))
+        return false;
+    if (kind != ENTRY_UNIQUE) return true;
+    struct bytes key = buf_view(&writer->new_entry), stored;
+    bool own;
+    if (!locked_value(session, key, &stored, &own, err)) return false;
+    if (stored.p == NULL) return true;
+    if (!index->primary) {
+        buf_clear(&writer->row_key);
+        buf_put_be32(&writer->row_key, writer->table->storage_id);
+        buf_put_bytes(&writer->row_key, stored);
+        key = buf_view(&writer->row_key);
+        if (!locked_value(session, key, &stored, &own, err)) return false;
+        if (stored.p == NULL) return session_data_ok(session, ST_CONFLICT, err);
+    }
+    if (own && for_update) {
+        sql_error_set(err, "21000", "ON CONFLICT DO UPDATE command cannot affect row a second time");
+        return sql_hint(
+            err,
+            "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.");
+    }
+    out->key = arena_bytes(arena, key);
+    return row_decode(writer->table, arena_bytes(arena, stored), NULL, arena, &out->values, err);
+}
+
+bool table_find_conflict(struct table_writer *writer, struct value *values, const struct index *const *arbiters,
+                         size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
+                         struct sql_error *err)
+{
+    const struct relation *table = writer->table;
+    writer->session->storage.streaming = false;
+    arena_reset(&writer->scratch);
+    *out = (struct table_row){0};
+    if (!complete_row(writer, values, err)) return false;
+    for (size_t i = 0; i < table->column_count; i++) /* the caller may pass them on to table_update */
+        if (table->columns[i].generated_sql != NULL) values[i] = value_copy(arena, values[i]);
+    for (size_t i = 0; out->values == NULL && i < (arbiter_count > 0 ? arbiter_count : table->index_count); i++) {
+        const struct index *index = arbiter_count > 0 ? arbiters[i] : &table->indexes[i];
+        if (index->unique && !find_conflict_in(writer, index, values, for_update, arena, out, err)) return false;
+    }
+    return pending_make_room(writer->session, err);
+}

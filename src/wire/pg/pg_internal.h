@@ -1,0 +1,60 @@
+/* pg_internal.h - one connection of the PostgreSQL front end.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_WIRE_PG_PG_INTERNAL_H
+#define CAIRN_WIRE_PG_PG_INTERNAL_H
+
+#include "data/data.h"
+#include "wire/pg/pg_message.h"
+#include "wire/pg/pg_server.h"
+
+struct pg_server {
+    struct pg_server_options options;
+    struct sql_engine *engine;
+    struct list connections;
+};
+
+struct pg_connection {
+    struct pg_server *server;
+    struct link link;
+    struct env_stream *stream; /* NULL once it is closed */
+    struct env_timer startup_timer;
+    struct budget_holder holder;
+    struct sql_session *session; /* NULL until the start-up message has come */
+
+    /* Messages are read from `input`, which does not move while one is in use; the stream adds to `arrived`. */
+    struct buf input, arrived, output;
+    size_t input_at;
+    bool paused;
+
+    bool working;        /* a fiber has been started for it */
+    struct fiber *fiber; /* while that waits for the client */
+
+    bool skipping; /* after an error in the extended protocol, until Sync */
+    bool simple;   /* the message being handled is a simple query */
+    struct arena scratch;
+};
+
+/* ---- pg_server.c ---- */
+
+/* Takes the next whole message, which is valid until the next call; false if there is none yet. */
+bool pg_next_message(struct pg_connection *connection, struct pg_message *out);
+/* The message after that, if it has come already. pg_next_message then gives it without moving the previous one. */
+bool pg_peek_message(const struct pg_connection *connection, struct pg_message *out);
+/* These two block, and fail if the client is gone or the statement is cancelled. */
+bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *out, struct sql_error *err);
+bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err);
+void pg_flush(struct pg_connection *connection);
+/* Sends a FATAL error, if there is a cause, and closes the stream. The connection is freed later. */
+void pg_close(struct pg_connection *connection, const struct sql_error *cause);
+
+/* ---- pg_startup.c, pg_protocol.c, pg_output.c ---- */
+
+void pg_handle_startup(struct pg_connection *connection, struct bytes body);
+void pg_handle_message(struct pg_connection *connection, const struct pg_message *message);
+
+extern const struct sql_frontend pg_frontend;
+void pg_put_error(struct pg_connection *connection, char type, const char *severity, const struct sql_error *error);
+void pg_put_description(struct pg_connection *connection, const struct sql_result_shape *shape);
+void pg_put_ready(struct pg_connection *connection);
+
+#endif

@@ -1,0 +1,171 @@
+/* pg_output.c - the messages that the server sends, and the session's way to its client.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "wire/pg/pg_internal.h"
+
+/* The protocol counts a position in characters, from 1. */
+static size_t character_position(struct bytes text, size_t byte_position)
+{
+    size_t characters = 1;
+    for (size_t i = 0; i + 1 < byte_position && i < text.n; i++) characters += (text.p[i] & 0xc0) != 0x80;
+    return characters;
+}
+
+void pg_put_error(struct pg_connection *connection, char type, const char *severity, const struct sql_error *error)
+{
+    char position[24] = "";
+    struct bytes text = connection->session != NULL ? sql_session_error_text(connection->session) : (struct bytes){0};
+    if (error->position > 0 && (size_t)error->position <= text.n + 1)
+        snprintf(position, sizeof position, "%zu", character_position(text, (size_t)error->position));
+    const struct {
+        char code;
+        const char *value;
+    } fields[] = {{'S', severity},      {'V', severity},     {'C', error->sqlstate}, {'M', error->message},
+                  {'D', error->detail}, {'H', error->hint},  {'P', position},        {'W', error->context},
+                  {'s', error->schema}, {'t', error->table}, {'c', error->column},   {'n', error->constraint}};
+    struct buf *out = &connection->output;
+    size_t begun = pg_message_begin(out, type);
+    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
+        if (*fields[i].value == 0) continue;
+        buf_put_u8(out, (uint8_t)fields[i].code);
+        pg_put_string(out, fields[i].value);
+    }
+    buf_put_u8(out, 0);
+    pg_message_end(out, begun);
+}
+
+static bool is_binary(const struct sql_result_shape *shape, size_t column)
+{
+    return shape->binary != NULL && shape->binary[column];
+}
+
+void pg_put_description(struct pg_connection *connection, const struct sql_result_shape *shape)
+{
+    struct buf *out = &connection->output;
+    size_t begun = pg_message_begin(out, shape->returns_rows ? 'T' : 'n');
+    if (shape->returns_rows) buf_put_be16(out, (uint16_t)shape->column_count);
+    for (size_t i = 0; shape->returns_rows && i < shape->column_count; i++) {
+        const struct query_column *column = &shape->columns[i];
+        pg_put_string(out, column->name);
+        buf_put_be32(out, column->relation_oid);
+        buf_put_be16(out, (uint16_t)column->column_number);
+        buf_put_be32(out, column->type);
+        buf_put_be16(out, (uint16_t)type_length(column->type));
+        buf_put_be32(out, (uint32_t)column->typmod);
+        buf_put_be16(out, is_binary(shape, i));
+    }
+    pg_message_end(out, begun);
+}
+
+void pg_put_ready(struct pg_connection *connection)
+{
+    struct buf *out = &connection->output;
+    for (const char *name, *value; sql_session_next_report(connection->session, &name, &value);) {
+        size_t begun = pg_message_begin(out, 'S');
+        pg_put_string(out, name);
+        pg_put_string(out, value);
+        pg_message_end(out, begun);
+    }
+    char status = sql_session_ready(connection->session);
+    pg_message_put(out, 'Z', bytes_of(&status, 1));
+}
+
+/* ---- struct sql_frontend ---- */
+
+static void on_describe(void *ctx, const struct sql_result_shape *shape)
+{
+    struct pg_connection *connection = ctx;
+    if (shape->returns_rows || !connection->simple) pg_put_description(connection, shape);
+}
+
+static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct value *values, struct sql_error *err)
+{
+    struct pg_connection *connection = ctx;
+    struct buf *out = &connection->output;
+    struct sql_context context = *sql_session_context(connection->session);
+    context.arena = &connection->scratch;
+    context.error = err;
+    struct sql_hooks hooks = *context.hooks;
+    context.hooks = &hooks;
+    hooks.keep_going = NULL; /* nothing else may write to `out` while the message is open */
+    arena_reset(context.arena);
+    size_t start = out->n, begun = pg_message_begin(out, 'D');
+    buf_put_be16(out, (uint16_t)shape->column_count);
+    for (size_t i = 0; i < shape->column_count; i++) {
+        buf_put_be32(out, UINT32_MAX);
+        if (values[i].null) continue;
+        size_t value_start = out->n;
+        bool ok = (is_binary(shape, i) ? value_to_binary : value_to_text)(&context, shape->columns[i].type, values[i],
+                                                                          out);
+        if (!ok || out->n - start > INT32_MAX / 2) {
+            out->n = start;
+            return ok && sql_fail(err, "54000", "a row of the result is larger than 1 GiB");
+        }
+        put_be32(out->p + value_start - 4, (uint32_t)(out->n - value_start));
+    }
+    pg_message_end(out, begun);
+    return pg_send_if_full(connection, err);
+}
+
+static void on_complete(void *ctx, const char *tag)
+{
+    struct pg_connection *connection = ctx;
+    if (tag == NULL) pg_message_put(&connection->output, 'I', (struct bytes){0});
+    else pg_message_put(&connection->output, 'C', bytes_of(tag, strlen(tag) + 1));
+}
+
+static void on_suspended(void *ctx) { pg_message_put(&((struct pg_connection *)ctx)->output, 's', (struct bytes){0}); }
+
+static void on_notice(void *ctx, const char *severity, const struct sql_error *notice)
+{
+    pg_put_error(ctx, 'N', severity, notice);
+}
+
+static void on_copy_begin(void *ctx, bool from_client, bool binary, size_t column_count)
+{
+    struct buf *out = &((struct pg_connection *)ctx)->output;
+    size_t begun = pg_message_begin(out, from_client ? 'G' : 'H');
+    buf_put_u8(out, binary);
+    buf_put_be16(out, (uint16_t)column_count);
+    for (size_t i = 0; i < column_count; i++) buf_put_be16(out, binary);
+    pg_message_end(out, begun);
+}
+
+static bool on_copy_read(void *ctx, struct bytes *out, struct sql_error *err)
+{
+    struct pg_message message;
+    while (pg_wait_for_message(ctx, &message, err)) {
+        struct reader in = reader_of(message.body);
+        *out = message.type == 'd' ? message.body : (struct bytes){0};
+        if (message.type == 'c' || out->n > 0) return true;
+        if (message.type == 'f') return sql_fail(err, "57014", "COPY from stdin failed: %s", pg_read_string(&in));
+        if (message.type != 'd' && message.type != 'H' && message.type != 'S')
+            return sql_fail(err, "08P01", "unexpected message type 0x%02X during COPY from stdin",
+                            (uint8_t)message.type);
+    }
+    return false;
+}
+
+static bool on_copy_write(void *ctx, struct bytes data, struct sql_error *err)
+{
+    pg_message_put(&((struct pg_connection *)ctx)->output, 'd', data);
+    return pg_send_if_full(ctx, err);
+}
+
+static void on_copy_end(void *ctx) { pg_message_put(&((struct pg_connection *)ctx)->output, 'c', (struct bytes){0}); }
+
+static void on_terminate(void *ctx, const struct sql_error *cause) { pg_close(ctx, cause); }
+
+const struct sql_frontend pg_frontend = {
+    .describe = on_describe,
+    .row = on_row,
+    .complete = on_complete,
+    .suspended = on_suspended,
+    .notice = on_notice,
+    .copy_begin = on_copy_begin,
+    .copy_read = on_copy_read,
+    .copy_write = on_copy_write,
+    .copy_end = on_copy_end,
+    .terminate = on_terminate,
+};

@@ -1,0 +1,177 @@
+/* pg_protocol.c - the messages that a client sends in a session.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/pg/pg_internal.h"
+
+static bool well_formed(const struct reader *in, struct sql_error *err)
+{
+    return reader_done(in) || sql_fail(err, "08P01", "invalid message format");
+}
+
+static bool reply(struct pg_connection *connection, char type)
+{
+    pg_message_put(&connection->output, type, (struct bytes){0});
+    return true;
+}
+
+/* A count of items that have at least this size each. */
+static size_t read_count(struct reader *in, size_t item_bytes)
+{
+    size_t count = reader_be16(in);
+    if (count * item_bytes > reader_left(in)) in->failed = true;
+    return in->failed ? 0 : count;
+}
+
+static bool handle_query(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+{
+    const char *text = pg_read_string(in);
+    return well_formed(in, err) && sql_session_query(connection->session, bytes_str(text), err);
+}
+
+static bool handle_parse(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+{
+    const char *name = pg_read_string(in), *text = pg_read_string(in);
+    size_t count = read_count(in, 4);
+    uint32_t *types = ARENA_ARRAY(&connection->scratch, uint32_t, count);
+    for (size_t i = 0; i < count; i++) {
+        types[i] = reader_be32(in);
+        if (types[i] == TYPE_UNKNOWN) types[i] = 0;
+    }
+    return well_formed(in, err) && sql_session_prepare(connection->session, name, bytes_str(text), types, count, err) &&
+           reply(connection, '1');
+}
+
+static bool read_formats(struct pg_connection *connection, struct reader *in, const bool **out_binary,
+                         size_t *out_count, struct sql_error *err)
+{
+    *out_count = read_count(in, 2);
+    bool *binary = ARENA_ARRAY(&connection->scratch, bool, *out_count);
+    for (size_t i = 0; i < *out_count; i++) {
+        uint16_t code = reader_be16(in);
+        if (code > 1) return sql_fail(err, "22023", "unsupported format code: %u", code);
+        binary[i] = code == 1;
+    }
+    *out_binary = binary;
+    return true;
+}
+
+static bool handle_bind(struct pg_connection *connection, struct reader *in, struct sql_error *err)
+{
+    struct sql_bind bind = {.portal = pg_read_string(in)};
+    bind.statement = pg_read_string(in);
+    const bool *binary;
+    size_t format_count;
+    if (!read_formats(connection, in, &binary, &format_count, err)) return false;
+    bind.parameter_count = read_count(in, 4);
+    if (format_count > 1 && format_count != bind.parameter_count)
+        return sql_fail(err, "08P01", "bind message has %zu parameter formats but %zu parameters", format_count,
+                        bind.parameter_count);
+    struct sql_parameter *parameters = ARENA_ARRAY(&connection->scratch, struct sql_parameter, bind.parameter_count);
+    for (size_t i = 0; i < bind.parameter_count; i++) {
+        uint32_t length = reader_be32(in);
+        parameters[i].null = length == UINT32_MAX;
+        parameters[i].binary = format_count > 0 && binary[format_count > 1 ? i : 0];
+        if (!parameters[i].null) parameters[i].data = reader_bytes(in, length);
+    }
+    bind.parameters = parameters;
+    return read_formats(connection, in, &bind.binary_results, &bind.binary_result_count, err) && well_formed(in, err) &&
+           sql_session_bind(connection->session, &bind, err) && reply(connection, '2');
+}
+
+static bool handle_execute(struct pg_connection *connection, struct reader *in, bool describe, struct sql_error *err)
+{
+    struct sql_execute execute = {.portal = pg_read_string(in), .describe = describe};
+    int32_t rows_max = (int32_t)reader_be32(in);
+    struct pg_message next;
+    execute.rows_max = rows_max > 0 ? (uint64_t)rows_max : 0;
+    execute.then_sync = pg_peek_message(connection, &next) && next.type == 'S';
+    return well_formed(in, err) && sql_session_execute(connection->session, &execute, err);
+}
+
+/* Drivers describe a portal and execute it in one go. Answering both from the execution saves checking the schema twice. */
+static bool describe_portal(struct pg_connection *connection, const char *name, struct sql_error *err)
+{
+    struct pg_message next;
+    if (pg_peek_message(connection, &next) && next.type == 'E' && next.body.n == strlen(name) + 5 &&
+        memcmp(next.body.p, name, strlen(name) + 1) == 0) {
+        pg_next_message(connection, &next);
+        struct reader in = reader_of(next.body);
+        return handle_execute(connection, &in, true, err);
+    }
+    struct sql_result_shape shape;
+    if (!sql_session_describe_portal(connection->session, name, &shape, err)) return false;
+    pg_put_description(connection, &shape);
+    return true;
+}
+
+static bool describe_statement(struct pg_connection *connection, const char *name, struct sql_error *err)
+{
+    struct sql_result_shape shape;
+    const uint32_t *types;
+    size_t count;
+    if (!sql_session_describe_statement(connection->session, name, &types, &count, &shape, err)) return false;
+    size_t begun = pg_message_begin(&connection->output, 't');
+    buf_put_be16(&connection->output, (uint16_t)count);
+    for (size_t i = 0; i < count; i++) buf_put_be32(&connection->output, types[i]);
+    pg_message_end(&connection->output, begun);
+    pg_put_description(connection, &shape);
+    return true;
+}
+
+static bool handle_describe_or_close(struct pg_connection *connection, struct reader *in, bool close,
+                                     struct sql_error *err)
+{
+    uint8_t kind = reader_u8(in);
+    const char *name = pg_read_string(in);
+    if (!well_formed(in, err)) return false;
+    if (kind != 'S' && kind != 'P')
+        return sql_fail(err, "08P01", "invalid %s message subtype %u", close ? "CLOSE" : "DESCRIBE", kind);
+    if (!close) return kind == 'S' ? describe_statement(connection, name, err) : describe_portal(connection, name, err);
+    if (kind == 'S') sql_session_close_statement(connection->session, name);
+    else sql_session_close_portal(connection->session, name);
+    return reply(connection, '3');
+}
+
+static bool dispatch(struct pg_connection *connection, const struct pg_message *message, struct sql_error *err)
+{
+    struct reader in = reader_of(message->body);
+    switch (message->type) {
+    case 'Q': return handle_query(connection, &in, err);
+    case 'P': return handle_parse(connection, &in, err);
+    case 'B': return handle_bind(connection, &in, err);
+    case 'E': return handle_execute(connection, &in, false, err);
+    case 'D': return handle_describe_or_close(connection, &in, false, err);
+    case 'C': return handle_describe_or_close(connection, &in, true, err);
+    case 'S': return sql_session_sync(connection->session, err);
+    case 'F': return sql_unsupported(err, "the function call message, which large objects use,");
+    case 'H': pg_flush(connection); return true;
+    case 'd':
+    case 'c':
+    case 'f': return true; /* the rest of a COPY that has failed */
+    default:
+        sql_error_set(err, "08P01", "invalid frontend message type %u", (uint8_t)message->type);
+        pg_close(connection, err);
+        return true;
+    }
+}
+
+void pg_handle_message(struct pg_connection *connection, const struct pg_message *message)
+{
+    char type = message->type;
+    if (type == 'X') {
+        pg_close(connection, NULL);
+        return;
+    }
+    if (connection->skipping && type != 'S') return;
+    struct sql_error err;
+    connection->simple = type == 'Q';
+    arena_reset(&connection->scratch);
+    connection->skipping = !dispatch(connection, message, &err);
+    if (connection->skipping) {
+        pg_put_error(connection, 'E', "ERROR", &err);
+        sql_session_fail(connection->session);
+    }
+    if (type != 'Q' && type != 'S' && type != 'F') return;
+    connection->skipping = false;
+    pg_put_ready(connection);
+    pg_flush(connection);
+}

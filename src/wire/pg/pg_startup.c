@@ -1,0 +1,123 @@
+/* pg_startup.c - the first message of a connection: a request for encryption, a cancel, or the start of a session.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/pg/pg_internal.h"
+
+struct startup {
+    const char *user, *database;
+    struct buf unknown_options; /* the names of protocol extensions, each with its zero */
+    uint32_t unknown_count;
+};
+
+/* Takes the next word off `-c name=value --name=value`; a backslash keeps the character after it. */
+static char *next_word(char **text)
+{
+    char *word = *text + strspn(*text, " \t\n"), *from = word, *to = word;
+    while (*from != 0 && strchr(" \t\n", *from) == NULL) {
+        if (*from == '\\' && from[1] != 0) from++;
+        *to++ = *from++;
+    }
+    *text = from + (*from != 0);
+    *to = 0;
+    return *word != 0 ? word : NULL;
+}
+
+static bool apply_options(struct pg_connection *connection, const char *options, struct sql_error *err)
+{
+    char *text = arena_strdup(&connection->scratch, options);
+    for (char *word; (word = next_word(&text)) != NULL;) {
+        char *setting = strcmp(word, "-c") == 0                                      ? next_word(&text)
+                        : strncmp(word, "-c", 2) == 0 || strncmp(word, "--", 2) == 0 ? word + 2
+                                                                                     : NULL;
+        char *equals = setting != NULL ? strchr(setting, '=') : NULL;
+        if (equals == NULL) return sql_fail(err, "42601", "invalid command-line argument for server process: %s", word);
+        *equals = 0;
+        for (char *dash; (dash = strchr(setting, '-')) != NULL;) *dash = '_';
+        if (!sql_session_configure(connection->session, setting, equals + 1, err)) return false;
+    }
+    return true;
+}
+
+static bool read_parameters(struct pg_connection *connection, struct reader *in, struct startup *startup,
+                            struct sql_error *err)
+{
+    for (const char *name; *(name = pg_read_string(in)) != 0;) {
+        const char *value = pg_read_string(in);
+        if (!sql_check_utf8(bytes_str(name), err) || !sql_check_utf8(bytes_str(value), err)) return false;
+        if (strcmp(name, "user") == 0) {
+            startup->user = value;
+        } else if (strcmp(name, "database") == 0) {
+            startup->database = value;
+        } else if (strncmp(name, "_pq_.", 5) == 0) {
+            pg_put_string(&startup->unknown_options, name);
+            startup->unknown_count++;
+        } else if (strcmp(name, "replication") == 0) {
+            return sql_unsupported(err, "a replication connection");
+        } else if (strcmp(name, "options") == 0 ? !apply_options(connection, value, err)
+                                                : !sql_session_configure(connection->session, name, value, err)) {
+            return false;
+        }
+    }
+    if (!reader_done(in))
+        return sql_fail(err, "08P01", "invalid startup packet layout: expected terminator as last byte");
+    return (startup->user != NULL && *startup->user != 0) ||
+           sql_fail(err, "28000", "no user name specified in startup packet");
+}
+
+/* There are no users yet, so any name is accepted. A SASL exchange would go here: it may use pg_wait_for_message. */
+static bool authenticate(struct pg_connection *connection, const char *user, struct sql_error *err)
+{
+    pg_message_put(&connection->output, 'R', BYTES_LIT("\0\0\0\0"));
+    return true;
+}
+
+static bool start_session(struct pg_connection *connection, uint32_t version, struct reader *in, struct sql_error *err)
+{
+    if (version >> 16 != 3)
+        return sql_fail(err, "0A000", "unsupported frontend protocol %u.%u: server supports 3.0", version >> 16,
+                        version & 0xffff);
+    struct buf *out = &connection->output;
+    struct startup startup = {0};
+    connection->session = sql_session_new(connection->server->engine, &pg_frontend, connection);
+    bool ok = read_parameters(connection, in, &startup, err);
+    if (ok && (version != PG_PROTOCOL_3 || startup.unknown_count > 0)) { /* NegotiateProtocolVersion */
+        size_t begun = pg_message_begin(out, 'v');
+        buf_put_be32(out, PG_PROTOCOL_3);
+        buf_put_be32(out, startup.unknown_count);
+        buf_put_bytes(out, buf_view(&startup.unknown_options));
+        pg_message_end(out, begun);
+    }
+    buf_deinit(&startup.unknown_options);
+    if (!ok || !authenticate(connection, startup.user, err)) return false;
+    const char *database = startup.database != NULL && *startup.database != 0 ? startup.database : startup.user;
+    if (!sql_session_start(connection->session, startup.user, database, err)) {
+        if (strcmp(err->sqlstate, "3D000") == 0)
+            sql_error_hint(err, "The database \"" SQL_DEFAULT_DATABASE "\" always exists.");
+        return false;
+    }
+    struct sql_signal key = sql_session_cancel_key(connection->session);
+    size_t begun = pg_message_begin(out, 'K');
+    buf_put_be32(out, key.process_id);
+    buf_put_be32(out, key.secret);
+    pg_message_end(out, begun);
+    pg_put_ready(connection);
+    env_timer_stop(&connection->startup_timer);
+    return true;
+}
+
+void pg_handle_startup(struct pg_connection *connection, struct bytes body)
+{
+    struct reader in = reader_of(body);
+    struct sql_error err;
+    uint32_t code = reader_be32(&in);
+    if (code == PG_SSL_REQUEST ||
+        code == PG_GSS_REQUEST) { /* with TLS, 'S' and a handshake on the stream would go here */
+        buf_put_u8(&connection->output, 'N');
+    } else if (code == PG_CANCEL_REQUEST) {
+        struct sql_signal signal = {.process_id = reader_be32(&in)};
+        signal.secret = reader_be32(&in);
+        if (reader_done(&in)) sql_engine_broadcast(connection->server->engine, &signal);
+        pg_close(connection, NULL);
+    } else if (!start_session(connection, code, &in, &err)) {
+        pg_close(connection, &err);
+    }
+}
