@@ -40,6 +40,7 @@ static inline bool end_of_set(struct set_state *state)
 bool float_result(struct call *call, double result, bool may_be_infinite, bool may_be_zero, struct value *out);
 bool random_bytes(struct sql_context *context, void *out, size_t size);
 bool find_zone(struct call *call, struct value name, struct time_zone *out);
+const char *ordinal_suffix(int64_t number, bool upper); /* the "nd" of 2nd */
 /* Fails with 42883 if values of the type have no equality. */
 bool require_equality(struct sql_context *context, uint32_t type);
 

@@ -3,10 +3,12 @@
 #include "query/func/func_internal.h"
 
 static const struct function *const tables[] = {
-    comparison_functions, arithmetic_functions,   aggregate_functions,      statistics_functions,
-    math_functions,       numeric_math_functions, text_functions,           binary_functions,
-    pattern_functions,    datetime_functions,     datetime_field_functions, array_functions,
-    json_read_functions,  json_build_functions,   misc_functions,           cast_functions,
+    comparison_functions,    arithmetic_functions,     aggregate_functions,
+    statistics_functions,    math_functions,           numeric_math_functions,
+    text_functions,          binary_functions,         pattern_functions,
+    datetime_functions,      datetime_field_functions, array_functions,
+    json_read_functions,     json_build_functions,     datetime_format_functions,
+    number_format_functions, misc_functions,           cast_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 

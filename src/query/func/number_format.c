@@ -1,0 +1,217 @@
+/* number_format.c - to_char for numbers, and to_number, in the locale C.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <strings.h>
+
+#include "query/func/func_internal.h"
+#include "query/value/numeric.h"
+
+enum token {
+    DIGIT,
+    ZERO,
+    POINT,
+    COMMA,
+    ANCHORED_SIGN,
+    MINUS,
+    PLUS,
+    SIGN,
+    BRACKETS,
+    CURRENCY,
+    ORDINAL,
+    FILL_MODE,
+    UNSUPPORTED,
+    LITERAL,
+    END
+};
+
+struct template
+{
+    const char *at;
+    bool quoted;
+    const char *spelling; /* of the last token */
+};
+
+static enum token next_token(struct template *template)
+{
+    static const struct {
+        const char *text;
+        enum token token;
+    } keywords[] = {{"9", DIGIT},      {"0", ZERO},       {".", POINT},        {"D", POINT},
+                    {",", COMMA},      {"G", COMMA},      {"SG", SIGN},        {"S", ANCHORED_SIGN},
+                    {"MI", MINUS},     {"PL", PLUS},      {"PR", BRACKETS},    {"L", CURRENCY},
+                    {"TH", ORDINAL},   {"FM", FILL_MODE}, {"RN", UNSUPPORTED}, {"EEEE", UNSUPPORTED},
+                    {"V", UNSUPPORTED}};
+    for (; *template->at == '"'; template->at++) template->quoted = !template->quoted;
+    template->spelling = template->at;
+    if (*template->at == '\0') return END;
+    for (size_t i = 0; i < sizeof keywords / sizeof *keywords && !template->quoted; i++) {
+        size_t length = strlen(keywords[i].text);
+        if (strncasecmp(template->at, keywords[i].text, length) != 0) continue;
+        template->at += length;
+        return keywords[i].token;
+    }
+    template->at++;
+    return LITERAL;
+}
+
+struct layout {
+    int whole_digits, decimals;
+    int first_zero, last_zero; /* places among the digits, from 1; 0 if the template has no 0 */
+    bool has[END];
+    bool sign_after; /* S follows the digits */
+};
+
+static bool read_layout(struct call *call, struct template template, struct layout *out)
+{
+    *out = (struct layout){0};
+    for (enum token token; (token = next_token(&template)) != END; out->has[token] = true) {
+        if (token == UNSUPPORTED) return sql_unsupported(call->context->error, "RN, EEEE or V in a number's format");
+        if (token == POINT && out->has[POINT])
+            return sql_fail(call->context->error, "42601", "multiple decimal points");
+        if (token == ANCHORED_SIGN) out->sign_after = out->whole_digits + out->decimals > 0;
+        if (token != DIGIT && token != ZERO) continue;
+        ++*(out->has[POINT] ? &out->decimals : &out->whole_digits);
+        if (token == ZERO) out->last_zero = out->whole_digits + out->decimals;
+        if (out->first_zero == 0) out->first_zero = out->last_zero;
+    }
+    return true;
+}
+
+struct printer {
+    struct layout layout;
+    struct value number;
+    int first, last; /* the powers of the digits to show */
+    int power;       /* of the next digit */
+    bool negative, overflow, started;
+    struct buf text;
+};
+
+static void put_blank(struct printer *printer)
+{
+    if (!printer->layout.has[FILL_MODE]) buf_put_u8(&printer->text, ' ');
+}
+
+/* The sign stands right before the first digit, unless the template places it. */
+static void start_number(struct printer *printer)
+{
+    const bool *has = printer->layout.has;
+    if (printer->started) return;
+    printer->started = true;
+    if (has[MINUS] || has[SIGN] || printer->layout.sign_after) return;
+    if (printer->negative) buf_put_u8(&printer->text, has[BRACKETS] ? '<' : '-');
+    else if (has[ANCHORED_SIGN]) buf_put_u8(&printer->text, '+');
+    else put_blank(printer);
+}
+
+static void put_digit(struct printer *printer)
+{
+    int power = printer->power--;
+    if (power > printer->first && !printer->overflow) {
+        put_blank(printer);
+        return;
+    }
+    start_number(printer);
+    if (printer->overflow) buf_put_u8(&printer->text, '#');
+    else if (power >= printer->last) buf_put_u8(&printer->text, (uint8_t)('0' + numeric_digit(printer->number, power)));
+}
+
+static void put_token(struct printer *printer, enum token token, const char *spelling)
+{
+    struct buf *text = &printer->text;
+    bool negative = printer->negative;
+    char mark = 0;
+    switch (token) {
+    case DIGIT:
+    case ZERO: put_digit(printer); return;
+    case POINT:
+        start_number(printer);
+        mark = '.';
+        break;
+    case COMMA: mark = printer->started ? ',' : 0; break;
+    case ANCHORED_SIGN:
+        if (!printer->layout.sign_after) return;
+        mark = negative ? '-' : '+';
+        break;
+    case SIGN: mark = negative ? '-' : '+'; break;
+    case MINUS: mark = negative ? '-' : 0; break;
+    case PLUS: mark = negative ? 0 : '+'; break;
+    case BRACKETS: mark = negative ? '>' : 0; break;
+    case CURRENCY: mark = ' '; break;
+    case LITERAL: mark = *spelling; break;
+    case ORDINAL:
+        if (!negative && !printer->overflow && !printer->layout.has[POINT])
+            buf_put_text(text,
+                         ordinal_suffix(numeric_digit(printer->number, 1) * 10 + numeric_digit(printer->number, 0),
+                                        *spelling == 'T'));
+        return;
+    default: return;
+    }
+    if (mark != 0) buf_put_u8(text, (uint8_t)mark);
+    else put_blank(printer);
+}
+
+static bool to_char(struct call *call, const struct value *args, struct value *out)
+{
+    struct template template = {.at = arena_string(call->context->arena, value_view(args[1]))};
+    struct printer printer = {0};
+    const struct layout *layout = &printer.layout;
+    if (!read_layout(call, template, &printer.layout) ||
+        !value_cast(call->context, call->argument_types[0], TYPE_NUMERIC, -1, CAST_EXPLICIT, args[0],
+                    &printer.number) ||
+        !numeric_round(call->context, printer.number, layout->decimals, ROUND_NEAREST, &printer.number))
+        return false;
+    bool finite = numeric_is_finite(printer.number), zero = numeric_sign(printer.number) == 0 || !finite;
+    printer.negative = numeric_sign(printer.number) < 0;
+    printer.power = layout->whole_digits - 1;
+    printer.first = zero || numeric_first_power(printer.number) < 0 ? -1 : numeric_first_power(printer.number);
+    printer.overflow = !finite || printer.first > printer.power;
+    printer.last = -layout->decimals;
+    if (layout->has[FILL_MODE]) {
+        int last_needed = zero || numeric_last_power(printer.number) > 0 ? 0 : numeric_last_power(printer.number),
+            last_zero = layout->whole_digits - layout->last_zero;
+        printer.last = last_zero < last_needed ? last_zero : last_needed;
+    }
+    if (layout->first_zero != 0 && layout->whole_digits - layout->first_zero > printer.first)
+        printer.first = layout->whole_digits - layout->first_zero;
+    if (printer.first < 0 && printer.last == 0) printer.first = 0; /* something must be shown */
+    for (enum token token; (token = next_token(&template)) != END;) put_token(&printer, token, template.spelling);
+    return value_from_buf(call->context, true, &printer.text, out);
+}
+
+static bool to_number(struct call *call, const struct value *args, struct value *out)
+{
+    struct template template = {.at = arena_string(call->context->arena, value_view(args[1]))};
+    const char *at = arena_string(call->context->arena, value_view(args[0]));
+    struct layout layout;
+    if (args[1].n == 0) return give(out, value_null());
+    if (!read_layout(call, template, &layout)) return false;
+    char *digits = arena_zalloc(call->context->arena, args[0].n + 1), *next = digits;
+    bool negative = false, in_decimals = false;
+    int decimals = 0;
+    for (enum token token; *at != '\0' && (token = next_token(&template)) != END;) {
+        bool numeral = token == DIGIT || token == ZERO || token == POINT;
+        if (numeral && *at == ' ') at++;
+        if (numeral && next == digits && (*at == '-' || *at == '+' || *at == '<')) negative = *at++ != '+';
+        if (*at == '\0' || token == FILL_MODE || (!numeral && token != LITERAL && (ascii_is_digit(*at) || *at == '.')))
+            continue;
+        if (*at == '-') negative = true;
+        if (numeral && *at == '.' && layout.has[POINT] && !in_decimals) {
+            in_decimals = true;
+            *next++ = '.';
+        } else if (numeral && ascii_is_digit(*at) && (!in_decimals || decimals++ < layout.decimals)) {
+            *next++ = *at;
+        }
+        at++;
+    }
+    if (!numeric_parse(call->context, bytes_str(digits), out)) return false;
+    return !negative || give(out, numeric_negate(call->context->arena, *out));
+}
+
+const struct function number_format_functions[] = {
+    SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_INT4, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_INT8, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_NUMERIC, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_FLOAT4, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_FLOAT8, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("to_number", to_number, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    {0},
+};
