@@ -274,17 +274,45 @@ static void checkpoint_done(struct env_job *job)
     mem_free(c);
 }
 
+static enum status may_checkpoint(struct host *h, struct error *err)
+{
+    if (h->failed || h->closing) return error_set(err, ST_STOPPED, "store %u has stopped", h->options.store);
+    enum status st = h->long_runs != 0 ? ST_BUSY : rows_flush(h->rows, err);
+    if (st == ST_BUSY)
+        error_set(err, ST_BUSY, "the engine of store %u is too busy just now: try again", h->options.store);
+    if (st == ST_OK && h->repair.aside)
+        st = error_set(err, ST_BUSY, "store %u is being repaired, and lacks rows: ask another node", h->options.store);
+    return st;
+}
+
+static void verify_run(struct env_job *job)
+{
+    struct checkpoint_job *c = CONTAINER_OF(job, struct checkpoint_job, job);
+    c->status = engine_verify(c->host->engine, &c->err);
+}
+
+static void verify_done(struct env_job *job)
+{
+    struct checkpoint_job *c = CONTAINER_OF(job, struct checkpoint_job, job);
+    struct host *h = c->host;
+    if (c->status == ST_OK || c->status == ST_STOPPED) c->status = may_checkpoint(h, &c->err);
+    if (c->status != ST_OK) {
+        c->done(c->ctx, c->status, &c->err);
+        mem_free(c);
+        return;
+    }
+    h->checkpoints++;
+    c->status = ST_STOPPED;
+    c->job = (struct env_job){.run = checkpoint_run, .done = checkpoint_done};
+    host_submit(h, &c->job);
+}
+
+/* A checkpoint links files without reading them, so they are verified first: on a reader, which holds up no flush. */
 void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, enum status st, const struct error *err),
                      void *ctx)
 {
     struct error err = {0};
-    enum status st = h->failed || h->closing ? error_set(&err, ST_STOPPED, "store %u has stopped", h->options.store)
-                                             : ST_OK;
-    if (st == ST_OK) st = h->long_runs != 0 ? ST_BUSY : rows_flush(h->rows, &err);
-    if (st == ST_BUSY)
-        error_set(&err, ST_BUSY, "the engine of store %u is too busy just now: try again", h->options.store);
-    if (st == ST_OK && h->repair.aside)
-        st = error_set(&err, ST_BUSY, "store %u is being repaired, and lacks rows: ask another node", h->options.store);
+    enum status st = may_checkpoint(h, &err);
     if (st != ST_OK) {
         done(ctx, st, &err);
         return;
@@ -292,7 +320,6 @@ void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, en
     struct checkpoint_job *c = mem_zalloc(sizeof *c);
     *c = (struct checkpoint_job){.host = h, .status = ST_STOPPED, .done = done, .ctx = ctx};
     snprintf(c->dir, sizeof c->dir, "%s", dir);
-    h->checkpoints++;
-    c->job = (struct env_job){.run = checkpoint_run, .done = checkpoint_done};
-    host_submit(h, &c->job);
+    c->job = (struct env_job){.run = verify_run, .done = verify_done};
+    env_worker_submit(h->readers, h->loop, &c->job);
 }

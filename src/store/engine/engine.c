@@ -203,6 +203,13 @@ enum status engine_checkpoint(struct engine *e, const char *dir, struct error *e
     return noted(e, e->ops->checkpoint(e, dir, err), err);
 }
 
+enum status engine_verify(struct engine *e, struct error *err)
+{
+    uint64_t hash, rows;
+    if (e->ops->verify != NULL) return noted(e, e->ops->verify(e, err), err);
+    return engine_checksum(e, NULL, (struct bytes){0}, (struct bytes){0}, NULL, NULL, &hash, &rows, err);
+}
+
 enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,
                             bool (*skip)(void *ctx, struct bytes key, struct bytes value), void *ctx,
                             uint64_t *out_hash, uint64_t *out_rows, struct error *err)

@@ -108,6 +108,8 @@ struct engine_range {
 enum status engine_drop_ranges(struct engine *e, const struct engine_range *ranges, size_t count, struct error *err);
 enum status engine_drop_range(struct engine *e, struct bytes lo, struct bytes hi, struct error *err); /* of one */
 enum status engine_checkpoint(struct engine *e, const char *dir, struct error *err); /* dir must not exist */
+/* Reads everything that is on disk. ST_CORRUPT if any of it is damaged. */
+enum status engine_verify(struct engine *e, struct error *err);
 /* A hash over the rows of [lo, hi) as of the snapshot, and their count; `skip` (may be NULL) leaves rows out, e.g.
  * history_skip. The same rows give the same hash in every engine. */
 enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,

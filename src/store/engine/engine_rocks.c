@@ -15,6 +15,7 @@
  *    counts the look-ups in the block cache that found nothing: the iterator is not ready once there was one.
  *  - In an ingested file a range tombstone and the rows have the same sequence number, and a tombstone hides only lower
  *    ones (db/range_del_aggregator.h), so the rows of the file stay.
+ *  - Iterators of some versions lose the errors of damaged blocks: see engine_rocks_blocks.cc.
  *  - rocksdb_delete_file_in_range drops files up to and including its end key: see below_key. */
 #include <pthread.h>
 #include <rocksdb/c.h>
@@ -33,6 +34,7 @@ enum {
     READ_TIER_MEMORY = 1,
     READ_TIER_PERSISTED = 2,
     LOG_LEVEL_WARN = 2,
+    CHECKSUM_XXH3 = 4,
     BACKGROUND_JOBS_MAX = 2, /* one flush, one compaction */
     OPENING_THREADS_MAX = 16,
     L0_FILES_COMPACT = 12,  /* runs of rows that a read may have to look into … */
@@ -74,6 +76,7 @@ struct rocks_iter {
     bool memory;                 /* ENGINE_MEMORY … */
     bool cold;                   /* … which was not enough to make it … */
     bool not_ready;              /* … or for its last move */
+    char *block_error;           /* of the first block that could not be read; the iterator stays invalid */
 };
 
 /* Rows whose keys begin with FAR have a file of their own. They lie behind all others: one file with both would reach over all that is
@@ -127,6 +130,7 @@ static rocksdb_block_based_table_options_t *table_options(const struct engine_op
     rocksdb_lru_cache_options_destroy(lru);
 
     rocksdb_block_based_options_set_format_version(t, 5);
+    rocksdb_block_based_options_set_checksum(t, CHECKSUM_XXH3);
     rocksdb_block_based_options_set_block_size(t, BLOCK_BYTES);
     rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(10));
     rocksdb_block_based_options_set_whole_key_filtering(t, 1);
@@ -292,7 +296,10 @@ static inline uint64_t move_begin(struct engine_iter *base)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
     it->not_ready = false;
-    if (!it->memory) return 0;
+    if (!it->memory) {
+        rocks_watch_blocks();
+        return 0;
+    }
     rocks_count_misses(true);
     return rocks_misses();
 }
@@ -301,7 +308,12 @@ static inline void move_end(struct engine_iter *base, uint64_t misses)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
     it->valid = rocksdb_iter_valid(it->it);
-    if (!it->memory) return;
+    if (!it->memory) {
+        char *error = rocks_block_error();
+        if (it->block_error == NULL) it->block_error = error;
+        else rocksdb_free(error);
+        return;
+    }
     it->not_ready = it->cold || rocks_misses() != misses;
     rocks_count_misses(false);
 }
@@ -327,7 +339,8 @@ static struct engine_iter *rocks_iter_new(struct engine *base, const struct engi
  * those that were hit. */
         if (mode == ENGINE_DISK) rocksdb_readoptions_set_fill_cache(it->read, 0);
     }
-    if (mode == ENGINE_SCAN) rocksdb_readoptions_set_readahead_size(it->read, SCAN_AHEAD_BYTES);
+    if (mode == ENGINE_SCAN && !rocks_checks_blocks())
+        rocksdb_readoptions_set_readahead_size(it->read, SCAN_AHEAD_BYTES);
     rocks_count_misses(false); /* a thread starts with RocksDB's counters on, and each step would pay for them */
     uint64_t misses = move_begin(&it->base);
     it->it = rocksdb_create_iterator(e->db, it->read);
@@ -383,13 +396,17 @@ static void rocks_iter_prev(struct engine_iter *it)
 static bool rocks_iter_valid(const struct engine_iter *it)
 {
     const struct rocks_iter *r = (const struct rocks_iter *)it;
-    return r->valid && !r->not_ready;
+    return r->valid && !r->not_ready && r->block_error == NULL;
 }
 
 static enum status rocks_iter_status(const struct engine_iter *it, struct error *err)
 {
     char *text = NULL;
-    if (((const struct rocks_iter *)it)->not_ready) return error_set(err, ST_NOT_READY, "engine scan");
+    const struct rocks_iter *r = (const struct rocks_iter *)it;
+    if (r->not_ready) return error_set(err, ST_NOT_READY, "engine scan");
+    if (r->block_error != NULL)
+        return error_set(err, starts(r->block_error, "Corruption") ? ST_CORRUPT : ST_IO, "engine scan: %s",
+                         r->block_error);
     rocksdb_iter_get_error(inner(it), &text);
     return take_error(text, ST_NOT_READY, "engine scan", err);
 }
@@ -412,6 +429,7 @@ static void rocks_iter_free(struct engine_iter *base)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
     rocksdb_iter_destroy(it->it);
+    rocksdb_free(it->block_error);
     rocksdb_readoptions_destroy(it->read);
     buf_deinit(&it->bounds);
     mem_free(it);
@@ -581,6 +599,11 @@ static enum status rocks_checkpoint(struct engine *base, const char *dir, struct
     return take_error(text, ST_IO, "checkpoint", err);
 }
 
+static enum status rocks_verify(struct engine *base, struct error *err)
+{
+    return take_error(rocks_verify_files(((struct rocks *)base)->db), ST_IO, "verifying the engine", err);
+}
+
 static void ingest_free(struct rocks_ingest *g)
 {
     for (size_t i = 0; i < ARRAY_COUNT(g->files); i++) {
@@ -747,6 +770,7 @@ static const struct engine_ops rocks_ops = {
     .flush = rocks_flush,
     .drop_ranges = rocks_drop_ranges,
     .checkpoint = rocks_checkpoint,
+    .verify = rocks_verify,
     .ingest_new = rocks_ingest_new,
     .ingest_add = rocks_ingest_add,
     .ingest_clear = rocks_ingest_clear,
@@ -791,6 +815,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         /* RocksDB starts them all, however few files there are. */
         rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
         rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
+        rocks_check_blocks(e->options);
         e->db = rocksdb_open(e->options, dir, &text);
         st = take_error(text, ST_IO, "opening the engine", err);
     }

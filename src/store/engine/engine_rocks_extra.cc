@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "store/engine/engine_rocks_extra.h"
 
+#include <rocksdb/db.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/rate_limiter.h>
 
+#include <cstring>
 #include <memory>
 
 extern "C" void rocks_count_misses(bool on)
@@ -26,6 +28,15 @@ extern "C" uint64_t rocks_misses(void)
     if (levels == nullptr) return 0;
     for (const auto &level : *levels) n += level.second.block_cache_miss_count;
     return n;
+}
+
+extern "C" char *rocks_verify_files(rocksdb_t *db)
+{
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    options.readahead_size = 1 << 20;
+    rocksdb::Status status = (*reinterpret_cast<rocksdb::DB **>(db))->VerifyChecksum(options); /* db/c.cc */
+    return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }
 
 namespace

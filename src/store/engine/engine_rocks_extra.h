@@ -23,6 +23,16 @@ uint64_t rocks_misses(void); /* while counting was on; rises only */
 void rocks_between_pieces(rocksdb_options_t *options, size_t piece_bytes, void (*between)(void *ctx, bool flush),
                           void *ctx);
 
+/* engine_rocks_blocks.cc. Does this version of RocksDB need the check? Then iterators must not set readahead_size. */
+bool rocks_checks_blocks(void);
+void rocks_check_blocks(rocksdb_options_t *options); /* before the database is opened */
+/* Around one move of an iterator. Returns NULL, or the error of a block that it read, to be freed with rocksdb_free. */
+void rocks_watch_blocks(void);
+char *rocks_block_error(void);
+
+/* Reads all files and checks their checksums. Returns NULL, or the error, to be freed with rocksdb_free. */
+char *rocks_verify_files(rocksdb_t *db);
+
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);
 
