@@ -191,7 +191,7 @@ void server_start(struct sim_server *s)
     s->node = NULL;
     s->ready = s->stopped = false;
     s->join[0] = 0;
-    if (s->index != 0 ||
+    if (s->index != 0 || s->moves != 0 ||
         s->fetch_catalog) { /* through any that has joined itself; the founder while the cluster begins */
         unsigned first = (unsigned)rng_below(world_rng(c->world), c->count), i = 0;
         for (unsigned k = 0; k < c->count; k++) {
@@ -225,18 +225,33 @@ static void list_addresses(struct sim_cluster *c)
             memcpy(c->addresses[c->address_count++], c->servers[i].address, sizeof c->addresses[0]);
 }
 
+/* Nodes that wanted to join through an address that is no more have to be given another one. */
+static void redirect_joiners(struct sim_cluster *c, const char *address)
+{
+    for (unsigned i = 0; i < c->count; i++) {
+        struct sim_server *o = &c->servers[i];
+        if (o->gone || o->node_id != 0 || strcmp(o->join, address) != 0) continue;
+        world_at(c->world, world_now_ns(c->world), crash_now, o);
+        server_restart_later(o, 100 * NS_PER_MS);
+    }
+}
+
+void server_move(struct sim_server *s)
+{
+    char before[sizeof s->address];
+    ASSERT(!world_running(s->machine));
+    memcpy(before, s->address, sizeof before);
+    snprintf(s->address, sizeof s->address, "%s:%u", sim_node_host(s->machine), 7000 + ++s->moves);
+    list_addresses(s->cluster);
+    redirect_joiners(s->cluster, before);
+}
+
 void server_gone(struct sim_server *s)
 {
     struct sim_cluster *c = s->cluster;
     s->gone = true;
     list_addresses(c);
-    /* Who wanted to join through it has to be given another address. */
-    for (unsigned i = 0; i < c->count; i++) {
-        struct sim_server *o = &c->servers[i];
-        if (o->gone || o->node_id != 0 || strcmp(o->join, s->address) != 0) continue;
-        world_at(c->world, world_now_ns(c->world), crash_now, o);
-        server_restart_later(o, 100 * NS_PER_MS);
-    }
+    redirect_joiners(c, s->address);
 }
 
 void server_lose(struct sim_server *s)

@@ -33,6 +33,7 @@ struct sim_server {
     bool damaged;            /* sectors that rot */
     bool fetch_catalog;      /* its copy of the catalog is damaged: at the next start it is taken away */
     uint64_t disk_capacity;
+    unsigned moves; /* to another address */
 };
 
 /* Who asks for removals; one at a time. */
@@ -94,6 +95,7 @@ unsigned cluster_members(const struct sim_cluster *c); /* servers that are not g
 /* It is gone for good and its disk with it: has it removed, and another one joins. */
 void server_lose(struct sim_server *s);
 void cluster_mend(struct sim_cluster *c); /* no more damage until all copies are there */
+void server_move(struct sim_server *s);   /* while it is down: its next start is at another address */
 void server_gone(struct sim_server *s);
 /* Are all partitions' members as wanted? caught_up: and have they all that is committed? */
 bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_size);

@@ -317,6 +317,7 @@ static bool replace_node(struct sim_cluster *c)
 static bool crash(struct sim_cluster *c, struct sim_server *s, enum sim_crash kind)
 {
     server_crash(s, kind);
+    if (s->member && rng_chance(rng_of(c), 8)) server_move(s);
     server_restart_later(s, duration(c));
     return true;
 }

@@ -17,18 +17,57 @@ void clock_guard_init(struct clock_guard *g, struct env *env, uint64_t probation
     trust(g, env_wall_ms(env), env_now_ns(env));
 }
 
+static uint64_t holdover_ms(const struct clock_guard *g, uint64_t now_ns)
+{
+    return g->wall_ms + (now_ns - g->at_ns) / NS_PER_MS;
+}
+
 uint64_t clock_guard_wall_ms(struct clock_guard *g)
 {
     uint64_t wall_ms = env_wall_ms(g->env);
     if (wall_ms == g->wall_ms && g->trust_ns == 0) return wall_ms; /* the usual case under load */
-    uint64_t now_ns = env_now_ns(g->env), holdover_ms = g->wall_ms + (now_ns - g->at_ns) / NS_PER_MS;
-    bool stepped = wall_ms > holdover_ms + CLOCK_BOUND_MS || holdover_ms > wall_ms + CLOCK_BOUND_MS;
-    if (stepped && !MUTATION("clock_step_trusted")) {
-        if (g->trust_ns == 0) g->trust_ns = now_ns + g->probation_ns;
-        if (g->fenced || now_ns < g->trust_ns) return holdover_ms;
+    uint64_t now_ns = env_now_ns(g->env), held_ms = holdover_ms(g, now_ns);
+    bool forward = wall_ms > held_ms + CLOCK_BOUND_MS, back = held_ms > wall_ms + CLOCK_BOUND_MS;
+    if ((forward || back) && !MUTATION("clock_step_trusted")) {
+        if (g->trust_ns == 0) g->trust_ns = now_ns + (g->starting ? 0 : g->probation_ns);
+        bool unsupported = forward && g->has_peers && g->probation_ns != 0 && !MUTATION("lone_clock_trusted");
+        if (g->fenced || now_ns < g->trust_ns || unsupported) return held_ms;
     }
     trust(g, wall_ms, now_ns);
+    g->starting = false;
     return wall_ms;
+}
+
+void clock_guard_start_in_doubt(struct clock_guard *g)
+{
+    trust(g, 0, env_now_ns(g->env));
+    g->starting = g->has_peers = true;
+}
+
+void clock_guard_resume(struct clock_guard *g, uint64_t disk_ms)
+{
+    uint64_t now_ns = env_now_ns(g->env), reached_ms = MIN(disk_ms, env_wall_ms(g->env));
+    if (g->starting && reached_ms > holdover_ms(g, now_ns)) trust(g, reached_ms, now_ns);
+}
+
+bool clock_guard_in_doubt(struct clock_guard *g)
+{
+    uint64_t wall_ms = env_wall_ms(g->env);
+    return wall_ms > clock_guard_wall_ms(g) + CLOCK_BOUND_MS && env_now_ns(g->env) >= g->trust_ns;
+}
+
+void clock_guard_agree(struct clock_guard *g, uint64_t wall_ms, uint64_t at_ns)
+{
+    if (!g->starting && !clock_guard_in_doubt(g)) return;
+    if (wall_ms > holdover_ms(g, MAX(at_ns, g->at_ns))) trust(g, wall_ms, at_ns);
+    g->starting = false;
+}
+
+void clock_guard_needed(struct clock_guard *g)
+{
+    if (!g->starting) return;
+    uint64_t now_ns = env_now_ns(g->env), wall_ms = env_wall_ms(g->env);
+    if (g->wall_ms == 0 || wall_ms <= holdover_ms(g, now_ns) + CLOCK_PLAUSIBLE_MS) trust(g, wall_ms, now_ns);
 }
 
 void clock_guard_compare(struct clock_guard *g, uint64_t wall_ms, uint64_t at_ns)
@@ -39,6 +78,6 @@ void clock_guard_compare(struct clock_guard *g, uint64_t wall_ms, uint64_t at_ns
 
 void clock_guard_fence(struct clock_guard *g, bool fenced)
 {
-    if (g->fenced && !fenced) trust(g, env_wall_ms(g->env), env_now_ns(g->env));
+    if (g->fenced && !fenced && g->trust_ns != 0) g->trust_ns = env_now_ns(g->env);
     g->fenced = fenced;
 }

@@ -63,6 +63,8 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_SO_FAR,
                  MESH_USERS, /* node: how many connections have chosen a table? */
                  MESH_USERS_REPLY,
+                 MESH_WHERE, /* node: the addresses of the members. A call */
+                 MESH_WHERE_REPLY,
                  MESH_KIND_COUNT
 };
 

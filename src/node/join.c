@@ -19,6 +19,8 @@
 #define JOIN_FORMAT   1
 #define JOIN_RETRY_NS (500 * NS_PER_MS)
 
+#define UNHEARD_NS    (2 * NS_PER_S) /* a start that is not in the catalog by then: perhaps the others have moved */
+
 #define WHO_FORMAT    1
 #define ASKED_MAX     32u
 #define ASKS_MAX      24u
@@ -49,6 +51,19 @@ static void hear_clock(struct node *n, struct reader *r)
 static void open_one(struct shard *s, void *unused)
 {
     if (s->node->others_wall_ms != 0) clock_guard_compare(&s->clock, s->node->others_wall_ms, s->node->asked_ns);
+    shard_open_stores(s, unused);
+}
+
+bool node_has_peers(const struct catalog *c, uint64_t self)
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i].id != self && c->nodes[i].state != NODE_REMOVED) return true;
+    return false;
+}
+
+static void open_in_doubt(struct shard *s, void *unused)
+{
+    clock_guard_start_in_doubt(&s->clock);
     shard_open_stores(s, unused);
 }
 
@@ -295,10 +310,11 @@ static void proposal_done(struct request *r)
     struct proposal *p = CONTAINER_OF(r, struct proposal, request);
     struct reader in = reader_of(r->result);
     struct result result;
-    p->node->init_proposed = r->status == ST_OK && r->opcode != CATALOG_JOIN;
+    bool joins = r->opcode == CATALOG_JOIN || r->opcode == CATALOG_REJOIN;
+    p->node->init_proposed = r->status == ST_OK && !joins;
     if (r->status != ST_OK) /* once more: an op that was applied after all is answered EXISTS */
         diag(DIAG_WARN, "node.proposal_failed status=%s why=\"%s\"", status_name(r->status), r->err.text);
-    else if (r->opcode == CATALOG_JOIN && result_next(&in, &result) && result.tag == 'e' && result.bytes.n > 7) {
+    else if (joins && result_next(&in, &result) && result.tag == 'e' && result.bytes.n > 7) {
         char text[500];
         snprintf(text, sizeof text, "%.*s", (int)result.bytes.n - 7, (const char *)result.bytes.p + 7);
         if (memcmp(result.bytes.p, "DENIED ", 7) == 0) node_fence(p->node, text);
@@ -334,7 +350,8 @@ static void propose_init(struct node *n)
 /* This start; address, zone, region and capacity may be others than before. */
 static void propose_start(struct node *n)
 {
-    struct request *r = proposal_new(n, CATALOG_JOIN, 5 * NS_PER_S);
+    bool may_rejoin = control_catalog(n->control)->cluster_version >= CLUSTER_VERSION_2;
+    struct request *r = proposal_new(n, may_rejoin ? CATALOG_REJOIN : CATALOG_JOIN, 5 * NS_PER_S);
     catalog_op_join(&r->body, n->identity.uuid, n->advertise, n->identity.stores, &n->identity.lineage,
                     &n->options.site);
     gate_submit(n->shards[0].gate, r);
@@ -359,6 +376,8 @@ static void on_found_timer(struct env_timer *timer)
     if (self != NULL && strcmp(self->address, n->advertise) == 0 && catalog_same_site(&self->site, &n->options.site) &&
         lineage_compare(&n->identity.lineage, self->incarnation) == LINEAGE_SAME)
         return;
+    bool moved = self != NULL && strcmp(self->address, n->advertise) != 0;
+    if (moved || env_now_ns(n->env) > n->started_ns + UNHEARD_NS) peers_exchange_addresses(n->peers);
     if (!n->init_proposed) {
         n->init_proposed = true;
         propose_start(n);
@@ -370,6 +389,7 @@ static void on_found_timer(struct env_timer *timer)
 void node_founded(struct node *n)
 {
     if (control_catalog(n->control)->epoch == 0 && n->identity.founder) open_first_meta(n);
+    if (clock_guard_in_doubt(&n->shards[0].clock)) peers_ask_clocks(n->peers);
     env_timer_start(&n->found_timer, NS_PER_MS);
 }
 
@@ -430,8 +450,10 @@ static void come_back(struct node *n)
     if (!save_start(n)) return;
     n->ask_catalog = NULL;
     node_make_control(n, c);
+    bool has_peers = node_has_peers(c, n->identity.node_id);
     catalog_unref(c);
-    open_all(n);
+    for (uint16_t i = 0; i < n->shard_count; i++)
+        node_on_shard(n, i, has_peers ? open_in_doubt : shard_open_stores, NULL);
 }
 
 static void asked_all(struct node *n)
@@ -483,7 +505,6 @@ static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why
         uint8_t status = reader_u8(&r);
         struct bytes text = reader_lp(&r);
         n->ask_heard = true;
-        hear_clock(n, &r);
         if (status == ST_BUSY || status == ST_DENIED || status == ST_EXISTS || status == ST_VERSION)
             snprintf(n->ask_text, sizeof n->ask_text, "%.*s", (int)MIN(text.n, sizeof n->ask_text - 1),
                      (const char *)text.p);
@@ -498,18 +519,31 @@ static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why
 
 static void on_ask_timer(struct env_timer *timer) { ask_others(CONTAINER_OF(timer, struct node, ask_timer)); }
 
+void who_put_question(const struct node *n, struct buf *out)
+{
+    buf_put_u8(out, WHO_FORMAT);
+    buf_put(out, n->identity.cluster_id, 16);
+    buf_put_u64(out, n->identity.node_id);
+    lineage_put(&n->identity.lineage, out);
+}
+
+uint64_t who_answer_wall_ms(const struct mesh_frame *f)
+{
+    struct reader r = reader_of(f->body);
+    uint8_t status = reader_u8(&r);
+    reader_lp(&r);
+    uint64_t wall_ms = reader_u64(&r);
+    return f->kind == MESH_WHO_REPLY && status != ST_STALE && !r.failed ? wall_ms : 0;
+}
+
 static void ask_others(struct node *n)
 {
     struct asked asked;
     struct buf body = {0};
     choose_asked(n, n->ask_catalog, &asked);
     n->asks++;
-    ask_clocks(n);
     n->ask_busy = n->ask_heard = false;
-    buf_put_u8(&body, WHO_FORMAT);
-    buf_put(&body, n->identity.cluster_id, 16);
-    buf_put_u64(&body, n->identity.node_id);
-    lineage_put(&n->identity.lineage, &body);
+    who_put_question(n, &body);
     bool joins = n->join[0] != 0 && strcmp(n->join, n->advertise) != 0;
     n->asks_out = (unsigned)asked.count + joins;
     for (size_t i = 0; i < asked.count; i++)
@@ -568,7 +602,7 @@ static void answer_who(struct shard *s, void *conn, enum status st, const char *
     struct buf body = {0};
     buf_put_u8(&body, (uint8_t)st);
     buf_put_lp(&body, bytes_str(why));
-    put_clock(s, &body);
+    buf_put_u64(&body, s->clock.fenced ? 0 : env_wall_ms(s->node->env)); /* as a witness: also if it doubts it itself */
     mesh_answer(s->mesh, conn, MESH_WHO_REPLY, buf_view(&body));
     buf_deinit(&body);
 }

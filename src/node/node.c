@@ -123,6 +123,7 @@ static void publish(void *ctx, struct catalog *c)
 {
     struct node *n = ctx;
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_set_catalog, catalog_ref(c));
+    peers_on_catalog(n->peers, c);
 }
 
 static void saved(void *ctx, struct catalog *c)
@@ -241,6 +242,7 @@ void node_make_control(struct node *n, struct catalog *first)
         .ctx = n};
     n->repartitioner = repartition_new(n->shards[0].gate, n->shards[0].options.repartition_linger_ns);
     n->salter = salter_new(n->shards[0].gate, n->shards[0].options.salt_grace_ns);
+    n->peers = peers_new(n);
     n->control = control_new(&options, first);
     if (first->epoch == 0) return;
     publish(n, first);
@@ -504,6 +506,7 @@ void node_free(struct node *n)
     anti_entropy_free(n->anti_entropy);
     catalog_unref(n->ask_catalog);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_free(&n->shards[i]);
+    peers_free(n->peers);
     budget_free(n->budget);
     env_file_close(n->lock);
     mem_free(n->shards);

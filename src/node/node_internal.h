@@ -8,6 +8,7 @@
 #include "mesh/mesh.h"
 #include "node/identity.h"
 #include "node/node.h"
+#include "node/peers.h"
 #include "node/upgrade.h"
 #include "session/admin/salter.h"
 #include "session/gate/gate.h"
@@ -97,6 +98,7 @@ struct node {
     struct salter *salter;               /* likewise */
     struct anti_entropy *anti_entropy;   /* likewise */
     struct upgrade upgrade;              /* likewise */
+    struct peers *peers;                 /* likewise */
     uint16_t port;
     uint64_t started_ns;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;
@@ -175,7 +177,10 @@ enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size
 void node_on_who(struct shard *s, const struct mesh_frame *f); /* shard 0 */
 /* mesh_options.outdated_call: tells an older binary that it may not join or start. */
 void node_on_outdated_call(void *shard, const struct mesh_frame *f, uint16_t callers_version);
-void node_founded(struct node *n); /* all stores are open */
+void who_put_question(const struct node *n, struct buf *out);
+uint64_t who_answer_wall_ms(const struct mesh_frame *f); /* 0: it does not say */
+void node_founded(struct node *n);                       /* all stores are open */
+bool node_has_peers(const struct catalog *c, uint64_t self);
 void node_stop_joining(struct node *n);
 /* node.c */
 size_t node_client_bytes(const struct node_options *o); /* the limit of the budget, and of the results */

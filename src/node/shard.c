@@ -36,6 +36,9 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         node_on_join(s, f);
     } else if (f->kind == MESH_WHO) {
         if (s->index == 0 && f->conn != NULL) node_on_who(s, f);
+    } else if (f->kind == MESH_WHERE) {
+        if (s->index == 0 && f->conn != NULL && s->node->peers != NULL && !s->node->stopping)
+            peers_on_where(s->node->peers, f);
     } else if (f->kind == MESH_USERS) {
         users_on_question(s, f);
     } else if (f->kind == MESH_USERS_REPLY) {
@@ -467,6 +470,7 @@ void shard_set_catalog(struct shard *s, void *arg)
             mesh_set_incarnation(s->mesh, c->nodes[i].id, c->nodes[i].incarnation);
         }
     mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
+    s->clock.has_peers = node_has_peers(c, s->node_id);
     gate_set_catalog(s->gate, c);
     if (s->index == 0) upgrade_step(&s->node->upgrade, s);
     drive_salter(s);
@@ -494,6 +498,11 @@ void shard_catalog_saved(struct shard *s, void *arg)
 
 /* ---- time ---- */
 
+static void ask_clocks(struct shard *s, void *unused)
+{
+    if (s->node->peers != NULL && !s->node->stopping) peers_ask_clocks(s->node->peers);
+}
+
 static void on_tick(struct env_timer *timer)
 {
     struct shard *s = CONTAINER_OF(timer, struct shard, tick);
@@ -510,14 +519,16 @@ static void on_tick(struct env_timer *timer)
         drive_salter(s);
         if (s->index == 0) upgrade_step(&n->upgrade, s);
     }
-    clock_guard_wall_ms(&s->clock); /* a step's probation begins now, also on an idle shard */
+    /* A step's probation begins now, also on an idle shard. */
+    if (clock_guard_in_doubt(&s->clock)) node_on_shard(s->node, 0, ask_clocks, NULL);
     if (s->resp != NULL) resp_door_tick(s->resp);
     if (now >= s->stats_ns) {
         s->stats_ns = now + NS_PER_S;
         shard_tell_stats(s);
         if (s->opened && !s->node->stopping) ask_leaders(s, now);
     }
-    s->quiet = s->reconciled && s->freed && id_queue_count(&s->steer) + id_queue_count(&s->transfer) == 0;
+    s->quiet = s->reconciled && s->freed && !s->clock.starting &&
+               id_queue_count(&s->steer) + id_queue_count(&s->transfer) == 0;
     env_timer_start(&s->tick, s->quiet ? QUIET_NS : TICK_NS);
 }
 

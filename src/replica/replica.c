@@ -232,6 +232,7 @@ void replica_free(struct replica *r)
     prefetch_forget_all(r);
     disk_read_forget(r);
     intervals_remove(&r->host->slots, r->slots);
+    if (r->raft != NULL) liveness_forget(&r->host->liveness, raft_past_bound(r->raft));
     raft_free(r->raft);
     windows_deinit(&r->windows);
     buf_deinit(&r->applied_config);

@@ -96,6 +96,7 @@ static enum status submit_near(struct replica *r, struct replica_request *q)
 /* A request is stamped no lower than what its session has seen, wherever that was. */
 static void follow_session(struct replica *r, const struct consistency *c)
 {
+    clock_guard_needed(r->host->options.clock);
     if (!MUTATION("seen_time_ignored")) hlc_see(&r->host->clock, c->after);
 }
 
@@ -316,14 +317,11 @@ static bool propose_batch(struct replica *r)
     hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     hlc_t first = MAX(MAX(wall, h->clock.last + 1), r->last_ts + 1);
-    if (first + qs->batch_timestamps > limit) {
-        /* A wall clock that runs ahead gives way to the limit; a limit that is behind what was used holds writes back. */
-        first = MAX(h->clock.last + 1, r->last_ts + 1);
-        hold_back(r, first + qs->batch_timestamps > limit);
-        if (link_linked(&r->held)) {
-            host_ask_limit(h);
-            return false;
-        }
+    if (first + qs->batch_timestamps >
+        limit) { /* with an earlier stamp, what it gives a time to live would end early */
+        hold_back(r, true);
+        host_ask_limit(h);
+        return false;
     }
     buf_put_varint(&head, qs->batch_count);
     if (qs->batch_large.n != 0) buf_put_varint(&head, qs->batch_large.n);

@@ -12,6 +12,7 @@ void liveness_init(struct liveness *l, const struct liveness_options *options, h
     ASSERT(options->drift_ns < options->lease_ns);
     *l = (struct liveness){.options = *options, .bound_durable = bound_durable, .acknowledged = bound_durable};
     if (MUTATION("limit_forgotten_at_restart")) l->acknowledged = 0;
+    l->forgotten = l->acknowledged;
     l->epoch_next = options->boot_count << 32 | 1;
 }
 
@@ -98,6 +99,7 @@ static void lapse(struct liveness_peer *p)
     if (p->for_epoch == 0) return;
     p->for_epoch = 0;
     p->for_until_ns = 0;
+    p->for_acknowledged_at_lapse = p->for_acknowledged;
     p->lapse_untold = true;
 }
 
@@ -140,6 +142,7 @@ static bool on_request(struct liveness *l, uint64_t now_ns, const struct livenes
         .epoch = in->asks ? p->for_epoch : 0,
         .limit = MUTATION("limit_acked_before_durable") ? p->for_limit : MIN(p->for_limit, l->bound_durable)};
     l->acknowledged = MAX(l->acknowledged, out->limit);
+    p->for_acknowledged = MAX(p->for_acknowledged, out->limit);
     return true;
 }
 
@@ -180,7 +183,18 @@ hlc_t liveness_want_limit(struct liveness *l, hlc_t limit)
     return bound_wanted(l, l->limit_wanted);
 }
 
-void liveness_see_wall(struct liveness *l, hlc_t wall) { l->wall = wall; }
+void liveness_see_wall(struct liveness *l, hlc_t wall, uint64_t now_ns)
+{
+    l->wall = wall;
+    l->wall_ns = now_ns;
+}
+
+uint64_t liveness_wall_ms(const struct liveness *l, uint64_t now_ns)
+{
+    return l->wall != 0 ? hlc_ms(l->wall) + (now_ns - MIN(now_ns, l->wall_ns)) / NS_PER_MS : 0;
+}
+
+void liveness_forget(struct liveness *l, hlc_t bound) { l->forgotten = MAX(l->forgotten, bound); }
 void liveness_disk_stalled(struct liveness *l, bool stalled) { l->disk_stalled = stalled; }
 void liveness_clock_off(struct liveness *l, bool off) { l->clock_off = off; }
 void liveness_resting(struct liveness *l, bool resting) { l->resting = resting; }
@@ -246,8 +260,20 @@ hlc_t liveness_limit(const struct liveness *l, store_addr_t peer)
 
 hlc_t liveness_vote_bound(const struct liveness *l)
 {
-    if (MUTATION("own_limit_not_in_votes")) return l->acknowledged;
     return MAX(l->acknowledged, MIN(l->limit_wanted, l->bound_durable));
+}
+
+hlc_t liveness_acknowledged(const struct liveness *l, store_addr_t peer, uint64_t epoch)
+{
+    const struct liveness_peer *p = map_get(&l->peers, peer);
+    if (p == NULL) return liveness_vote_bound(l);
+    return p->for_epoch == epoch ? p->for_acknowledged : p->for_acknowledged_at_lapse;
+}
+
+hlc_t liveness_used(const struct liveness *l)
+{
+    if (MUTATION("own_limit_not_in_votes")) return 0;
+    return l->options.clock != NULL ? l->options.clock->last : l->limit_wanted;
 }
 
 uint64_t liveness_silent_until(const struct liveness *l)

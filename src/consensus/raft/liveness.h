@@ -11,7 +11,7 @@
  * Epochs:     each time B's support of A lapses, B moves to a new epoch for A; what was promised under the old one is
  *             void. Epochs are above all that B used before a restart (high bits: B's count of starts, kept on disk).
  * HLC limit:  a heartbeat carries the highest timestamp that A may use; B acknowledges it once a bound at or above it is
- *             on B's disk. raft sends the bound with votes.
+ *             on B's disk. raft sends a bound with votes (raft_past.c).
  * Threading:  pure: no clock, no I/O; one owner (the store). Time comes in with each call.
  * Settings:   lease_ns is the same on all stores of a cluster, for ever: silence after a restart lasts as long as support did.
  * Invariants: 1. support given to a store never ends earlier than was promised to it (to that boot of it: a store that comes
@@ -41,11 +41,12 @@ static inline uint16_t store_addr_store(store_addr_t a) { return (uint16_t)a; }
 
 struct liveness_options {
     store_addr_t self;
-    uint64_t boot_count;  /* how often this store was opened, counted on disk; below 2^32 */
-    uint64_t start_ns;    /* monotonic time when it opened */
-    uint64_t lease_ns;    /* how long support lasts */
-    uint64_t drift_ns;    /* taken off the holder's side */
-    uint64_t interval_ns; /* between heartbeats */
+    uint64_t boot_count;     /* how often this store was opened, counted on disk; below 2^32 */
+    uint64_t start_ns;       /* monotonic time when it opened */
+    uint64_t lease_ns;       /* how long support lasts */
+    uint64_t drift_ns;       /* taken off the holder's side */
+    uint64_t interval_ns;    /* between heartbeats */
+    const struct hlc *clock; /* has seen every time that this store's leaders read at or stamped */
 };
 
 /* The two messages. Encoded by liveness_encode / liveness_decode into a mesh frame's body. */
@@ -74,6 +75,7 @@ struct liveness_peer {
     uint64_t
         for_sent_ns; /* its clock: when it sent the latest heartbeat seen; older ones are duplicates or overtaken */
     hlc_t for_limit; /* the highest limit it told us */
+    hlc_t for_acknowledged, for_acknowledged_at_lapse; /* of that: by now, and when our support last ended */
     uint64_t last_heard_ns;
     uint64_t rtt_ns; /* of the last echo */
     uint64_t next_beat_ns;
@@ -88,8 +90,11 @@ struct liveness {
     struct liveness_options options;
     struct map peers; /* store_addr → struct liveness_peer */
     uint64_t epoch_next;
-    uint64_t events;     /* lapses and changes told so far: lets a driver pass them on to its groups a few at a time */
-    hlc_t wall;          /* the wall clock, as it was last told; 0: never */
+    uint64_t events;  /* lapses and changes told so far: lets a driver pass them on to its groups a few at a time */
+    hlc_t wall;       /* the wall clock, as it was last told; 0: never */
+    uint64_t wall_ns; /* when that was */
+    hlc_t
+        forgotten; /* covers the promises that no raft remembers: the bound on disk at the start, and liveness_forget */
     hlc_t limit_wanted;  /* ours, told to peers with the next heartbeat */
     hlc_t bound_durable; /* on our disk: at or above every limit that we acknowledged or use ourselves */
     hlc_t
@@ -123,7 +128,9 @@ void liveness_bound_durable(struct liveness *l, hlc_t bound);
 /* The limit that this store wants to use from now on; never falls. Told to peers with the next heartbeats. Returns the bound
  * that must be made durable here for it (0: it is already): a store counts its own limit only up to its durable bound. */
 hlc_t liveness_want_limit(struct liveness *l, hlc_t limit);
-void liveness_see_wall(struct liveness *l, hlc_t wall); /* for raft_vote_floor only; leases do not use it */
+void liveness_see_wall(struct liveness *l, hlc_t wall, uint64_t now_ns); /* for elections; leases do not use it */
+uint64_t liveness_wall_ms(const struct liveness *l, uint64_t now_ns);    /* 0: it was never told */
+void liveness_forget(struct liveness *l, hlc_t bound);                   /* see raft_past_bound */
 void liveness_disk_stalled(struct liveness *l, bool stalled);
 /* The node's clock is fenced: its replicas campaign last, and its heartbeats say so. Leases use no wall clock, and go on. */
 void liveness_clock_off(struct liveness *l, bool off);
@@ -150,9 +157,12 @@ uint64_t liveness_epoch_for(const struct liveness *l, store_addr_t peer, uint64_
 uint64_t liveness_until(const struct liveness *l, store_addr_t peer, uint64_t epoch);
 /* The limit that this store has acknowledged; for ourselves the durable bound. */
 hlc_t liveness_limit(const struct liveness *l, store_addr_t peer);
-/* At or above every limit that this store has acknowledged or used, before its restarts too: what its votes carry. Not the
- * durable bound, which is rounded up: a leader starts above it, so each election would push the clock further ahead. */
+/* At or above every limit that this store has acknowledged or used, before its restarts too: the bound of a replica that
+ * can't tell which of them its leaders relied on. Not the durable bound, which is rounded up. */
 hlc_t liveness_vote_bound(const struct liveness *l);
+/* At or above every limit that was acknowledged to that store while it was supported under that epoch. */
+hlc_t liveness_acknowledged(const struct liveness *l, store_addr_t peer, uint64_t epoch);
+hlc_t liveness_used(const struct liveness *l); /* at or above every time that this store has used since it opened */
 /* A store that has just restarted has forgotten its promises: until this moment it may neither vote nor campaign. At once
  * for a store opened for the first time. */
 uint64_t liveness_silent_until(const struct liveness *l);

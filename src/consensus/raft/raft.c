@@ -189,6 +189,7 @@ struct raft *raft_new(const struct raft_options *options, const struct raft_stat
     r->damaged = state->damaged;
     r->split_off = state->split_off;
     r->release_ns = NEVER;
+    raft_past_init(r);
     raft_log_reset(&r->log, state->base_index, state->base_term, state->last_ts);
     raft_config_push(r, 0, 0, &state->config);
     return r;
@@ -290,7 +291,8 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, store_
     bool led = r->role == RAFT_LEADER;
     if (led) {
         ASSERT(term > r->term || leader == 0); /* two leaders of one term: election safety is broken */
-        raft_release_begin(r);                 /* with the old term */
+        raft_past_end_term(r);
+        raft_release_begin(r); /* with the old term */
         raft_reads_fail(r);
         r->transfer_to = 0;
         for (uint32_t i = 0; i < r->peer_count; i++) {

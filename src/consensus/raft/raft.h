@@ -116,7 +116,9 @@ struct raft_message {
     uint64_t
         epoch; /* replies of followers: fortifying epoch of its store for the leader's; 0: none. Leader's append, beat,
                          * snapshot: its store's boot count: from an older boot than support is given to, they are void */
-    hlc_t bound; /* vote reply: at or above every HLC limit that the voter acknowledged (liveness_vote_bound) */
+    /* Vote reply: raft_past_bound of the voter. TIMEOUT_NOW, RELEASE and a vote with FLAG_TRANSFER: at or above all
+     * times used up to the term that ends; 0: not known. */
+    hlc_t bound;
     uint32_t entry_count;
     struct entry *const *entries;
 };
@@ -301,6 +303,9 @@ hlc_t raft_hlc_limit(const struct raft *r, uint64_t now_ns);
 /* A leader stamps and serves above this: the bounds of the votes that elected it, its own, and its log's last timestamp (the
  * first one of the last entry: the driver adds that entry's count). */
 hlc_t raft_hlc_floor(const struct raft *r);
+/* At or above every time that a leader has used on the strength of this replica. If the raft is freed while its store
+ * runs on, pass this to liveness_forget. */
+hlc_t raft_past_bound(const struct raft *r);
 
 /* Entries up to (index, term) are durable, with all that was handed out before them. Reported in the order handed out; when
  * a ready replaces entries (persist_from at or below one not yet reported), the replaced ones are not reported any more. */

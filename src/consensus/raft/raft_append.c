@@ -476,7 +476,7 @@ void raft_become_leader(struct raft *r)
     r->release_term = 0;
     r->release_ns = NEVER;
     r->read_seq = r->read_done_seq = 0;
-    r->floor = MAX(r->floor, raft_vote_floor(r, liveness_vote_bound(r->liveness)));
+    r->floor = MAX(r->floor, raft_vote_floor(r, r->past.bound));
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         p->state = PEER_PROBE;
@@ -551,9 +551,9 @@ uint64_t raft_promise_make(struct raft *r)
     const struct liveness_peer *p = liveness_peer(r->liveness, r->leader_store);
     uint64_t epoch = liveness_epoch_for(r->liveness, r->leader_store, r->now_ns);
     if (p != NULL && p->for_boot != r->leader_boot) return 0; /* support was given to an older boot of it */
-    if (epoch != 0)
-        r->promise = (struct raft_promise){
-            .leader = r->leader, .store = r->leader_store, .term = r->term, .epoch = epoch};
+    if (epoch == 0) return 0;
+    if (r->promise.term != r->term) raft_past_count_promise(r); /* a later leader was elected */
+    r->promise = (struct raft_promise){.leader = r->leader, .store = r->leader_store, .term = r->term, .epoch = epoch};
     return epoch;
 }
 

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 /* Reads may have been served up to a limit that only the old voters acknowledged. A joint configuration is in the log
- * of every leader that the new voters can elect; so its timestamp carries the limit over to them. Likewise to a voter that
+ * of every leader that the new voters can elect; so its timestamp carries those times over to them. Likewise to a voter that
  * comes into sync, and may take over. */
 static hlc_t config_ts(const struct raft *r, const struct raft_config *c)
 {
@@ -16,7 +16,7 @@ static hlc_t config_ts(const struct raft *r, const struct raft_config *c)
     for (unsigned i = 0; i < c->count; i++)
         carries |= raft_roles_in_sync(c, c->members[i].roles) &&
                    !raft_config_in_sync(raft_config_now(r), c->members[i].replica_id);
-    return carries ? MAX(raft_hlc_floor(r), r->liveness->limit_wanted) : r->log.last_ts;
+    return carries ? MAX(raft_hlc_floor(r), liveness_used(r->liveness)) : r->log.last_ts;
 }
 
 static void append_config(struct raft *r, const struct raft_config *wanted)
@@ -246,6 +246,8 @@ enum status raft_recover(struct raft *r, uint64_t now_ns, uint64_t epoch, uint64
     raft_become_follower(r, MAX(r->term, term_min) + RECOVERY_TERMS, 0, 0);
     r->suspect_cleared = r->suspect_cleared || r->suspect;
     r->suspect = r->damaged = r->unfit = r->barred = false;
+    /* It may not have been among those that the lost leader relied on: all that its store knows of counts. */
+    r->past = (struct raft_past){.bound = MAX(r->past.bound, liveness_vote_bound(r->liveness)), .term = r->term};
     r->promise = (struct raft_promise){0}; /* it was to one of those given up */
     /* First: if a crash leaves only this of the two, nobody goes on alone without it. */
     if (ops.n != 0) {

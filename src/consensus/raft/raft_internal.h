@@ -106,6 +106,13 @@ struct raft_promise {
     uint64_t leader; /* 0: none */
     store_addr_t store;
     uint64_t term, epoch;
+    bool counted; /* its leader no longer relies on it, and raft_past.bound covers what it has used */
+};
+
+struct raft_past {
+    hlc_t bound;         /* at or above the times that former leaders used on the strength of this replica */
+    uint64_t term;       /* the latest term that the bound speaks of */
+    uint64_t exact_term; /* the bound covers all times used up to this term, whoever supported its leaders */
 };
 
 struct pending_read {
@@ -145,6 +152,7 @@ struct raft {
     uint64_t leader_heard_ns; /* 0: not since it was lost */
     uint64_t leader_boot;     /* the boot count of its store, by its last message */
     struct raft_promise promise;
+    struct raft_past past;
     uint64_t election_ns; /* when to campaign, if nothing binds us */
 
     struct raft_log log;
@@ -235,6 +243,15 @@ void raft_vote_tick(struct raft *r);
 void raft_vote_campaign(struct raft *r, bool pre, bool transfer);
 void raft_vote_on_request(struct raft *r, const struct raft_message *m);
 void raft_vote_on_reply(struct raft *r, const struct raft_message *m);
+
+/* ---- raft_past.c ---- */
+void raft_past_init(struct raft *r);
+void raft_past_count_promise(struct raft *r); /* its leader does not rely on it any more */
+/* No leader up to `term` has used a time above `bound`, or will. */
+void raft_past_learn(struct raft *r, uint64_t term, hlc_t bound);
+void raft_past_end_term(struct raft *r);                    /* this leader's lease is over for good */
+hlc_t raft_past_exact(const struct raft *r, uint64_t term); /* for raft_past_learn of another replica; 0: not known */
+uint64_t raft_past_wait_ns(const struct raft *r);           /* until the wall clock reaches the bound */
 
 /* ---- raft_append.c: the leader's log to the others ---- */
 void raft_become_leader(struct raft *r);

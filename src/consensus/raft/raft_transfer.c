@@ -11,6 +11,8 @@ static void send_timeout_now(struct raft *r, struct raft_peer *p)
 {
     struct raft_message m = raft_message_to(r, RAFT_TIMEOUT_NOW, p->id, p->store);
     r->lease_void = true;
+    raft_past_end_term(r);
+    m.bound = raft_past_exact(r, r->term);
     r->transfer_resend_ns = r->now_ns + r->limits->resend_ns;
     raft_send_before(r, &m);
 }
@@ -83,6 +85,8 @@ void raft_transfer_on_timeout_now(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER || m->term != r->term || m->from != r->leader) return;
     if (!raft_vote_able(r) || r->suspect) return;
+    raft_past_learn(r, m->term, m->bound);
+    raft_past_count_promise(r);
     if (r->promise.leader == m->from) r->promise = (struct raft_promise){0};
     raft_vote_campaign(r, false, true);
 }
@@ -106,6 +110,7 @@ static void send_release(struct raft *r)
         if (p->id == r->id) continue;
         struct raft_message m = raft_message_to(r, RAFT_RELEASE, p->id, p->store);
         m.term = r->release_term;
+        m.bound = raft_past_exact(r, m.term);
         raft_send_before(r, &m);
     }
     r->release_ns = r->now_ns + r->limits->election_ns;
@@ -129,7 +134,9 @@ void raft_release_stranger(struct raft *r, const struct raft_message *m)
 {
     struct raft_message release;
     if (r->role == RAFT_LEADER && r->term == m->term) return;
-    if (raft_release_removed(m, &release)) raft_send_before(r, &release);
+    if (!raft_release_removed(m, &release)) return;
+    release.bound = raft_past_exact(r, m->term);
+    raft_send_before(r, &release);
 }
 
 bool raft_release_removed(const struct raft_message *m, struct raft_message *out)
@@ -147,7 +154,11 @@ bool raft_release_removed(const struct raft_message *m, struct raft_message *out
 
 void raft_release_on(struct raft *r, const struct raft_message *m)
 {
-    if (r->promise.leader == m->from && r->promise.term <= m->term) r->promise = (struct raft_promise){0};
+    raft_past_learn(r, m->term, m->bound);
+    if (r->promise.leader == m->from && r->promise.term <= m->term) {
+        raft_past_count_promise(r);
+        r->promise = (struct raft_promise){0};
+    }
     if (r->role != RAFT_FOLLOWER || r->leader != m->from || r->term != m->term) return;
     r->leader = 0;
     r->leader_store = 0;

@@ -86,12 +86,13 @@ bool raft_vote_bound(const struct raft *r, uint64_t candidate)
 }
 
 /* Bounds are there because of former leaders. The first one of a group that was split off has none: those of the group before had
- * stamped and served below its first entry, and serve its keys no more (docs/internals/partitions.md). It begins at the present
- * all the same: the split may have been logged long ago, and reads are served at the floor until a limit is acknowledged. */
+ * stamped and served below its first entry, and serve its keys no more (docs/internals/partitions.md). Every leader begins at the
+ * present or later: the last entry may have been logged long ago, and reads are served at the floor until a limit is acknowledged. */
 hlc_t raft_vote_floor(const struct raft *r, hlc_t bound)
 {
-    if (!r->split_off || r->term != 2) return bound;
-    return MUTATION("child_at_time_of_split") ? 0 : MIN(bound, r->liveness->wall);
+    hlc_t wall = hlc_from_ms(liveness_wall_ms(r->liveness, r->now_ns));
+    if (!r->split_off || r->term != 2) return MAX(bound, wall);
+    return MUTATION("child_at_time_of_split") ? 0 : wall;
 }
 
 static uint8_t suspect_flags(const struct raft *r)
@@ -170,7 +171,10 @@ static void ask(struct raft *r, const struct raft_peer *p)
     m.term = pre ? r->term + 1 : r->term;
     m.index = r->log.last_index;
     m.log_term = raft_log_last_term(&r->log);
-    if (r->vote_transfer && !pre) m.flags |= RAFT_FLAG_TRANSFER;
+    if (r->vote_transfer && !pre) {
+        m.flags |= RAFT_FLAG_TRANSFER;
+        m.bound = raft_past_exact(r, r->term - 1);
+    }
     if (pre) raft_send_before(r, &m);
     else raft_send_after(r, &m);
 }
@@ -187,7 +191,7 @@ void raft_vote_campaign(struct raft *r, bool pre, bool transfer)
     }
     r->role = pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE;
     r->vote_transfer = transfer;
-    r->floor = raft_vote_floor(r, liveness_vote_bound(r->liveness));
+    r->floor = raft_vote_floor(r, raft_past_bound(r));
     raft_vote_timer(r, raft_election_timeout(r), raft_election_timeout(r));
     if (!pre || !r->seeking) raft_event(r, transfer ? "transfer" : "campaign");
     r->seeking = pre;
@@ -221,7 +225,10 @@ void raft_vote_tick(struct raft *r)
         raft_vote_timer(r, raft_election_timeout(r), raft_election_timeout(r));
         return;
     }
-    raft_vote_campaign(r, !raft_sole_voter(r), false);
+    raft_past_count_promise(r);
+    uint64_t wait_ns = raft_past_wait_ns(r);
+    if (wait_ns != 0) r->election_ns = r->now_ns + wait_ns + raft_vote_turn_ns(r, r->promise.store);
+    else raft_vote_campaign(r, !raft_sole_voter(r), false);
 }
 
 void raft_vote_on_reply(struct raft *r, const struct raft_message *m)
@@ -274,7 +281,7 @@ static void answer(struct raft *r, const struct raft_message *m, bool grant)
     reply.term = pre && grant ? m->term : r->term;
     reply.flags = (uint8_t)((grant ? 0 : RAFT_FLAG_REJECT) | suspect_flags(r));
     if (reply.flags & RAFT_FLAG_SUSPECT) reply.read_seq = r->liveness->options.boot_count;
-    reply.bound = MUTATION("limit_not_in_votes") ? 0 : liveness_vote_bound(r->liveness);
+    reply.bound = MUTATION("limit_not_in_votes") ? 0 : raft_past_bound(r);
     /* A refusal shows our term. If a crash then undid our takeover, others would be in an era that has no entry. */
     bool era_durable = raft_log_term(&r->log, r->persisted) / RAFT_ERA_TERMS == r->term / RAFT_ERA_TERMS;
     if ((pre && era_durable) || MUTATION("vote_not_persisted_first")) raft_send_before(r, &reply);
@@ -298,7 +305,10 @@ static void remind_promised_leader(struct raft *r)
 void raft_vote_on_request(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_PRE_VOTE;
-    bool shielded = protects_leader(r, m);
+    bool shielded = protects_leader(r, m), transfer = m->flags & RAFT_FLAG_TRANSFER;
+    if (transfer) raft_past_learn(r, m->term - 1, m->bound);
+    if (!shielded && m->term > r->promise.term) raft_past_count_promise(r);
+    shielded = shielded || (!transfer && raft_past_wait_ns(r) != 0);
     if (pre) {
         if (shielded && r->promise.leader != m->from) remind_promised_leader(r);
         answer(r, m, m->term > r->term && !shielded && up_to_date(r, m));

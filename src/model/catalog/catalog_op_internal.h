@@ -50,7 +50,7 @@ enum status change_run_raise_version(struct change *c, struct reader *r);
 /* ---- catalog_op_node.c ---- */
 
 enum status change_run_init(struct change *c, struct reader *r);
-enum status change_run_join(struct change *c, struct reader *r);
+enum status change_run_join(struct change *c, struct reader *r, bool member);
 enum status change_run_node_state(struct change *c, struct reader *r);
 
 /* ---- catalog_op_partition.c ---- */

@@ -68,7 +68,7 @@ enum status change_run_init(struct change *c, struct reader *r)
     return ST_OK;
 }
 
-enum status change_run_join(struct change *c, struct reader *r)
+enum status change_run_join(struct change *c, struct reader *r, bool member)
 {
     struct catalog_node node = {.state = NODE_UP};
     reader_take(r, node.uuid, sizeof node.uuid);
@@ -85,7 +85,7 @@ enum status change_run_join(struct change *c, struct reader *r)
         if (st == ST_NOT_FOUND) continue;
         if (st != ST_OK) return st;
         if (memcmp(old.uuid, node.uuid, 16) != 0) {
-            if (old.state != NODE_REMOVED && strcmp(old.address, node.address) == 0) {
+            if (!member && old.state != NODE_REMOVED && strcmp(old.address, node.address) == 0) {
                 result_error(c->out,
                              "EXISTS node %llu has the address %s already: if it is lost for good, remove it first "
                              "(cairn node decommission %llu)",
@@ -124,6 +124,10 @@ enum status change_run_join(struct change *c, struct reader *r)
             change_write_head(c);
         }
         result_int(c->out, (int64_t)id);
+        return ST_OK;
+    }
+    if (member) {
+        result_error(c->out, "ERR this node is not a member of the cluster");
         return ST_OK;
     }
     if (c->head.next_node > CATALOG_NODES_MAX) {

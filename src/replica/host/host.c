@@ -14,9 +14,9 @@
 #include "table/definition.h"
 #include "table/place.h"
 
-#define QUIET_NS              (500 * NS_PER_MS) /* between ticks of a store where nothing happens: half of hlc_ahead_ms */
+#define QUIET_NS              (500 * NS_PER_MS) /* between ticks of a store where nothing happens: below hlc_ahead_ms */
 #define RESTING_NS            NS_PER_S          /* after so long without anything to do it rests */
-#define HURRY_NS              (10 * NS_PER_MS) /* at least, between beats that do not wait for their time */
+#define HURRY_NS              (10 * NS_PER_MS)  /* at least, between beats that do not wait for their time */
 #define READERS               2
 /* Replicas that have their turn, or are looked at by a tick, before the loop does something else. */
 #define TURNS_MAX             256
@@ -73,7 +73,7 @@ void host_limits_default(struct host_limits *l)
         .drift_ns = 20 * NS_PER_MS,
         .beat_ns = 100 * NS_PER_MS,
         .clock_probation_ns = 10 * NS_PER_S,
-        .hlc_ahead_ms = 1000,
+        .hlc_ahead_ms = 580, /* as long as a lease is counted on: what is beyond would only delay the next leader */
         .stall_ns = 2 * NS_PER_S,
         .sweep_ns = NS_PER_S,
         .scrub_ns = 600 * NS_PER_S,
@@ -333,7 +333,7 @@ static void raise_limit(struct host *h)
 {
     hlc_t wall = hlc_from_ms(clock_guard_wall_ms(h->options.clock));
     hlc_t limit = MAX(wall + hlc_from_ms(h->limits.hlc_ahead_ms), h->clock.last + hlc_from_ms(LIMIT_ROOM_MS));
-    liveness_see_wall(&h->liveness, wall);
+    liveness_see_wall(&h->liveness, wall, host_now(h));
     want_bound(h, liveness_want_limit(&h->liveness, limit));
 }
 
@@ -478,6 +478,7 @@ static void tick(struct host *h)
     liveness_resting(&h->liveness, now > h->busy_ns + RESTING_NS);
     struct liveness_beat beats[32];
     raise_limit(h);
+    wake_held(h);
     look_for_stall(h, now);
     look_at_clock(h);
     for (size_t n; (n = liveness_due(&h->liveness, now, beats, ARRAY_COUNT(beats))) > 0;) {
@@ -599,8 +600,10 @@ enum status host_open(const struct host_options *options, struct host **out, str
                                     .start_ns = host_now(h),
                                     .lease_ns = h->limits.lease_ns,
                                     .drift_ns = h->limits.drift_ns,
-                                    .interval_ns = h->limits.beat_ns};
+                                    .interval_ns = h->limits.beat_ns,
+                                    .clock = &h->clock};
     liveness_init(&h->liveness, &live, log_bound(h->log));
+    clock_guard_resume(h->options.clock, hlc_ms(log_bound(h->log)));
     stage_init(&h->stage, h->rows);
     hot_init(&h->hot, h->self); /* not from env: what is sampled is no reason for another run of the simulator */
     h->flushed_ns = host_now(h);

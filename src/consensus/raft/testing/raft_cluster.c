@@ -583,6 +583,7 @@ void cluster_start(struct cluster *c, unsigned node)
                                   .lease_ns = c->options.lease_ns,
                                   .drift_ns = c->options.drift_ns,
                                   .interval_ns = c->options.interval_ns};
+    lo.clock = &n->hlc;
     liveness_init(&n->liveness, &lo, d->bound);
     for (unsigned i = 1; i <= c->options.nodes; i++) liveness_ref(&n->liveness, store_of(i));
     struct raft_options ro = {.group_id = 1,
