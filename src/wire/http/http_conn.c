@@ -70,6 +70,7 @@ struct http_conn {
     size_t body_step;
     char name[NAME_MAX_OF_INTEREST + 1], value[HTTP_FIELD_MAX];
     size_t name_n, value_n; /* as they came; what does not fit is not kept */
+    bool name_has_space;
     struct kept_field fields[FIELD_COUNT];
     bool expects_continue;
     int error_status; /* set by a callback that stops the parser */
@@ -224,9 +225,7 @@ static int on_url(llhttp_t *p, const char *at, size_t n)
 static int on_header_field(llhttp_t *p, const char *at, size_t n)
 {
     struct http_conn *c = conn_of(p);
-    /* llhttp allows them, but a proxy may read such a header differently (RFC 9112, 5.1). */
-    if (memchr(at, ' ', n) != NULL || memchr(at, '\t', n) != NULL)
-        return stop(c, 400, "a header name must not contain or end with whitespace");
+    if (memchr(at, ' ', n) != NULL || memchr(at, '\t', n) != NULL) c->name_has_space = true;
     for (size_t i = 0; i < n && c->name_n <= NAME_MAX_OF_INTEREST; i++, c->name_n++)
         if (c->name_n < NAME_MAX_OF_INTEREST)
             c->name[c->name_n] = (char)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]);
@@ -254,6 +253,9 @@ static void keep_field(struct http_conn *c, struct bytes value, bool whole)
 static int on_header_value_complete(llhttp_t *p)
 {
     struct http_conn *c = conn_of(p);
+    /* llhttp allows it, but a proxy may read such a header differently (RFC 9112, 5.1). Refused only here, so that
+     * the answer to a header with a second fault does not depend on where the input was cut. */
+    if (c->name_has_space) return stop(c, 400, "a header name must not contain or end with whitespace");
     c->name[MIN(c->name_n, (size_t)NAME_MAX_OF_INTEREST)] = 0;
     struct bytes value = bytes_of(c->value, MIN(c->value_n, sizeof c->value));
     bool fits = c->name_n <= NAME_MAX_OF_INTEREST, whole = c->value_n <= sizeof c->value;
@@ -325,7 +327,7 @@ static void next_request(struct http_conn *c)
 {
     c->state = READING;
     llhttp_init(&c->parser, HTTP_REQUEST, &settings);
-    c->begun = c->head_done = c->complete = c->expects_continue = c->sent_continue = false;
+    c->begun = c->head_done = c->complete = c->expects_continue = c->sent_continue = c->name_has_space = false;
     c->head_bytes = c->body_step = c->name_n = c->value_n = 0;
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         buf_clear(&c->fields[i].value);
