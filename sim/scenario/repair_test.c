@@ -158,10 +158,19 @@ static void take_obstacle(void *ctx)
     assert_int_equal(env_dir_remove(o->host->env, o->inner, NULL), ST_OK);
 }
 
+static void note_name(void *last, const char *name) { snprintf(last, 100, "%s", name); }
+
 static void take_directory(void *ctx)
 {
     struct obstacle *o = ctx;
     take_obstacle(o);
+    for (;;) { /* files that were always listed after the obstacle are still there */
+        char name[100] = "", path[720];
+        assert_int_equal(env_dir_list(o->host->env, o->dir, note_name, name, NULL), ST_OK);
+        if (name[0] == 0) break;
+        snprintf(path, sizeof path, "%s/%s", o->dir, name);
+        assert_int_equal(env_unlink(o->host->env, path, NULL), ST_OK);
+    }
     assert_int_equal(env_dir_remove(o->host->env, o->dir, NULL), ST_OK);
 }
 

@@ -270,7 +270,7 @@ static void test_a_stream_grows_faster_than_it_is_copied(void **state)
 static void test_notes_pile_up(void **state)
 {
     struct bed b;
-    outrun(&b, 1, 1, 100);
+    outrun(&b, 1, 1, 200);
     assert_int_equal(replica_on(b.driver, GIVER)->counters.handover.state, HANDOVER_GIVEN);
     catches_up(&b);
 }

@@ -15,13 +15,16 @@ static size_t utf8_length(const uint8_t *p, size_t n)
     return len;
 }
 
-static void put_string(struct buf *out, struct bytes s)
+/* Returns false if bytes that are not UTF-8 were replaced. */
+static bool put_string(struct buf *out, struct bytes s)
 {
+    bool exact = true;
     buf_put_u8(out, '"');
     for (size_t i = 0; i < s.n;) {
         size_t len = utf8_length(s.p + i, s.n - i);
         if (len == 0) {
             buf_put_bytes(out, BYTES_LIT("\\ufffd"));
+            exact = false;
             i++;
             continue;
         }
@@ -32,6 +35,7 @@ static void put_string(struct buf *out, struct bytes s)
         i += len;
     }
     buf_put_u8(out, '"');
+    return exact;
 }
 
 static void start(struct json *j, const char *key)
@@ -64,7 +68,10 @@ void json_end_array(struct json *j) { end(j, ']'); }
 void json_put_bytes(struct json *j, const char *key, struct bytes text)
 {
     start(j, key);
-    put_string(j->out, text);
+    if (put_string(j->out, text) || key == NULL) return;
+    buf_printf(j->out, ",\"%s_hex\":\"", key);
+    for (size_t i = 0; i < text.n; i++) buf_printf(j->out, "%02x", text.p[i]);
+    buf_put_u8(j->out, '"');
 }
 
 void json_put_null(struct json *j, const char *key)
@@ -75,8 +82,12 @@ void json_put_null(struct json *j, const char *key)
 
 void json_put_text(struct json *j, const char *key, const char *text)
 {
-    if (text == NULL) json_put_null(j, key);
-    else json_put_bytes(j, key, bytes_str(text));
+    if (text == NULL) {
+        json_put_null(j, key);
+        return;
+    }
+    start(j, key);
+    put_string(j->out, bytes_str(text));
 }
 
 void json_put_u64(struct json *j, const char *key, uint64_t v)

@@ -20,6 +20,7 @@ void json_begin_array(struct json *j, const char *key);
 void json_end_object(struct json *j);
 void json_end_array(struct json *j);
 void json_put_text(struct json *j, const char *key, const char *text); /* NULL: null */
+/* Bytes that are not UTF-8 become U+FFFD; then a second member, KEY_hex, has all the bytes in hexadecimal. */
 void json_put_bytes(struct json *j, const char *key, struct bytes text);
 void json_put_u64(struct json *j, const char *key, uint64_t v); /* above 2^53 readers may round it */
 void json_put_i64(struct json *j, const char *key, int64_t v);

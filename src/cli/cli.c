@@ -3,11 +3,11 @@
 #include "cli/cli.h"
 #include "base/units.h"
 
-#include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/escape.h"
 #include "env/real.h"
 #include "node/settings.h"
 #include "wire/http/http.h"
@@ -22,7 +22,10 @@ void cli_error(const char *fmt, ...)
     for (char *p = text; *p != 0; p++)
         if (*p == '\n' || *p == '\r') *p = ' ';
     fflush(stdout);
-    fprintf(stderr, "cairn: %s\n", text);
+    struct buf escaped = {0};
+    cli_escape(bytes_str(text), &escaped);
+    fprintf(stderr, "cairn: %.*s\n", (int)escaped.n, (const char *)escaped.p);
+    buf_deinit(&escaped);
     fflush(stderr);
 }
 
@@ -36,13 +39,7 @@ int version_main(int argc, char **argv)
     return EXIT_OK;
 }
 
-unsigned cli_cores(void)
-{
-    cpu_set_t set;
-    if (sched_getaffinity(0, sizeof set, &set) != 0) return 1;
-    int n = CPU_COUNT(&set);
-    return n > 0 ? (unsigned)n : 1;
-}
+unsigned cli_cores(void) { return (unsigned)env_real_limits().cores; }
 
 /* ---- options ---- */
 

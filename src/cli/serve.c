@@ -144,10 +144,10 @@ static void raise_files(const struct settings *s)
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
     limit.rlim_cur = limit.rlim_max;
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0) getrlimit(RLIMIT_NOFILE, &limit);
-    uint64_t wanted = s->node.clients_max + 1024;
+    uint64_t wanted = s->node.clients_max + s->node.clients_max / 4 + 1024;
     if (limit.rlim_cur != RLIM_INFINITY && limit.rlim_cur < wanted)
         diag(DIAG_WARN,
-             "serve.few_files limit=%llu wanted=%llu text=\"raise it with 'ulimit -n' or lower --clients-max\"",
+             "serve.few_files limit=%llu wanted=%llu text=\"fewer than --clients-max can connect: raise 'ulimit -n'\"",
              (unsigned long long)limit.rlim_cur, (unsigned long long)wanted);
 }
 

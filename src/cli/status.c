@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "cli/escape.h"
 #include "cli/status.h"
 #include "env/real.h"
 #include "model/catalog/catalog_loss.h"
@@ -20,7 +21,8 @@
 #define ANSWER_MAX       (64u << 20)
 #define ASK_NS           (3 * NS_PER_S)
 #define PARTITIONS_SHOWN 32 /* of more, only those with something to say */
-#define SAME_MAX         3  /* partitions with the same problem are named; of more, how many they are */
+#define STUCK_MS         10000
+#define SAME_MAX         3 /* partitions with the same problem are named; of more, how many they are */
 
 static struct {
     const char *address;
@@ -41,9 +43,17 @@ void status_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table
 static void on_status(void *ctx, int status, struct bytes body, const char *why_not)
 {
     struct asked *a = ctx;
-    if (status == 200) a->status = json_loadb((const char *)body.p, body.n, 0, NULL);
+    if (status == 200) a->status = cli_page(body);
     else if (!a->removed) snprintf(a->why_not, sizeof a->why_not, "%s", why_not != NULL ? why_not : "it refused");
     if (a->removed && num(a->status, "node") != a->id) { /* a new node has its address */
+        json_decref(a->status);
+        a->status = NULL;
+    }
+    const char *cluster = text(a->status, "cluster");
+    if (cluster[0] != 0 && num(a->status, "node") != 0 &&
+        (strcmp(cluster, text(a->cluster->seen, "cluster")) != 0 || num(a->status, "node") != a->id)) {
+        snprintf(a->why_not, sizeof a->why_not, "node %" PRIu64 " of cluster %.8s is at its address",
+                 num(a->status, "node"), cluster);
         json_decref(a->status);
         a->status = NULL;
     }
@@ -102,7 +112,7 @@ int load_cluster(const char *address, struct cluster *c)
     struct buf body = {0};
     int code = fetch(address, &body);
     if (code == EXIT_OK) {
-        c->seen = json_loadb((const char *)body.p, body.n, 0, NULL);
+        c->seen = cli_page(buf_view(&body));
         if (!json_is_array(json_object_get(c->seen, "nodes"))) {
             cli_error("what %s answers is no status of Cairn: does something else listen there?", address);
             json_decref(c->seen);
@@ -126,7 +136,7 @@ json_t *ask_leader(const char *first, const char *method, const char *path)
         struct buf body = {0};
         struct error err = {0};
         int status = cli_http(address, method, path, (struct bytes){0}, 10 * NS_PER_S, &body, &err);
-        json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
+        json_t *answer = cli_page(buf_view(&body));
         buf_deinit(&body);
         if (status == 200 && answer != NULL) return answer;
         if (status == 503 && time(NULL) < until) { /* nothing was done: mostly a leader is just changing */
@@ -689,10 +699,49 @@ static size_t print_catching_up(const struct cluster *c, size_t n)
     return n;
 }
 
+static size_t print_warnings(const struct asked *a, size_t n)
+{
+    size_t i;
+    json_t *warning;
+    json_array_foreach(json_object_get(json_object_get(a->status, "health"), "warnings"), i, warning)
+    {
+        n = problem(n);
+        printf("node %" PRIu64 ": %s\n", a->id, json_is_string(warning) ? json_string_value(warning) : "?");
+    }
+    return n;
+}
+
+/* Replicas on nodes that answer, which take none of the entries that they lack. */
+static size_t print_stuck(const struct cluster *c, size_t n)
+{
+    uint64_t partition, count = 0;
+    void *lead;
+    for (size_t i = 0; map_each(&c->leaders, &i, &partition, &lead);) {
+        size_t k;
+        json_t *f;
+        json_array_foreach(json_object_get(lead, "followers"), k, f)
+        {
+            const struct asked *a = asked_of(c, num(f, "node"));
+            if (num(f, "stalled_ms") < STUCK_MS || json_is_true(json_object_get(f, "snapshotting")) || a == NULL ||
+                num(a->status, "uptime_ms") < STUCK_MS || ++count > SAME_MAX)
+                continue;
+            n = problem(n);
+            printf("partition %" PRIu64 ": the replica on node %" PRIu64 " is stuck at entry %" PRIu64 " of %" PRIu64
+                   "\n",
+                   partition, a->id, num(f, "match"), num(lead, "last_index"));
+        }
+    }
+    return and_more(n, count, "replicas are stuck");
+}
+
 static size_t print_problems(const struct cluster *c)
 {
     json_t *p, *partitions = json_object_get(c->seen, "partitions"), *o;
     size_t i, k, n = print_leaving(c, print_losses(c, print_table_problems(c, 0)));
+    if (c->count == 0) {
+        n = problem(n);
+        printf("this node is in no cluster yet: %s\n", text(json_object_get(c->seen, "health"), "reason"));
+    }
     for (i = 0; i < c->count; i++) {
         const struct asked *a = &c->nodes[i];
         const json_t *health = json_object_get(a->status, "health");
@@ -704,7 +753,7 @@ static size_t print_problems(const struct cluster *c)
             n = problem(n);
             printf("node %" PRIu64 " is not ready: %s\n", a->id, text(health, "reason"));
         }
-        n = print_hot_key(a, n);
+        n = print_hot_key(a, print_warnings(a, n));
         json_array_foreach(json_object_get(a->status, "replicas"), k, o)
         {
             if (json_is_string(json_object_get(o, "damaged"))) {
@@ -731,7 +780,7 @@ static size_t print_problems(const struct cluster *c)
                    num(o, "store"), a->id, num(o, "scrub_mismatches"));
         }
     }
-    n = print_catching_up(c, print_leaderless(c, n));
+    n = print_stuck(c, print_catching_up(c, print_leaderless(c, n)));
     uint64_t behind = 0, few = 0;
     json_array_foreach(partitions, i, p)
     {

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "cli/cli.h"
+#include "cli/escape.h"
 #include "cli/status.h"
 #include "table/definition.h"
 #include "table/salt.h"
@@ -93,7 +94,8 @@ static json_t *ask(const char *method, const char *path, json_t *request)
     struct error err = {0};
     char *text = request != NULL ? json_dumps(request, JSON_COMPACT) : NULL;
     int status = cli_http(options.address, method, path, bytes_str(text != NULL ? text : ""), CHANGE_NS, &body, &err);
-    json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
+    json_t *answer = options.json ? json_loadb((const char *)body.p, body.n, JSON_ALLOW_NUL, NULL)
+                                  : cli_page(buf_view(&body));
     const char *why = json_string_value(json_object_get(answer, "error"));
     free(text);
     buf_deinit(&body);
@@ -426,7 +428,13 @@ static size_t in_state(const json_t *answer, char **names, int count, const char
     json_array_foreach(json_object_get(answer, "tenants"), i, t)
     {
         if (strcmp(text(t, "state"), state) != 0) continue;
-        for (int k = 0; k < count; k++) n += strcmp(names[k], text(t, "tenant")) == 0;
+        for (int k = 0; k < count; k++) {
+            struct buf name = {0}; /* as the answer has it */
+            if (options.json) buf_put_bytes(&name, bytes_str(names[k]));
+            else cli_escape(bytes_str(names[k]), &name);
+            n += bytes_equal(buf_view(&name), bytes_str(text(t, "tenant")));
+            buf_deinit(&name);
+        }
     }
     return n;
 }

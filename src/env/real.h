@@ -34,4 +34,12 @@ void env_real_on_signal(struct env_loop *loop, void (*fn)(void *ctx, int sig), v
 /* Prints events (base/diag.h) from `lowest` up to stderr: "2031-01-31T23:59:59.123Z warn  <event>". Once, at start. */
 void env_real_diag_stderr(enum diag_level lowest);
 
+struct env_real_limits {
+    uint64_t cores, memory_bytes;
+};
+/* What this process may use: the machine's cores and memory, or less by its affinity and its control groups. */
+struct env_real_limits env_real_limits(void);
+/* Of the control groups alone; UINT64_MAX: no limit. `root` is put before /proc and /sys: "", except in tests. */
+struct env_real_limits env_real_cgroup_limits(const char *root);
+
 #endif

@@ -19,6 +19,8 @@ static void print(void *ctx, enum diag_level level, const char *line)
     const char *name = (unsigned)level < ARRAY_COUNT(names) ? names[level] : "?";
     int n = snprintf(out, sizeof out - 1, "%s.%03ldZ %-5s %s", when, t.tv_nsec / 1000000, name, line);
     size_t size = n < 0 ? 0 : MIN((size_t)n, sizeof out - 2);
+    for (size_t i = 0; i < size; i++) /* users' text must not begin a line, nor steer a terminal */
+        if ((uint8_t)out[i] < ' ' || out[i] == 0x7f) out[i] = '?';
     out[size++] = '\n';
     int errnum = errno; /* an event must not disturb who reports it */
     ssize_t rc = write(STDERR_FILENO, out, size);

@@ -1,6 +1,8 @@
 /* real_process.c - what the process uses of the machine, as the kernel counts it.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -24,6 +26,25 @@ static uint64_t resident_bytes(void)
 
 static uint64_t time_ns(struct timeval t) { return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US; }
 
+static struct env_real_limits process_limits;
+
+static void find_limits(void)
+{
+    cpu_set_t cpus;
+    long pages = sysconf(_SC_PHYS_PAGES);
+    uint64_t cores = sched_getaffinity(0, sizeof cpus, &cpus) == 0 ? (uint64_t)MAX(CPU_COUNT(&cpus), 1) : 1;
+    struct env_real_limits group = env_real_cgroup_limits("");
+    process_limits.cores = MIN(cores, group.cores);
+    process_limits.memory_bytes = MIN((uint64_t)MAX(pages, 0) * (uint64_t)sysconf(_SC_PAGESIZE), group.memory_bytes);
+}
+
+struct env_real_limits env_real_limits(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, find_limits);
+    return process_limits;
+}
+
 void real_process_stats(struct env *env, struct env_process_stats *out)
 {
     struct rusage usage;
@@ -35,6 +56,5 @@ void real_process_stats(struct env *env, struct env_process_stats *out)
         out->resident_peak_bytes = (uint64_t)usage.ru_maxrss * 1024;
     }
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) out->files_max = files.rlim_cur;
-    long pages = sysconf(_SC_PHYS_PAGES);
-    if (pages > 0) out->machine_bytes = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    out->machine_bytes = env_real_limits().memory_bytes;
 }

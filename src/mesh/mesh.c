@@ -272,6 +272,7 @@ bool mesh_each_peer(const struct mesh *m, size_t *at, struct mesh_peer_stats *ou
     const struct mesh_peer *p = value;
     *out = (struct mesh_peer_stats){
         .node_id = id,
+        .other_cluster = p->other_cluster,
         .rtt_ns = p->rtt_ns,
         .pings = p->pings,
         .pongs = p->pongs,

@@ -176,6 +176,7 @@ bool mesh_reaches(const struct mesh *m, uint64_t node_id, uint64_t *out_rtt_ns);
 struct mesh_peer_stats {
     uint64_t node_id;
     bool connected[MESH_LANES];
+    bool other_cluster;    /* at the last attempt, a node of another cluster had its address */
     uint64_t rtt_ns;       /* smoothed; 0: unknown */
     uint64_t pings, pongs; /* loss = 1 - pongs / pings */
     uint64_t sent_frames, sent_bytes, dropped_frames, received_frames, received_bytes, reconnects;
@@ -183,6 +184,9 @@ struct mesh_peer_stats {
 };
 /* for (size_t at = 0; mesh_each_peer(m, &at, &stats);) … */
 bool mesh_each_peer(const struct mesh *m, size_t *at, struct mesh_peer_stats *out);
+
+/* The node id that members of another cluster have lately expected at this address; 0: none have. */
+uint64_t mesh_mistaken_for(const struct mesh *m);
 
 struct mesh_stats {
     uint64_t conns;                     /* incoming, open now */

@@ -113,6 +113,12 @@ bool mesh_hears_other(const struct mesh *m, uint64_t node_id, struct incarnation
     return false;
 }
 
+uint64_t mesh_mistaken_for(const struct mesh *m)
+{
+    /* They try again within MESH_MISMATCH_WAIT_NS. */
+    return env_now_ns(env_loop_env(m->o.loop)) < m->mistaken_ns + 2 * MESH_MISMATCH_WAIT_NS ? m->mistaken_for : 0;
+}
+
 /* The connections that a shard of a node opens anew replace the old ones, which may be half-open. */
 static void conn_supersede(struct mesh_conn *c)
 {
@@ -159,6 +165,10 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
     if (st == ST_OK) {
         mesh_hello_of(m, c->hello.lane, 0, &mine);
         st = mesh_hello_check(&mine, &c->hello, env_stream_peer(c->stream), &err);
+        if (c->hello.to_node != 0 && memcmp(mine.cluster_id, c->hello.cluster_id, sizeof mine.cluster_id) != 0) {
+            m->mistaken_for = c->hello.to_node;
+            m->mistaken_ns = c->heard_ns;
+        }
     } else {
         char at[64];
         snprintf(at, sizeof at, "%s: ", env_stream_peer(c->stream));

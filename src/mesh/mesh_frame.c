@@ -124,7 +124,7 @@ enum status mesh_hello_check(const struct mesh_hello *mine, const struct mesh_he
         char here[33], there[33];
         hex16(mine->cluster_id, here);
         hex16(theirs->cluster_id, there);
-        return error_set(err, ST_DENIED, "cluster %s here, %s at %s", here, there, peer);
+        return error_set(err, ST_DENIED, MESH_OTHER_CLUSTER "%s here, %s at %s", here, there, peer);
     }
     if (theirs->from_node == 0 && !joins)
         return error_set(err, ST_DENIED, "node %" PRIu64 " here, none yet at %s", mine->from_node, peer);

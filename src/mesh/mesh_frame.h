@@ -93,6 +93,7 @@ void mesh_hello_put(struct buf *out, const struct mesh_hello *h);
 enum status mesh_hello_decode(struct bytes body, struct mesh_hello *out, struct error *err);
 /* May the two talk? The text names the field, both values and the peer. A call from a node without id fits any cluster.
  * ST_VERSION, ST_DENIED. */
+#define MESH_OTHER_CLUSTER "cluster " /* how the text begins if the clusters differ, in every version */
 enum status mesh_hello_check(const struct mesh_hello *mine, const struct mesh_hello *theirs, const char *peer,
                              struct error *err);
 

@@ -94,6 +94,7 @@ struct mesh_link {
 };
 
 struct mesh_peer {
+    bool other_cluster; /* mesh_peer_stats */
     struct mesh *mesh;
     uint64_t node_id;
     char address[MESH_ADDRESS_MAX];
@@ -114,6 +115,7 @@ struct mesh_handle {
 struct mesh_mailbox; /* from this shard to another, per lane */
 
 struct mesh {
+    uint64_t mistaken_for, mistaken_ns; /* mesh_mistaken_for, and when that last happened */
     struct mesh_options o;
     uint16_t cluster_version; /* 0: not known yet */
     struct lineage lineage;

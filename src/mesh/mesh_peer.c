@@ -170,6 +170,7 @@ static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
              : was_ready ? "disconnected"
                          : "unreachable",
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, why);
+    l->peer->other_cluster = mismatch && strncmp(why, MESH_OTHER_CLUSTER, strlen(MESH_OTHER_CLUSTER)) == 0;
     link_close(l, LINK_WAITING);
     l->failures = was_ready ? 1 : l->failures + 1;
     l->backoff_ns = l->failures == 1 ? MESH_BACKOFF_MIN_NS : MIN(2 * l->backoff_ns, MESH_BACKOFF_MAX_NS);
@@ -189,6 +190,7 @@ static void link_ready(struct mesh_link *l)
              m->o.node_id, m->o.shard, l->peer->node_id, lane_name(l), l->peer->address, l->failures);
     }
     l->state = LINK_READY;
+    l->peer->other_cluster = false;
     l->failures = 0;
     l->ready_ns = l->tick_ns = l->alive_ns = now_ns(l);
     l->pings_out = 0;

@@ -431,6 +431,7 @@ static void on_gone_quiet(struct env_timer *timer)
 static size_t hand_over(struct shard *s)
 {
     size_t leaders = 0;
+    shard_register_terms(s);
     for (size_t i = 0; i < s->host_count; i++)
         if (s->hosts[i] != NULL) leaders += host_hand_over_all(s->hosts[i]);
     return leaders;

@@ -26,6 +26,9 @@ struct shard_stats {
     uint64_t clients, keys, expires; /* keys of partitions led here */
     uint64_t lost;                   /* copies whose log is damaged and whose partition has no leader */
     char lost_text[400];             /* the first of them */
+    char store_trouble[400];         /* a full disk or a damaged engine; "": none */
+    uint64_t clock_ahead_ms;         /* host_condition.ahead_ms, the largest */
+    uint64_t mistaken_for;           /* mesh_mistaken_for */
     bool disk_stalls;                /* of one of its stores */
 };
 
@@ -150,6 +153,11 @@ void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitio
 void shard_close(struct shard *s);
 void shard_free(struct shard *s);
 struct replica *shard_replica(struct shard *s, uint64_t partition_id);
+/* How many connections of each kind one shard takes, so that the stores and peers keep the descriptors they need. */
+struct shard_places {
+    size_t clients, http, unidentified;
+};
+struct shard_places shard_places(const struct shard *s);
 void shard_tick_soon(struct shard *s);
 
 /* shard_replicas.c */
@@ -158,7 +166,8 @@ void shard_reconcile_replicas(struct shard *s); /* again with each tick, until `
 void shard_clean_stores(struct shard *s);       /* of what a crash has left; likewise, until `cleaned` */
 
 /* shard_steer.c */
-void shard_steer(struct shard *s); /* one step for some of the partitions in `steer` and `transfer` */
+void shard_steer(struct shard *s);          /* one step for some of the partitions in `steer` and `transfer` */
+void shard_register_terms(struct shard *s); /* the one step that is still taken while the node stops */
 /* Sets which disks must have a write before it is answered. t is NULL for the catalog's own partition. */
 void shard_want_acks(const struct catalog_table *t, struct raft_config *out);
 

@@ -62,6 +62,24 @@ static enum mesh_fate frame_fate(void *ctx, const struct mesh_frame *f, uint64_t
 
 /* ---- connections ---- */
 
+struct shard_places shard_places(const struct shard *s)
+{
+    const struct node *n = s->node;
+    struct env_process_stats process;
+    env_process_stats(n->env, &process);
+    struct shard_places places = {s->options.clients_max / n->shard_count + 1, 256, 1024};
+    if (process.files_max == 0) return places; /* simulated */
+    /* The engines keep all their files open, so their share grows with the limit. */
+    uint64_t fixed = 8 + 8 * (uint64_t)n->shard_count + 8 * (uint64_t)n->identity.stores;
+    uint64_t left = process.files_max - MIN(process.files_max, fixed);
+    uint64_t kept = MIN(left / 2, 128 * (uint64_t)n->identity.stores + left / 16);
+    uint64_t sockets = (left - kept) / n->shard_count;
+    places.http = MIN(places.http, sockets / 16 + 2);
+    places.unidentified = MIN(places.unidentified, sockets / 16 + 2);
+    places.clients = MIN(places.clients, MAX(sockets - MIN(sockets, places.http + places.unidentified), 1));
+    return places;
+}
+
 /* The port is closed before the last connections end. */
 static void left(struct shard *s, enum port_class c)
 {
@@ -553,7 +571,7 @@ void shard_open_doors(struct shard *s)
     resp.gate = s->gate;
     resp.budget = budget_share(n->budget, s->index);
     resp.table = TABLE_DEFAULT;
-    resp.clients_max = n->options.clients_max / n->shard_count + 1;
+    resp.clients_max = shard_places(s).clients;
     resp.redirects = n->options.redirects;
     resp.port = n->port;
     snprintf(resp.laddr, sizeof resp.laddr, "%.60s", n->advertise);
@@ -624,11 +642,12 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
         char *colon = strrchr(address, ':');
         if (colon != NULL) snprintf(colon, sizeof address - (size_t)(colon - address), ":%u", n->port);
     }
+    struct shard_places places = shard_places(s);
     struct port_options port = {.loop = loop,
                                 .address = address,
-                                .unidentified_max = 1024,
-                                .clients_max = n->options.clients_max / n->shard_count + 1,
-                                .http_max = 256,
+                                .unidentified_max = places.unidentified,
+                                .clients_max = places.clients,
+                                .http_max = places.http,
                                 .peers_max = CATALOG_NODES_MAX * MESH_LANES * 4,
                                 .identify_ns = 5 * NS_PER_S,
                                 .resp = on_resp,

@@ -48,6 +48,20 @@ static void add_lost(struct shard_stats *t, const struct replica_info *info)
                           : "it waits for the other copies");
 }
 
+static void add_condition(struct shard_stats *t, struct host *h, size_t store)
+{
+    struct host_condition is = host_condition(h);
+    t->clock_ahead_ms = MAX(t->clock_ahead_ms, is.ahead_ms);
+    if (is.damage != NULL)
+        snprintf(t->store_trouble, sizeof t->store_trouble,
+                 "the engine of store %zu is damaged. It is repaired once other replicas have all its rows; if there "
+                 "are none, restore a checkpoint (%.200s)",
+                 store, is.damage);
+    else if (is.disk_full)
+        snprintf(t->store_trouble, sizeof t->store_trouble,
+                 "the disk of store %zu is full: it has less free space than --disk-reserve", store);
+}
+
 static struct node_stats *copy_heard(const struct node *n, unsigned refs)
 {
     struct node_stats *all = mem_alloc(sizeof *all + n->shard_count * sizeof *n->heard);
@@ -130,9 +144,11 @@ void shard_tell_stats(struct shard *s)
     resp_door_stats(s->resp, &news.stats.resp);
     port_stats(s->port, &news.stats.port);
     budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);
+    news.stats.mistaken_for = mesh_mistaken_for(s->mesh);
     news.stats.clients = resp_door_clients(s->resp);
     for (size_t k = 0; k < s->host_count; k++) {
         add_host_stats(&news.stats, s->hosts[k]);
+        add_condition(&news.stats, s->hosts[k], s->index + k * s->node->shard_count);
         news.stats.disk_stalls = news.stats.disk_stalls || host_liveness(s->hosts[k])->disk_stalled;
     }
     for (size_t k = 0; news.stats.hosts.damaged != 0 && k < s->host_count; k++) {

@@ -150,6 +150,14 @@ static void steer_some(struct shard *s, struct id_queue *q, size_t max)
     }
 }
 
+void shard_register_terms(struct shard *s)
+{
+    struct replica *r;
+    for (size_t k = 0; k < s->host_count && s->catalog != NULL; k++)
+        for (size_t i = 0; s->hosts[k] != NULL && host_each_replica(s->hosts[k], &i, &r);)
+            if (replica_leads(r)) registers_term(s, r);
+}
+
 void shard_steer(struct shard *s)
 {
     steer_some(s, &s->transfer, TRANSFER_MAX);

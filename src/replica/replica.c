@@ -8,6 +8,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog_loss.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
@@ -323,6 +324,7 @@ static void persist(struct replica *r, const struct raft_ready *ready)
             hlc_see(&h->clock, e->ts);
             if (e->kind == ENTRY_OPS) r->asked_ns = MAX(r->asked_ns, h->ticked_ns);
             log_append(h->log, r->replica_id, &e, 1);
+            space_note_entry(r, e);
         }
         struct after *a = mem_zalloc(sizeof *a);
         a->replica = r;
@@ -523,6 +525,19 @@ void replica_info(const struct replica *r, struct replica_info *out)
             out->lost = false;
 }
 
+const char *replica_beyond_repair(const struct replica *r)
+{
+    struct replica_info info;
+    replica_info(r, &info);
+    if (info.lost) return info.lost_text;
+    unsigned other_voters = 0;
+    for (size_t i = 0; i < info.raft.config->count; i++) {
+        const struct raft_member *m = &info.raft.config->members[i];
+        other_voters += m->replica_id != r->replica_id && (m->roles & (RAFT_VOTER | RAFT_VOTER_OUT));
+    }
+    return r->fenced && info.raft.can_vote && other_voters == 0 ? info.stopped_text : NULL;
+}
+
 enum status replica_scan(struct replica *r, struct bytes lo, struct bytes hi,
                          bool (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx)
 {
@@ -692,6 +707,19 @@ static uint64_t successor(const struct replica *r, const struct raft_config *con
     return best;
 }
 
+static bool is_fit_to_lead(const struct replica *r, const struct raft_config *config, uint64_t replica_id)
+{
+    const struct raft_member *m = raft_config_find(config, replica_id);
+    return m != NULL && !liveness_peer(&r->host->liveness, m->store)->clock_off;
+}
+
+bool replica_has_fit_successor(const struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    return is_fit_to_lead(r, view.config, successor(r, view.config, host_now(r->host)));
+}
+
 enum reconciled replica_reconcile(struct replica *r, const struct raft_config *wanted, uint64_t preferred)
 {
     struct raft_view view;
@@ -738,9 +766,16 @@ bool replica_hand_over(struct replica *r)
     struct error err = {0};
     uint64_t now = host_now(r->host);
     raft_view(r->raft, &view);
+    /* A term of an asynchronous partition that the catalog never hears of counts as a possible loss. So a stopping node
+     * stays, as a part of the catalog's quorum, until the term is registered, and begins none on a node that stops too. */
+    bool registers = view.config->acks == RAFT_ACKS_LEADER && !MUTATION("stop_leaves_terms_unregistered");
+    if (registers && (view.leader != 0 || view.vote != 0) &&
+        catalog_registered_term(r->host->catalog, r->partition_id) < view.term)
+        return true;
     if (view.role != RAFT_LEADER) return false;
     if (view.transferring) return true;
     uint64_t best = successor(r, view.config, now);
+    if (registers && !is_fit_to_lead(r, view.config, best)) return false;
     if (best != 0 && !admit_try(r, now)) return true;
     if (best == 0 || raft_transfer(r->raft, now, best, &err) != ST_OK) return false;
     host_wake(r);

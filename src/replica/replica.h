@@ -170,6 +170,8 @@ struct replica_info {
     const char *lost_text; /* if it is damaged and nobody leads: what is gone, and what to do; else NULL */
 };
 void replica_info(const struct replica *r, struct replica_info *out);
+/* If it is the only voter and its log or its rows are damaged, so that waiting does not help: why. Else NULL. */
+const char *replica_beyond_repair(const struct replica *r);
 /* What the partition is asked for lately, and how that falls on its slots. Only its leader knows: elsewhere the reads and writes
  * fade to nothing. */
 struct replica_load {
@@ -190,6 +192,7 @@ void replica_asked(struct replica *r, uint64_t now_ns);
 uint64_t replica_partition(const struct replica *r);
 bool replica_leads(const struct replica *r);                /* leader now (says nothing of the lease) */
 store_addr_t replica_leader_store(const struct replica *r); /* 0: unknown */
+bool replica_has_fit_successor(const struct replica *r);    /* another voter is there that could, and should, lead */
 bool replica_peer_progress(const struct replica *r, uint64_t replica_id, struct raft_progress *out);
 /* Does it lead, with a voter that its log can't bring up to date, or that has not answered it? */
 bool replica_has_voter_behind(const struct replica *r);

@@ -119,13 +119,15 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     if (view.transferring) return ST_NOT_LEADER;
     if (!point_in(&q->at, &r->lo, replica_serves_to(r))) return ST_MOVED;
     if (loss_unknown_to_gate(r, &q->consistency)) return ST_BUSY;
+    enum status space = q->kind == REPLICA_WRITE ? space_admit(r, q) : ST_OK;
+    if (space != ST_OK) return space;
     begin_request(r, q);
     if (q->elsewhere && !MUTATION("since_of_another_partition"))
         op_limit_since((uint8_t *)q->op.p, q->op.n, r->split_ts);
     switch (q->kind) {
     case REPLICA_WRITE:
         follow_session(r, &q->consistency);
-        if (qs->pending_bytes + q->op.n > h->limits.pending_bytes_max || log_full(h->log)) return ST_OVERLOADED;
+        if (qs->pending_bytes + q->op.n > h->limits.pending_bytes_max) return ST_OVERLOADED;
         if (MUTATION("store_rests_for_copies") && h->stats.copying != 0) return ST_OVERLOADED;
         qs->pending_bytes += q->op.n;
         list_push_back(&qs->pending, &q->link);

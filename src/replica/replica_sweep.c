@@ -31,85 +31,104 @@ static void proposed(struct replica_request *q, enum status st, bool maybe, stru
     mem_free(s);
 }
 
-static void propose(struct replica *r, uint16_t opcode, struct bytes body)
+static bool submit(struct replica *r, const struct op *op,
+                   void (*done)(struct replica_request *q, enum status st, bool maybe, struct bytes result))
 {
     struct sweep *s = mem_zalloc(sizeof *s);
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .body = body};
-    op_encode(&op, &s->op);
+    op_encode(op, &s->op);
     s->replica = r;
-    s->request = (struct replica_request){
-        .kind = REPLICA_WRITE, .at = r->lo, .op = buf_view(&s->op), .own = true, .done = proposed};
+    s->request = (struct replica_request){.kind = op->flags & OP_READ ? REPLICA_READ : REPLICA_WRITE,
+                                          .at = r->lo,
+                                          .op = buf_view(&s->op),
+                                          .own = true,
+                                          .done = done};
     if (replica_submit(r, &s->request) == ST_OK) {
         r->sweeps++;
-        return;
+        return true;
     }
     buf_deinit(&s->op);
     mem_free(s);
+    return false;
 }
 
-/* Asks for work from a point on. The reader is left at the list's length; false: nothing can be said now. */
-static bool look(struct replica *r, uint16_t opcode, struct point *at, struct buf *result, struct reader *out,
-                 uint64_t *out_count)
+static void propose(struct replica *r, uint16_t opcode, struct bytes body)
+{
+    submit(r, &(struct op){.semantics = OP_SEMANTICS, .opcode = opcode, .body = body}, proposed);
+}
+
+static void remove_garbage(struct replica *r, struct reader in, uint64_t count)
 {
     struct buf body = {0};
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .flags = OP_READ};
+    for (uint64_t i = 0; i + 1 < count; i += 2) {
+        struct result place, incarnation;
+        if (!result_next(&in, &place) || !result_next(&in, &incarnation)) break;
+        buf_clear(&body);
+        struct point at = kv_found_point(&place);
+        kv_build_clean(&body, &at, (uint64_t)incarnation.number, ROWS_MAX);
+        propose(r, KV_CLEAN, buf_view(&body));
+    }
+    buf_deinit(&body);
+}
+
+static void remove_expired(struct replica *r, struct reader in, uint64_t count)
+{
+    struct buf body = {0};
+    struct point points[FOUND_MAX];
+    struct result place;
+    size_t n = 0;
+    while (n < MIN(count, FOUND_MAX) && result_next(&in, &place)) points[n++] = kv_found_point(&place);
+    if (n == 0) return;
+    kv_build_expire_sweep(&body, points, n, ROWS_MAX);
+    propose(r, KV_EXPIRE_SWEEP, buf_view(&body));
+    buf_deinit(&body);
+}
+
+static struct point *sweep_position(struct replica *r, uint16_t opcode)
+{
+    return opcode == KV_GARBAGE_FIND ? &r->sweep_at->garbage : &r->sweep_at->expired;
+}
+
+/* The result of KV_GARBAGE_FIND or KV_EXPIRED_FIND: where to go on, and a list of work. */
+static void take_found(struct replica *r, uint16_t opcode, struct bytes result)
+{
+    struct result pair, next, list;
+    struct reader in = reader_of(result);
+    if (!result_next(&in, &pair) || pair.tag != 'a' || !result_next(&in, &next) || !result_next(&in, &list)) return;
+    if ((next.tag != 'i' && next.tag != 'b') || list.tag != 'a') return;
+    *sweep_position(r, opcode) = next.tag == 'i' && next.number < 0 ? r->lo : kv_found_point(&next);
+    if (opcode == KV_GARBAGE_FIND) remove_garbage(r, in, list.count);
+    else remove_expired(r, in, list.count);
+}
+
+static void found_on_disk(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+{
+    struct sweep *s = CONTAINER_OF(q, struct sweep, request);
+    struct op op;
+    struct replica *r = s->replica;
+    unsigned before = r->sweeps;
+    if (st == ST_OK && op_decode(buf_view(&s->op), &op)) take_found(r, op.opcode, result);
+    if (r->sweeps != before) r->sweep_ns = host_now(r->host) + r->host->limits.sweep_ns / 20; /* there may be more */
+    r->jobs--;
+    proposed(q, st, maybe, result);
+}
+
+/* Looks for work from the sweep's position on. If that needs the disk a worker does it: the rows between two finds may be
+ * more than memory holds. Returns whether a worker does. */
+static bool look(struct replica *r, uint16_t opcode)
+{
+    struct buf body = {0}, result = {0};
+    struct point *at = sweep_position(r, opcode);
     if (!point_in(at, &r->lo, &r->hi)) *at = r->lo;
     kv_build_find(&body, at, FOUND_MAX);
-    op.body = buf_view(&body);
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .flags = OP_READ, .body = buf_view(&body)};
     buf_clear(&r->host->stage.missing);
-    bool ok = replica_read_leased(r, &op, result);
-    if (!ok && r->host->stage.missing.n != 0)
-        host_fetch(r, buf_view(&r->host->stage.missing), buf_view(&r->host->stage.missing_hi)); /* next time */
+    bool on_disk = false;
+    if (replica_read_leased(r, &op, &result)) take_found(r, opcode, buf_view(&result));
+    else on_disk = r->host->stage.missing.n != 0 && submit(r, &op, found_on_disk);
+    r->jobs += on_disk;
     buf_deinit(&body);
-    struct result pair, next, list;
-    *out = reader_of(buf_view(result));
-    if (!ok || !result_next(out, &pair) || pair.tag != 'a' || !result_next(out, &next) || !result_next(out, &list))
-        return false;
-    if ((next.tag != 'i' && next.tag != 'b') || list.tag != 'a') return false;
-    *at = next.tag == 'i' && next.number < 0 ? r->lo : kv_found_point(&next);
-    *out_count = list.count;
-    return true;
-}
-
-static void sweep_garbage(struct replica *r)
-{
-    struct buf result = {0}, body = {0};
-    struct reader in;
-    uint64_t count = 0;
-    if (look(r, KV_GARBAGE_FIND, &r->sweep_at->garbage, &result, &in, &count)) {
-        for (uint64_t i = 0; i + 1 < count; i += 2) {
-            struct result place, incarnation;
-            if (!result_next(&in, &place) || !result_next(&in, &incarnation)) break;
-            buf_clear(&body);
-            struct point at = kv_found_point(&place);
-            kv_build_clean(&body, &at, (uint64_t)incarnation.number, ROWS_MAX);
-            propose(r, KV_CLEAN, buf_view(&body));
-        }
-    }
     buf_deinit(&result);
-    buf_deinit(&body);
-}
-
-static void sweep_expired(struct replica *r)
-{
-    struct buf result = {0}, body = {0};
-    struct reader in;
-    struct point points[FOUND_MAX];
-    uint64_t count = 0;
-    size_t n = 0;
-    if (look(r, KV_EXPIRED_FIND, &r->sweep_at->expired, &result, &in, &count)) {
-        for (uint64_t i = 0; i < count && n < FOUND_MAX; i++) {
-            struct result place;
-            if (!result_next(&in, &place)) break;
-            points[n++] = kv_found_point(&place);
-        }
-        if (n > 0) {
-            kv_build_expire_sweep(&body, points, n, ROWS_MAX);
-            propose(r, KV_EXPIRE_SWEEP, buf_view(&body));
-        }
-    }
-    buf_deinit(&result);
-    buf_deinit(&body);
+    return on_disk;
 }
 
 /* ---- history ---- */
@@ -245,10 +264,11 @@ void replica_sweep(struct replica *r, uint64_t now)
     if (r->sweeps != 0 || r->table == TABLE_CATALOG || r->stopped) return;
     if (r->sweep_at == NULL && (r->counters.garbage > 0 || r->counters.expires > 0))
         r->sweep_at = mem_zalloc(sizeof *r->sweep_at);
-    if (r->counters.garbage > 0) sweep_garbage(r);
-    if (r->counters.expires > 0) sweep_expired(r);
+    unsigned looks = 0; /* at workers */
+    if (r->counters.garbage > 0) looks += look(r, KV_GARBAGE_FIND);
+    if (r->counters.expires > 0) looks += look(r, KV_EXPIRED_FIND);
     if (r->counters.expires > 0) hold_look(r);
     if (has_history(r) && !raise_watermark(r)) sweep_history(r);
     /* While there is much to do, go on soon. */
-    if (r->sweeps != 0 || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
+    if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
 }

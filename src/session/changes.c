@@ -25,7 +25,8 @@
 #define PART_BYTES_MIN (4u << 10)
 #define PAUSE_MIN_NS   (1 * NS_PER_MS)
 #define PAUSE_MAX_NS   (20 * NS_PER_MS)
-#define BEHIND_NS      NS_PER_S /* so long an answer waits for partitions whose clocks are behind others */
+#define BEGIN_NS       (3 * NS_PER_S) /* so long it waits until all partitions of a new table keep history */
+#define BEHIND_NS      NS_PER_S       /* so long an answer waits for partitions whose clocks are behind others */
 
 enum state { IDLE, ASKING, PAUSED, WAITING, ENDING };
 
@@ -37,6 +38,7 @@ struct part {
     bool asked, running;
     /* the answer */
     hlc_t closed;
+    hlc_t kept_from; /* if it begins now: the watermark; UINT64_MAX: the partition keeps no history yet */
     bool more;
     struct buf list; /* encoded */
     uint64_t count;
@@ -241,12 +243,15 @@ static bool take_answer(struct changes *c, struct part *p, const struct request 
         snprintf(text, sizeof text,
                  "not all changes since then are kept any more: the earliest time to go on from is %.*s", n, time);
         fail(c, ST_STALE, text);
-    } else if (floor.number < 0) {
+    } else if (floor.number < 0 && (c->upto != 0 || now_ns(c) >= c->since_ns + BEGIN_NS)) {
         fail(c, ST_UNSUPPORTED, "the table keeps no history yet: try again in a moment");
     }
     p->closed = (hlc_t)closed.number;
     p->more = more.number != 0;
     p->count = list.count / 3;
+    struct result watermark;
+    bool told = c->upto == 0 && list.count == 0 && result_next(&in, &watermark); /* older versions do not */
+    p->kept_from = floor.number < 0 ? UINT64_MAX : told ? (hlc_t)watermark.number : 0;
     buf_clear(&p->list);
     buf_put(&p->list, in.p, reader_left(&in));
     return floor.number == 0;
@@ -360,6 +365,17 @@ static bool is_behind(struct changes *c)
     return closed < c->seen && !enough && now_ns(c) < c->since_ns + BEHIND_NS;
 }
 
+/* A follower that begins now does so at the earliest of the partitions' clocks. Each partition of a new table starts its
+ * history at a time of its own, which that must not be before. */
+static bool begins_too_early(const struct changes *c)
+{
+    hlc_t closed = closed_upto(c);
+    for (size_t i = 0; i < c->part_count && c->upto == 0; i++)
+        if (c->parts[i]->kept_from > closed)
+            return c->parts[i]->kept_from == UINT64_MAX || now_ns(c) < c->since_ns + BEGIN_NS;
+    return false;
+}
+
 /* Keeps what is closed, and not too much of it. True: that was not all. */
 static bool close_items(struct changes *c)
 {
@@ -400,7 +416,7 @@ static void end_round(struct changes *c)
     c->count = 0;
     if (c->err.status == ST_OK && !gather(c)) fail(c, ST_INVALID, "unexpected result");
     for (size_t i = 0; i < c->part_count; i++) more = more || c->parts[i]->more;
-    if (c->err.status == ST_OK && !more && is_behind(c)) {
+    if (c->err.status == ST_OK && !more && (is_behind(c) || begins_too_early(c))) {
         pause_a_moment(c);
         return;
     }

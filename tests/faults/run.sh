@@ -6,7 +6,7 @@
 # SPDX-License-Identifier: Apache-2.0
 set -uo pipefail
 cd "$(dirname "$0")" || exit 2
-all=(kill kill_modes pause cut disk_full power sync_error engine_damage failover rolling elastic moves load_split bad_input large_replies large_value large copies recover two_nodes restore stop front_ends)
+all=(kill kill_modes pause cut disk_full power sync_error engine_damage failover rolling elastic moves load_split bad_input large_replies large_value large copies recover two_nodes restore stop front_ends no_space rotten_block)
 [[ ${1:-} == --list ]] && exec printf '%s\n' "${all[@]}"
 names=("$@")
 ((${#names[@]})) || names=("${all[@]}")

@@ -300,7 +300,7 @@ enum status control_may_leave(struct control *c, uint64_t node_id, enum node_sta
         const struct plan_report *r = leads_get(&c->reports, q.id, &report);
         bool holds = false;
         for (size_t k = 0; k < q.count; k++) holds = holds || store_addr_node(q.replicas[k].store) == node_id;
-        if (holds && !use_is_led(&in, r))
+        if (holds && !use_is_led(&in, r) && !plan_multi_is_away(&in, &q))
             return error_set(
                 err, ST_DENIED,
                 "partition %llu has no leader now, and may need node %llu to have one: ask again when it has",

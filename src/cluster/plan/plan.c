@@ -943,6 +943,8 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
         }
         if (!use_is_led(in, r) || catalog_members_stay(&q))
             continue; /* nobody could change its members; or a split, a merge, has to end first */
+        /* A node is removed with a replica of a multi table only if it is dead: that is replaced, not moved (plan_multi.h). */
+        if (p.multi && q.count == 1 && plan_wants_lost(in, &q)) continue;
         bool done = plan_settled(&q, r);
         bool held = is_held(&p, &q);
         /* One goes, and it is open which. */

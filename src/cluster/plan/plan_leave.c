@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "cluster/plan/plan_multi.h"
 
 struct leaving {
     const struct plan_input *in;
@@ -26,6 +27,7 @@ static enum status check_copies(const struct leaving *l, const struct catalog_pa
                       plan_answers(l->in->health(l->in->ctx, node_of(&q->replicas[k])));
     }
     if (!here) return ST_OK;
+    if (plan_multi_is_away(l->in, q)) return plan_multi_may_lose(l->in, q, err);
     if (voters == 1 && votes)
         return error_set(
             err, ST_DENIED,

@@ -40,6 +40,22 @@ static bool may_replace(const struct plan_input *in, const struct catalog_set *s
     return definition_agrees(&set->table->is) ? sound >= MAX(sizes.prepare, sizes.accept) : 2 * sound >= set->count;
 }
 
+bool plan_multi_is_away(const struct plan_input *in, const struct catalog_partition *q)
+{
+    const struct catalog_table *t = catalog_table_of_rows(in->catalog, q->table);
+    return t != NULL && t->is.by.kind == EVERYWHERE && q->count == 1 && !plan_all_there(in, q);
+}
+
+enum status plan_multi_may_lose(const struct plan_input *in, const struct catalog_partition *q, struct error *err)
+{
+    struct catalog_set set;
+    if (catalog_set_of(in->catalog, q, &set) && may_replace(in, &set)) return ST_OK;
+    return error_set(err, ST_DENIED,
+                     "partition %llu is a replica of a multi table, and too few of the others serve to replace it: "
+                     "bring another node back first",
+                     (unsigned long long)q->id);
+}
+
 /* A merging table's replica stays in its region, whose local quorums count on it. NULL: there is no such node. */
 static struct use_node *find_place(struct planning *p, const struct catalog_set *set, const struct catalog_partition *q,
                                    struct use_weight *out_weight)

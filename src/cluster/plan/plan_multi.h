@@ -21,4 +21,9 @@ struct plan_multi_op {
 size_t plan_multi(const struct plan_input *in, const struct plan_bounds *bounds,
                   void (*propose)(void *ctx, const struct plan_multi_op *op), void *ctx);
 
+/* Is the partition a replica of a multi table, on a node that does not answer? It then has no leader and needs none: the
+ * other replicas of its set replace it, if plan_multi_may_lose agrees. */
+bool plan_multi_is_away(const struct plan_input *in, const struct catalog_partition *q);
+enum status plan_multi_may_lose(const struct plan_input *in, const struct catalog_partition *q, struct error *err);
+
 #endif

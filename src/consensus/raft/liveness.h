@@ -34,6 +34,9 @@ static inline store_addr_t store_addr(uint64_t node_id, uint16_t store) { return
 static inline uint64_t store_addr_node(store_addr_t a) { return a >> 16; }
 static inline uint16_t store_addr_store(store_addr_t a) { return (uint16_t)a; }
 
+/* The boot count of the store that gave support under this epoch. */
+static inline uint64_t liveness_boot_of_epoch(uint64_t epoch) { return epoch >> 32; }
+
 /* A durable bound is asked for this far ahead of the limit, so that the disk is asked about twice a second, not per limit. */
 #define LIVENESS_BOUND_AHEAD_MS         500
 /* … and once a second by a store at rest. What is durable is where the clock begins after a restart, so not more. */

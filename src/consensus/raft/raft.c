@@ -619,6 +619,7 @@ bool raft_peer_progress(const struct raft *r, uint64_t replica_id, struct raft_p
                                   .paused = p->fetching || (p->state == PEER_PROBE && p->probe_sent),
                                   .fortified = p->id == r->id || raft_peer_fortified(r, p),
                                   .inflight_bytes = p->inflight_bytes,
-                                  .last_active_ns = p->last_active_ns};
+                                  .last_active_ns = p->last_active_ns,
+                                  .behind_since_ns = p->match < r->log.last_index ? p->progress_ns : 0};
     return true;
 }

@@ -407,6 +407,7 @@ struct raft_progress {
     bool fortified; /* its promise holds, as of the raft's last call */
     uint64_t inflight_bytes;
     uint64_t last_active_ns;
+    uint64_t behind_since_ns; /* it lacks entries, and has taken none since then; 0: it has all, or is new */
 };
 bool raft_peer_progress(const struct raft *r, uint64_t replica_id, struct raft_progress *out);
 void raft_check(const struct raft *r); /* ASSERTs every invariant */

@@ -351,6 +351,25 @@ static void mark_suspect(struct raft *r, struct raft_peer *p, uint64_t boot)
     p->suspect = true;
 }
 
+/* A store that was put back to an older snapshot of its disk lacks entries that it has acknowledged, and can't know it.
+ * So after a restart a peer has to show its log again, unless it already says that it has committed that far. */
+static void check_match_after_restart(struct raft *r, struct raft_peer *p, const struct raft_message *m)
+{
+    uint64_t boot = liveness_boot_of_epoch(m->epoch);
+    if (boot <= p->match_boot) return;
+    bool restarted = p->match_boot != 0 && !MUTATION("match_trusted_after_restart");
+    p->match_boot = boot;
+    bool shown = m->type == RAFT_APPEND_REPLY && !(m->flags & RAFT_FLAG_REJECT) && m->index >= p->match;
+    if (!restarted || shown || m->commit >= p->match) return;
+    p->match = p->known_commit = p->sent_commit = m->commit;
+    p->progress_ns = r->now_ns;
+    if (p->state == PEER_SNAPSHOT) return;
+    p->state = PEER_PROBE;
+    p->probe_sent = false;
+    p->next = r->log.last_index + 1;
+    raft_inflight_clear(p);
+}
+
 /* What every answer of a peer in our term brings. */
 void raft_append_heard(struct raft *r, struct raft_peer *p, const struct raft_message *m)
 {
@@ -360,6 +379,7 @@ void raft_append_heard(struct raft *r, struct raft_peer *p, const struct raft_me
         mark_suspect(r, p, m->type == RAFT_BEAT_REPLY ? m->hint : m->read_seq);
     } else if (m->type != RAFT_VOTE_REPLY) {
         p->suspect = false;
+        check_match_after_restart(r, p, m);
         if (m->epoch > p->epoch) p->epoch = m->epoch;
         if (m->type == RAFT_BEAT_REPLY && m->read_seq > p->read_seq && m->read_seq <= r->read_seq)
             p->read_seq = m->read_seq;
@@ -372,6 +392,7 @@ void raft_append_advance(struct raft *r, struct raft_peer *p, uint64_t match)
     if (match > r->log.last_index) return; /* no log of this term is longer than ours */
     if (match > p->match) {
         p->match = match;
+        p->progress_ns = r->now_ns;
         raft_peer_arm(r, p);
     }
     if (p->next <= p->match) p->next = p->match + 1;
@@ -489,7 +510,8 @@ void raft_become_leader(struct raft *r)
         p->confirm_index = r->own_first; /* it answered in this term, before there was any entry of it */
         p->timer_ns = p->notice_ns = NEVER;
         p->backoff_ns = r->limits->resend_ns;
-        p->last_active_ns = r->now_ns;
+        p->last_active_ns = p->progress_ns = r->now_ns;
+        p->match_boot = 0;
         raft_inflight_clear(p);
     }
     raft_event(r, r->unanimous ? "elected_by_all" : "elected");
@@ -505,6 +527,8 @@ void raft_become_leader(struct raft *r)
 void raft_leader_append_entry(struct raft *r, struct entry *e)
 {
     ASSERT(r->role == RAFT_LEADER);
+    for (uint32_t i = 0; i < r->peer_count; i++)
+        if (r->peers[i].match == r->log.last_index) r->peers[i].progress_ns = r->now_ns;
     raft_log_append(&r->log, e);
     r->uncommitted_bytes += entry_bytes(e);
     entry_unref(e); /* the log has it */

@@ -85,6 +85,8 @@ struct raft_peer {
     uint64_t timer_ns;   /* send again at; NEVER: nothing is awaited */
     uint64_t backoff_ns; /* between timers, doubled while nothing comes back */
     uint64_t last_active_ns;
+    uint64_t match_boot;  /* the boot count of its store when it last said how far its log matches; 0: not known */
+    uint64_t progress_ns; /* when match last rose, or was last at the end of the log */
     /* leases and reads */
     uint64_t epoch;    /* it promised under this one, in our term; 0: not */
     uint64_t read_seq; /* the newest read round that it answered */

@@ -17,8 +17,8 @@
 void raft_past_init(struct raft *r)
 {
     r->past.term = r->term;
-    /* The first leader of a group has term 2. A damaged log may have forgotten its term. */
-    if (r->term > 1 || r->suspect) r->past.bound = r->liveness->forgotten;
+    /* A group that was split off begins in term 1, which has no leader. A damaged log may have forgotten its term. */
+    if (r->term > (r->split_off ? 1 : 0) || r->suspect) r->past.bound = r->liveness->forgotten;
 }
 
 static bool promise_is_open(const struct raft *r)

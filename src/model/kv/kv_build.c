@@ -431,16 +431,43 @@ bool kv_watches(const struct op *op)
     return op->opcode == KV_MULTI && reader_varint(&r) != 0;
 }
 
-uint64_t kv_commands(const struct op *op)
+/* Of a KV_MULTI: the number of its ops, and the ops. */
+static struct reader behind_watches(const struct op *op)
 {
-    if (op->opcode != KV_MULTI) return 1;
     struct reader r = reader_of(op->body);
     for (uint64_t watches = reader_varint(&r); watches > 0 && !r.failed; watches--) {
         reader_lp(&r);
         reader_u64(&r);
     }
+    return r;
+}
+
+uint64_t kv_commands(const struct op *op)
+{
+    if (op->opcode != KV_MULTI) return 1;
+    struct reader r = behind_watches(op);
     uint64_t count = reader_varint(&r);
     return r.failed || count == 0 || count > reader_left(&r) ? 1 : count;
+}
+
+static bool opcode_deletes(uint16_t opcode)
+{
+    static const uint16_t opcodes[] = {KV_DEL,          KV_GETDEL, KV_HDEL,  KV_SREM,         KV_SPOP,
+                                       KV_XDEL,         KV_XTRIM,  KV_FLUSH, KV_EXPIRE_SWEEP, KV_RETENTION,
+                                       KV_HISTORY_DROP, KV_CLEAN,  KV_UNLOCK};
+    for (size_t i = 0; i < ARRAY_COUNT(opcodes); i++)
+        if (opcode == opcodes[i]) return true;
+    return false;
+}
+
+bool kv_only_deletes(const struct op *op)
+{
+    if (op->opcode != KV_MULTI) return opcode_deletes(op->opcode);
+    struct reader r = behind_watches(op);
+    struct op part;
+    for (uint64_t count = reader_varint(&r); count > 0; count--)
+        if (!op_decode(reader_lp(&r), &part) || !(opcode_deletes(part.opcode) || part.flags & OP_READ)) return false;
+    return true;
 }
 
 static bool set_is_plain(struct reader r)

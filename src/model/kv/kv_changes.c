@@ -166,12 +166,14 @@ static enum status reply(struct answer *a, bool all)
         result_nil(out);
         return ST_OK;
     }
-    result_array(out, 4);
+    bool begins = a->ask.how == KV_CHANGES_NONE;
+    result_array(out, 4 + begins);
     result_int(out, (int64_t)a->closed);
     result_int(out, (int64_t)a->floor);
     result_int(out, a->more);
     result_array(out, 3 * count);
     for (size_t i = 0; i < count; i++) buf_put(out, a->text->p + list[i].at, list[i].n);
+    if (begins) result_int(out, (int64_t)a->run->view->counters->watermark); /* no follower can begin before it */
     return ST_OK;
 }
 

@@ -356,9 +356,11 @@ static void what_is_not_there_is_said(void **state)
     bench_set(&b, "k", "x");
     snprintf(text, sizeof text, "[%llu 0 0 [%llu 1 \"k\"]]", (unsigned long long)b.ts, (unsigned long long)at);
     assert_string_equal(ask_all(&b, KV_CHANGES_WAIT, begun), text);
-    snprintf(text, sizeof text, "[%llu 0 0 []]", (unsigned long long)b.ts);
+    snprintf(text, sizeof text, "[%llu 0 0 [] %llu]", (unsigned long long)b.ts,
+             (unsigned long long)b.m.counters.watermark);
     assert_string_equal(ask_all(&b, KV_CHANGES_NONE, begun), text); /* who asks knows better */
     b.m.hi = point_of_slot(SLOTS / 2); /* part of what was asked for is elsewhere now: that ends the waiting */
+    snprintf(text, sizeof text, "[%llu 0 0 []]", (unsigned long long)b.ts);
     assert_string_equal(ask_all(&b, KV_CHANGES_WAIT, b.ts), text);
     bench_deinit(&b);
 }

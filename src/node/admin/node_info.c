@@ -53,7 +53,7 @@ static void info_server(struct shard *s, struct buf *out)
 static void info_clients(struct shard *s, struct buf *out)
 {
     line(out, "connected_clients", SUM(s, clients));
-    line(out, "maxclients", s->options.clients_max);
+    line(out, "maxclients", MIN(s->options.clients_max, shard_places(s).clients * s->node->shard_count));
     line(out, "blocked_clients", SUM(s, resp.blocked));
 }
 
@@ -249,7 +249,7 @@ struct change {
 static void take_over(struct shard *s, const struct change *c)
 {
     setting_store(c->row, &s->options, c->value);
-    size_t share = s->options.clients_max / s->node->shard_count + 1;
+    size_t share = shard_places(s).clients;
     if (s->resp != NULL) resp_door_configure(s->resp, share, s->options.value_bytes_max, s->options.redirects);
     if (s->port != NULL) port_set_clients_max(s->port, share);
     budget_set_limit(s->node->budget, node_client_bytes(&s->options));

@@ -46,6 +46,7 @@ static void add_followers(struct report_replica *out, struct replica *r, const s
         f->match = progress.match;
         f->snapshotting = progress.snapshotting;
         f->paused = progress.paused;
+        f->stalled_ns = progress.behind_since_ns != 0 ? now - MIN(now, progress.behind_since_ns) : 0;
         f->active_ns = progress.last_active_ns != 0 && progress.last_active_ns < now ? now - progress.last_active_ns
                                                                                      : 0;
     }
@@ -193,8 +194,11 @@ static void fill_health(struct shard *s, char *out, size_t max)
         snprintf(out, max, "the node has not joined its cluster yet (it asks %.200s)", n->join);
     else if (n->opened != n->shard_count) snprintf(out, max, "the node is opening its stores");
     else count_leaderless(s, out, max);
-    for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->stopping; i++)
-        if (s->stats->shards[i].lost != 0) snprintf(out, max, "%s", s->stats->shards[i].lost_text);
+    for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->stopping; i++) {
+        const struct shard_stats *told = &s->stats->shards[i];
+        if (told->lost != 0) snprintf(out, max, "%s", told->lost_text);
+        else if (told->store_trouble[0] != 0) snprintf(out, max, "%s", told->store_trouble);
+    }
     if (out[0] == 0 && !n->ready_told) snprintf(out, max, "the node leads partitions but waits for its leases");
 }
 

@@ -20,6 +20,7 @@ struct report_follower {
     uint8_t roles;
     bool known, snapshotting, paused; /* known: this replica leads and follows its progress */
     uint64_t match, active_ns;        /* active_ns: since it was last heard */
+    uint64_t stalled_ns;              /* for how long it has lacked entries and taken none */
     bool copying;                     /* rows are sent to it: */
     struct replica_copy copy;
 };

@@ -84,6 +84,58 @@ static unsigned voters_of(const struct leaders *l, const struct catalog_partitio
     return n;
 }
 
+#define CLOCK_AHEAD_MS 5000 /* timestamps further ahead than this come from a wrong clock */
+
+static void put_clock_warnings(struct json *j, struct shard *s)
+{
+    char text[300];
+    uint64_t ahead_ms = 0, wall_ms = env_wall_ms(s->node->env), used_ms = clock_guard_wall_ms(&s->clock);
+    for (uint16_t i = 0; i < s->node->shard_count; i++) ahead_ms = MAX(ahead_ms, s->stats->shards[i].clock_ahead_ms);
+    if (ahead_ms > CLOCK_AHEAD_MS) {
+        snprintf(
+            text, sizeof text,
+            "its timestamps are %llu s ahead of its clock, because a clock was wrong: expiry times and session tokens "
+            "are wrong until the clock has caught up (see \"Wrong clocks\" in the manual)",
+            (unsigned long long)(ahead_ms / 1000));
+        json_put_text(j, NULL, text);
+    }
+    if (wall_ms > used_ms + CLOCK_AHEAD_MS && !s->clock.fenced) {
+        snprintf(text, sizeof text,
+                 "its clock is %llu s ahead of the time that it uses, until a majority of the nodes confirms it",
+                 (unsigned long long)((wall_ms - used_ms) / 1000));
+        json_put_text(j, NULL, text);
+    }
+}
+
+/* What is wrong although the node serves. */
+static void put_warnings(struct json *j, struct shard *s, const struct node_report *r)
+{
+    char text[500];
+    uint64_t mistaken_for = 0;
+    json_begin_array(j, "warnings");
+    put_clock_warnings(j, s);
+    for (size_t i = 0; i < r->shards[0].peer_count; i++) {
+        const struct mesh_peer_stats *peer = &r->shards[0].peers[i];
+        const struct catalog_node *member = s->catalog != NULL ? catalog_node(s->catalog, peer->node_id) : NULL;
+        if (!peer->other_cluster || member == NULL || member->state == NODE_REMOVED) continue;
+        snprintf(text, sizeof text, "a node of another cluster answers at %s, the address of node %llu",
+                 member->address, (unsigned long long)member->id);
+        json_put_text(j, NULL, text);
+    }
+    for (uint16_t i = 0; i < s->node->shard_count; i++)
+        mistaken_for = MAX(mistaken_for, s->stats->shards[i].mistaken_for);
+    if (mistaken_for != 0) {
+        snprintf(
+            text, sizeof text,
+            "members of another cluster take this address for their node %llu. If this node's directory was wiped, "
+            "it has founded an empty cluster: stop it, decommission node %llu there, and start it again with an "
+            "empty directory and --join",
+            (unsigned long long)mistaken_for, (unsigned long long)mistaken_for);
+        json_put_text(j, NULL, text);
+    }
+    json_end_array(j);
+}
+
 static void put_health(struct json *j, struct shard *s, const struct node_report *r, const struct leaders *l)
 {
     size_t leaderless = 0, under = 0, stopped = 0, behind = 0;
@@ -105,6 +157,7 @@ static void put_health(struct json *j, struct shard *s, const struct node_report
     json_put_u64(j, "under_replicated", under);
     json_put_u64(j, "replicas_stopped", stopped);
     json_put_u64(j, "catching_up", behind);
+    put_warnings(j, s, r);
     json_end_object(j);
 }
 
@@ -296,6 +349,7 @@ static void put_followers(struct json *j, const struct report_replica *p)
             json_put_u64(j, "active_ms", f->active_ns / NS_PER_MS);
             json_put_bool(j, "snapshotting", f->snapshotting);
             json_put_bool(j, "paused", f->paused);
+            json_put_u64(j, "stalled_ms", f->stalled_ns / NS_PER_MS);
         }
         json_end_object(j);
     }

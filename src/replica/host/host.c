@@ -91,6 +91,15 @@ void host_took(struct host *h, enum pace_signal s, uint64_t ns)
 }
 
 bool host_failed(const struct host *h) { return h->failed; }
+
+struct host_condition host_condition(struct host *h)
+{
+    if (h->closing) return (struct host_condition){0};
+    uint64_t wall_ms = env_wall_ms(h->env), used_ms = hlc_ms(h->clock.last);
+    return (struct host_condition){
+        .disk_full = log_full(h->log), .damage = engine_damage(h->engine), .ahead_ms = used_ms - MIN(used_ms, wall_ms)};
+}
+
 const struct liveness *host_liveness(const struct host *h) { return &h->liveness; }
 struct replica *host_replica(const struct host *h, uint64_t partition_id)
 {
@@ -423,11 +432,12 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
 
 /* ---- time ---- */
 
-/* The fence reaches rafts and peers through the liveness; leaders hand over when they are reconciled. */
-static void look_at_clock(struct host *h)
+/* A store should not lead if its clock is fenced, its disk is full, or its node stops. Rafts and peers learn that through
+ * the liveness (clock_off); leaders hand over when they are reconciled. */
+static void look_at_fitness(struct host *h)
 {
     struct replica *r;
-    bool fenced = h->options.clock->fenced;
+    bool fenced = h->options.clock->fenced || h->leaving || (log_full(h->log) && !MUTATION("full_disk_leads_on"));
     if (fenced == h->liveness.clock_off) return;
     liveness_clock_off(&h->liveness, fenced);
     for (size_t i = 0; fenced && host_each_replica(h, &i, &r);)
@@ -480,7 +490,7 @@ static void tick(struct host *h)
     raise_limit(h);
     wake_held(h);
     look_for_stall(h, now);
-    look_at_clock(h);
+    look_at_fitness(h);
     for (size_t n; (n = liveness_due(&h->liveness, now, beats, ARRAY_COUNT(beats))) > 0;) {
         for (size_t i = 0; i < n; i++) send_beat(h, &beats[i]);
         if (n < ARRAY_COUNT(beats)) break;
@@ -510,6 +520,7 @@ static void tick(struct host *h)
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
     repair_tick(h, now);
+    space_tick(h, now);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
     h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) &&
                h->stats.admission_waiting == 0 && h->parked_count == 0 && list_empty(&h->nears) &&
@@ -525,6 +536,8 @@ size_t host_hand_over_all(struct host *h)
 {
     struct replica *r;
     size_t under_way = 0;
+    if (!h->leaving) host_ask_limit(h); /* its heartbeats say so at once */
+    h->leaving = true;
     for (size_t i = 0; host_each_replica(h, &i, &r);) under_way += replica_hand_over(r);
     return under_way;
 }
@@ -659,6 +672,7 @@ void host_free(struct host *h)
     due_deinit(h);
     id_queue_deinit(&h->unflushed);
     id_queue_deinit(&h->kept_logs);
+    id_queue_deinit(&h->space.shrunk);
     map_deinit(&h->replicas);
     uint64_t gate;
     void *replay;

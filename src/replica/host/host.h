@@ -227,6 +227,12 @@ void host_checkpoint(struct host *h, const char *dir, void (*done)(void *ctx, en
 void host_copy_rate(struct host *h, uint64_t bytes_per_s);
 
 bool host_failed(const struct host *h);
+struct host_condition {
+    bool disk_full;
+    const char *damage; /* what is wrong with the engine's files; NULL: nothing */
+    uint64_t ahead_ms;  /* how far its timestamps are ahead of the wall clock */
+};
+struct host_condition host_condition(struct host *h);
 const struct liveness *host_liveness(const struct host *h);
 
 /* The keys that the store is asked for most, of all partitions that it leads: reads or writes, the hottest first. */

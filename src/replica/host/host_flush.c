@@ -131,7 +131,14 @@ static void flush_done(struct env_job *job)
         return;
     }
     h->flushed_ns = host_now(h);
-    if (f->status != ST_OK && f->status != ST_STOPPED) host_fail(h, f->status, f->err.text);
+    bool waits = f->status == ST_DISK_FULL; /* the rows are still in memory, and in the log */
+    if (f->status != ST_OK && f->status != ST_STOPPED && !waits) host_fail(h, f->status, f->err.text);
+    h->flush_wanted = h->flush_wanted || (waits && f->wanted);
+    h->space.flush_ns = waits ? h->flushed_ns + NS_PER_S : 0;
+    for (size_t i = 0; waits && i < f->count; i++) {
+        struct replica *r = host_replica(h, f->replicas[i].partition_id);
+        if (r != NULL) host_note_unflushed(r);
+    }
     for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
         struct replica *r = host_replica(h, f->replicas[i].partition_id);
         if (r == NULL || r->replica_id != f->replicas[i].replica_id) continue;
@@ -209,7 +216,7 @@ static void flush_step(struct flush_job *f)
 
 static void start_flush(struct host *h)
 {
-    if (h->flushing || h->failed) return;
+    if (h->flushing || h->failed || host_now(h) < h->space.flush_ns) return;
     host_write_rows(h);
     review_kept_logs(h);
     struct flush_job *f = mem_zalloc(sizeof *f);

@@ -17,6 +17,7 @@
 #include "replica/apply/window.h"
 #include "replica/apply/write_results.h"
 #include "replica/host/host.h"
+#include "replica/host/host_space.h"
 #include "replica/repair/pace.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
@@ -391,8 +392,10 @@ struct host {
     struct list early;  /* struct early_vote */
     struct list parked; /* requests for slots of which it will be known in a moment who serves them (split.c) */
     size_t parked_count;
+    bool leaving;       /* its node stops */
     bool strange_beats; /* some could not be read: it was said */
     struct repair repair;
+    struct host_space space;
     bool failed;
     char failed_text[300];
     bool closing;

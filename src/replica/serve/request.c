@@ -251,7 +251,6 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
     }
     struct replica *r = host_replica_or_heir(h, q.partition_id);
     struct op op;
-    struct replica_info info;
     struct replica *heir = r != NULL && !point_in(&q.at, &r->lo, &r->hi) ? replica_heir(r, &q.at) : NULL;
     if (heir != NULL) r = heir;
     if (q.kind == REPLICA_WITHDRAW) {
@@ -314,10 +313,10 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             buf_deinit(&m->op);
             mem_free(m);
             p.status = (uint8_t)st;
-            replica_info(r, &info);
-            if (info.lost) { /* nobody else can have it, and it won't come back by waiting */
+            const char *damage = replica_beyond_repair(r);
+            if (damage != NULL) { /* nobody else can have it, and it won't come back by waiting */
                 p.status = ST_UNAVAILABLE;
-                p.result = bytes_str(info.lost_text);
+                p.result = bytes_str(damage);
             }
         }
         p.leader = replica_leader_store(r);

@@ -189,6 +189,11 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;
     }
+    if (st == ST_DISK_FULL && !f->unknown) {
+        flight_finish(f, ST_OVERLOADED, (struct bytes){0},
+                      "the disk is full: only deletes and drops are taken until there is space again");
+        return;
+    }
     if (st == ST_INVALID) {
         flight_finish(f, ST_INVALID, (struct bytes){0}, "the op is malformed");
         return;

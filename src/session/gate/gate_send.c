@@ -107,10 +107,9 @@ static bool try_here(struct flight *f, struct replica *replica, uint64_t now)
         return true;
     }
     f->sends++; /* until the next line tells of its end */
-    struct replica_info info;
-    replica_info(replica, &info);
+    const char *damage = replica_beyond_repair(replica);
     if (st == ST_MOVED) flight_follow_heir(f, replica);
-    if (info.lost) flight_on_outcome(f, ST_UNAVAILABLE, false, 0, bytes_str(info.lost_text));
+    if (damage != NULL) flight_on_outcome(f, ST_UNAVAILABLE, false, 0, bytes_str(damage));
     else flight_on_outcome(f, st, false, replica_leader_store(replica), (struct bytes){0});
     return true;
 }

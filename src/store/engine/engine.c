@@ -203,6 +203,11 @@ enum status engine_checkpoint(struct engine *e, const char *dir, struct error *e
     return noted(e, e->ops->checkpoint(e, dir, err), err);
 }
 
+enum status engine_compact(struct engine *e, struct bytes lo, struct bytes hi, struct error *err)
+{
+    return e->ops->compact != NULL ? noted(e, e->ops->compact(e, lo, hi, err), err) : engine_flush(e, err);
+}
+
 enum status engine_verify(struct engine *e, struct error *err)
 {
     uint64_t hash, rows;

@@ -7,7 +7,7 @@
  * so a loop may call them. Other reads and all of "whole-range work" block: workers only. engine_write never
  * stalls: ST_BUSY instead. Threading:  every function may be called from any thread, but one writer at a time (the
  * store's shard). The twin is simulated, where there is one thread. Errors:     ST_CORRUPT, ST_IO and ST_DISK_FULL
- * carry the engine's text. After one of them from a write the store must stop. */
+ * carry the engine's text. After one of them from a write the store must stop; a flush that found no space may be repeated. */
 #ifndef CAIRN_STORE_ENGINE_H
 #define CAIRN_STORE_ENGINE_H
 
@@ -108,6 +108,8 @@ struct engine_range {
 enum status engine_drop_ranges(struct engine *e, const struct engine_range *ranges, size_t count, struct error *err);
 enum status engine_drop_range(struct engine *e, struct bytes lo, struct bytes hi, struct error *err); /* of one */
 enum status engine_checkpoint(struct engine *e, const char *dir, struct error *err); /* dir must not exist */
+/* Rewrites the files of [lo, hi) without what was deleted, which gives its space back. ST_DISK_FULL does no harm. */
+enum status engine_compact(struct engine *e, struct bytes lo, struct bytes hi, struct error *err);
 /* Reads everything that is on disk. ST_CORRUPT if any of it is damaged. */
 enum status engine_verify(struct engine *e, struct error *err);
 /* A hash over the rows of [lo, hi) as of the snapshot, and their count; `skip` (may be NULL) leaves rows out, e.g.

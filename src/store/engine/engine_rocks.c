@@ -63,8 +63,10 @@ struct rocks {
     atomic_uint_fast64_t ingests, flushes;
     atomic_uint snapshots; /* open */
     struct engine_options given;
-    atomic_bool gated; /* an ingest holds the gate */
-    atomic_bool open;  /* RocksDB's threads may look at db */
+    atomic_bool no_space; /* RocksDB waits to be resumed */
+    atomic_bool hurried;  /* engine_compact is under way: nothing rests */
+    atomic_bool gated;    /* an ingest holds the gate */
+    atomic_bool open;     /* RocksDB's threads may look at db */
 };
 
 struct rocks_iter {
@@ -478,7 +480,9 @@ static enum status rocks_write(struct engine *base, struct engine_batch *b, stru
     } else {
         rocksdb_writebatch_clear(e->batch);
     }
-    return take_error(text, ST_BUSY, "engine write", err);
+    /* After a flush that found no space RocksDB refuses writes, until a later flush resumes it. */
+    enum status st = take_error(text, ST_BUSY, "engine write", err);
+    return st == ST_DISK_FULL ? error_set(err, ST_BUSY, "the engine waits for disk space") : st;
 }
 
 static uint64_t property(const struct rocks *e, const char *name)
@@ -496,10 +500,22 @@ static uint64_t rocks_unflushed_bytes(const struct engine *base)
     return property(e, "rocksdb.cur-size-all-mem-tables");
 }
 
+static void on_no_space(void *ctx) { atomic_store(&((struct rocks *)ctx)->no_space, true); }
+
+static enum status resume(struct rocks *e, struct error *err)
+{
+    if (!atomic_exchange(&e->no_space, false)) return ST_OK;
+    enum status st = take_error(rocks_resume(e->db), ST_IO, "resuming the engine", err);
+    if (st != ST_OK) atomic_store(&e->no_space, true);
+    return st;
+}
+
 static enum status rocks_flush(struct engine *base, struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
     char *text = NULL;
+    enum status st = resume(e, err);
+    if (st != ST_OK) return st;
     rocksdb_flush(e->db, e->flush, &text);
     atomic_fetch_add(&e->flushes, 1);
     return take_error(text, ST_IO, "engine flush", err);
@@ -530,7 +546,7 @@ static unsigned compaction_rest_factor(const struct rocks *e)
 static void between_pieces(void *ctx, bool flush)
 {
     const struct rocks *e = ctx;
-    if (!atomic_load(&e->open)) return;
+    if (!atomic_load(&e->open) || atomic_load(&e->hurried)) return;
     unsigned factor = flush ? flush_rest_factor(e) : compaction_rest_factor(e);
     if (factor != 0) env_rest(e->base.env, factor);
 }
@@ -597,6 +613,18 @@ static enum status rocks_checkpoint(struct engine *base, const char *dir, struct
     rocksdb_checkpoint_create(c, dir, 0, &text); /* 0: flushes always, as there is no log to copy */
     rocksdb_checkpoint_object_destroy(c);
     return take_error(text, ST_IO, "checkpoint", err);
+}
+
+static enum status rocks_compact(struct engine *base, struct bytes lo, struct bytes hi, struct error *err)
+{
+    struct rocks *e = (struct rocks *)base;
+    atomic_store(&e->hurried, true);
+    enum status st = rocks_flush(base, err);
+    if (st == ST_OK)
+        st = take_error(rocks_compact_range(e->db, (const char *)lo.p, lo.n, (const char *)hi.p, hi.n), ST_BUSY,
+                        "compacting the engine", err);
+    atomic_store(&e->hurried, false);
+    return st;
 }
 
 static enum status rocks_verify(struct engine *base, struct error *err)
@@ -771,6 +799,7 @@ static const struct engine_ops rocks_ops = {
     .drop_ranges = rocks_drop_ranges,
     .checkpoint = rocks_checkpoint,
     .verify = rocks_verify,
+    .compact = rocks_compact,
     .ingest_new = rocks_ingest_new,
     .ingest_add = rocks_ingest_add,
     .ingest_clear = rocks_ingest_clear,
@@ -816,6 +845,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
         rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
         rocks_check_blocks(e->options);
+        rocks_on_no_space(e->options, on_no_space, e);
         e->db = rocksdb_open(e->options, dir, &text);
         st = take_error(text, ST_IO, "opening the engine", err);
     }

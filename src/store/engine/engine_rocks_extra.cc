@@ -3,6 +3,7 @@
 #include "store/engine/engine_rocks_extra.h"
 
 #include <rocksdb/db.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
@@ -30,12 +31,27 @@ extern "C" uint64_t rocks_misses(void)
     return n;
 }
 
+static rocksdb::DB *db_of(rocksdb_t *db)
+{
+    return *reinterpret_cast<rocksdb::DB **>(db); /* its only member (db/c.cc) */
+}
+
+extern "C" char *rocks_compact_range(rocksdb_t *db, const char *lo, size_t lo_size, const char *hi, size_t hi_size)
+{
+    rocksdb::CompactRangeOptions options;
+    options.exclusive_manual_compaction = false;
+    options.allow_write_stall = true; /* it does not wait for a quiet moment */
+    const rocksdb::Slice first(lo, lo_size), last(hi, hi_size);
+    rocksdb::Status status = db_of(db)->CompactRange(options, &first, &last);
+    return status.ok() ? nullptr : strdup(status.ToString().c_str());
+}
+
 extern "C" char *rocks_verify_files(rocksdb_t *db)
 {
     rocksdb::ReadOptions options;
     options.fill_cache = false;
     options.readahead_size = 1 << 20;
-    rocksdb::Status status = (*reinterpret_cast<rocksdb::DB **>(db))->VerifyChecksum(options); /* db/c.cc */
+    rocksdb::Status status = db_of(db)->VerifyChecksum(options);
     return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }
 
@@ -64,7 +80,37 @@ class BetweenPieces : public rocksdb::RateLimiter
     void (*between_)(void *, bool);
     void *ctx_;
 };
+
+/* RocksDB's own recovery waits for as much free space as the failed job could need at worst, and until then refuses the
+ * very compactions that would free some. */
+class NoSpace : public rocksdb::EventListener
+{
+  public:
+    NoSpace(void (*tell)(void *), void *ctx) : tell_(tell), ctx_(ctx) {}
+
+    void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status error, bool *auto_recovery) override
+    {
+        if (!error.IsNoSpace()) return;
+        *auto_recovery = false;
+        tell_(ctx_);
+    }
+
+  private:
+    void (*tell_)(void *);
+    void *ctx_;
+};
 } // namespace
+
+extern "C" void rocks_on_no_space(rocksdb_options_t *options, void (*tell)(void *ctx), void *ctx)
+{
+    reinterpret_cast<rocksdb::Options *>(options)->listeners.push_back(std::make_shared<NoSpace>(tell, ctx));
+}
+
+extern "C" char *rocks_resume(rocksdb_t *db)
+{
+    rocksdb::Status status = db_of(db)->Resume();
+    return status.ok() ? nullptr : strdup(status.ToString().c_str());
+}
 
 extern "C" void rocks_between_pieces(rocksdb_options_t *options, size_t piece_bytes,
                                      void (*between)(void *ctx, bool flush), void *ctx)

@@ -30,6 +30,12 @@ void rocks_check_blocks(rocksdb_options_t *options); /* before the database is o
 void rocks_watch_blocks(void);
 char *rocks_block_error(void);
 
+/* `tell` is called, on any thread, when a flush or a compaction has found no space. Then compactions stop, and after a
+ * flush writes too, until rocks_resume, which returns NULL or an error to be freed with rocksdb_free. */
+void rocks_on_no_space(rocksdb_options_t *options, void (*tell)(void *ctx), void *ctx);
+char *rocks_resume(rocksdb_t *db);
+/* As rocksdb_compact_range, which tells of no error. Returns NULL, or the error, to be freed with rocksdb_free. */
+char *rocks_compact_range(rocksdb_t *db, const char *lo, size_t lo_size, const char *hi, size_t hi_size);
 /* Reads all files and checks their checksums. Returns NULL, or the error, to be freed with rocksdb_free. */
 char *rocks_verify_files(rocksdb_t *db);
 

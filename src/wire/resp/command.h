@@ -57,6 +57,7 @@ struct command_op {
     uint8_t database;      /* … and its number for SELECT */
     uint16_t slot;         /* … and in a round-robin table the slot that it is for */
     bool cluster;          /* … and whether it answers as Redis Cluster does */
+    bool first_version;    /* … and whether the cluster is still at version 1 */
     bool queued;           /* … and whether it is in a MULTI */
     struct command_wait wait;
     uint8_t flags;     /* enum op_flags; builders may set OP_READ or OP_EVALUATE (GETEX without options is a read) */

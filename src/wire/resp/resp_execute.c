@@ -133,6 +133,7 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
                                                               : cfg->limits.bulk_max,
                                .by = c->by,
                                .database = c->database,
+                               .first_version = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2,
                                .cluster = cfg->redirects};
 }
 

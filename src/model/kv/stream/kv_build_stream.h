@@ -74,6 +74,7 @@ enum kv_id_how {
     KV_ID_PART = 1, /* 'ms-*': the sequence is chosen */
     KV_ID_GIVEN = 2,
     KV_ID_DEALT = 3, /* from the op's timestamp; the sequence given is the place, which is in it */
+    KV_ID_IN_MS = 4, /* as KV_ID_PART, but it never goes on to the next millisecond; from cluster version 2 */
 };
 enum kv_xadd_flags { KV_XADD_NOMKSTREAM = 1 };
 enum kv_trim_mode { KV_TRIM_NONE = 0, KV_TRIM_MAXLEN = 1, KV_TRIM_MINID = 2, KV_TRIM_ABOUT = 4 };

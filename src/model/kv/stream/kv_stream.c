@@ -100,8 +100,9 @@ static const char *choose_id(struct kv_run *run, const struct kv_stream *s, uint
     if (!stream_id_next(&next)) return "ERR The stream has exhausted the last possible ID, unable to add more items";
     if (how == KV_ID_AUTO) {
         *id = run->now_ms > s->last.ms ? (struct kv_id){run->now_ms, 0} : next;
-    } else if (how == KV_ID_PART) {
+    } else if (how == KV_ID_PART || how == KV_ID_IN_MS) {
         id->seq = 0;
+        if (how == KV_ID_IN_MS && id->ms == s->last.ms && next.ms != id->ms) return small;
         if (id->ms == s->last.ms) *id = next;
         else if (id->ms < s->last.ms) return small;
     }
@@ -125,7 +126,7 @@ enum status kv_op_xadd(struct kv_run *run)
     struct bytes key = reader_lp(&run->body);
     uint8_t flags = reader_u8(&run->body), how = reader_u8(&run->body);
     struct kv_id id = kv_take_id(&run->body);
-    if (!kv_take_trim(&run->body, &t) || how > KV_ID_DEALT) return kv_malformed(run);
+    if (!kv_take_trim(&run->body, &t) || how > KV_ID_IN_MS) return kv_malformed(run);
     struct bytes entry = reader_bytes(&run->body, reader_left(&run->body));
     if (!stream_entry_well_formed(entry) || (how == KV_ID_DEALT && id.seq > KV_PLACE_MASK)) return kv_malformed(run);
     if (!stream_open(run, &k, key, &st)) return st;

@@ -138,7 +138,7 @@ static enum status take_add(const struct bytes *argv, size_t argc, struct comman
         } else if (xadd && command_word(argv[i], "nomkstream")) {
             a->nomkstream = true;
         } else if (xadd && parse_id(argv[i], 0, &a->id, &part)) {
-            a->how = part ? KV_ID_PART : KV_ID_GIVEN;
+            a->how = !part ? KV_ID_GIVEN : out->first_version ? KV_ID_PART : KV_ID_IN_MS;
             break;
         } else {
             st = command_fail(out, xadd ? ERROR_ID : ERROR_SYNTAX);

@@ -1,0 +1,135 @@
+#!/usr/bin/python3
+"""What operators do to real nodes: quick restarts, swapped addresses, old disks, wiped directories, few descriptors."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+import unittest
+
+from cluster import PATIENCE_SECONDS, Cluster, Node, free_port, wait_until
+
+CAIRN = sys.argv.pop(1)
+
+
+def ask(node: Node, *words: str | bytes) -> bytes:
+    """Returns the first line of the reply."""
+    arguments = [word.encode() if isinstance(word, str) else word for word in words]
+    with socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_SECONDS) as connection:
+        connection.sendall(b"*%d\r\n" % len(arguments) + b"".join(b"$%d\r\n%s\r\n" % (len(a), a) for a in arguments))
+        return connection.makefile("rb").readline().strip()
+
+
+def cairn(node: Node, *words: str) -> str:
+    command = [CAIRN, *words, "--address", node.address]
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout.decode()
+
+
+class FewDescriptors(Node):
+    def command(self) -> list[str]:
+        return ["prlimit", "--nofile=64", *super().command()]
+
+
+class OperatorTest(unittest.TestCase):
+    def test_a_restart_ends_no_lock_early(self) -> None:
+        with Cluster(CAIRN) as cluster:
+            node = cluster.nodes[0]
+            began = time.monotonic()
+            self.assertEqual(ask(node, "SET", "lock", "a", "NX", "PX", "60000"), b"+OK")
+            node.kill()
+            node.start()
+            node.wait_ready()
+            left_ms = int(ask(node, "PTTL", "lock")[1:])
+            self.assertGreaterEqual(left_ms, 60000 - (time.monotonic() - began) * 1000 - 20)
+
+    def test_swapped_addresses(self) -> None:
+        with Cluster(CAIRN, nodes=3) as cluster:
+            self.assertEqual(ask(cluster.nodes[0], "SET", "k", "v"), b"+OK")
+            places = [(node.port, node.address) for node in cluster.nodes]
+            for node in cluster.nodes:
+                node.kill()
+            for i, node in enumerate(cluster.nodes):
+                node.port, node.address = places[(i + 1) % 3]
+                node.options = cluster.options + ["--join", places[i][1]]
+                node.start()
+            cluster.wait_healthy()
+            self.assertEqual(ask(cluster.nodes[2], "EXISTS", "k"), b":1")
+            wait_until(lambda: "Healthy." in cairn(cluster.nodes[0], "status"), "the catalog has the new addresses")
+
+    def test_a_node_put_back_to_an_older_disk_catches_up(self) -> None:
+        def applied(node: Node) -> dict[int, int]:
+            return {replica["partition"]: replica["applied"] for replica in node.status().get("replicas", [])}
+
+        with Cluster(CAIRN, nodes=3, options=["--shards", "1", "--partitions", "1"]) as cluster:
+            first, node = cluster.nodes[0], cluster.nodes[2]
+            assert node.process is not None
+            node.process.send_signal(signal.SIGSTOP)
+            os.waitpid(node.process.pid, os.WUNTRACED)
+            shutil.copytree(node.directory, cluster.directory / "snapshot")
+            node.process.send_signal(signal.SIGCONT)
+            for i in range(50):
+                self.assertEqual(ask(first, "SET", f"k{i}", "v"), b"+OK")
+            wait_until(lambda: applied(node) == applied(first), "the node has all entries")
+            node.kill()
+            shutil.rmtree(node.directory)
+            (cluster.directory / "snapshot").rename(node.directory)
+            node.start()
+            wait_until(lambda: applied(node) == applied(first), "the node has all entries again")
+
+    def test_a_node_that_has_not_joined_is_not_healthy(self) -> None:
+        with Cluster(CAIRN, nodes=0) as cluster:
+            node = cluster.new_node()
+            node.options += ["--join", f"127.0.0.1:{free_port()}"]
+            node.start()
+            wait_until(node.status, "the node answers")
+            self.assertIn("this node is in no cluster yet", cairn(node, "status"))
+
+    def test_another_cluster_at_a_members_address_is_reported(self) -> None:
+        with Cluster(CAIRN, nodes=3) as cluster:
+            wiped, peer = cluster.nodes[0], cluster.nodes[1]
+            wiped.kill()
+            shutil.rmtree(wiped.directory)
+            wiped.start()
+            wait_until(lambda: f"another cluster answers at {wiped.address}" in cairn(peer, "status"), "a peer says so")
+            wait_until(lambda: "take this address for their node 1" in cairn(wiped, "status"), "the node says so")
+
+    def test_idle_clients_leave_the_stores_their_descriptors(self) -> None:
+        with Cluster(CAIRN, nodes=0) as cluster:
+            options = cluster.options + ["--engine-write-buffer", "1MiB"]
+            node = FewDescriptors(cluster.binary, cluster.directory / "node", options)
+            cluster.nodes.append(node)
+            node.start()
+            node.wait_ready()
+            with socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_SECONDS) as writer:
+                replies = writer.makefile("rb")
+                writer.sendall(b"PING\r\n")
+                replies.readline()
+                idle = [socket.create_connection(("127.0.0.1", node.port)) for _ in range(100)]
+                for i in range(400):
+                    writer.sendall(b"SET k%d %s\r\n" % (i, os.urandom(10000).hex().encode()))
+                    self.assertEqual(replies.readline(), b"+OK\r\n")
+                wait_until(lambda: node.status()["stores"][0]["engine"]["disk_bytes"], "the engine has made a file")
+                for connection in idle:
+                    connection.close()
+
+    def test_users_text_is_escaped(self) -> None:
+        with Cluster(CAIRN, options=["--shards", "1", "--partitions", "1", "--zone", "a\x1b[2J\nb"]) as cluster:
+            node = cluster.nodes[0]
+            self.assertEqual(ask(node, "TABLE", "CREATE", "t", "partitioning", "directory", "tenant", "until:\x1b"), b"+OK")
+            self.assertEqual(ask(node, "TABLE", "CREATE", "h", "hash-of", "until:\x1b"), b"+OK")
+            self.assertEqual(ask(node, "TABLE", "ASSIGN", "t", b"\x07\xff", b"\x07\xfe"), b"+OK")
+            for command in (["status"], ["node", "list"], ["table", "list"], ["table", "show", "h"],
+                            ["table", "tenants", "t"]):
+                self.assertRegex(cairn(node, *command), r"\A[^\x00-\x09\x0b-\x1f]+\Z")
+            self.assertIn(r"a\x1b[2J\x0ab", cairn(node, "status"))
+            self.assertIn(r"\x07\xfe", cairn(node, "table", "tenants", "t"))
+            tenants = json.loads(node.http("GET", "/api/tenants?name=t")[1])["tenants"]
+            self.assertEqual([tenant["tenant_hex"] for tenant in tenants], ["07fe", "07ff"])
+
+
+if __name__ == "__main__":
+    unittest.main()
