@@ -22,57 +22,63 @@ static int help_main(int argc, char **argv);
 /* Every command is one row here. */
 static const struct cli_command commands[] = {
     {"serve", "[--listen HOST:PORT] [--data DIR] [--join HOST:PORT] …", "runs one node",
-     "Without arguments: a cluster of one node on 127.0.0.1:7000, its data in ./cairn-data. Redis clients, HTTP "
-     "(/status.json,\n"
-     "/metrics, /health) and other nodes all use the one port. SIGINT and SIGTERM stop it in order.",
+     "Without arguments, it runs a one-node cluster on 127.0.0.1:7000 with its data in ./cairn-data.\n"
+     "Clients, HTTP (/status.json, /metrics, /health) and other nodes all use the one port.\n"
+     "SIGINT and SIGTERM stop the node cleanly.",
      serve_main, serve_help},
     {"local", "--nodes N [--port P] [--dir D] [--fresh] [-- SETTING …]", "runs a cluster of N nodes on this machine",
-     "Stays in the foreground; Ctrl-C stops all nodes. Run again, it finds its data. Settings after -- go to every "
-     "node.",
+     "Stays in the foreground, and Ctrl-C stops all nodes. The same command starts them again with "
+     "their data.\n"
+     "Settings after -- apply to every node.",
      local_main, local_help},
     {"status", "[--all] [--json] [--address HOST:PORT]", "shows nodes, partitions and health of a cluster", NULL,
      status_main, status_help},
-    {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows which keys and partitions take the load",
-     "Of the last ten seconds or so, from all nodes; and what can be done where one takes too much.", hot_main,
-     hot_help},
+    {"hot", "[--watch] [--json] [--address HOST:PORT]", "shows the busiest keys and partitions",
+     "Covers all nodes over about the last ten seconds, and suggests a remedy for uneven load.", hot_main, hot_help},
     {"node", "list | drain ID | undrain ID | decommission ID  [--force] [--no-wait] [--address HOST:PORT]",
-     "lists nodes, empties one, or removes one from its cluster",
-     "A node that is drained hands its leaders over, then its copies; it stays a member, and undrain gives it its share again. One "
-     "that is\nremoved (decommission, or remove) does the same and ends, for ever. What would break a rule is refused, and says which.",
+     "lists, drains and removes nodes",
+     "drain moves a node's leaders and replicas to other nodes; it stays a member, and undrain "
+     "reverses this.\n"
+     "decommission (or remove) drains a node and ends it permanently. A change that would break a placement\n"
+     "rule is refused, and the message names the rule.",
      node_main, node_help},
-    {"rebalance", "--explain  [--json] [--address HOST:PORT]", "shows what the cluster will move, with cost and gain",
-     "Copies and leaders are moved by themselves. This asks for the plan and changes nothing.", rebalance_main,
+    {"rebalance", "--explain  [--json] [--address HOST:PORT]",
+     "shows the moves that the cluster plans, with their cost and gain",
+     "The cluster moves replicas and leaders automatically. This command only prints the plan.", rebalance_main,
      rebalance_help},
     {"moves", "[pause|resume [ID] | cancel ID | rate BYTES]  [--json] [--address HOST:PORT]",
-     "shows and steers the copying of partitions",
-     "Without a word it shows each copy that comes or goes: how far it is, how fast, and when it will be done. ID is a partition;\n"
-     "without one all moves pause or resume. A move that is cancelled goes back to the copies before, and rests until it is "
-     "resumed.\n"
-     "rate bounds what copying may take a second, in the whole cluster: 50MiB, say, or 0 for no bound.",
+     "shows and controls the moves of replicas between nodes",
+     "Without arguments, it lists each move with its progress, rate and time left. ID is a partition; "
+     "without one,\n"
+     "pause and resume apply to all moves. cancel returns a partition to its previous replicas and "
+     "holds it there\n"
+     "until it is resumed. rate limits the bytes copied per second in the whole cluster; 0 removes the limit.",
      moves_main, moves_help},
     {"recover", "[--explain | --log | --yes --lost ID,…] [--address HOST:PORT]",
-     "goes on when a majority of the copies is lost for good",
-     "For the day on which nodes are gone and will not come back, with partitions that can't elect a leader without them. It shows\n"
-     "which nodes do not answer, which copy each partition would go on from, and what may be lost, and asks before it does\n"
-     "anything. Nothing else can bring such a partition back; nothing can take it back either.",
+     "resumes service after a majority of replicas is lost permanently",
+     "Use it only if the lost nodes cannot be brought back. It shows which nodes do not answer, which "
+     "replica each\n"
+     "partition would continue from and what may be lost, and asks for confirmation. It cannot be undone.",
      recover_main, recover_help},
     {"table",
      "list | create NAME | show NAME | alter NAME | repartition NAME | drop NAME | tenants NAME | assign NAME TENANT … | "
      "unassign NAME TENANT … | salt NAME KEY | unsalt NAME KEY  [--OPTION VALUE …]",
-     "makes, shows, alters and drops tables",
-     "Redis clients choose a table with TABLE USE NAME, or with SELECT and the number that --db gave it.", table_main,
+     "creates, shows, alters and drops tables",
+     "Redis clients choose a table with TABLE USE NAME, or with SELECT and the number given by --db.", table_main,
      table_help},
     {"partition", "split ID [--at SLOT] | split TABLE KEY | merge ID | unsplit ID | unmerge ID  [--address HOST:PORT]",
-     "splits a partition in two, or makes one of it and the one behind it",
-     "Nothing is copied and nobody waits: the new one begins there, with copies where the old one has its. unsplit gives up "
-     "a\nsplit that has not happened yet.",
+     "splits a partition, or merges a partition with the next one",
+     "A split copies no data: the new partition starts on the same nodes. unsplit and unmerge "
+     "withdraw a change\n"
+     "that has not happened yet.",
      partition_main, partition_help},
-    {"checkpoint", "[list]  [--address HOST:PORT]", "makes a copy of a node's stores on its disk, or lists them",
-     "In DATA/checkpoints/, with hard links to files that never change: it costs little until they would have gone.",
+    {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are backups of one node",
+     "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
+     "keep it safe.",
      checkpoint_main, checkpoint_help},
-    {"restore", "--from CHECKPOINT --data DIR", "makes the data directory of a new cluster from a checkpoint",
-     "Reads and checks every row. The new cluster has one node and its own id; others may join it.", restore_main,
-     restore_help},
+    {"restore", "--from CHECKPOINT --data DIR", "creates the data directory of a new cluster from a checkpoint",
+     "Reads and checks every row. The new cluster has one node and its own id; other nodes can then join it.",
+     restore_main, restore_help},
     {"query", "[--address HOST:PORT] COMMAND [ARGUMENT …]", "sends one Redis command and prints its reply", NULL,
      query_main, query_help},
     {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL and prints its result", NULL,
@@ -83,28 +89,29 @@ static const struct cli_command commands[] = {
      "compression are detected. A hash replaces whatever its key held, so the last record with a key wins.",
      load_main, load_help},
     {"bench", "[--address HOST:PORT,…] [--clients N] [--rate R] …", "measures throughput and latency",
-     "Closed loop: every connection keeps --pipeline requests under way. With --rate, open loop: requests start by the "
-     "clock\n"
-     "whatever the answers do, and latency counts from the moment a request was due, so that waiting is not left out.",
+     "By default, each connection keeps --pipeline requests in flight (a closed loop). With --rate, "
+     "requests start\n"
+     "on a fixed schedule (an open loop), and latency counts from the time at which each was due.",
      bench_main, bench_help},
     {"sim", "[--seed S] [--seeds N] [--seconds T] [--nodes N] …",
-     "runs clusters in simulation, under faults, and checks them", NULL, sim_main, sim_help},
-    {"demo", "cap | distance", "shows what tables do while the network is cut, or slow",
-     "Three nodes in simulation, real commands and replies. Nothing is left behind.\n"
-     "cap: one table refuses where it can't be right, one reads what is there, one takes writes on both sides of a cut.\n"
-     "distance: how long replicas take to agree on a write when 25 ms lie between them.",
+     "runs simulated clusters under faults and checks the results", NULL, sim_main, sim_help},
+    {"demo", "cap | distance", "shows how tables behave on a cut or slow network",
+     "Sends real commands to three simulated nodes, and writes no files.\n"
+     "cap: during a network cut, one table refuses requests, one serves stale reads and one accepts writes.\n"
+     "distance: how long replicas that are 25 ms apart take to agree on a write.",
      demo_main, NULL},
     {"version", "", "prints the version", NULL, version_main, NULL},
-    {"help", "[COMMAND]", "prints this, or a command's help", NULL, help_main, NULL},
+    {"help", "[COMMAND]", "prints this list, or the help of a command", NULL, help_main, NULL},
 };
 
 /* Verbs of a command that have a help of their own. */
 static const struct cli_command verbs[] = {
-    {"table salt", "NAME KEY [--parts N] [--as TYPE] …", "spreads one counter, set or stream of a table over parts",
-     "Clients keep their table and their key. While it is salted INCR answers what one part has, not the sum, and what would\n"
-     "change all parts at once is refused: SET, a time to live, transactions, commands with several keys.",
+    {"table salt", "NAME KEY [--parts N] [--as TYPE] …", "spreads one counter, set or stream over several partitions",
+     "Clients keep using the same table and key. While the key is salted, INCR returns the value of "
+     "one part, not\n"
+     "the sum, and SET, expiry, transactions and commands with several keys are refused.",
      NULL, table_salt_help},
-    {"table unsalt", "NAME KEY …", "makes a salted key whole again", NULL, NULL, table_unsalt_help},
+    {"table unsalt", "NAME KEY …", "merges the parts of a salted key again", NULL, NULL, table_unsalt_help},
 };
 
 static const struct cli_command *find(const char *name)

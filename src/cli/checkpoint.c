@@ -15,12 +15,12 @@ static struct {
     const char *address, *from, *data;
 } options;
 static const struct cli_option checkpoint_options[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of the node whose stores are meant [" DEFAULT_ADDRESS "]",
-     0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of the node to back up [" DEFAULT_ADDRESS "]", 0,
+     0},
 };
 static const struct cli_option restore_options[] = {
     {"from", CLI_TEXT, &options.from, "DIR", "a checkpoint: DATA/checkpoints/NAME, or a copy of it", 0, 0},
-    {"data", CLI_TEXT, &options.data, "DIR", "the new node's data directory: empty, or not there", 0, 0},
+    {"data", CLI_TEXT, &options.data, "DIR", "data directory of the new node, which must be empty or missing", 0, 0},
 };
 void checkpoint_help(void)
 {
@@ -65,7 +65,7 @@ int checkpoint_main(int argc, char **argv)
     if (!cli_options(checkpoint_options, ARRAY_COUNT(checkpoint_options), &argc, argv, 1)) return EXIT_USAGE;
     if (argc == 1) return ask("POST");
     if (strcmp(argv[1], "list") == 0) return ask("GET");
-    cli_error("say what to do: cairn checkpoint, or cairn checkpoint list");
+    cli_error("usage: cairn checkpoint, or cairn checkpoint list");
     return EXIT_USAGE;
 }
 
@@ -76,7 +76,7 @@ int restore_main(int argc, char **argv)
     char keys[32], rows[32];
     if (!cli_options(restore_options, ARRAY_COUNT(restore_options), &argc, argv, 0)) return EXIT_USAGE;
     if (options.from == NULL || options.data == NULL) {
-        cli_error("say what to restore, and where: cairn restore --from CHECKPOINT --data DIR");
+        cli_error("specify what to restore, and where: cairn restore --from CHECKPOINT --data DIR");
         return EXIT_USAGE;
     }
     struct env *env = env_real_new();

@@ -25,9 +25,9 @@ static struct {
     bool json, watch;
 } options;
 static const struct cli_option option_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"json", CLI_FLAG, &options.json, NULL, "prints it as JSON, with more keys and partitions", 0, 0},
-    {"watch", CLI_FLAG, &options.watch, NULL, "again every two seconds, until Ctrl-C", 0, 0},
+    {"watch", CLI_FLAG, &options.watch, NULL, "repeats every two seconds until Ctrl-C", 0, 0},
 };
 void hot_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
 
@@ -191,7 +191,7 @@ static void advise_key(struct view *v, const struct cluster *c, const struct bus
     unsigned copies = hot_key_copies(c, key->told);
     char spread[120] = "";
     if (copies != 0)
-        snprintf(spread, sizeof spread, "spread them over its %u copies (AT bounded:1s GET …, through all nodes), ",
+        snprintf(spread, sizeof spread, "spread them over its %u replicas (AT bounded:1s GET …, through all nodes), ",
                  copies);
     int n = snprintf(out, ADVICE_BYTES,
                      "The key %s takes %" PRIu64 " %% of what node %" PRIu64
@@ -206,12 +206,12 @@ static void advise_key(struct view *v, const struct cluster *c, const struct bus
             spread);
     else if (hot_key_salt(c, key->told, &salt))
         snprintf(out + n, ADVICE_BYTES - (size_t)n,
-                 "Most of it is writes: gather changes in the clients, or, if it is a counter, a set or a stream, "
+                 "Most of it is writes: batch changes in the clients, or, if it is a counter, a set or a stream, "
                  "spread it over parts: %.*s",
                  (int)salt.n, (const char *)salt.p);
     else
         snprintf(out + n, ADVICE_BYTES - (size_t)n,
-                 "Most of it is writes: gather changes in the clients, or spread them over several keys.");
+                 "Most of it is writes: batch changes in the clients, or spread them over several keys.");
     buf_deinit(&salt);
 }
 
@@ -245,7 +245,7 @@ static void put_split(struct buf *out, const struct cluster *c, const json_t *pa
         return;
     }
     if (strstr(at, "\\x00") != NULL) { /* no argument can hold that byte */
-        buf_printf(out, "%" PRIu64 " (in the middle of its keys; the best border is %s)", num(part, "partition"), at);
+        buf_printf(out, "%" PRIu64 " (in the middle of its keys; the best boundary is %s)", num(part, "partition"), at);
         return;
     }
     buf_printf(out, "%s ", text(table_of(c, part), "name"));
@@ -387,7 +387,7 @@ static void print_partitions(const struct view *v, const struct cluster *c)
 static void print_view(const struct view *v, const struct cluster *c)
 {
     char reads[32], writes[32];
-    printf("Cluster %.8s: %s reads and %s writes a second, of the last ten seconds or so\n", text(c->seen, "cluster"),
+    printf("Cluster %.8s: %s reads and %s writes a second, over about the last ten seconds\n", text(c->seen, "cluster"),
            cli_thousands(v->reads, reads), cli_thousands(v->writes, writes));
     for (size_t i = 0; i < c->count; i++)
         if (c->nodes[i].why_not[0] != 0)

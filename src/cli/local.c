@@ -72,8 +72,9 @@ static struct {
 } options;
 static const struct cli_option option_table[] = {
     {"nodes", CLI_NUMBER, &options.nodes, "N", "how many nodes [3]", 1, NODES_MAX},
-    {"port", CLI_NUMBER, &options.port, "P", "of the first node; the others follow [7000]", 1, 65535},
-    {"dir", CLI_TEXT, &options.dir, "D", "where node-1, node-2 … are [cairn-data-local]", 0, 0},
+    {"port", CLI_NUMBER, &options.port, "P", "port of the first node; the others use the following ports [7000]", 1,
+     65535},
+    {"dir", CLI_TEXT, &options.dir, "D", "directory that holds the nodes' data directories [cairn-data-local]", 0, 0},
     {"fresh", CLI_FLAG, &options.fresh, NULL, "removes the data of earlier runs first", 0, 0},
 };
 
@@ -153,8 +154,8 @@ static bool port_fits(const struct local *l, bool known)
         fclose(f);
     }
     if (port != l->port) {
-        cli_error("the cluster in '%s' was made with --port %u: start it with that, or begin anew with --fresh, which "
-                  "removes its data",
+        cli_error("the cluster in '%s' was made with --port %u: start it with that, or start afresh with --fresh, "
+                  "which removes its data",
                   l->dir, port);
         return false;
     }
@@ -207,7 +208,7 @@ static const char *last_words(const struct child *c, char text[WORDS_MAX])
     }
     while (n != 0 && (text[n - 1] == '\n' || text[n - 1] == 0)) n--;
     text[n] = 0;
-    if (n == 0) return "it left no word";
+    if (n == 0) return "it printed no message";
     const char *line = memrchr(text, '\n', n);
     return line != NULL ? line + 1 : text;
 }
@@ -424,7 +425,7 @@ static void print_table(struct local *l)
     char took[32];
     printf("%u node%s ready after %s%s\n\n  node  address            process   data and log\n", l->running,
            l->running == 1 ? "" : "s", cli_time(env_now_ns(l->env) - l->started_ns, took),
-           l->spread ? "" : " (copies are still being made: see cairn status)");
+           l->spread ? "" : " (replicas are still being made: see cairn status)");
     for (unsigned i = 0; i < l->count; i++)
         if (!l->children[i].removed)
             printf("  %4u  %-18s %-9d %s\n", i + 1, l->children[i].address, (int)l->children[i].pid,
@@ -522,7 +523,7 @@ static void run(struct local *l)
     bool known = false;
     for (unsigned i = 0; i < l->count; i++) known = known || has_data(&l->children[i]);
     if (known && !has_data(&l->children[0])) {
-        cli_error("'%s' has no data, but others beside it have: put it back, or begin anew with --fresh",
+        cli_error("'%s' has no data, but others beside it have: put it back, or start afresh with --fresh",
                   l->children[0].dir);
         l->failed = true;
         return;

@@ -16,7 +16,7 @@ static struct {
     bool json;
 } options;
 static const struct cli_option option_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"json", CLI_FLAG, &options.json, NULL, "prints the moves as JSON", 0, 0},
 };
 void moves_help(void)
@@ -65,7 +65,7 @@ static void print_held(const json_t *said)
     size_t i;
     if (json_is_true(json_object_get(said, "paused"))) printf("All moves are paused: cairn moves resume\n");
     if (json_array_size(held) == 0) return;
-    printf("Held, so that their copies stay where they are: partition%s", json_array_size(held) == 1 ? "" : "s");
+    printf("Held, so that their replicas stay where they are: partition%s", json_array_size(held) == 1 ? "" : "s");
     json_array_foreach(held, i, id) printf("%s %" PRIu64, i != 0 ? "," : "", (uint64_t)json_integer_value(id));
     printf(" (cairn moves resume ID)\n");
 }
@@ -77,11 +77,11 @@ static void print_moves(const struct cluster *c, const json_t *newest)
     json_t *m;
     for (size_t i = 0; i < c->count; i++) {
         if (c->nodes[i].why_not[0] != 0)
-            printf("node %" PRIu64 " does not answer: what it copies is not shown\n", c->nodes[i].id);
+            printf("node %" PRIu64 " does not answer: its moves are not shown\n", c->nodes[i].id);
         json_array_foreach(json_object_get(c->nodes[i].status, "moves"), k, m)
         {
             if (n++ == 0)
-                printf("  %9s  %-10s %-12s %-10s %9s %9s  %-26s %11s %9s\n", "partition", "table", "copy", "step",
+                printf("  %9s  %-10s %-12s %-10s %9s %9s  %-26s %11s %9s\n", "partition", "table", "replica", "step",
                        "copied", "of", "keys", "rate", "time left");
             print_move(c, m);
         }
@@ -138,7 +138,7 @@ static int steer(const char *verb, const char *id)
     char path[80], said[200], back[120];
     uint64_t number = 0;
     if (id != NULL && !parse_number(id, &number)) {
-        cli_error("'%.40s' is no partition: cairn moves lists them by number", id);
+        cli_error("'%.40s' is not a partition id: cairn moves lists them by number", id);
         return EXIT_USAGE;
     }
     bool cancel = strcmp(verb, "cancel") == 0, pause = strcmp(verb, "pause") == 0;
@@ -146,12 +146,13 @@ static int steer(const char *verb, const char *id)
     if (id != NULL) snprintf(said, sizeof said, "partition %.20s ", id);
     else snprintf(said, sizeof said, "all moves ");
     snprintf(back, sizeof back,
-             "goes back to the copies it had, and keeps them: cairn moves resume %" PRIu64 " lets it move again",
+             "goes back to the replicas it had, and keeps them: cairn moves resume %" PRIu64 " lets it move again",
              number);
     return change(path, said,
                   cancel  ? back
-                  : pause ? (id != NULL ? "rests: its copies stay as they are" : "rest: copies stay as they are")
-                          : (id != NULL ? "may move" : "go on, but those of partitions that are held"));
+                  : pause ? (id != NULL ? "is paused: its replicas stay where they are"
+                                        : "are paused: replicas stay where they are")
+                          : (id != NULL ? "may move" : "resume, except those of held partitions"));
 }
 
 static int set_rate(const char *value)
@@ -159,11 +160,11 @@ static int set_rate(const char *value)
     char path[80], said[80];
     uint64_t bytes;
     if (!parse_size(value, &bytes)) {
-        cli_error("'%.40s' is no size: give bytes a second such as 50MiB, or 0 for no bound", value);
+        cli_error("'%.40s' is not a size: give bytes a second such as 50MiB, or 0 for no bound", value);
         return EXIT_USAGE;
     }
     snprintf(path, sizeof path, "/api/moves/rate?bytes=%" PRIu64, bytes);
-    if (bytes == 0) return change(path, "copying has no bound", "; it makes way for requests all the same");
+    if (bytes == 0) return change(path, "copying has no rate limit", "; it still yields to requests");
     snprintf(said, sizeof said, "copying takes at most %s/s", cli_bytes(bytes, (char[32]){0}));
     return change(path, said, " in the whole cluster");
 }
@@ -177,6 +178,6 @@ int moves_main(int argc, char **argv)
     bool rests = strcmp(argv[1], "pause") == 0 || strcmp(argv[1], "resume") == 0;
     if (rests || (argc == 3 && strcmp(argv[1], "cancel") == 0)) return steer(argv[1], argc == 3 ? argv[2] : NULL);
     if (argc == 3 && strcmp(argv[1], "rate") == 0) return set_rate(argv[2]);
-    cli_error("say what to do: cairn moves [pause|resume [ID] | cancel ID | rate BYTES]");
+    cli_error("usage: cairn moves [pause|resume [ID] | cancel ID | rate BYTES]");
     return EXIT_USAGE;
 }

@@ -15,15 +15,15 @@ static struct {
     bool force, no_wait, explain, json;
 } options;
 static const struct cli_option node_options_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"force", CLI_FLAG, &options.force, NULL,
-     "though there will be fewer copies, or copies share a zone; never though data would be lost", 0, 0},
+     "accepts fewer replicas, or replicas that share a zone, but never a loss of data", 0, 0},
     {"no-wait", CLI_FLAG, &options.no_wait, NULL, "does not wait until a drained node is empty", 0, 0},
 };
 static const struct cli_option rebalance_options_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"explain", CLI_FLAG, &options.explain, NULL, "prints the plan; nothing is changed", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "prints it as JSON", 0, 0},
+    {"json", CLI_FLAG, &options.json, NULL, "prints JSON", 0, 0},
 };
 
 void node_help(void)
@@ -71,7 +71,7 @@ static int watch_drain(uint64_t id)
             return EXIT_FAILED;
         }
         if (copies == 0) break;
-        if (copies != said) printf("node %" PRIu64 ": %" PRIu64 " copies left\n", id, copies);
+        if (copies != said) printf("node %" PRIu64 ": %" PRIu64 " replicas left\n", id, copies);
         fflush(stdout);
         said = copies;
         nanosleep(&(struct timespec){.tv_nsec = WATCH_NS}, NULL);
@@ -112,7 +112,7 @@ int node_main(int argc, char **argv)
         cli_error("'%.40s' is not the id of a node: give a number from cairn node list", argv[2]);
         return EXIT_USAGE;
     }
-    cli_error("say what to do: cairn node list, or cairn node drain, undrain or decommission, and the node's ID");
+    cli_error("usage: cairn node list, or cairn node drain, undrain or decommission, and the node's ID");
     return EXIT_USAGE;
 }
 
@@ -146,7 +146,7 @@ static void print_plan(const json_t *plan)
         printf("\n  %9s  %-6s %5s %5s %10s %8s  %s\n", "partition", "what", "from", "to", "cost", "gain", "why");
     json_array_foreach(changes, i, o) print_change(o);
     if (json_is_true(json_object_get(plan, "more"))) printf("  … and more: ask again when these are done\n");
-    printf("\n  %4s  %16s  %16s  %16s  %s\n", "node", "use", "copies", "leaders", "data");
+    printf("\n  %4s  %16s  %16s  %16s  %s\n", "node", "share held", "replicas", "leaders", "data");
     json_array_foreach(nodes, i, o)
     {
         char then[32];
@@ -163,11 +163,10 @@ static void print_plan(const json_t *plan)
         printf("%zu changes, %s to copy.%s", json_array_size(changes), cli_bytes(num(plan, "bytes"), bytes),
                all ? " After them no" : "\n");
     else printf("Nothing to do%s", all ? ": no" : " now.\n");
-    if (all) printf(" copy would bring the use of two nodes closer by 10 %% of a share.\n");
-    if (json_is_true(json_object_get(plan, "held")))
-        printf("Moves rest, as somebody asked for it: cairn moves resume lets them go on.\n");
+    if (all) printf(" move would improve the balance of two nodes by 10 %% of a share.\n");
+    if (json_is_true(json_object_get(plan, "held"))) printf("Moves are paused: cairn moves resume continues them.\n");
     if (num(plan, "silent") != 0)
-        printf("Nodes that are not heard now: %" PRIu64 ". What would go there waits for them.\n", num(plan, "silent"));
+        printf("Nodes that do not answer: %" PRIu64 ". What would go there waits for them.\n", num(plan, "silent"));
 }
 
 int rebalance_main(int argc, char **argv)
@@ -176,7 +175,7 @@ int rebalance_main(int argc, char **argv)
     options.explain = options.json = false;
     if (!cli_options(rebalance_options_table, ARRAY_COUNT(rebalance_options_table), &argc, argv, 0)) return EXIT_USAGE;
     if (!options.explain) {
-        cli_error("the cluster moves copies by itself: cairn rebalance --explain says which, and why");
+        cli_error("the cluster moves replicas by itself: cairn rebalance --explain says which, and why");
         return EXIT_USAGE;
     }
     json_t *plan = ask_leader(options.address, "GET", "/api/rebalance");

@@ -12,14 +12,16 @@ static struct {
     uint64_t at;
 } options;
 static const struct cli_option option_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
     {"at", CLI_NUMBER, &options.at, "SLOT", "where the new partition begins [the middle]", 1, 16383},
 };
 void partition_help(void)
 {
     cli_options_help(option_table, ARRAY_COUNT(option_table));
-    printf("\nExamples: cairn partition split 3 --at 1500\n          cairn partition split log 2026-03\n"
-           "          cairn partition merge 3     makes 3 and the one behind it one\n");
+    printf("\n"
+           "Examples: cairn partition split 3 --at 1500\n"
+           "          cairn partition split log 2026-03\n"
+           "          cairn partition merge 3     merges partition 3 with the next one\n");
 }
 
 /* key NULL: the partition has this id; else it is the one that has the key in the table of that name. */
@@ -51,9 +53,8 @@ static int change(const char *what, const char *id, const char *key)
                ": cairn status shows it\n",
                partition, with);
     else if (status == 200 && with != 0)
-        printf(
-            "partition %s stays as it is, unless it has taken over the one behind it already: cairn status shows it\n",
-            id);
+        printf("partition %s stays as it is, unless it has already merged with the next one: cairn status shows it\n",
+               id);
     else if (status == 200)
         printf("partition %s stays whole, unless it has been split already: cairn status shows it\n", id);
     else if (status == 0)
@@ -75,12 +76,11 @@ int partition_main(int argc, char **argv)
     if (argc == 4 && strcmp(argv[1], "split") == 0 && options.at == 0) return change("split", argv[2], argv[3]);
     while (which < ARRAY_COUNT(changes) && (argc != 3 || strcmp(argv[1], changes[which]) != 0)) which++;
     if (which == ARRAY_COUNT(changes)) {
-        cli_error(
-            "say what to do: cairn partition split ID, split TABLE KEY, or merge ID (unsplit and unmerge take it back)");
+        cli_error("usage: cairn partition split ID, split TABLE KEY, or merge ID (unsplit and unmerge take it back)");
         return EXIT_USAGE;
     }
     if (!bytes_to_u64(bytes_str(argv[2]), &id)) {
-        cli_error("'%.40s' is no partition: cairn status lists them by number", argv[2]);
+        cli_error("'%.40s' is not a partition id: cairn status lists them by number", argv[2]);
         return EXIT_USAGE;
     }
     if (which != 0 && options.at != 0) {

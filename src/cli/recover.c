@@ -25,11 +25,11 @@ static struct {
     bool explain, log, yes;
 } options;
 static const struct cli_option option_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of a node that answers [" DEFAULT_ADDRESS "]", 0, 0},
-    {"explain", CLI_FLAG, &options.explain, NULL, "says what would be done, and does nothing", 0, 0},
-    {"log", CLI_FLAG, &options.log, NULL, "shows when this was done before, and by whom", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of a surviving node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"explain", CLI_FLAG, &options.explain, NULL, "shows the plan and changes nothing", 0, 0},
+    {"log", CLI_FLAG, &options.log, NULL, "shows past recoveries and who ran them", 0, 0},
     {"yes", CLI_FLAG, &options.yes, NULL, "does not ask: for scripts, with --lost", 0, 0},
-    {"lost", CLI_TEXT, &options.lost, "ID,…", "the nodes that you know to be lost, or none: others must answer", 0, 0},
+    {"lost", CLI_TEXT, &options.lost, "ID,…", "ids of the lost nodes, or none; all other nodes must answer", 0, 0},
 };
 void recover_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
 
@@ -78,11 +78,11 @@ static void print_partition(const struct cluster *c, const struct recover_plan *
         return;
     }
     if (q->state == RECOVER_EMPTY) {
-        printf("  %9" PRIu64 "  %-12s NO COPY IS LEFT: it would begin anew, empty\n", q->id, name);
+        printf("  %9" PRIu64 "  %-12s NO REPLICA IS LEFT: it would start empty\n", q->id, name);
         return;
     }
     if (q->state == RECOVER_BACK) {
-        printf("  %9" PRIu64 "  %-12s no copy is left; partition %" PRIu64
+        printf("  %9" PRIu64 "  %-12s no replica is left; partition %" PRIu64
                " takes its keys back, as they were before the split\n",
                q->id, name, q->into);
         return;
@@ -107,7 +107,7 @@ static void print_plan(const struct cluster *c, const struct recover_plan *p)
            p->lost_count == 0   ? ": too many of their logs are damaged"
            : p->lost_count == 1 ? " without it"
                                 : " without them");
-    printf("  %9s  %-12s %-8s %-20s %12s %12s  %s\n", "partition", "table", "left", "goes on from", "sure up to",
+    printf("  %9s  %-12s %-8s %-20s %12s %12s  %s\n", "partition", "table", "left", "continues from", "sure up to",
            "has up to", "written (UTC)");
     for (size_t i = 0; i < p->count; i++) {
         const struct recover_partition *q = &p->partitions[i];
@@ -122,19 +122,21 @@ static void print_plan(const struct cluster *c, const struct recover_plan *p)
         "\nWhat you lose: of each partition every write that was acknowledged after the time shown, if there was any. Entries\n"
         "up to \"sure up to\" are there for certain; those after it, up to \"has up to\", stay too, acknowledged or not.\n");
     if (doubtful != 0)
-        printf(
-            "A doubtful copy has lost part of its log, or has wrong rows; there is no better one. It is taken as it is.\n");
+        printf("A doubtful replica has lost part of its log, or has wrong rows; there is no better one. It is "
+               "taken as it is.\n");
     if (astray != 0)
-        printf(
-            "An astray copy had missed that its partition was split or merged; there is no better one. It lets go of keys that other\n"
-            "partitions have by now, and takes over those that nobody else has, as far as they are on its node.\n");
+        printf("An astray replica had missed that its partition was split or merged; there is no better one. It "
+               "lets go of keys that other\n"
+               "partitions have by now, and takes over those that nobody else has, as far as they are on its node.\n");
     if (emptied != 0) printf("Of %zu partition%s all keys are lost.\n", emptied, emptied == 1 ? "" : "s");
     if (p->lost_count != 0)
-        printf(
-            "\nThe nodes %s are given up for ever: should one come back, it is told so and ends. Two of them that come back\n"
-            "where they reach each other but none of the nodes left here can't know, and would serve what they have: make sure\n"
-            "that they can't, by switching them off or wiping their disks.\n",
-            lost);
+        printf("\n"
+               "The nodes %s are given up permanently: should one come back, it is told so and ends. Two of "
+               "them that come back\n"
+               "where they reach each other but none of the nodes left here can't know, and would serve what "
+               "they have: make sure\n"
+               "that they can't, by switching them off or wiping their disks.\n",
+               lost);
 }
 
 static int print_log(const struct cluster *c)
@@ -152,9 +154,9 @@ static int print_log(const struct cluster *c)
             char at[40];
             if (num(r, "epoch") != num(x, "epoch")) continue;
             show_time(num(r, "at_ms"), at);
-            if (num(r, "replica") == 0) printf("  partition %" PRIu64 " began anew, empty\n", num(p, "id"));
+            if (num(r, "replica") == 0) printf("  partition %" PRIu64 " started empty\n", num(p, "id"));
             else
-                printf("  partition %" PRIu64 " went on from copy %" PRIu64 ", entry %" PRIu64 ", written %s\n",
+                printf("  partition %" PRIu64 " continued from replica %" PRIu64 ", entry %" PRIu64 ", written %s\n",
                        num(p, "id"), num(r, "replica"), num(r, "index"), at);
         }
     }
@@ -177,8 +179,7 @@ static bool order(const char *address, const char *path, struct bytes body)
         int status = cli_http(address, "POST", path, body, ORDER_NS, &out, &err);
         json_t *answer = json_loadb((const char *)out.p, out.n, 0, NULL);
         if (status != 200 && (i == PATIENCE || (status != 503 && status != 504)))
-            cli_error("%s: %s. Run it again: it goes on where it was", address,
-                      status == 0 ? err.text : text(answer, "error"));
+            cli_error("%s: %s. Run it again to continue", address, status == 0 ? err.text : text(answer, "error"));
         json_decref(answer);
         buf_deinit(&out);
         if (status == 200) return true;
@@ -202,7 +203,7 @@ static bool order_meta(const struct cluster *c, const struct recover_copy *copy)
 {
     char path[80], note[250], by[130];
     snprintf(path, sizeof path, "/api/recover/meta?replica=%" PRIu64, copy->replica);
-    snprintf(note, sizeof note, "%s had the catalog go on from copy %" PRIu64 ", entry %" PRIu64, who(by),
+    snprintf(note, sizeof note, "%s continued the catalog from replica %" PRIu64 ", entry %" PRIu64, who(by),
              copy->replica, copy->last_index);
     json_t *root = json_pack("{s:s}", "note", note);
     char *body = json_dumps(root, JSON_COMPACT);
@@ -216,8 +217,8 @@ static bool order_rest(const char *address, const struct recover_plan *p)
 {
     char note[250], lost[100], by[130], *body;
     bool done = true;
-    snprintf(note, sizeof note, "%s gave up %s%s; %zu partitions went on from one copy, %zu began anew", who(by),
-             p->lost_count != 0 ? "nodes " : "", list_lost(p, ", ", lost, sizeof lost), p->alone, p->empty);
+    snprintf(note, sizeof note, "%s gave up %s%s; %zu partitions continued from one replica, %zu started empty",
+             who(by), p->lost_count != 0 ? "nodes " : "", list_lost(p, ", ", lost, sizeof lost), p->alone, p->empty);
     for (size_t at = 0; done && (body = recover_plan_order(p, note, &at)) != NULL; free(body))
         done = order(address, "/api/recover", bytes_str(body));
     return done;
@@ -228,7 +229,7 @@ static bool carry_out(const struct cluster *c, const struct recover_plan *p)
     const struct recover_partition *meta = p->count != 0 && p->partitions[0].id == META ? &p->partitions[0] : NULL;
     if (meta == NULL || meta->state != RECOVER_ALONE) return order_rest(options.address, p);
     if (!order_meta(c, &meta->copy)) return false;
-    printf("The catalog goes on, on node %" PRIu64 ".\n", meta->copy.node);
+    printf("The catalog continues on node %" PRIu64 ".\n", meta->copy.node);
     return order_rest(address_of(c, meta->copy.node), p);
 }
 
@@ -271,19 +272,20 @@ static bool may_go_on(const struct recover_plan *p, int *code)
         *code = EXIT_OK;
         printf(p->waits == 0
                    ? "Every partition has a leader: there is nothing to recover.\n"
-                   : "Every partition has copies enough: those without a leader will have one in a moment.\n");
+                   : "Every partition has enough replicas: those without a leader will have one in a moment.\n");
         if (p->lost_count != 0) printf("Nodes that are gone for good are removed with cairn node decommission.\n");
     } else if (p->untold != 0) {
-        cli_error("the nodes do not tell of %" PRIu64 " of their copies, which may be the ones that are missed: some "
-                  "run an older version than this command",
-                  p->untold);
+        cli_error(
+            "the nodes do not tell of %" PRIu64
+            " of their replicas, which may be the ones that are missed: some run an older version than this command",
+            p->untold);
     } else if (p->heard != 0) {
         cli_error("node %" PRIu64 " does not answer here, but node %" PRIu64
                   " is connected to it: it is not lost. See why it does not answer",
                   p->heard, p->heard_by);
     } else if (meta != NULL && meta->id == META && meta->state == RECOVER_EMPTY) {
-        cli_error(
-            "no copy of the catalog is left on the nodes that answer: without it they can't go on. Restore from a checkpoint");
+        cli_error("no replica of the catalog is left on the nodes that answer: without it they can't go on. "
+                  "Restore from a checkpoint");
     } else if (options.lost != NULL && strcmp(list_lost(p, ",", lost, sizeof lost), options.lost) != 0) {
         cli_error("the nodes that do not answer are %s, not %s: see to the others first", lost, options.lost);
     } else {
@@ -297,7 +299,8 @@ static bool confirmed(void)
     char line[80] = "";
     if (options.yes) return true;
     printf(
-        "\nIf there is any way to bring the nodes or their disks back, do that instead. To go on, type the word " WORD
+        "\n"
+        "If there is any way to bring the nodes or their disks back, do that instead. To continue, type the word " WORD
         ": ");
     fflush(stdout);
     if (fgets(line, sizeof line, stdin) != NULL) line[strcspn(line, "\r\n")] = 0;
@@ -315,10 +318,9 @@ static int wait_for_leaders(void)
         size_t left = l.plan.alone + l.plan.empty + l.plan.waits, count = l.plan.count;
         look_away(&l);
         if (left == 0) {
-            printf(
-                "All %zu partitions have a leader. Further copies are being made: cairn moves shows them, cairn recover --log "
-                "what was done.\n",
-                count);
+            printf("All %zu partitions have a leader. Further replicas are being made: cairn moves shows them, "
+                   "cairn recover --log what was done.\n",
+                   count);
             return EXIT_OK;
         }
         if (i == PATIENCE) {

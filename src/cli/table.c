@@ -28,23 +28,23 @@ static struct {
 
 enum { OWN_OPTIONS = 12 };
 static const struct cli_option own_options[OWN_OPTIONS] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
-    {"if-epoch", CLI_NUMBER, &options.if_epoch, "N", "all but create: only if the table is at this epoch still", 1, 0},
-    {"yes", CLI_FLAG, &options.yes, NULL, "drop: does not ask", 0, 0},
-    {"force", CLI_FLAG, &options.force, NULL, "drop: also if clients use the table", 0, 0},
-    {"split-at", CLI_TEXT, &options.split_at, "KEY,KEY,…",
-     "create, repartition, of a range table: where partitions begin, besides the first", 0, 0},
-    {"sample", CLI_TEXT, &options.sample, "FILE",
-     "create, repartition, of a range table: keys such as will come, one a line: --partitions N cuts them evenly", 0,
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"if-epoch", CLI_NUMBER, &options.if_epoch, "N", "applies the change only if the table is still at this epoch", 1,
      0},
-    {"cancel", CLI_FLAG, &options.cancel, NULL, "repartition: gives up the one that is under way", 0, 0},
+    {"yes", CLI_FLAG, &options.yes, NULL, "drop: does not ask for confirmation", 0, 0},
+    {"force", CLI_FLAG, &options.force, NULL, "drop: drops the table even if clients use it", 0, 0},
+    {"split-at", CLI_TEXT, &options.split_at, "KEY,KEY,…",
+     "create, repartition: keys at which the partitions of a range table begin", 0, 0},
+    {"sample", CLI_TEXT, &options.sample, "FILE",
+     "create, repartition: typical keys, one per line, from which --partitions N derives even boundaries", 0, 0},
+    {"cancel", CLI_FLAG, &options.cancel, NULL, "repartition: cancels the one in progress", 0, 0},
     {"no-wait", CLI_FLAG, &options.leave, NULL,
      "alter, repartition, assign, salt, unsalt: does not wait until it is done", 0, 0},
     {"on", CLI_TEXT, &options.on, "PLACE", "assign: where the tenants live: zone:Z, region:R, nodes:1,2,3, or any", 0,
      0},
-    {"parts", CLI_NUMBER, &options.parts, "N", "salt: over how many parts the key is spread [8]", 2, SALT_PARTS_MAX},
-    {"as", CLI_TEXT, &options.as, "TYPE", "salt: counter, set or stream [what the key is]", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "list, show: prints what the node says, as JSON", 0, 0},
+    {"parts", CLI_NUMBER, &options.parts, "N", "salt: number of parts [8]", 2, SALT_PARTS_MAX},
+    {"as", CLI_TEXT, &options.as, "TYPE", "salt: counter, set or stream [the key's type]", 0, 0},
+    {"json", CLI_FLAG, &options.json, NULL, "list, show: prints JSON", 0, 0},
 };
 
 /* Ours, then the table's. */
@@ -287,7 +287,7 @@ static int change(const char *name, bool create)
     if (moves) {
         printf("table '%s' is being altered\n", name);
     } else {
-        printf("table '%s' is %s\n", name, create ? "there" : "altered");
+        printf("table '%s' %s\n", name, create ? "created" : "altered");
         print_table(answer);
     }
     if (text(answer, "warning")[0] != 0) printf("%s\n", text(answer, "warning"));
@@ -300,11 +300,11 @@ static bool confirmed(const char *name)
 {
     char line[200] = "";
     if (options.yes) return true;
-    printf("All keys of table '%s' will be gone, for ever. Its name again, to drop it: ", name);
+    printf("All keys of table '%s' will be deleted permanently. Type its name to confirm: ", name);
     fflush(stdout);
     if (fgets(line, sizeof line, stdin) != NULL) line[strcspn(line, "\r\n")] = 0;
     if (strcmp(line, name) == 0) return true;
-    cli_error("nothing was dropped: that is not its name (scripts say --yes)");
+    cli_error("nothing was dropped: that is not its name (in scripts, use --yes)");
     return false;
 }
 
@@ -354,7 +354,7 @@ static int follow(const char *name)
         const char *refused = text(t, "refused");
         if (next == 0 || given_up) {
             given_up = given_up || refused[0] != 0;
-            printf("\r%-60s\n", given_up ? "given up: the table stays as it was" : "done");
+            printf("\r%-60s\n", given_up ? "abandoned: the table is unchanged" : "done");
             if (refused[0] != 0) cli_error("%s", refused);
             else if (next == 0) print_table(t);
             json_decref(t);
@@ -474,9 +474,9 @@ static int assign(const char *name, char **names, int count, bool assigned)
     json_decref(answer);
     if (assigned && !options.leave && !follow_tenants(name, names, count)) return EXIT_FAILED;
     printf("table '%s': %d tenant%s %s\n", name, count, count == 1 ? "" : "s",
-           !assigned       ? "will share partitions again, as far as these are small enough"
-           : options.leave ? "will have partitions apart from all others"
-                           : "with partitions apart from all others");
+           !assigned       ? "will share partitions again, once these are small enough"
+           : options.leave ? "will get dedicated partitions"
+                           : "with dedicated partitions");
     return EXIT_OK;
 }
 
@@ -572,7 +572,7 @@ int table_main(int argc, char **argv)
     if (name != NULL && strcmp(verb, "alter") == 0) return change(name, false);
     if (name != NULL && strcmp(verb, "drop") == 0) return drop(name);
     if (name != NULL && strcmp(verb, "repartition") == 0) return repartition(name);
-    cli_error("say what to do: cairn table list; cairn table create, show, alter, repartition, drop or tenants NAME; "
+    cli_error("usage: cairn table list; cairn table create, show, alter, repartition, drop or tenants NAME; "
               "cairn table assign or unassign NAME TENANT …; or cairn table salt or unsalt NAME KEY");
     return EXIT_USAGE;
 }

@@ -309,7 +309,7 @@ static enum status check_partition(const struct catalog *c, const struct catalog
                          t->is.name);
     if (others == 0)
         return error_set(
-            err, ST_EXISTS, "it has the only copy of partition %llu. Restore a checkpoint (cairn restore)%s",
+            err, ST_EXISTS, "it has the only replica of partition %llu. Restore a checkpoint (cairn restore)%s",
             (unsigned long long)p->id,
             c->node_count > 1 ? ", or give up this node and that partition's keys with cairn recover" : "");
     if (voters >= 2) return ST_OK; /* a majority of three or more */

@@ -44,8 +44,8 @@ static void add_lost(struct shard_stats *t, const struct replica_info *info)
     snprintf(t->lost_text, sizeof t->lost_text, "partition %llu: %s; %s", (unsigned long long)info->partition_id,
              info->lost_text,
              info->others ? "other replicas of its table have the keys: cairn recover has one take its place"
-             : info->lost ? "there is no other copy. Put the file back as it was, or accept the loss (--accept-loss)"
-                          : "it waits for the other copies");
+             : info->lost ? "there is no other replica. Put the file back as it was, or accept the loss (--accept-loss)"
+                          : "it waits for the other replicas");
 }
 
 static void add_condition(struct shard_stats *t, struct host *h, size_t store)

@@ -241,7 +241,7 @@ static bool take_answer(struct changes *c, struct part *p, const struct request 
     if (floor.number > 0) {
         int n = (int)changes_put_time((hlc_t)floor.number, time);
         snprintf(text, sizeof text,
-                 "not all changes since then are kept any more: the earliest time to go on from is %.*s", n, time);
+                 "some changes since then are no longer kept: the earliest time to resume from is %.*s", n, time);
         fail(c, ST_STALE, text);
     } else if (floor.number < 0 && (c->upto != 0 || now_ns(c) >= c->since_ns + BEGIN_NS)) {
         fail(c, ST_UNSUPPORTED, "the table keeps no history yet: try again in a moment");

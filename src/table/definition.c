@@ -14,67 +14,65 @@
 #define PARTITIONERS                                                                                                 \
     "hash (keys spread over partitions), range (keys in their order), directory (the same, with partitions for "     \
     "tenants that are assigned some), single (one partition, all keys together), round-robin (streams, each spread " \
-    "over all partitions), salted-counters and salted-sets (the same for counters, and for sets) are there"
+    "over all partitions), salted-counters and salted-sets (the same for counters, and for sets) are "
+"supported"
 
-static const struct {
+    static const struct {
     const char *name, *help;
     bool alterable;
 } options[TABLE_OPTION_COUNT] = {
     [TABLE_OPTION_MODEL] = {"model", "kv: keys with strings, hashes, sets and streams", false},
-    [TABLE_OPTION_PARTITIONING] = {"partitioning",
-                                   "hash; range: keys in their order, for RANGE; directory: the same, with partitions "
-                                   "for tenants that are assigned some; single: one partition, all keys "
-                                   "together; round-robin, salted-counters, salted-sets: streams, counters or sets, "
-                                   "each over all partitions, in N parts if :N is added",
-                                   false},
-    [TABLE_OPTION_HASH_OF] = {"hash-of",
-                              "tag: the part of the key in {}, if there is one; until:C: the key up to the "
-                              "first character C; first:N: its first N bytes",
-                              false},
+    [TABLE_OPTION_PARTITIONING] =
+        {"partitioning",
+         "hash; range (ordered keys); directory (ordered, with partitions for tenants); single (one "
+         "partition); round-robin, salted-counters or salted-sets (each stream, counter or set is spread "
+         "over all partitions; add :N for N parts)",
+         false},
+    [TABLE_OPTION_HASH_OF] =
+        {"hash-of",
+         "part of the key that is hashed. tag: the text in {}, else the whole key; until:C: up to the "
+         "first character C; first:N: the first N bytes",
+         false},
     [TABLE_OPTION_TOGETHER] =
         {"together",
-         "of a range table: keys that agree in it are never separated: key; until:C: the key up to the "
-         "first character C; first:N: its first N bytes, up to 93. Of a directory: key, or tenant",
+         "keys that a split never separates. Range tables: key, until:C or first:N (up to 93). Directory "
+         "tables: key or tenant",
          false},
-    [TABLE_OPTION_TENANT] = {"tenant",
-                             "of a directory: what tells whose a key is: until:C: the key up to the first character C "
-                             "[until::]; first:N: its first N bytes, up to 93",
-                             false},
-    [TABLE_OPTION_PARTITIONS] = {"partitions", "how many it begins with, 1 to 1024", false},
+    [TABLE_OPTION_TENANT] =
+        {"tenant",
+         "directory tables: the part of the key that names the tenant, until:C or first:N (up to 93) [until::]", false},
+    [TABLE_OPTION_PARTITIONS] = {"partitions", "initial number of partitions, 1 to 1024", false},
     [TABLE_OPTION_DATABASE] = {"db", "the number 1 to 15 for Redis's SELECT, or none", false},
-    [TABLE_OPTION_COLOCATE_WITH] = {"colocate-with",
-                                    "a table that is partitioned the same: equal keys are on the same "
-                                    "nodes, and stay so. Altered to none, the table goes its own way",
-                                    true},
+    [TABLE_OPTION_COLOCATE_WITH] =
+        {"colocate-with", "table whose equal keys are kept on the same nodes; altering this to none detaches the table",
+         true},
     [TABLE_OPTION_REPLICATION] =
         {"replication",
-         "which disks have a write before it is answered. raft: a majority's; primary:sync: "
-         "those of all copies in sync, primary:sync:N: N at least; primary:semi-sync:K: the "
-         "leader's and K others; primary:async: the leader's alone, so that the last writes may be "
-         "lost with it. multi: each replica takes writes, and they are merged",
+         "which disks a write waits for. raft: a majority; primary:sync[:N]: all replicas in sync, at "
+         "least N; primary:semi-sync:K: the leader and K others; primary:async: the leader only, so a "
+         "failover can lose writes; multi: every replica accepts writes",
          true},
-    [TABLE_OPTION_REPLICAS] = {"replicas", "copies of each partition, 1 to 7, or all: one on each node", true},
+    [TABLE_OPTION_REPLICAS] = {"replicas", "replicas of each partition, 1 to 7, or all: one on each node", true},
     [TABLE_OPTION_CONFLICTS] =
         {"conflicts",
-         "of a multi table, when several write a key at once. lww: the newest value counts, the others are "
-         "recorded; siblings: all stay until somebody resolves them; merge: each key merges by its type: counter, "
-         "set, map, flag or register; paxos, paxos:fast, paxos:classic: replicas agree on each write first, so that there "
-         "are none",
+         "multi-master tables: how concurrent writes are handled. lww: the newest wins and the others are "
+         "recorded; siblings: all stay until resolved; merge: keys merge by type; paxos, paxos:fast, "
+         "paxos:classic: replicas agree on each write",
          true},
     [TABLE_OPTION_CONSISTENCY] =
         {"consistency",
-         "of reads that ask for none: strong; strong:near; available; bounded:TIME; bounded:Nentries; session; "
-         "monotonic; eventual; weak. Of multi tables also one, two, quorum, local-quorum, each-quorum, all, any:N",
+         "default level: strong, strong:near, available, bounded:TIME, bounded:Nentries, session, "
+         "monotonic, eventual or weak. Multi-master tables also take one, two, quorum, local-quorum, "
+         "each-quorum, all and any:N",
          true},
     [TABLE_OPTION_RETENTION] = {"retention",
-                                "how long what was overwritten or deleted is kept: 1h, 30m; 0s: not at all", true},
+                                "how long overwritten and deleted values are kept, such as 1h; 0s keeps none", true},
     [TABLE_OPTION_VALUE_MAX] = {"value-max",
                                 "the largest value or argument of a command: 64KiB, 1MiB; none: what the nodes allow",
                                 true},
-    [TABLE_OPTION_KEYS_MAX] = {"keys-max", "with so many keys the table is full, and takes no more; none: no limit",
-                               true},
-    [TABLE_OPTION_BYTES_MAX] =
-        {"bytes-max", "likewise when its rows take so much on disk, copies not counted: 10GiB; none: no limit", true},
+    [TABLE_OPTION_KEYS_MAX] = {"keys-max", "number of keys at which the table is full, or none", true},
+    [TABLE_OPTION_BYTES_MAX] = {"bytes-max",
+                                "size of one replica on disk at which the table is full, such as 10GiB, or none", true},
     [TABLE_OPTION_QUORUMS] = {"quorums",
                               "with conflicts paxos: how many replicas each phase needs. majority, or "
                               "prepare:P,accept:A[,fast:F]",
@@ -93,10 +91,10 @@ enum status definition_name(struct table_definition *d, struct bytes name, struc
         good = isalnum(name.p[i]) || name.p[i] == '-' || name.p[i] == '_' || name.p[i] == '.';
     if (!good)
         return error_set(err, ST_INVALID,
-                         "'%.*s' is no name for a table: up to %u letters, digits, '-', '_' and '.', a letter first",
+                         "'%.*s' is not a valid table name: up to %u letters, digits, '-', '_' and '.', a letter first",
                          (int)MIN(name.n, 80), (const char *)name.p, TABLE_NAME_MAX);
     if (bytes_equal(name, BYTES_LIT("none")))
-        return error_set(err, ST_INVALID, "'none' is no name for a table: in colocate-with it stands for no table");
+        return error_set(err, ST_INVALID, "'none' is not a valid table name: in colocate-with it stands for no table");
     memset(d->name, 0, sizeof d->name);
     memcpy(d->name, name.p, name.n);
     return ST_OK;
@@ -104,8 +102,7 @@ enum status definition_name(struct table_definition *d, struct bytes name, struc
 
 /* ---- one option each ---- */
 
-#define HASHES_NOTHING \
-    "a table that is not partitioned by hash hashes nothing: leave hash-of away, or say partitioning hash"
+#define HASHES_NOTHING "a table that is not partitioned by hash hashes nothing: omit hash-of, or use partitioning hash"
 
 static const struct {
     const char *name;
@@ -121,7 +118,7 @@ static bool hashes(const struct table_definition *d) { return d->by.kind <= HASH
 
 #define MULTI_HASHES "a multi table is partitioned by the hash of the tag: it takes no other partitioning"
 
-#define ORDERS       "a range table hashes nothing: leave hash-of away (together says which keys are never separated)"
+#define ORDERS       "a range table hashes nothing: omit hash-of (together says which keys are never separated)"
 
 static const struct partitioner usual_directory = {DIRECTORY_UNTIL, ':'};
 
@@ -143,16 +140,14 @@ static enum status set_partitioning(struct table_definition *d, const char *v, u
     if (strcmp(v, "directory") == 0) return make_directory(d, given, err);
     if (is_directory(d->by)) /* `tenant` came first */
         return error_set(err, ST_INVALID,
-                         "tenants are for directory tables: leave tenant away, or say partitioning "
-                         "directory");
+                         "tenants are for directory tables: omit tenant, or use partitioning directory");
     bool ordered = place_ordered(d->by); /* `together` came first */
     if (strcmp(v, "range") == 0) {
         if (given & 1u << TABLE_OPTION_HASH_OF) return error_set(err, ST_INVALID, ORDERS);
         if (!ordered) d->by = (struct partitioner){.kind = ORDERED};
         return ST_OK;
     }
-    if (ordered)
-        return error_set(err, ST_INVALID, "together is for range tables: leave it away, or say partitioning range");
+    if (ordered) return error_set(err, ST_INVALID, "together is for range tables: omit it, or use partitioning range");
     if (strcmp(v, "hash") == 0) return ST_OK;
     for (size_t i = 0; i < ARRAY_COUNT(others); i++) {
         struct partitioner by = {.kind = others[i].kind};
@@ -160,7 +155,7 @@ static enum status set_partitioning(struct table_definition *d, const char *v, u
         uint64_t places = 0;
         if (strncmp(v, others[i].name, n) != 0 || (v[n] != 0 && (v[n] != ':' || !is_dealt(by)))) continue;
         if (v[n] == ':' && (!parse_number(v + n + 1, &places) || places < 2 || places > PLACES_MAX))
-            return error_set(err, ST_INVALID, "partitioning '%.40s': say %s:N, with 2 to %u parts for each key", v,
+            return error_set(err, ST_INVALID, "partitioning '%.40s': use %s:N, with 2 to %u parts for each key", v,
                              others[i].name, PLACES_MAX);
         if (given & 1u << TABLE_OPTION_HASH_OF) return error_set(err, ST_INVALID, HASHES_NOTHING);
         by.argument = (uint16_t)places;
@@ -183,7 +178,7 @@ static enum status set_hash_of(struct table_definition *d, const char *v, struct
         by = (struct partitioner){HASH_FIRST, (uint16_t)n};
     } else if (strcmp(v, "tag") != 0) {
         return error_set(err, ST_INVALID,
-                         "hash-of '%.40s': say tag, until:C with one character C, or first:N with 1 to 65535 bytes", v);
+                         "hash-of '%.40s': use tag, until:C with one character C, or first:N with 1 to 65535 bytes", v);
     }
     d->by = by;
     return ST_OK;
@@ -197,20 +192,20 @@ static enum status set_together(struct table_definition *d, const char *v, uint3
     if (d->by.kind == EVERYWHERE) return error_set(err, ST_INVALID, MULTI_HASHES);
     if (is_directory(d->by) || (strcmp(v, "tenant") == 0 && !(given & 1u << TABLE_OPTION_PARTITIONING))) {
         if (strcmp(v, "key") != 0 && strcmp(v, "tenant") != 0)
-            return error_set(err, ST_INVALID, "together '%.40s': say key or tenant, in a directory table", v);
+            return error_set(err, ST_INVALID, "together '%.40s': use key or tenant, in a directory table", v);
         enum status st = make_directory(d, given, err);
         if (st == ST_OK && strcmp(v, "tenant") == 0) d->by.argument |= TENANT_TOGETHER;
         return st;
     }
     if (given & (1u << TABLE_OPTION_PARTITIONING | 1u << TABLE_OPTION_HASH_OF) && !place_ordered(d->by))
-        return error_set(err, ST_INVALID, "together is for range tables: leave it away, or say partitioning range");
+        return error_set(err, ST_INVALID, "together is for range tables: omit it, or use partitioning range");
     if (strncmp(v, "until:", 6) == 0 && strlen(v) == 7) {
         by = (struct partitioner){ORDERED_UNTIL, (uint8_t)v[6]};
     } else if (strncmp(v, "first:", 6) == 0 && parse_number(v + 6, &n) && n > 0 && n <= POINT_UNIT_MAX) {
         by = (struct partitioner){ORDERED_FIRST, (uint16_t)n};
     } else if (strcmp(v, "key") != 0) {
         return error_set(err, ST_INVALID,
-                         "together '%.40s': say key, until:C with one character C, or first:N with 1 to %u bytes", v,
+                         "together '%.40s': use key, until:C with one character C, or first:N with 1 to %u bytes", v,
                          POINT_UNIT_MAX);
     }
     d->by = by;
@@ -223,8 +218,7 @@ static enum status set_tenant(struct table_definition *d, const char *v, uint32_
     if (strcmp(v, "none") == 0 && !is_directory(d->by)) return ST_OK; /* as other tables show it */
     if (given & 1u << TABLE_OPTION_PARTITIONING && !is_directory(d->by))
         return error_set(err, ST_INVALID,
-                         "tenants are for directory tables: leave tenant away, or say partitioning "
-                         "directory");
+                         "tenants are for directory tables: omit tenant, or use partitioning directory");
     enum status st = make_directory(d, given, err);
     if (st != ST_OK) return st;
     uint16_t together = d->by.argument & TENANT_TOGETHER;
@@ -234,7 +228,7 @@ static enum status set_tenant(struct table_definition *d, const char *v, uint32_
         d->by = (struct partitioner){DIRECTORY_FIRST, (uint16_t)(n | together)};
     } else {
         return error_set(err, ST_INVALID,
-                         "tenant '%.40s': say until:C with one character C, or first:N with 1 to %u bytes", v,
+                         "tenant '%.40s': use until:C with one character C, or first:N with 1 to %u bytes", v,
                          POINT_UNIT_MAX);
     }
     return ST_OK;
@@ -244,7 +238,7 @@ static enum status set_partitions(struct table_definition *d, const char *v, str
 {
     uint64_t n;
     if (!parse_number(v, &n) || n == 0 || n > TABLE_PARTITIONS_MAX)
-        return error_set(err, ST_INVALID, "partitions '%.40s': say a number from 1 to %u", v, TABLE_PARTITIONS_MAX);
+        return error_set(err, ST_INVALID, "partitions '%.40s': use a number from 1 to %u", v, TABLE_PARTITIONS_MAX);
     d->partitions = (uint32_t)n;
     return ST_OK;
 }
@@ -253,7 +247,7 @@ static enum status set_database(struct table_definition *d, const char *v, struc
 {
     uint64_t n = TABLE_NO_DATABASE;
     if (strcmp(v, "none") != 0 && (!parse_number(v, &n) || n == 0 || n >= TABLE_DATABASES))
-        return error_set(err, ST_INVALID, "db '%.40s': say a number from 1 to %u, or none; 0 is the default table", v,
+        return error_set(err, ST_INVALID, "db '%.40s': use a number from 1 to %u, or none; 0 is the default table", v,
                          TABLE_DATABASES - 1);
     d->database = (uint8_t)n;
     return ST_OK;
@@ -269,11 +263,12 @@ static enum status set_colocated(struct table_definition *d, const char *v, stru
     return ST_OK;
 }
 
-#define REPLICATIONS                                                                                            \
-    "raft, primary:sync, primary:sync:N (at least N copies in sync), primary:semi-sync:K (K copies beside the " \
-    "leader's), primary:async (the leader's alone) and multi (all replicas take writes) are there"
+#define REPLICATIONS "raft, primary:sync, primary:sync:N (at least N replicas in sync), primary:semi-sync:K (K "
+"replicas beside the "
+    "leader's), primary:async (the leader's alone) and multi (all replicas take writes) are supported"
 
-static enum status set_multi(struct table_definition *d, struct error *err)
+    static enum status
+    set_multi(struct table_definition *d, struct error *err)
 {
     if (d->by.kind != HASH_TAG) return error_set(err, ST_INVALID, MULTI_HASHES);
     d->by = (struct partitioner){.kind = EVERYWHERE};
@@ -310,7 +305,7 @@ static enum status set_replicas(struct table_definition *d, const char *v, struc
 {
     uint64_t n = TABLE_ON_ALL_NODES;
     if (strcmp(v, "all") != 0 && (!parse_number(v, &n) || n == 0 || n > TABLE_REPLICAS_MAX))
-        return error_set(err, ST_INVALID, "replicas '%.40s': say a number from 1 to %u, or all", v, TABLE_REPLICAS_MAX);
+        return error_set(err, ST_INVALID, "replicas '%.40s': use a number from 1 to %u, or all", v, TABLE_REPLICAS_MAX);
     d->replicas = (uint8_t)n;
     return ST_OK;
 }
@@ -326,7 +321,7 @@ static enum status set_conflicts(struct table_definition *d, const char *v, stru
         return ST_OK;
     }
     if (strcmp(v, "none") == 0) return ST_OK; /* as other tables show it */
-    return error_set(err, ST_INVALID, "conflicts '%.40s': say lww, siblings, merge, paxos, paxos:fast or paxos:classic",
+    return error_set(err, ST_INVALID, "conflicts '%.40s': use lww, siblings, merge, paxos, paxos:fast or paxos:classic",
                      v);
 }
 
@@ -334,7 +329,7 @@ static enum status set_retention(struct table_definition *d, const char *v, stru
 {
     uint64_t ns;
     if (!parse_duration_ns(v, &ns) || ns % NS_PER_MS != 0 || ns / NS_PER_MS > TABLE_RETENTION_MAX_MS)
-        return error_set(err, ST_INVALID, "retention '%.40s': say a time such as 1h or 30m, at most 9600h; 0s: none",
+        return error_set(err, ST_INVALID, "retention '%.40s': use a time such as 1h or 30m, at most 9600h; 0s: none",
                          v);
     d->retention_ms = ns / NS_PER_MS;
     return ST_OK;
@@ -344,7 +339,7 @@ static enum status set_value_max(struct table_definition *d, const char *v, stru
 {
     uint64_t n = 0;
     if (strcmp(v, "none") != 0 && (!parse_size(v, &n) || n == 0 || n > TABLE_VALUE_MAX))
-        return error_set(err, ST_INVALID, "value-max '%.40s': say a size such as 64KiB, at most 512MiB, or none", v);
+        return error_set(err, ST_INVALID, "value-max '%.40s': use a size such as 64KiB, at most 512MiB, or none", v);
     d->value_max = n;
     return ST_OK;
 }
@@ -353,7 +348,7 @@ static enum status set_keys_max(struct table_definition *d, const char *v, struc
 {
     uint64_t n = 0;
     if (strcmp(v, "none") != 0 && (!parse_number(v, &n) || n == 0))
-        return error_set(err, ST_INVALID, "keys-max '%.40s': say a number such as 1000000, or none", v);
+        return error_set(err, ST_INVALID, "keys-max '%.40s': use a number such as 1000000, or none", v);
     d->keys_max = n;
     return ST_OK;
 }
@@ -362,7 +357,7 @@ static enum status set_bytes_max(struct table_definition *d, const char *v, stru
 {
     uint64_t n = 0;
     if (strcmp(v, "none") != 0 && (!parse_size(v, &n) || n < TABLE_BYTES_MAX_MIN))
-        return error_set(err, ST_INVALID, "bytes-max '%.40s': say a size such as 10GiB, at least 1MiB, or none", v);
+        return error_set(err, ST_INVALID, "bytes-max '%.40s': use a size such as 10GiB, at least 1MiB, or none", v);
     d->bytes_max = n;
     return ST_OK;
 }
@@ -412,7 +407,7 @@ enum status definition_set(struct table_definition *d, struct bytes option, stru
         size_t n = strlen(names);
         snprintf(names + n, sizeof names - n, "%s%s", o != 0 ? ", " : "", options[o].name);
         if (!bytes_equal_nocase(option, options[o].name)) continue;
-        if (*given & 1u << o) return error_set(err, ST_INVALID, "%s is given twice: say it once", options[o].name);
+        if (*given & 1u << o) return error_set(err, ST_INVALID, "%s is given twice: give it once", options[o].name);
         /* No value is as long as that, or has a zero in it. */
         snprintf(text, sizeof text, "%.*s", (int)MIN(value.n, sizeof text - 1), (const char *)value.p);
         enum status st = strlen(text) == value.n
@@ -439,7 +434,7 @@ enum status definition_replicas_fit(const struct table_definition *d, struct err
                          level.count, d->replicas);
     if (d->replicas == 0 || d->acks_least <= MIN(d->replicas, TABLE_REPLICAS_MAX)) return ST_OK;
     definition_show(d, TABLE_OPTION_REPLICATION, text, sizeof text);
-    return error_set(err, ST_INVALID, "replication %s of table '%s' needs %u copies: the table has %u", text, d->name,
+    return error_set(err, ST_INVALID, "replication %s of table '%s' needs %u replicas: the table has %u", text, d->name,
                      d->acks_least, d->replicas);
 }
 
@@ -447,7 +442,7 @@ static enum status refuse_policy(const struct table_definition *d, struct error 
 {
     return error_set(
         err, ST_INVALID,
-        "conflicts %s is for tables whose copies all take writes: say replication multi, or conflicts none",
+        "conflicts %s is for tables whose replicas all take writes: use replication multi, or conflicts none",
         conflicts[d->conflicts]);
 }
 
@@ -456,7 +451,7 @@ enum status definition_conflicts_fit(const struct table_definition *d, uint32_t 
     bool multi = d->by.kind == EVERYWHERE, none = given & TABLE_GIVEN_NO_CONFLICTS;
     if (multi && none)
         return error_set(err, ST_INVALID,
-                         "a multi table needs a policy for conflicts: say lww, siblings, merge or paxos");
+                         "a multi table needs a policy for conflicts: use lww, siblings, merge or paxos");
     return !multi && !none && given & 1u << TABLE_OPTION_CONFLICTS ? refuse_policy(d, err) : ST_OK;
 }
 
@@ -492,16 +487,16 @@ enum status definition_check(struct table_definition *d, struct error *err)
     if (st != ST_OK) return st;
     if ((st = definition_limits_fit(d, err)) != ST_OK) return st;
     if (is_dealt(d->by) && d->colocated[0] != 0)
-        return error_set(err, ST_INVALID, "each key of such a table lies in all partitions: leave colocate-with away");
+        return error_set(err, ST_INVALID, "each key of such a table lies in all partitions: omit colocate-with");
     if (is_dealt(d->by) && d->by.argument != 0 && d->partitions > d->by.argument)
-        return error_set(err, ST_INVALID, "%u parts of a key can't lie in %u partitions: say fewer partitions",
+        return error_set(err, ST_INVALID, "%u parts of a key can't lie in %u partitions: use fewer partitions",
                          d->by.argument, d->partitions);
     if (is_directory(d->by) && d->colocated[0] != 0)
-        return error_set(err, ST_INVALID, "a directory table draws its own borders: leave colocate-with away");
+        return error_set(err, ST_INVALID, "a directory table draws its own boundaries: omit colocate-with");
     if (d->by.kind != SINGLE) return ST_OK;
     if (d->partitions > 1)
         return error_set(err, ST_INVALID,
-                         "a single table has one partition: leave partitions away, or say partitioning hash");
+                         "a single table has one partition: omit partitions, or use partitioning hash");
     d->partitions = 1;
     return ST_OK;
 }
@@ -538,12 +533,11 @@ enum status definition_may_alter(uint32_t given, struct error *err)
 {
     for (unsigned o = 0; o < TABLE_OPTION_COUNT; o++)
         if (given & 1u << o && !options[o].alterable)
-            return error_set(
-                err, ST_UNSUPPORTED,
-                "%s is fixed when a table is made, but for what cairn table repartition changes: only " ALTERABLE
-                " can be altered",
-                options[o].name);
-    return given != 0 ? ST_OK : error_set(err, ST_INVALID, "say what to alter: " ALTERABLE);
+            return error_set(err, ST_UNSUPPORTED,
+                             "%s can't be altered; cairn table repartition changes the partitioning. Only " ALTERABLE
+                             " can be altered",
+                             options[o].name);
+    return given != 0 ? ST_OK : error_set(err, ST_INVALID, "specify what to alter: " ALTERABLE);
 }
 
 enum status definition_may_repartition(struct table_definition *d, uint32_t given, struct error *err)
@@ -555,7 +549,7 @@ enum status definition_may_repartition(struct table_definition *d, uint32_t give
             return error_set(err, ST_INVALID, "%s has nothing to do with partitions: alter the table", options[o].name);
     if ((given & may) == 0)
         return error_set(err, ST_INVALID,
-                         "say how to partition it: partitioning, hash-of, together, tenant or partitions");
+                         "specify how to partition it: partitioning, hash-of, together, tenant or partitions");
     return definition_check(d, err);
 }
 
@@ -689,8 +683,8 @@ enum status borders_of(const struct table_definition *d, struct bytes keys, uint
     if (place_ordered(d->by) && d->partitions > 1 && sample == 0 && d->colocated[0] == 0)
         return error_set(
             err, ST_INVALID,
-            "a range table begins with one partition, or is cut by split-at or by a sample of its keys: leave "
-            "partitions away, or give one of these");
+            "a range table begins with one partition, or is cut by split-at or by a sample of its keys: omit "
+            "partitions, or give one of these");
     while (reader_left(&r) != 0) {
         struct bytes key = reader_lp(&r);
         if (b.count == cap) b.at = mem_realloc(b.at, (cap = MAX(2 * cap, 16)) * sizeof *b.at);
@@ -700,7 +694,7 @@ enum status borders_of(const struct table_definition *d, struct bytes keys, uint
     enum status st = ST_OK;
     if (sample != 0) cut_sample(&b, sample);
     else if (b.count >= TABLE_PARTITIONS_MAX)
-        st = error_set(err, ST_INVALID, "there are %zu borders: a table begins with at most %u partitions", b.count,
+        st = error_set(err, ST_INVALID, "there are %zu boundaries: a table begins with at most %u partitions", b.count,
                        TABLE_PARTITIONS_MAX);
     for (size_t i = 0; i < b.count && st == ST_OK; i++) {
         char text[2][POINT_TEXT_MAX];

@@ -11,12 +11,13 @@
 static const char *const names[LEVEL_COUNT] = {"strong",    "strong:near", "available", "bounded", "session",
                                                "monotonic", "eventual",    "weak",      QUORUMS};
 
-#define BOUND "bounded:"
-#define THERE_IS                                                                                                              \
-    "say strong, strong:near, available, bounded:TIME (as in bounded:500ms), bounded:Nentries, session, monotonic, eventual " \
+#define BOUND    "bounded:"
+#define THERE_IS "use strong, strong:near, available, bounded:TIME (as in bounded:500ms), bounded:Nentries, "
+"session, monotonic, eventual "
     "or weak; of multi tables " QUORUMS
 
-static bool parse_bound(const char *text, struct level *out)
+    static bool
+    parse_bound(const char *text, struct level *out)
 {
     static const struct unit entries[] = {{"entries", 1}, {"entry", 1}, {0}};
     uint64_t n;
@@ -131,10 +132,10 @@ static const struct {
 } replications[REPLICATION_COUNT] = {
     [REPLICATION_RAFT] = {GIVES_ORDERED, "its writes have a leader that orders them"},
     [REPLICATION_PRIMARY] = {GIVES_ORDERED, "its writes have a leader that orders them"},
-    [REPLICATION_PAXOS] = {GIVES_ORDERED, "a majority of its copies agrees on each write"},
+    [REPLICATION_PAXOS] = {GIVES_ORDERED, "a majority of its replicas agrees on each write"},
     [REPLICATION_MULTI] = {GIVES(BOUNDED) | GIVES(SESSION) | GIVES(MONOTONIC) | GIVES(EVENTUAL) | GIVES(WEAK) |
                                GIVES(QUORUM),
-                           "its copies take writes apart from each other"},
+                           "its replicas take writes apart from each other"},
 };
 
 enum status level_given(enum replication by, const struct level *l, struct error *err)

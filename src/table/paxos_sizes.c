@@ -26,7 +26,7 @@ enum status paxos_sizes_parse(const char *text, struct paxos_sizes *out, struct 
     s.fast = take_size(&rest, ",fast:");
     if (strcmp(text, "majority") != 0 && (s.prepare == 0 || s.accept == 0 || *rest != 0))
         return error_set(err, ST_INVALID,
-                         "quorums '%.40s': say majority, or numbers of replicas as in prepare:4,accept:2 or "
+                         "quorums '%.40s': use majority, or numbers of replicas as in prepare:4,accept:2 or "
                          "prepare:4,accept:2,fast:4",
                          text);
     *out = s;

@@ -26,7 +26,7 @@ enum status quorum_parse(struct bytes text, struct quorum *out, struct error *er
     }
     return error_set(
         err, ST_INVALID,
-        "there is no quorum '%.*s': say one, two, quorum, local-quorum, each-quorum, all or any:N (1 to %u)",
+        "there is no quorum '%.*s': use one, two, quorum, local-quorum, each-quorum, all or any:N (1 to %u)",
         (int)MIN(text.n, 40), (const char *)text.p, QUORUM_MEMBERS_MAX);
 }
 

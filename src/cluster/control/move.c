@@ -39,10 +39,9 @@ enum status move_may_cancel(const struct catalog_partition *p, const struct raft
     if (move_comes(p, now)) return ST_OK;
     for (size_t i = 0; i < p->count; i++)
         if (p->replicas[i].roles == 0)
-            return error_set(err, ST_DENIED,
-                             "the new copy of partition %llu has its place already, and the old one goes",
+            return error_set(err, ST_DENIED, "the new replica of partition %llu has already replaced the old one",
                              (unsigned long long)p->id);
-    return error_set(err, ST_NOT_FOUND, "no copy of partition %llu is being moved", (unsigned long long)p->id);
+    return error_set(err, ST_NOT_FOUND, "no replica of partition %llu is being moved", (unsigned long long)p->id);
 }
 
 bool moves_held(const struct catalog *c) { return strcmp(catalog_setting(c, MOVES_HELD), "yes") == 0; }

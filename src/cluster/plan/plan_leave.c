@@ -86,17 +86,16 @@ static enum status check_table(const struct leaving *l, const struct catalog_tab
     if (MIN(copies, then->nodes) < MIN(copies, now->nodes))
         return error_set(
             err, ST_DENIED,
-            "table '%s' has %u copies of each partition, and %u node%s would be left to have them: add a node "
-            "first, or accept fewer copies with --force",
+            "table '%s' has %u replicas of each partition, and %u node%s would be left to have them: add a "
+            "node first, or accept fewer replicas with --force",
             t->is.name, MIN(copies, now->nodes), then->nodes, then->nodes == 1 ? "" : "s");
     bool zone = MIN(copies, then->zones) < MIN(copies, now->zones);
     if (!zone && MIN(copies, then->regions) >= MIN(copies, now->regions)) return ST_OK;
     const char *name = zone ? l->node->site.zone : l->node->site.region, *kind = zone ? "zone" : "region";
-    return error_set(
-        err, ST_DENIED,
-        "it is the last one in %s '%s', and the %u copies of each partition of table '%s' are in %u %ss: add a "
-        "node there first, or accept that copies share a %s with --force",
-        kind, name, copies, t->is.name, MIN(copies, zone ? now->zones : now->regions), kind, kind);
+    return error_set(err, ST_DENIED,
+                     "it is the last one in %s '%s', and the %u replicas of each partition of table '%s' are in %u "
+                     "%ss: add a node there first, or accept that replicas share a %s with --force",
+                     kind, name, copies, t->is.name, MIN(copies, zone ? now->zones : now->regions), kind, kind);
 }
 
 enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum node_state to, bool force,
@@ -107,7 +106,7 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
     if (l.node == NULL) return error_set(err, ST_NOT_FOUND, "there is no node %llu", (unsigned long long)node_id);
     struct room now = count_room(c, 0), then = count_room(c, node_id);
     if (then.nodes == 0)
-        return error_set(err, ST_DENIED, "there is no other node that could have its copies: add one first");
+        return error_set(err, ST_DENIED, "there is no other node that could have its replicas: add one first");
     struct catalog_partition q;
     for (struct catalog_at at = {0}; to == NODE_REMOVED && catalog_each(c, &at, &q);) {
         if (check_copies(&l, &q, err) != ST_OK) return err->status;

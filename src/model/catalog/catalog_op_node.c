@@ -173,7 +173,7 @@ enum status change_run_node_state(struct change *c, struct reader *r)
     if (st == ST_OK) st = changed_since(c, epoch, &other);
     if (st != ST_OK) return st;
     if (node.state == NODE_REMOVED && state != NODE_REMOVED) {
-        result_error(c->out, "DENIED node %llu was removed: that is for ever", (unsigned long long)id);
+        result_error(c->out, "DENIED node %llu was removed: that is permanent", (unsigned long long)id);
         return ST_OK;
     }
     if (node.state == state) {

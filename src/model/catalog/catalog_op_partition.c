@@ -247,7 +247,7 @@ static bool refuse_merge(struct change *c, const struct catalog *maps, const str
         result_error(c->out, "DENIED partition %llu is being split: try again when that has ended",
                      p->split.at.slot != 0 ? id : (unsigned long long)next->id);
     else if (p->count == 0 || next->count == 0)
-        result_error(c->out, "DENIED partition %llu has no copies yet: try again later", id);
+        result_error(c->out, "DENIED partition %llu has no replicas yet: try again later", id);
     else if (catalog_tenant_border(maps, catalog_table_of_rows(maps, p->table), &next->lo))
         result_error(c->out,
                      "DENIED partition %llu ends where a tenant's own partitions begin or end: cairn table unassign "
@@ -319,7 +319,7 @@ enum status change_run_merge(struct change *c, struct reader *r)
     switch (step) {
     case MERGE_BEGIN:
         if (begun || !catalog_side_by_side(&p, &right)) {
-            result_error(c->out, "STALE the copies of partition %llu are not beside those of partition %llu",
+            result_error(c->out, "STALE the replicas of partition %llu are not beside those of partition %llu",
                          (unsigned long long)right.id, (unsigned long long)id);
             return ST_OK;
         }
@@ -352,7 +352,7 @@ static void cancel_move(struct change *c, struct catalog_partition *p)
     if (!moves)
         result_error(c->out, "NOTFOUND the members of partition %llu are not being changed", (unsigned long long)p->id);
     else if (left || !voters)
-        result_error(c->out, "DENIED the copy that partition %llu had before is being freed already",
+        result_error(c->out, "DENIED the replica that partition %llu had before is being freed already",
                      (unsigned long long)p->id);
 }
 

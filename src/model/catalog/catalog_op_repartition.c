@@ -182,10 +182,10 @@ enum status change_run_repartition(struct change *c, struct reader *r)
             c->out,
             "DENIED a multi table is partitioned by the hash of the tag: only the number of its partitions can be changed");
     } else if (t != NULL && only_count && (place_ordered(t->is.by) || t->is.by.kind == SINGLE)) {
-        result_error(
-            c->out,
-            "DENIED table '%s' is not hashed, so a number of partitions is not enough: say its partitioning, too, and for keys in order split-at or sample",
-            t->is.name);
+        result_error(c->out,
+                     "DENIED table '%s' is not hashed, so a number of partitions is not enough: give its partitioning "
+                     "too, and for keys in order split-at or sample",
+                     t->is.name);
     } else if (t != NULL) {
         struct table_definition next = t->is;
         if (!only_count) next.by = d.by;

@@ -23,7 +23,7 @@ static bool refuse_create(struct change *c, const struct catalog *maps, const st
     for (size_t i = 0; i < maps->table_count; i++) {
         const struct table_definition *old = &maps->tables[i].is;
         if (strcmp(old->name, d->name) == 0) {
-            result_error(c->out, "EXISTS there is a table '%s' already", d->name);
+            result_error(c->out, "EXISTS table '%s' already exists", d->name);
             return true;
         }
         if (d->database != TABLE_NO_DATABASE && old->database == d->database) {
@@ -56,10 +56,10 @@ static bool refuse_colocated(struct change *c, const struct catalog *maps, struc
         result_error(c->out, "DENIED table '%s' hashes %s of a key, not %s: colocated tables have to be the same",
                      base->is.name, theirs, ours);
     else if (t->is.partitions != 0 && t->is.partitions != base->is.partitions)
-        result_error(c->out, "DENIED table '%s' has %u partitions: leave partitions away, or say as many",
+        result_error(c->out, "DENIED table '%s' has %u partitions: omit partitions, or give the same number",
                      base->is.name, base->is.partitions);
     else if (t->is.replicas != 0 && t->is.replicas != base->is.replicas)
-        result_error(c->out, "DENIED a table has as many copies as the one it is colocated with: leave replicas away");
+        result_error(c->out, "DENIED a table has as many replicas as the one it is colocated with: omit replicas");
     else if (catalog_successor(maps, base) != NULL)
         result_error(c->out, "DENIED table '%s' is being repartitioned: try again later", base->is.name);
     t->is.partitions = base->is.partitions;
@@ -233,8 +233,9 @@ static bool refuse_options(struct change *c, const struct catalog_table *t, cons
     else if (definition_conflicts_fit(&next, given, &err) != ST_OK || definition_limits_fit(&next, &err) != ST_OK)
         result_error(c->out, "DENIED %s", err.text);
     else if (conflicts && paxos != (to->conflicts >= CONFLICTS_PAXOS))
-        result_error(c->out, "DENIED whether replicas agree on each write first is fixed when a table is made: make "
-                             "another, and copy");
+        result_error(c->out,
+                     "DENIED whether replicas agree on each write first is fixed when a table is made: create another "
+                     "table and copy the data");
     else return false;
     return true;
 }
@@ -284,7 +285,7 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
     if (old != NULL && detaches && to.colocated[0] != 0) {
         result_error(c->out, "DENIED a table is colocated when it is made: colocate-with can only be altered to none");
     } else if (old != NULL && old->is.colocated[0] != 0 && !detaches && given & 1u << TABLE_OPTION_REPLICAS) {
-        result_error(c->out, "DENIED table '%s' has as many copies as '%s': alter that one", old->is.name,
+        result_error(c->out, "DENIED table '%s' has as many replicas as '%s': alter that one", old->is.name,
                      old->is.colocated);
     } else if (old != NULL && given & 1u << TABLE_OPTION_REPLICATION &&
                (old->is.by.kind == EVERYWHERE) != (to.by.kind == EVERYWHERE)) {

@@ -34,19 +34,19 @@ static bool refuse_on(struct change *c, const struct catalog *maps, const struct
     for (const char *at = on; strncmp(on, "nodes:", 6) == 0 && at != NULL; at = strchr(at + 1, ',')) named++;
     const char *missing = named != 0 ? first_missing(maps, on + 6) : NULL;
     if (strncmp(on, "zone:", 5) != 0 && strncmp(on, "region:", 7) != 0 && named == 0)
-        result_error(c->out, "INVALID '%s' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any", on);
+        result_error(c->out, "INVALID '%s' is not a valid place: use zone:NAME, region:NAME, nodes:ID,ID or any", on);
     else if (named != 0 && names_a_node_twice(on + 6))
-        result_error(c->out, "INVALID %s names a node twice: each copy needs a node of its own", on);
+        result_error(c->out, "INVALID %s names a node twice: each replica needs a node of its own", on);
     else if (missing != NULL)
         result_error(c->out, "NOTFOUND %s: there is no node '%.*s', or it is leaving: see cairn node list", on,
                      (int)strcspn(missing, ","), missing);
     else if (nodes == 0 || nodes < named)
         result_error(c->out, "NOTFOUND %s: there is no such node, or it is leaving: see cairn node list", on);
     else if (t->is.replicas == TABLE_ON_ALL_NODES)
-        result_error(c->out, "DENIED table '%s' has a copy of each partition on each node", t->is.name);
+        result_error(c->out, "DENIED table '%s' has a replica of each partition on each node", t->is.name);
     else if (nodes < t->is.replicas)
-        result_error(c->out, "DENIED %s: that is %u node%s, and table '%s' has %u copies of each partition", on, nodes,
-                     nodes == 1 ? "" : "s", t->is.name, t->is.replicas);
+        result_error(c->out, "DENIED %s: that is %u node%s, and table '%s' has %u replicas of each partition", on,
+                     nodes, nodes == 1 ? "" : "s", t->is.name, t->is.replicas);
     return c->out->n != c->out_before;
 }
 

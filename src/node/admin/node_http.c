@@ -254,11 +254,11 @@ static bool named_partition(struct shard *s, struct http_exchange *x, struct byt
         t = there ? catalog_table_of_rows(s->catalog, out->table) : NULL;
         if (by_key && t != NULL) place_of(t->is.by, bytes_str(key), out_at);
     } else {
-        answer_error(x, 400,
-                     wanted
-                         ? "say which partition: POST /api/partitions/split?id=N, and &slot=S or &key=K if the new one "
-                           "is not to begin in the middle; or ?table=NAME&key=K"
-                         : "say which partition: POST /api/partitions/unsplit?id=N");
+        answer_error(
+            x, 400,
+            wanted ? "specify which partition: POST /api/partitions/split?id=N, and &slot=S or &key=K if the new one "
+                     "is not to begin in the middle; or ?table=NAME&key=K"
+                   : "specify which partition: POST /api/partitions/unsplit?id=N");
         return false;
     }
     snprintf(text, sizeof text, "there is no partition %llu: cairn status lists them", (unsigned long long)id);
@@ -274,7 +274,7 @@ static bool go_to_base(struct shard *s, struct http_exchange *x, struct catalog_
     if (base == NULL) return true;
     if (!catalog_twin(s->catalog, base, p, &twin)) {
         answer_error(x, 409,
-                     "nothing was changed: the partition is still taking the borders of the table that it is "
+                     "nothing was changed: the partition is still taking the boundaries of the table that it is "
                      "colocated with. Try again in a moment");
         return false;
     }
@@ -314,7 +314,7 @@ static void change_merge(struct shard *s, struct http_exchange *x, const struct 
     uint64_t id;
     struct point unused;
     if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id)) {
-        answer_error(x, 400, "say which partition: id=N, the one before the border that is to go");
+        answer_error(x, 400, "specify the first of the two partitions: id=N");
         return;
     }
     struct catalog_partition p, next;
@@ -473,8 +473,8 @@ static void post_settings(struct shard *s, struct http_exchange *x, const struct
     char name[PARAMETER_BYTES], value[PARAMETER_BYTES];
     struct error err = {0};
     if (!http_query(r->query, "name", name, sizeof name) || !http_query(r->query, "value", value, sizeof value)) {
-        answer_error(x, 400,
-                     "say what to set: POST /api/settings?name=NAME&value=VALUE; GET /api/settings lists the names");
+        answer_error(
+            x, 400, "specify what to set: POST /api/settings?name=NAME&value=VALUE; GET /api/settings lists the names");
         return;
     }
     enum status st = node_config_set(s, name, value, &err);
@@ -603,5 +603,5 @@ void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
     else
         answer_error(
             x, 404,
-            "there is no such name: /health, /status.json, /hot.json, /moves.json, /metrics and /api/settings are there");
+            "there is no such route: try /health, /status.json, /hot.json, /moves.json, /metrics or /api/settings");
 }

@@ -83,7 +83,7 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
     bool named = http_query(r->query, "table", name, sizeof name);
     t = named ? gate_table_named(s->gate, bytes_str(name)) : gate_table(s->gate, TABLE_DEFAULT);
     if (!http_query(r->query, "key", key, sizeof key)) {
-        answer_error(x, 400, "say which: /api/key?key=K, and &table=NAME, &consistency=LEVEL if you like");
+        answer_error(x, 400, "specify the key: /api/key?key=K, and &table=NAME, &consistency=LEVEL if you like");
         return;
     }
     if (t == NULL) {

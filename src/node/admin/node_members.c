@@ -23,10 +23,10 @@ struct member_state {
 };
 static const struct member_state states[] = {
     {"nodes/decommission", NODE_REMOVED, "removed", "can't be removed",
-     "its copies are being made elsewhere; the node ends by itself"},
+     "its replicas are being made elsewhere; the node ends by itself"},
     {"nodes/drain", NODE_DRAINING, "drained", "can't be drained",
-     "its leaders go first, then its copies; it stays a member, and takes requests"},
-    {"nodes/undrain", NODE_UP, "undrained", "can't be undrained", "it gets its share of copies again"},
+     "its leaders go first, then its replicas; it stays a member, and takes requests"},
+    {"nodes/undrain", NODE_UP, "undrained", "can't be undrained", "it gets its share of replicas again"},
 };
 
 struct members_errand {
@@ -108,14 +108,13 @@ static void ask_leader(struct shard *s, struct members_errand *e)
     if (map.partition_count != 0 && map.partitions[0].leader_node != s->node_id)
         leader = catalog_node(s->catalog, map.partitions[0].leader_node);
     if (leader == NULL) {
-        done(
-            e, 503,
-            "the meta group has no known leader now: ask again in a second. If it stays so, a majority of its nodes is "
-            "down");
+        done(e, 503,
+             "the metadata partition has no known leader now: ask again in a second. If it stays so, a "
+             "majority of its nodes is down");
         return;
     }
     snprintf(e->address, sizeof e->address, "%s", leader->address);
-    done(e, 307, "ask the meta group's leader, node %llu, at %s", (unsigned long long)leader->id, leader->address);
+    done(e, 307, "ask the metadata leader, node %llu, at %s", (unsigned long long)leader->id, leader->address);
 }
 
 /* ---- states ---- */
@@ -133,10 +132,10 @@ static void note_kept(const struct catalog *c, struct members_errand *e)
         }
     if (copies != 0 && moves_held(c))
         n = snprintf(e->kept, sizeof e->kept,
-                     ". But it keeps its copies while all moves are paused: cairn moves resume");
+                     ". But it keeps its replicas while all moves are paused: cairn moves resume");
     if (held != 0)
         snprintf(e->kept + n, sizeof e->kept - (size_t)n,
-                 ". %s it keeps its copy of partition %llu while that is held: cairn moves resume %llu%s",
+                 ". %s it keeps its replica of partition %llu while that is held: cairn moves resume %llu%s",
                  n != 0 ? "And" : "But", first, first, held > 1 ? " (cairn moves lists more such)" : "");
 }
 
@@ -253,7 +252,7 @@ void members_post(struct shard *s, struct http_exchange *x, const struct http_re
     ASSERT(state != NULL);
     if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id) || id == 0) {
         char why[160];
-        snprintf(why, sizeof why, "say which node: POST /api/%s?id=N, where N is a number from cairn node list",
+        snprintf(why, sizeof why, "specify which node: POST /api/%s?id=N, where N is a number from cairn node list",
                  state->path);
         answer_error(x, 400, why);
         return;

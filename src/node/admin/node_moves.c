@@ -130,7 +130,7 @@ static bool partition_asked(struct shard *s, struct http_exchange *x, const stru
     char text[PARAMETER_BYTES];
     uint64_t id;
     if (!http_query(r->query, "id", text, sizeof text) || !parse_number(text, &id)) {
-        answer_error(x, 400, "say which partition: ?id=N, where N is a number from cairn moves");
+        answer_error(x, 400, "specify which partition: ?id=N, where N is a number from cairn moves");
         return false;
     }
     bool there = s->catalog != NULL && catalog_partition(s->catalog, id, out);
@@ -158,7 +158,7 @@ void moves_rate(struct shard *s, struct http_exchange *x, const struct http_requ
     char text[PARAMETER_BYTES];
     uint64_t bytes;
     if (!http_query(r->query, "bytes", text, sizeof text) || !parse_number(text, &bytes))
-        answer_error(x, 400, "say how much copying may take in the whole cluster: ?bytes=N a second; 0: no bound");
+        answer_error(x, 400, "specify how much copying may take in the whole cluster: ?bytes=N a second; 0: no bound");
     else set(s, x, MOVE_RATE, text);
 }
 

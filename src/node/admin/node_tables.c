@@ -260,11 +260,12 @@ static enum status read_borders(struct table_change *c, const json_t *root, stru
     struct buf keys = {0};
     size_t i;
     enum status st = ST_OK;
-    if (sample != NULL && exact != NULL) return error_set(err, ST_INVALID, "split-at and sample: say one of them");
+    if (sample != NULL && exact != NULL)
+        return error_set(err, ST_INVALID, "split-at and sample: give only one of them");
     if (list != NULL && !json_is_array(list))
         return error_set(err, ST_INVALID, "split-at and sample are lists of keys");
     if (sample != NULL && c->definition.partitions == 0)
-        return error_set(err, ST_INVALID, "with a sample say into how many partitions it is to be cut");
+        return error_set(err, ST_INVALID, "with a sample specify into how many partitions it is to be cut");
     json_array_foreach(list, i, key)
     {
         if (!json_is_string(key)) st = error_set(err, ST_INVALID, "split-at and sample are lists of texts");
@@ -346,7 +347,7 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
         {
             if (st == ST_OK && !is_apart(c, key)) st = read_member(c, key, value, err);
         }
-    if (st == ST_OK && c->definition.name[0] == 0) st = error_set(err, ST_INVALID, "say which table: \"name\"");
+    if (st == ST_OK && c->definition.name[0] == 0) st = error_set(err, ST_INVALID, "specify which table: \"name\"");
     if (st == ST_OK && is_assignment(c)) st = read_tenants(c, root, err);
     else if (st == ST_OK && is_salting(c)) st = read_salt(c, root, err);
     else if (st == ST_OK)
@@ -393,7 +394,7 @@ static void named(struct shard *s, struct http_exchange *x, const struct http_re
     bool forced = strcmp(force, "yes") == 0;
     if (verb == TABLE_DROP) c.guard = (struct table_guard){.count_users = users_count, .ctx = s, .forced = forced};
     bool guarded = http_query(r->query, "if-epoch", epoch, sizeof epoch);
-    if (!http_query(r->query, "name", name, sizeof name)) answer_error(x, 400, "say which table: ?name=NAME");
+    if (!http_query(r->query, "name", name, sizeof name)) answer_error(x, 400, "specify which table: ?name=NAME");
     else if (definition_name(&c.definition, bytes_str(name), &err) != ST_OK) answer_error(x, 400, err.text);
     else if (guarded && (!parse_number(epoch, &c.if_epoch) || c.if_epoch == 0))
         answer_error(x, 400, "if-epoch has to be the epoch that the table was seen at");
@@ -419,7 +420,7 @@ static void look(struct shard *s, struct http_exchange *x, const struct http_req
     char name[PARAMETER_BYTES];
     bool named = http_query(r->query, "name", name, sizeof name);
     if (named && definition_name(&c.definition, bytes_str(name), NULL) != ST_OK) answer_no_table(x, name);
-    else if (!named && tenants) answer_error(x, 400, "say which table: ?name=NAME");
+    else if (!named && tenants) answer_error(x, 400, "specify which table: ?name=NAME");
     else submit(s, x, &c, tenants);
 }
 

@@ -146,7 +146,7 @@ static enum status make_catalog(struct restoring *r)
         if (here == NULL)
             return error_set(
                 r->err, ST_NOT_FOUND,
-                "node %llu had no copy of partition %llu when the checkpoint was made: restore from another node's",
+                "node %llu had no replica of partition %llu when the checkpoint was made: restore from another node's",
                 (unsigned long long)r->info.node_id, (unsigned long long)p->id);
         uint16_t store = store_addr_store(here->store);
         if (store >= r->info.stores || (p->id == PARTITION_META && store != 0))

@@ -33,13 +33,13 @@ static enum status old_state(struct engine *e, const struct restore_partition *p
     enum status st = engine_get(e, buf_view(&key), ENGINE_DISK, &value, err);
     buf_deinit(&key);
     if (st == ST_NOT_FOUND)
-        return error_set(err, ST_NOT_FOUND, "partition %llu has no copy in this checkpoint",
+        return error_set(err, ST_NOT_FOUND, "partition %llu has no replica in this checkpoint",
                          (unsigned long long)p->partition_id);
     if (st != ST_OK) return st;
     st = replica_load_applied(out, value.bytes, err);
     engine_value_release(&value);
     if (st == ST_OK && (!point_equal(&out->lo, &p->lo) || !point_equal(&out->hi, &p->hi)))
-        return error_set(err, ST_CORRUPT, "partition %llu has other borders than the catalog says",
+        return error_set(err, ST_CORRUPT, "partition %llu has other boundaries than the catalog says",
                          (unsigned long long)p->partition_id);
     return st;
 }

@@ -51,7 +51,7 @@ bool acks_possible(const struct replica *r, char *why, size_t size)
         n += there && waited_for(c, m);
     }
     if (n >= c->acks_least) return true;
-    snprintf(why, size, "the table wants each write on %u disks, and %u of its copies %s", c->acks_least, n,
+    snprintf(why, size, "the table wants each write on %u disks, and %u of its replicas %s", c->acks_least, n,
              c->acks == RAFT_ACKS_IN_SYNC ? (n == 1 ? "is in sync" : "are in sync")
                                           : (n == 1 ? "is there" : "are there"));
     return false;

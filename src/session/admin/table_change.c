@@ -86,7 +86,7 @@ static void salt_as(struct table_change *t, struct bytes type)
     if (bytes_equal(type, BYTES_LIT("none")))
         t->status = error_set(
             &t->err, ST_INVALID,
-            "there is no such key yet: say what it is to be salted as (--as, AS): counter, set or stream");
+            "there is no such key yet: specify what it is to be salted as (--as, AS): counter, set or stream");
     else
         t->status = salt_kind_parse(bytes_equal(type, BYTES_LIT("string")) ? BYTES_LIT("counter") : type,
                                     &t->parts.kind, &t->err);

@@ -43,7 +43,7 @@ void flight_answer_anew(struct flight *f, void (*put)(struct buf *out))
 
 void gate_put_apart(struct buf *out)
 {
-    result_error(out, "CROSSSLOT Keys in request don't lie together any more: the table was repartitioned");
+    result_error(out, "CROSSSLOT Keys in request are no longer stored together: the table was repartitioned");
 }
 
 static void put_again(struct buf *out)

@@ -124,7 +124,7 @@ bool resp_level_check(struct resp_conn *c)
     begin_anew(s);
     resp_receipt_forget(c);
     resp_put_status(resp_conn_out(c), false, ST_SESSION_LOST,
-                    given_up ? "a majority of copies was given up" : GATE_LOST_WITH_LEADER);
+                    given_up ? "a majority of replicas was given up" : GATE_LOST_WITH_LEADER);
     return false;
 }
 
@@ -290,12 +290,12 @@ void cmd_receipt(struct resp_conn *c, const struct bytes *argv, size_t argc)
         s->last = (struct resp_receipt){0};
         resp_put_ok(out);
     } else if (argc != 1) {
-        resp_put_errorf(out, "ERR say RECEIPT ON, RECEIPT OFF, or RECEIPT for that of the last command on keys");
+        resp_put_errorf(out, "ERR use RECEIPT ON, RECEIPT OFF, or RECEIPT for that of the last command on keys");
     } else if (s->last.number != 0 && s->last.got.node_id == 0) {
         resp_put_errorf(out, "ERR there is no receipt: the last command on keys was not executed, or nobody knows");
     } else if (s->last.number == 0) {
         resp_put_errorf(out, "ERR there is no receipt: %s",
-                        s->receipts ? "no command on keys was answered since RECEIPT ON" : "say RECEIPT ON first");
+                        s->receipts ? "no command on keys was answered since RECEIPT ON" : "use RECEIPT ON first");
     } else {
         put_map(&s->last, c->proto, out);
     }
@@ -363,7 +363,7 @@ static void take_token(struct resp_conn *c, uint64_t first, uint64_t tag, struct
             out,
             "SESSION_LOST since this token was given %s, and what its session has seen may be lost: begin a "
             "new one",
-            given_up ? "a majority of copies was given up" : GATE_LOST_WITH_LEADER);
+            given_up ? "a majority of replicas was given up" : GATE_LOST_WITH_LEADER);
     } else if (hlc_ms(seen) > env_wall_ms(c->door->env) + AHEAD_MS) {
         resp_put_errorf(out, "ERR this token is from the future: it is %llu ms ahead of this node's clock",
                         (unsigned long long)(hlc_ms(seen) - env_wall_ms(c->door->env)));

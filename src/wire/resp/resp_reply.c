@@ -116,6 +116,14 @@ void resp_put_verbatim(struct buf *out, int proto, struct bytes text)
     buf_put(out, "\r\n", 2);
 }
 
+/* Results of ops can be stored in rows, which must be equal on replicas of different releases. So the model's texts
+ * cannot change, and one is reworded here. */
+static struct bytes for_clients(struct bytes error)
+{
+    bool unmet = bytes_equal(error, BYTES_LIT("UNMET not executed: what IF asks for is not so"));
+    return unmet ? BYTES_LIT("UNMET not executed: the condition after IF is false") : error;
+}
+
 static void put_one(struct buf *out, int proto, const struct result *r)
 {
     switch (r->tag) {
@@ -136,7 +144,7 @@ static void put_one(struct buf *out, int proto, const struct result *r)
         else resp_put_bulk(out, r->bytes);
         break;
     case 's': typed(out, '+', r->bytes); break;
-    case 'e': resp_put_error(out, r->bytes); break;
+    case 'e': resp_put_error(out, for_clients(r->bytes)); break;
     case 'a': resp_put_array(out, r->count); break;
     case 'm': resp_put_map(out, proto, r->count); break;
     case 't': resp_put_set(out, proto, r->count); break;
@@ -222,7 +230,8 @@ void resp_put_status(struct buf *out, bool write, enum status st, const char *te
     case ST_BUSY: resp_put_errorf(out, "OVERLOADED not executed: %s", why); break;
     case ST_SESSION_LOST:
         resp_put_errorf(
-            out, "SESSION_LOST not executed: %s, and what this session has seen may be lost. It begins anew", why);
+            out, "SESSION_LOST not executed: %s, and what this session has seen may be lost. The session starts again",
+            why);
         break;
     case ST_MOVED: resp_put_errorf(out, "TRYAGAIN not executed: %s", why); break;
     case ST_NO_MEMORY: resp_put_errorf(out, "OOM not executed: %s", why); break;

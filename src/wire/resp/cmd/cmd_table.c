@@ -94,7 +94,7 @@ static void select_looked(struct table_job *j, struct buf *out)
     const struct catalog_table *t = table_of_database(j->cmd->door->gate, j->database);
     if (!looked(&j->change, out)) return;
     if (t == NULL) {
-        resp_put_errorf(out, "ERR database %u can't be made: a table '%s' is there, and has not its number",
+        resp_put_errorf(out, "ERR database %u can't be made: table '%s' already exists with another number",
                         j->database, j->change.definition.name);
         return;
     }
@@ -215,9 +215,9 @@ static bool read_arguments(struct resp_conn *c, const struct bytes *argv, size_t
     }
     if (st == ST_OK && verb == TABLE_CREATE) st = definition_may_create(&t->definition, t->given, &err);
     if (st == ST_OK && verb == TABLE_REPARTITION) st = definition_may_repartition(&t->definition, t->given, &err);
-    if (st == ST_OK && sample && exact) st = error_set(&err, ST_INVALID, "SPLIT-AT and SAMPLE: say one of them");
+    if (st == ST_OK && sample && exact) st = error_set(&err, ST_INVALID, "SPLIT-AT and SAMPLE: give only one of them");
     if (st == ST_OK && sample && t->definition.partitions == 0)
-        st = error_set(&err, ST_INVALID, "with SAMPLE say into how many PARTITIONS it is to be cut");
+        st = error_set(&err, ST_INVALID, "with SAMPLE specify into how many PARTITIONS it is to be cut");
     if (st == ST_OK && (verb == TABLE_CREATE || verb == TABLE_REPARTITION))
         st = borders_of(&t->definition, buf_view(&borders), sample ? t->definition.partitions : 0, &t->borders, &err);
     buf_deinit(&borders);

@@ -184,7 +184,7 @@ static enum status parse_resolve(struct asked *a, const struct bytes *argv, size
     if (argc > 4) return error_set(err, ST_INVALID, ERROR_SYNTAX);
     if (argc == 4) change.value = argv[3];
     if (!parse_context(argv[2], &a->context))
-        return error_set(err, ST_INVALID, "ERR that is no context: SIBLINGS answers it before the values");
+        return error_set(err, ST_INVALID, "ERR that is not a context: SIBLINGS answers it before the values");
     const struct bytes context = buf_view(&a->context);
     return take_change(a, change, &context, err);
 }
@@ -199,7 +199,7 @@ static enum status parse_own(struct asked *a, const struct bytes *argv, size_t a
         return take_change(a, (struct crdt_change){.kind = CRDT_LOST, .removes = true}, NULL, err);
     if (argc == 2) a->show = command_word(argv[0], "siblings") ? show_siblings : show_conflicts;
     else if (argc != 4 || !command_word(argv[2], "replay") || !bytes_to_u64(argv[3], &a->replay) || a->replay == 0)
-        return error_set(err, ST_INVALID, "ERR say CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR");
+        return error_set(err, ST_INVALID, "ERR use CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR");
     const struct op op = op_of(a);
     return kv_mergeable_init(&a->form, &op, a->conflicts, err);
 }
