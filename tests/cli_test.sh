@@ -178,9 +178,9 @@ expect 2 'needs a connection' bench --clients 1 --threads 2
 expect 2 'with --table it can only be any' bench --table events --route map
 expect 2 'cairn load FILE' load
 expect 2 'what to send' query
-expect 2 'say what to do: cairn moves' moves stop
-expect 2 "'x' is no partition" moves pause x
-expect 2 "'much' is no size" moves rate much
+expect 2 'usage: cairn moves' moves stop
+expect 2 "'x' is not a partition id" moves pause x
+expect 2 "'much' is not a size" moves rate much
 
 # ---- settings from file and environment ----
 printf 'value-max = 1MiB # small\n\nclients-max=7\n' >good.conf
@@ -236,9 +236,9 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
     # HTTP
     answers ' 200 .*"status":"ok"' GET /health
     answers ' 200 .*"leaderless":0,"under_replicated":0' GET /status.json
-    answers ' 404 .*"error":"there is no such name' GET /nothing
+    answers ' 404 .*"error":"there is no such route' GET /nothing
     answers ' 405 .*"error":"this name takes POST' GET '/api/nodes/decommission?id=1'
-    answers ' 400 .*say which node' POST /api/nodes/decommission
+    answers ' 400 .*specify which node' POST /api/nodes/decommission
     answers ' 404 .*there is no node 99' POST '/api/nodes/decommission?id=99'
     answers " 409 .*node 1 can't be removed" POST '/api/nodes/decommission?id=1'
     answers ' 200 .*"value-max":"2MiB"' GET /api/settings
@@ -247,10 +247,10 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
     answers " 400 .*can't be changed while the node runs" POST '/api/settings?name=data&value=x'
     answers ' 404 .*there is no setting' POST '/api/settings?name=nothing&value=x'
     answers ' 200 .*"paused":false,"rate":0,"held":\[\],"moves":\[\]' GET /moves.json
-    answers ' 400 .*say which partition' POST /api/moves/cancel
+    answers ' 400 .*specify which partition' POST /api/moves/cancel
     answers ' 404 .*there is no partition 99' POST '/api/moves/pause?id=99'
-    answers ' 404 .*no copy of partition 2 is being moved' POST '/api/moves/cancel?id=2'
-    answers ' 400 .*say how much copying may take' POST '/api/moves/rate?bytes=much'
+    answers ' 404 .*no replica of partition 2 is being moved' POST '/api/moves/cancel?id=2'
+    answers ' 400 .*specify how much copying may take' POST '/api/moves/rate?bytes=much'
     answers ' 200 .*"partition":2,"held":true' POST '/api/moves/pause?id=2'
     answers ' 200 .*"partition":2,"held":false' POST '/api/moves/resume?id=2'
     # What a browser may be made to send by a page of another site
@@ -340,24 +340,24 @@ expect 1 "/proc/nothing" serve --listen 127.0.0.1:0 --data /proc/nothing/here
 if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity 200 --repartition-pause 10s; then
     at="127.0.0.1:$port"
     says "$at .* eu/a  *200 " node list --address "$at"
-    says "table 'orders' is there.*hash-of *until:/.*partitions *3" table create orders --partitions 3 --hash-of until:/ --address "$at"
-    expect 1 "there is a table 'orders' already" table create orders --address "$at"
+    says "table 'orders' created.*hash-of *until:/.*partitions *3" table create orders --partitions 3 --hash-of until:/ --address "$at"
+    expect 1 "table 'orders' already exists" table create orders --address "$at"
     expect 1 "there is no partitioning 'heap': hash .*, range .*, directory .*, single .*, round-robin .* and salted-sets" table create t --partitioning heap --address "$at"
     says 'partitioning *round-robin' table create log --partitioning round-robin --address "$at"
     expect 1 "can't have keys-max" table create t --partitioning salted-sets --keys-max 10 --address "$at"
     expect 1 "can't have keys-max" table alter log --keys-max 10 --address "$at"
     expect 1 'a single table has one partition' table create t --partitioning single --partitions 2 --address "$at"
-    expect 1 "partitions is fixed when a table is made" table alter orders --partitions 4 --address "$at"
+    expect 1 "partitions can't be altered" table alter orders --partitions 4 --address "$at"
     expect 1 "there is no table 'nobody'" table show nobody --address "$at"
     says 'salted-counters' table create likes --partitioning salted-counters --partitions 1 --address "$at"
     says 'likes .* none salted-counters ' table list --address "$at"
     says "table 'likes' is dropped" table drop likes --yes --address "$at"
     says 'orders.*until:/' table list --address "$at"
     expect 1 "table 'log' has parts in 16 fixed places.*cairn partition split" table repartition log --partitions 6 --address "$at"
-    says 'is there' table create clicks --partitioning round-robin --partitions 2 --address "$at"
+    says 'created' table create clicks --partitioning round-robin --partitions 2 --address "$at"
     says 'writes  *100 ' bench --table clicks --streams --keys 3 --read-percent 0 --requests 100 --quiet --address "$at"
     says 'done.*partitioning *range' table repartition clicks --partitioning range --address "$at"
-    says 'is there' table create words --partitions 1 --address "$at"
+    says 'created' table create words --partitions 1 --address "$at"
     says 'writes  *1 ' bench --table words --keys 1 --read-percent 0 --requests 1 --quiet --address "$at"
     expect 1 "can't be in a round-robin table: it is no stream" table repartition words --partitioning round-robin --address "$at"
     for name in clicks words; do says "is dropped" table drop $name --yes --address "$at"; done
@@ -372,7 +372,7 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 'nothing was dropped' table drop orders --address "$at"
     if [[ $("$cairn" table drop orders --address "$at" <<<'orders') =~ 'is dropped' ]]; then good; else bad 'a drop that was confirmed'; fi
     expect 1 "there is no table 'orders'" table drop orders --yes --address "$at"
-    says "table 'busy' is there" table create busy --partitions 1 --address "$at"
+    says "table 'busy' created" table create busy --partitions 1 --address "$at"
     exec {user}<>"/dev/tcp/127.0.0.1/$port"
     printf 'TABLE USE busy\r\n' >&$user
     read -r _ <&$user
@@ -391,12 +391,12 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     answers ' 404 ' DELETE '/api/tables?name=web'
 
     says 'partitioning *directory.*tenant *until:/' table create shops --partitioning directory --tenant until:/ --address "$at"
-    says '2 tenants with partitions apart' table assign shops acme initech --address "$at"
+    says '2 tenants with dedicated partitions' table assign shops acme initech --address "$at"
     says 'acme  *1  done.*initech  *1  done' table tenants shops --address "$at"
     expect 1 'tenant "acme" has partitions of its own already: nothing was changed' table assign shops new acme --address "$at"
-    expect 1 "'moon' is no place: say zone:NAME" table assign shops new --on moon --address "$at"
+    expect 1 "'moon' is not a valid place: use zone:NAME" table assign shops new --on moon --address "$at"
     expect 1 "nodes:1,7: there is no node '7'" table assign shops new --on nodes:1,7 --address "$at"
-    expect 1 'nodes:1: that is 1 node, and table .* has 3 copies' table assign shops acme --on nodes:1 --address "$at"
+    expect 1 'nodes:1: that is 1 node, and table .* has 3 replicas' table assign shops acme --on nodes:1 --address "$at"
     expect 1 "has the delimiter '/' in it" table assign shops a/b --address "$at"
     expect 1 "'' is none" table assign shops '' --address "$at"
     expect 2 'argument 4 is not UTF-8' table assign shops new $'\xff' --address "$at"
@@ -412,12 +412,12 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
     expect 1 'tenants with partitions of their own: take them away first' table repartition shops --partitioning hash --address "$at"
     says '1 tenant will share partitions again' table unassign shops acme --address "$at"
 
-    says "table 'goods' is there" table create goods --partitions 2 --address "$at"
+    says "table 'goods' created" table create goods --partitions 2 --address "$at"
     "$cairn" bench --address "$at" --table goods --fill --keys 300 --requests 1 --clients 2 --quiet >/dev/null
     says "table 'goods' is being repartitioned.*done.*partitioning *range.*partitions *3" \
         table repartition goods --partitioning range --split-at a,m --address "$at"
     expect 1 'a number of partitions is not enough' table repartition goods --partitions 5 --address "$at"
-    says 'is there' table create carts --partitions 1 --hash-of until:/ --address "$at"
+    says 'created' table create carts --partitions 1 --hash-of until:/ --address "$at"
     says 'done.*hash-of *until:/.*partitions *2' table repartition carts --partitions 2 --address "$at"
     "$cairn" bench --address "$at" --fill --keys 40000 --value-size 1000 --requests 1 --clients 8 --pipeline 16 --quiet >/dev/null
     says "table 'default' is being repartitioned" table repartition default --partitions 5 --no-wait --address "$at"
@@ -433,8 +433,8 @@ if start --data tables --stores 1 --partitions 2 --zone a --region eu --capacity
 fi
 
 # ---- history ----
-expect 2 'say what to do' table
-expect 2 "'9lives' is no name for a table" table create 9lives
+expect 2 'usage: cairn' table
+expect 2 "'9lives' is not a valid table name" table create 9lives
 expect 2 'there is no option --partition. Did you mean --partitions' table create t --partition 4
 expect 1 'no node answers' table alter default --retention 1h --address 127.0.0.1:1
 # until PATTERN: what /status.json says of the replicas matches, within 15 s
@@ -471,7 +471,7 @@ if start --data doors --stores 1 --partitions 2 --retention 1h; then
     streams ' 200 .*Cairn-Receipt: asked=strong; got=strong; node=1; role=leader; timestamp=[1-9][0-9]*; .*Oslo' '/api/key?key=city'
     streams ' 200 .*Cairn-Receipt: asked=eventual; got=.*Oslo' '/api/key?key=city&consistency=eventual'
     streams ' 404 .*Cairn-Receipt: .*there is no such key' '/api/key?key=nothing'
-    answers ' 400 .*say which' GET /api/key
+    answers ' 400 .*specify the key' GET /api/key
     answers ' 400 ' GET '/api/key?key=city&consistency=best'
     answers ' 404 .*no such table' GET '/api/key?key=city&table=nobody'
     for conflicts in lww paxos; do
@@ -517,14 +517,14 @@ says 'GET balance +UNAVAILABLE not executed.*SMEMBERS cart +apples pears plums.*
 says 'classic.* = 2\.0 round trips.*fast.* = 1\.0 round trips' demo distance
 
 # ---- splits and merges ----
-expect 2 'say what to do' partition
-expect 2 "'two' is no partition" partition split two
+expect 2 'usage: cairn' partition
+expect 2 "'two' is not a partition id" partition split two
 expect 2 'at is for split' partition unsplit 2 --at 5
 expect 1 'no node answers' partition split 2 --address 127.0.0.1:1
 if start --data splits --stores 1 --partitions 1; then
     address=127.0.0.1:$port
     "$cairn" bench --address "$address" --fill --keys 500 --requests 1 --clients 2 --quiet >/dev/null
-    answers '400.*say which partition' POST '/api/partitions/split'
+    answers '400.*specify which partition' POST '/api/partitions/split'
     answers '404.*no partition 9' POST '/api/partitions/split?id=9'
     answers '409.*DENIED' POST '/api/partitions/split?id=1'
     answers '409.*no split of partition 2' POST '/api/partitions/unsplit?id=2'
@@ -534,7 +534,7 @@ if start --data splits --stores 1 --partitions 1; then
     says 'at slot 100' partition split 2 --at 100 --address "$address"
     until_status '"slot_first":100,"slot_last":8191,"epoch"'
     says '500' query --address "$address" DBSIZE
-    answers '400.*say which partition' POST '/api/partitions/merge'
+    answers '400.*specify the first of the two partitions' POST '/api/partitions/merge'
     answers '409.*is the last of its table' POST '/api/partitions/merge?id=3'
     answers '409.*not to take over' POST '/api/partitions/unmerge?id=2'
     says 'takes over partition 4' partition merge 2 --address "$address"
@@ -552,8 +552,8 @@ if start --data splits --stores 1 --partitions 1; then
     says 'partitions *2' table create short --partitioning range --sample short --partitions 2 --address "$address"
     says 'partitions *2' table create piped --partitioning range --sample <(seq -w 0 199999) --partitions 2 --address "$address"
     comes 'piped +""–"(09[5-9]|10[0-4])[0-9]*" ' status --all --address "$address"
-    expect 1 'say into how many partitions' table create t --partitioning range --sample fruit --address "$address"
-    expect 1 'say one of them' table create t --partitioning range --sample fruit --split-at m --address "$address"
+    expect 1 'specify into how many partitions' table create t --partitioning range --sample fruit --address "$address"
+    expect 1 'give only one of them' table create t --partitioning range --sample fruit --split-at m --address "$address"
     expect 1 'are for range tables' table create t --sample fruit --partitions 2 --address "$address"
     expect 1 "'missing' has no keys, or can't be read" table create t --partitioning range --sample missing --address "$address"
     printf 'a\n\xff\n' >binary
@@ -568,7 +568,7 @@ if start --data splits --stores 1 --partitions 1; then
 fi
 
 # ---- checkpoints ----
-expect 2 'say what to restore' restore
+expect 2 'specify what to restore' restore
 expect 1 'no checkpoint' restore --from history --data nowhere
 expect 1 'no node answers' checkpoint --address 127.0.0.1:1
 if start --data first --stores 2 --partitions 5; then
@@ -633,24 +633,24 @@ says 'OK' query --address "127.0.0.1:$((port + 11))" SET kept yes
 # ---- a node is emptied and gets its copies again, when moves may go on ----
 address=127.0.0.1:$((port + 10))
 comes '"id":2,[^}]*"copies":5' status --json --address "$address"
-expect 1 "node 2 can't be drained now: table 'default' has 2 copies .*--force" node drain 2 --address "$address"
+expect 1 "node 2 can't be drained now: table 'default' has 2 replicas .*--force" node drain 2 --address "$address"
 says 'node 2 is being drained.*node 2 is empty' node drain 2 --force --address "$address"
-says 'all moves rest' moves pause --address "$address"
+says 'all moves are paused' moves pause --address "$address"
 says 'copying takes at most 8.00 MiB/s' moves rate 8MiB --address "$address"
-says 'partition 3 rests' moves pause 3 --address "$address"
+says 'partition 3 is paused' moves pause 3 --address "$address"
 comes 'All moves are paused.*Held.*: partition 3 .*at most 8.00 MiB/s' moves --address "$address"
 says 'node 2 is undrained: it gets its share' node undrain 2 --address "$address"
-comes 'Nothing to do now.*Moves rest' rebalance --explain --address "$address"
-says 'all moves go on' moves resume --address "$address"
+comes 'Nothing to do now.*Moves are paused' rebalance --explain --address "$address"
+says 'all moves resume' moves resume --address "$address"
 comes '"id":2,[^}]*"copies":4' status --json --address "$address"
 says '"held": \[[^0-9]*3[^0-9]*\]' moves --json --address "$address"
 comes '^Nothing moves.*Held' moves --address "$address"
 says '"id":3,"table":1,[^[]*\[\{[^}]*"node":1,[^}]*\}\]' status --json --address "$address" # the one that node 2 lacks
 says 'partition 3 may move' moves resume 3 --address "$address"
-says 'copying has no bound' moves rate 0 --address "$address"
+says 'copying has no rate limit' moves rate 0 --address "$address"
 comes '"id":2,[^}]*"copies":5' status --json --address "$address"
 comes '^Nothing moves.$' moves --address "$address"
-expect 1 'no copy of partition 2 is being moved' moves cancel 2 --address "$address"
+expect 1 'no replica of partition 2 is being moved' moves cancel 2 --address "$address"
 says '"yes"' query --address "127.0.0.1:$((port + 11))" GET kept
 
 # ---- a hot key is named within ten seconds, whichever node is asked ----
@@ -713,24 +713,24 @@ address=127.0.0.1:$((port + 31))
 "$cairn" local --nodes 4 --port $((port + 30)) --dir leaving -- --partitions 2 >local.out 2>&1 &
 node=$!
 if written Ctrl-C local.out; then
-    says 'is there' table create shops --partitioning directory --partitions 1 --address "$address"
+    says 'created' table create shops --partitioning directory --partitions 1 --address "$address"
     says '1 tenant with' table assign shops acme --on nodes:1,2,3 --address "$address"
     comes '"acme:"–"acme;"' status --address "$address"
     acme=$(awk '/"acme:"–"acme;"/ { print $1 }' out)
-    says 'all moves rest' moves pause --address "$address"
+    says 'all moves are paused' moves pause --address "$address"
     : >assign.out
     timeout 100 "$cairn" table assign shops acme --on nodes:2,3,4 --address "$address" >assign.out 2>&1 &
     assign=$!
     written 'all moves are paused: cairn moves resume' assign.out
-    says rests moves pause "$acme" --address "$address"
+    says 'is paused' moves pause "$acme" --address "$address"
     for i in 30 31 32 33; do comes '"moves_paused":true.*"held":true' status --json --address "127.0.0.1:$((port + i))"; done
     comes "by itself.*are paused: cairn moves resume.*partition $acme while that is held: cairn moves resume $acme" \
         node decommission 1 --address "$address"
     comes '"id":1,[^}]*"state":"removed"' status --json --address "127.0.0.1:$((port + 30))" # by its own word too
     # Its version is known: it was asked, so what it leads is known too.
-    comes " removed [- ]*100 [0-9].*node 1 keeps its copies .*: cairn moves resume.*cairn moves resume $acme" \
+    comes " removed [- ]*100 [0-9].*node 1 keeps its replicas .*: cairn moves resume.*cairn moves resume $acme" \
         status --address "$address"
-    says 'all moves go on' moves resume --address "$address"
+    says 'all moves resume' moves resume --address "$address"
     says 'may move' moves resume "$acme" --address "$address"
     wait $assign && [[ $(grep -c paused assign.out) == 1 ]] && good || bad 'assign says once why it waits' "$(cat assign.out)"
     written '^node 1 .* was removed from the cluster' local.out

@@ -375,7 +375,7 @@ static void on_table_answer(struct owner *o, const struct answer *a)
     later = later || (a->type == '*' && ((uint64_t)a->id < o->id || (uint64_t)a->epoch <= o->gone_epoch));
     if (later || (a->type == '-' && (starts(a->text, "UN") || starts(a->text, "OVER")))) return; /* again */
     if (o->state == OWNER_MAKE) {
-        if (a->type == '-' && strstr(a->text, "there is a table") == NULL) found(o, "it can't be made: ", a->text);
+        if (a->type == '-' && strstr(a->text, "already exists") == NULL) found(o, "it can't be made: ", a->text);
         o->state = OWNER_LOOK;
         o->all->counters.made++;
     } else if (missing && o->id != 0 && !o->may_be_gone) {

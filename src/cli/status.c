@@ -30,11 +30,11 @@ static struct {
     uint64_t hot_percent;
 } options;
 static const struct cli_option option_table[] = {
-    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
-    {"json", CLI_FLAG, &options.json, NULL, "prints what that node says, as JSON", 0, 0},
-    {"all", CLI_FLAG, &options.all, NULL, "shows each partition, however many there are", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"json", CLI_FLAG, &options.json, NULL, "prints that node's own status as JSON", 0, 0},
+    {"all", CLI_FLAG, &options.all, NULL, "lists every partition, even if there are more than 32", 0, 0},
     {"hot-key", CLI_NUMBER, &options.hot_percent, "PERCENT",
-     "of a busy node's load: a key that takes more is a problem [25]", 1, 100},
+     "share of a busy node's load above which one key is reported as a problem [25]", 1, 100},
 };
 void status_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
 
@@ -199,8 +199,9 @@ void print_nodes(const struct cluster *c)
 {
     json_t *nodes = json_object_get(c->seen, "nodes"), *n, *shard;
     size_t i, k;
-    printf("  %4s  %-22s %-9s %-8s %-10s %8s %-8s %-9s %7s %7s %7s %9s %5s %9s\n", "node", "address", "state", "for",
-           "zone", "capacity", "version", "up for", "clients", "copies", "leads", "data", "use", "memory");
+    printf("  %4s  %-22s %-9s %-8s %-10s %8s %-8s %-9s %7s %8s %7s %9s %10s %9s\n", "node", "address", "state",
+           "in state", "zone", "capacity", "version", "uptime", "clients", "replicas", "leaders", "data", "share held",
+           "memory");
     json_array_foreach(nodes, i, n)
     {
         const struct asked *a = asked_of(c, num(n, "id"));
@@ -222,8 +223,8 @@ void print_nodes(const struct cluster *c)
         if (json_is_integer(json_object_get(health, "data_bytes"))) cli_bytes(num(health, "data_bytes"), data);
         if (json_is_integer(json_object_get(health, "use_permille")))
             snprintf(part, sizeof part, "%" PRIu64 " %%", (num(health, "use_permille") + 5) / 10);
-        printf("  %4" PRIu64 "  %-22s %-9s %-8s %-10s %8" PRIu64 " %-8s %-9s %7" PRIu64 " %7" PRIu64 " %7" PRIu64
-               " %9s %5s %9s\n",
+        printf("  %4" PRIu64 "  %-22s %-9s %-8s %-10s %8" PRIu64 " %-8s %-9s %7" PRIu64 " %8" PRIu64 " %7" PRIu64
+               " %9s %10s %9s\n",
                a->id, text(n, "address"), state, since, site_text(n, site), num(n, "capacity"),
                s != NULL ? text(s, "version") : "-", up, clients, num(n, "copies"), leads, data, part, memory);
     }
@@ -309,9 +310,9 @@ static void print_partition(const struct cluster *c, const json_t *p, const json
     const json_t *split = json_object_get(p, "split"), *merge = json_object_get(p, "merge");
     if (merge != NULL && json_is_true(json_object_get(merge, "takes")))
         printf("  %9s  %s partition %" PRIu64 "%s\n", "",
-               json_is_true(json_object_get(merge, "withdrawn")) ? "was to take over" : "takes over",
+               json_is_true(json_object_get(merge, "withdrawn")) ? "was to merge with" : "is merging with",
                num(merge, "partition"),
-               json_is_true(json_object_get(merge, "begun")) ? "" : ", whose copies are on their way beside these");
+               json_is_true(json_object_get(merge, "begun")) ? "" : ", whose replicas are moving to these nodes");
     if (split == NULL) return;
     char at[32];
     snprintf(at, sizeof at, "slot %" PRIu64, num(split, "slot"));
@@ -327,7 +328,7 @@ static void print_partitions(const struct cluster *c)
     size_t i, hidden = 0;
     bool all = options.all || json_array_size(partitions) <= PARTITIONS_SHOWN;
     printf("\n  %9s  %-8s %-13s %12s %6s %10s  %s\n", "partition", "table", "slots", "keys", "term", "committed",
-           "copies on nodes (* leads, +N entries behind)");
+           "replicas by node (* is the leader, +N entries behind)");
     json_array_foreach(partitions, i, p)
     {
         const json_t *lead = leading(c, num(p, "id"));
@@ -336,7 +337,7 @@ static void print_partitions(const struct cluster *c)
             print_partition(c, p, lead);
         else hidden++;
     }
-    if (hidden != 0) printf("   (%zu more, with a leader and all copies: --all shows them)\n", hidden);
+    if (hidden != 0) printf("   (%zu more, with a leader and all replicas: --all shows them)\n", hidden);
 }
 
 bool has_parts(const json_t *table)
@@ -363,8 +364,8 @@ static void print_tables(const struct cluster *c)
     size_t i, k;
     int width = (int)strlen("partitioning");
     json_array_foreach(tables, i, t) width = MAX(width, (int)strlen(text(t, "partitioning")));
-    printf("\n  %-20s %5s  %-*s %10s %8s %6s %14s\n", "table", "db", width, "partitioning", "partitions", "replicas",
-           "led", "keys");
+    printf("\n  %-20s %5s  %-*s %10s %8s %11s %14s\n", "table", "db", width, "partitioning", "partitions", "replicas",
+           "with leader", "keys");
     json_array_foreach(tables, i, t)
     {
         uint64_t count = 0, led = 0, keys = 0, keys_before = 0, led_before = 0;
@@ -391,11 +392,11 @@ static void print_tables(const struct cluster *c)
         const char *which = json_object_get(t, "parts-of") != NULL       ? " (salted key)"
                             : json_object_get(t, "successor-of") == NULL ? ""
                             : json_is_true(json_object_get(t, "former")) ? " (former)"
-                                                                         : " (to be)";
+                                                                         : " (new)";
         snprintf(name, sizeof name, "%s%s", text(t, "name"), which);
         snprintf(db, sizeof db, "%" PRIu64, num(t, "db"));
         snprintf(replicas, sizeof replicas, "%" PRIu64, num(t, "replicas"));
-        printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %6" PRIu64 " ", name,
+        printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %11" PRIu64 " ", name,
                json_is_string(json_object_get(t, "db")) ? "-" : db, width, text(t, "partitioning"), count,
                json_is_string(json_object_get(t, "replicas")) ? "all" : replicas, led);
         if (!print_salted_key(tables, t)) printf("%14s\n", text_of_keys);
@@ -440,7 +441,7 @@ static size_t print_hot_key(const struct asked *a, size_t n)
         return n;
     struct buf advice = {0};
     if (hot_key_copies(a->cluster, hot) != 0)
-        buf_printf(&advice, "Reads from its other copies would help: cairn hot says how");
+        buf_printf(&advice, "Reads from its other replicas would help: cairn hot says how");
     else if (!hot_key_salt(a->cluster, hot, &advice)) buf_printf(&advice, "cairn hot says what helps");
     else buf_printf(&advice, " would spread a counter, a set or a stream");
     n = problem(n);
@@ -470,7 +471,7 @@ static size_t print_kept(const struct cluster *c, uint64_t node_id, size_t n)
     json_t *p;
     if (json_is_true(json_object_get(c->seen, "moves_paused"))) {
         n = problem(n);
-        printf("node %" PRIu64 " keeps its copies while all moves are paused: cairn moves resume\n", node_id);
+        printf("node %" PRIu64 " keeps its replicas while all moves are paused: cairn moves resume\n", node_id);
     }
     json_array_foreach(json_object_get(c->seen, "partitions"), i, p)
     {
@@ -478,7 +479,7 @@ static size_t print_kept(const struct cluster *c, uint64_t node_id, size_t n)
             find(json_object_get(p, "replicas"), "node", node_id) == NULL || ++held > SAME_MAX)
             continue;
         n = problem(n);
-        printf("node %" PRIu64 " keeps its copy of partition %" PRIu64
+        printf("node %" PRIu64 " keeps its replica of partition %" PRIu64
                " while that is held: cairn moves resume %" PRIu64 "\n",
                node_id, num(p, "id"), num(p, "id"));
     }
@@ -692,7 +693,7 @@ static size_t print_catching_up(const struct cluster *c, size_t n)
         uint64_t count = (uintptr_t)map_get(&behind, a->id);
         if (a->status == NULL || count == 0) continue;
         n = problem(n);
-        printf("node %" PRIu64 " has yet to catch up on %s%s of its copies: until then, stop no other node\n", a->id,
+        printf("node %" PRIu64 " has yet to catch up on %s%s of its replicas: until then, stop no other node\n", a->id,
                more ? "at least " : "", cli_thousands(count, number));
     }
     map_deinit(&behind);
@@ -745,8 +746,11 @@ static size_t print_problems(const struct cluster *c)
     for (i = 0; i < c->count; i++) {
         const struct asked *a = &c->nodes[i];
         const json_t *health = json_object_get(a->status, "health");
+        const char *state = text(health_of(c, a->id), "state");
+        bool known_silent = strcmp(state, "down") == 0 || strcmp(state, "suspect") == 0;
+        size_t before = n;
         n = print_health(c, a->id, n);
-        if (a->status == NULL && a->why_not[0] != 0) {
+        if (a->status == NULL && a->why_not[0] != 0 && !(known_silent && n != before)) {
             n = problem(n);
             printf("node %" PRIu64 " does not answer: %s\n", a->id, a->why_not);
         } else if (a->status != NULL && !json_is_true(json_object_get(health, "ready"))) {
@@ -764,19 +768,19 @@ static size_t print_problems(const struct cluster *c)
                     json_is_true(json_object_get(o, "others_have_keys"))
                         ? "Other replicas of its table have the keys: cairn recover has one take its place"
                     : json_is_true(json_object_get(o, "only_copy_damaged"))
-                        ? "There is no other copy: put the file back as it was, or accept the loss (cairn serve --accept-loss)"
-                        : "It waits for the other copies");
+                        ? "There is no other replica: put the file back as it was, or accept the loss (cairn serve --accept-loss)"
+                        : "It waits for the other replicas");
             }
             if (!json_is_string(json_object_get(o, "stopped"))) continue;
             n = problem(n);
-            printf("the copy of partition %" PRIu64 " on node %" PRIu64 " does not apply any more: %s\n",
+            printf("the replica of partition %" PRIu64 " on node %" PRIu64 " has stopped applying entries: %s\n",
                    num(o, "partition"), a->id, text(o, "stopped"));
         }
         json_array_foreach(json_object_get(a->status, "stores"), k, o)
         {
             if (num(o, "scrub_mismatches") == 0) continue;
             n = problem(n);
-            printf("store %" PRIu64 " of node %" PRIu64 ": %" PRIu64 " copies differed when they were compared\n",
+            printf("store %" PRIu64 " of node %" PRIu64 ": %" PRIu64 " replicas differed when they were compared\n",
                    num(o, "store"), a->id, num(o, "scrub_mismatches"));
         }
     }
@@ -792,17 +796,17 @@ static size_t print_problems(const struct cluster *c)
             voters += strcmp(text(o, "role"), "voter") == 0;
             if (!json_is_false(json_object_get(o, "in_sync")) || ++behind > SAME_MAX) continue;
             n = problem(n);
-            printf("partition %" PRIu64 ": the copy on node %" PRIu64 " is not in sync: no write waits for it\n",
+            printf("partition %" PRIu64 ": the replica on node %" PRIu64 " is not in sync: no write waits for it\n",
                    num(p, "id"), num(o, "node"));
         }
         if (voters >= num(p, "voters_wanted") || ++few > SAME_MAX) continue;
         n = problem(n);
-        printf("partition %" PRIu64 " has %" PRIu64 " of %" PRIu64 " copies\n", num(p, "id"), voters,
+        printf("partition %" PRIu64 " has %" PRIu64 " of %" PRIu64 " replicas\n", num(p, "id"), voters,
                num(p, "voters_wanted"));
     }
     n = print_stranded(partitions, n);
-    n = and_more(n, behind, "copies are not in sync");
-    return and_more(n, few, "partitions have too few copies");
+    n = and_more(n, behind, "replicas are not in sync");
+    return and_more(n, few, "partitions have too few replicas");
 }
 
 /* Also names the nodes that an upgrade waits for. Nodes of the first release report no versions, which means version 1. */
@@ -830,8 +834,9 @@ void print_status(struct cluster *c)
     json_t *node;
     size_t i, members = 0;
     json_array_foreach(json_object_get(c->seen, "nodes"), i, node) members += !is_removed(node);
-    printf("Cluster %.8s: %zu nodes, %zu partitions\n", text(c->seen, "cluster"), members,
-           json_array_size(json_object_get(c->seen, "partitions")));
+    size_t partitions = json_array_size(json_object_get(c->seen, "partitions"));
+    printf("Cluster %.8s: %zu node%s, %zu partition%s\n", text(c->seen, "cluster"), members, members == 1 ? "" : "s",
+           partitions, partitions == 1 ? "" : "s");
     print_cluster_version(c);
     index_copies(c);
     print_nodes(c);

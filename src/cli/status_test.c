@@ -45,7 +45,7 @@ static const char *status_with(int copies)
 static void test_a_removed_node(void **state)
 {
     const char *printed = status_with(3);
-    assert_non_null(strstr(printed, ": 1 nodes,"));
+    assert_non_null(strstr(printed, ": 1 node,"));
     assert_non_null(strstr(printed, "node 2 is removed, but still a member of 3 partitions"));
     assert_null(strstr(printed, "Healthy."));
     assert_non_null(strstr(status_with(0), "Healthy."));
@@ -122,7 +122,7 @@ static const char *status_of_page(const char *replicas, int omitted)
 
 static void test_a_node_that_catches_up(void **state)
 {
-    const char *behind = "node 2 has yet to catch up on 1 of its copies";
+    const char *behind = "node 2 has yet to catch up on 1 of its replicas";
     assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter','match':8"), 0), behind));
     assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter'"), 0), behind));
     assert_non_null(strstr(status_of_page(LEADS("'node':2,'role':'voter'"), 5), "catch up on at least 1 of"));

@@ -14,10 +14,9 @@
 #define PARTITIONERS                                                                                                 \
     "hash (keys spread over partitions), range (keys in their order), directory (the same, with partitions for "     \
     "tenants that are assigned some), single (one partition, all keys together), round-robin (streams, each spread " \
-    "over all partitions), salted-counters and salted-sets (the same for counters, and for sets) are "
-"supported"
+    "over all partitions), salted-counters and salted-sets (the same for counters, and for sets) are supported"
 
-    static const struct {
+static const struct {
     const char *name, *help;
     bool alterable;
 } options[TABLE_OPTION_COUNT] = {
@@ -263,12 +262,11 @@ static enum status set_colocated(struct table_definition *d, const char *v, stru
     return ST_OK;
 }
 
-#define REPLICATIONS "raft, primary:sync, primary:sync:N (at least N replicas in sync), primary:semi-sync:K (K "
-"replicas beside the "
-    "leader's), primary:async (the leader's alone) and multi (all replicas take writes) are supported"
+#define REPLICATIONS                                                                                            \
+    "raft, primary:sync, primary:sync:N (at least N replicas in sync), primary:semi-sync:K (K replicas beside " \
+    "the leader's), primary:async (the leader's alone) and multi (all replicas take writes) are supported"
 
-    static enum status
-    set_multi(struct table_definition *d, struct error *err)
+static enum status set_multi(struct table_definition *d, struct error *err)
 {
     if (d->by.kind != HASH_TAG) return error_set(err, ST_INVALID, MULTI_HASHES);
     d->by = (struct partitioner){.kind = EVERYWHERE};

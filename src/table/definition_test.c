@@ -163,7 +163,7 @@ static void test_copies_for_acknowledgements(void **state)
     assert_int_equal(definition_check(&d, NULL), ST_OK); /* as many copies as the default table: not known here */
     assert_int_equal(set(&d, &given, "replicas", "2", NULL), ST_OK);
     assert_int_equal(definition_check(&d, &err), ST_INVALID);
-    assert_string_equal(err.text, "replication primary:semi-sync:2 of table 't' needs 3 copies: the table has 2");
+    assert_string_equal(err.text, "replication primary:semi-sync:2 of table 't' needs 3 replicas: the table has 2");
     d.replicas = TABLE_ON_ALL_NODES;
     assert_int_equal(definition_check(&d, NULL), ST_OK);
 }

@@ -11,13 +11,12 @@
 static const char *const names[LEVEL_COUNT] = {"strong",    "strong:near", "available", "bounded", "session",
                                                "monotonic", "eventual",    "weak",      QUORUMS};
 
-#define BOUND    "bounded:"
-#define THERE_IS "use strong, strong:near, available, bounded:TIME (as in bounded:500ms), bounded:Nentries, "
-"session, monotonic, eventual "
-    "or weak; of multi tables " QUORUMS
+#define BOUND "bounded:"
+#define THERE_IS                                                                                 \
+    "use strong, strong:near, available, bounded:TIME (as in bounded:500ms), bounded:Nentries, " \
+    "session, monotonic, eventual or weak; of multi tables " QUORUMS
 
-    static bool
-    parse_bound(const char *text, struct level *out)
+static bool parse_bound(const char *text, struct level *out)
 {
     static const struct unit entries[] = {{"entries", 1}, {"entry", 1}, {0}};
     uint64_t n;

@@ -49,7 +49,7 @@ static void test_names(void **state)
         enum status st = level_parse(bytes_str(rows[i].text), &l, &err);
         if ((st == ST_OK) != (rows[i].shown != NULL)) fail_msg("'%s': %s", rows[i].text, status_name(st));
         if (st != ST_OK) {
-            assert_non_null(strstr(err.text, "say strong"));
+            assert_non_null(strstr(err.text, "use strong"));
             continue;
         }
         assert_true(level_valid(&l));
@@ -86,8 +86,8 @@ static void test_what_replication_gives(void **state)
     assert_int_equal(level_given(REPLICATION_MULTI, &strong, &err), ST_UNSUPPORTED);
     assert_string_equal(
         err.text,
-        "this table can't promise strong, for its copies take writes apart from each "
-        "other: it gives bounded, session, monotonic, eventual, weak, one, two, quorum, local-quorum, each-quorum, all, any:N");
+        "this table can't promise strong, for its replicas take writes apart from each other: it gives "
+        "bounded, session, monotonic, eventual, weak, one, two, quorum, local-quorum, each-quorum, all, any:N");
 }
 
 static void test_receipt(void **state)

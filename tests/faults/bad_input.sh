@@ -68,7 +68,7 @@ wait_until 20 said '"unavailable","reason":"partition [0-9]+: the log of store 0
     fail "/health does not say what is damaged: $(health)"
 [[ $(ask GET d4) =~ UNAVAILABLE.*is\ damaged.*entries\ [0-9]+\ to\ [0-9]+\ are\ gone ]] || fail "the damaged partition answers: $(ask GET d4)"
 served 4 || fail "the other partitions do not go on"
-[[ $("$cairn" status --address "$at") =~ "There is no other copy: put the file back as it was, or accept the loss" ]] || fail "status is silent about the damage"
+[[ $("$cairn" status --address "$at") =~ "There is no other replica: put the file back as it was, or accept the loss" ]] || fail "status is silent about the damage"
 spoiled_end
 spoiled_start
 [[ $(ask GET d4) =~ UNAVAILABLE ]] || fail "the second start has forgotten the damage: $(ask GET d4)"

@@ -62,6 +62,6 @@ write_all 0
 damage 0 footer
 node_start 0
 wait_until 30 gone 0 || fail "a node runs that can't open its engine"
-said 0 'its files are kept: it has the only copy of partition 1. Restore a checkpoint' || fail "the only node does not say what to do"
+said 0 'its files are kept: it has the only replica of partition 1. Restore a checkpoint' || fail "the only node does not say what to do"
 [[ -e $file ]] || fail "the only copy was moved"
 pass "one node of three was repaired twice, and has all $keys keys; a single node kept its files"

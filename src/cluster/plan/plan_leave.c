@@ -32,7 +32,7 @@ static enum status check_copies(const struct leaving *l, const struct catalog_pa
         return error_set(
             err, ST_DENIED,
             "it holds the only %s of partition %llu: add a node first, or drain it (cairn node drain %llu)",
-            q->count == 1 ? "copy" : "voter", (unsigned long long)q->id, (unsigned long long)l->node->id);
+            q->count == 1 ? "replica" : "voter", (unsigned long long)q->id, (unsigned long long)l->node->id);
     if (left_alive >= voters / 2 + 1) return ST_OK;
     return error_set(
         err, ST_DENIED,

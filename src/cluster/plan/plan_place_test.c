@@ -641,10 +641,9 @@ static void test_refusals(void **state)
     for (unsigned i = 0; i < 4; i++) snprintf(b.catalog->nodes[i].site.zone, CATALOG_SITE_MAX, "%c", "aabc"[i]);
     settle(&b);
     assert_string_equal(refusal(&b, 1, NODE_DRAINING, false), "");
-    assert_string_equal(
-        refusal(&b, 3, NODE_DRAINING, false),
-        "it is the last one in zone 'b', and the 3 copies of each partition of table 't' are in 3 zones: add a "
-        "node there first, or accept that copies share a zone with --force");
+    assert_string_equal(refusal(&b, 3, NODE_DRAINING, false),
+                        "it is the last one in zone 'b', and the 3 replicas of each partition of table 't' are in 3 "
+                        "zones: add a node there first, or accept that replicas share a zone with --force");
     assert_string_equal(refusal(&b, 3, NODE_REMOVED, true), "");
 #ifdef CAIRN_MUTATIONS
     mutation_set("last_zone_leaves");
@@ -655,8 +654,8 @@ static void test_refusals(void **state)
     settle(&b);
     assert_string_equal(
         refusal(&b, 3, NODE_REMOVED, false),
-        "table 't' has 3 copies of each partition, and 2 nodes would be left to have them: add a node first, or "
-        "accept fewer copies with --force");
+        "table 't' has 3 replicas of each partition, and 2 nodes would be left to have them: add a node "
+        "first, or accept fewer replicas with --force");
     b.dead = 3; /* its copies are missing already; but with it gone, no other may go */
     assert_string_equal(refusal(&b, 3, NODE_REMOVED, false), "");
     assert_non_null(strstr(refusal(&b, 4, NODE_REMOVED, true), "has 1 of 3 voters alive, which is no majority"));
@@ -664,7 +663,7 @@ static void test_refusals(void **state)
     b.catalog->tables[0].is.replicas = 1;
     settle(&b);
     uint64_t only = store_addr_node(b.partitions[0].replicas[0].store);
-    assert_non_null(strstr(refusal(&b, only, NODE_REMOVED, true), "it holds the only copy of partition 1"));
+    assert_non_null(strstr(refusal(&b, only, NODE_REMOVED, true), "it holds the only replica of partition 1"));
     assert_non_null(strstr(refusal(&b, only, NODE_DRAINING, false), "the catalog, which has 3 voters, would have one"));
     assert_string_equal(refusal(&b, only, NODE_DRAINING, true), "");
     bed_deinit(&b);

@@ -127,7 +127,7 @@ static void test_cancel(void **state)
     p.replicas[2].left = true;
     change(&b, &p);
     assert_string_equal(want(&b, 2, MOVE_CANCEL),
-                        "-DENIED the copy that partition 2 had before is being freed already");
+                        "-DENIED the replica that partition 2 had before is being freed already");
     assert_int_equal(partition(&b, 2).replicas[2].roles, 0);
     bed_deinit(&b);
 }

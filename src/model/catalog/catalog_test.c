@@ -92,7 +92,7 @@ static void test_tables(void **state)
     struct bed b;
     bed_init(&b);
     assert_string_equal(create(&b, "orders", 3, TABLE_NO_DATABASE), "2");
-    assert_string_equal(create(&b, "orders", 3, TABLE_NO_DATABASE), "-EXISTS there is a table 'orders' already");
+    assert_string_equal(create(&b, "orders", 3, TABLE_NO_DATABASE), "-EXISTS table 'orders' already exists");
     assert_string_equal(create(&b, "db5", 0, 5), "3"); /* as many partitions and copies as the default table */
     assert_string_equal(create(&b, "five", 0, 5), "-EXISTS table 'db5' has the number 5 for SELECT already");
     struct catalog *c = load(&b);
@@ -151,12 +151,12 @@ static void test_colocated(void **state)
     assert_string_equal(create_at(&b, "x", "lines", 0, HASH_TAG),
                         "-DENIED table 'lines' is where 'orders' is: colocate with that");
     assert_string_equal(create_at(&b, "x", "orders", 4, HASH_TAG),
-                        "-DENIED table 'orders' has 3 partitions: leave partitions away, or say as many");
+                        "-DENIED table 'orders' has 3 partitions: omit partitions, or give the same number");
     assert_string_equal(
         create_at(&b, "x", "orders", 0, HASH_FIRST),
         "-DENIED table 'orders' hashes tag of a key, not first:2: colocated tables have to be the same");
     assert_string_equal(alter(&b, "lines", 0, 5),
-                        "-DENIED table 'lines' has as many copies as 'orders': alter that one");
+                        "-DENIED table 'lines' has as many replicas as 'orders': alter that one");
     assert_string_equal(alter(&b, "orders", 0, 5), "4");
     struct catalog *c = load(&b);
     assert_int_equal(catalog_table(c, 3)->is.replicas, 5);
@@ -642,11 +642,11 @@ static void test_tenants_in_places(void **state)
     static const struct {
         const char *on, *answer;
     } cases[] = {
-        {"east", "-INVALID 'east' is no place: say zone:NAME, region:NAME, nodes:ID,ID or any"},
+        {"east", "-INVALID 'east' is not a valid place: use zone:NAME, region:NAME, nodes:ID,ID or any"},
         {"zone:north", "-NOTFOUND zone:north: there is no such node, or it is leaving: see cairn node list"},
         {"nodes:2,9", "-NOTFOUND nodes:2,9: there is no node '9', or it is leaving: see cairn node list"},
-        {"nodes:1,2,1", "-INVALID nodes:1,2,1 names a node twice: each copy needs a node of its own"},
-        {"zone:west", "-DENIED zone:west: that is 1 node, and table 'shops' has 2 copies of each partition"},
+        {"nodes:1,2,1", "-INVALID nodes:1,2,1 names a node twice: each replica needs a node of its own"},
+        {"zone:west", "-DENIED zone:west: that is 1 node, and table 'shops' has 2 replicas of each partition"},
         {"zone:east", NULL},
         {"zone:east", NULL}, /* again */
         {"nodes:1,2,4", NULL},
@@ -697,7 +697,7 @@ static void test_nodes(void **state)
                         "5"); /* it is already: the first answer may have been lost */
     assert_string_equal(node_state(&b, 5, 2, NODE_UP), "6");
     assert_string_equal(node_state(&b, 6, 2, NODE_REMOVED), "7");
-    assert_string_equal(node_state(&b, 7, 2, NODE_UP), "-DENIED node 2 was removed: that is for ever");
+    assert_string_equal(node_state(&b, 7, 2, NODE_UP), "-DENIED node 2 was removed: that is permanent");
     assert_string_equal(node_state(&b, 7, 9, NODE_UP), "-NOTFOUND there is no node 9");
     assert_string_equal(node_state(&b, 7, 3, 9), "-ERR malformed catalog op");
 #ifdef CAIRN_MUTATIONS

@@ -57,9 +57,9 @@ static void test_levels(void **state)
     ask(s, "CONSISTENCY default\r\n", "+OK\r\n");
     assert_int_equal(said(&b, s, "GET a\r\n", 5).level.kind, LEVEL_STRONG);
     ask(s, "CONSISTENCY most\r\n",
-        "-ERR there is no consistency 'most': say strong, strong:near, available, bounded:TIME (as in bounded:500ms), "
-        "bounded:Nentries, session, monotonic, eventual or weak; of multi tables one, two, quorum, local-quorum, "
-        "each-quorum, all, any:N; or default, for the table's\r\n");
+        "-ERR there is no consistency 'most': use strong, strong:near, available, bounded:TIME (as in "
+        "bounded:500ms), bounded:Nentries, session, monotonic, eventual or weak; of multi tables one, "
+        "two, quorum, local-quorum, each-quorum, all, any:N; or default, for the table's\r\n");
     ask(s, "AT quorum SET a 1\r\n",
         "-ERR this table can't promise quorum, for its writes have a leader that orders them: it gives strong, "
         "strong:near, available, bounded, session, monotonic, eventual, weak\r\n");
@@ -132,8 +132,9 @@ static void test_sessions(void **state)
     fake_stream_free(other);
 }
 
-#define LOST_COMMAND \
-    "-SESSION_LOST not executed: an asynchronous table has failed over, and what this session has seen may be lost. It begins anew\r\n"
+#define LOST_COMMAND                                                                                \
+    "-SESSION_LOST not executed: an asynchronous table has failed over, and what this session has " \
+    "seen may be lost. The session starts again\r\n"
 #define LOST_TOKEN \
     "-SESSION_LOST since this token was given an asynchronous table has failed over, and what its session has seen may be lost: begin a new one\r\n"
 
@@ -206,8 +207,8 @@ static void test_tokens_that_are_refused(void **state)
          "-ERR this is no token of a session: it has 24 hexadecimal digits, as SESSION gives it\r\n"},
         {"SESSION 000000000000000112350001\r\n", "-ERR this token is of a session with another cluster\r\n"},
         {"SESSION 000000000000000112340002\r\n",
-         "-SESSION_LOST since this token was given a majority of copies was given up, and what its session has seen may "
-         "be lost: begin a new one\r\n"},
+         "-SESSION_LOST since this token was given a majority of replicas was given up, and what its "
+         "session has seen may be lost: begin a new one\r\n"},
         {"SESSION ffffffffffffffff12340001\r\n",
          "-ERR this token is from the future: it is 33484372088708 ms ahead of this node's clock\r\n"},
     };
@@ -236,7 +237,7 @@ static void test_receipts(void **state)
     struct bed b;
     open_bed(&b);
     struct fake_stream *s = client_new(&b);
-    ask(s, "RECEIPT\r\n", "-ERR there is no receipt: say RECEIPT ON first\r\n");
+    ask(s, "RECEIPT\r\n", "-ERR there is no receipt: use RECEIPT ON first\r\n");
     ask(s, "RECEIPT ON\r\n", "+OK\r\n");
     ask(s, "RECEIPT\r\n", "-ERR there is no receipt: no command on keys was answered since RECEIPT ON\r\n");
     say(s, "SET a 1\r\n");

@@ -98,7 +98,7 @@ static void test_what_is_wrong_is_said(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) ask_changes(&b, s, cases[i][0], cases[i][1]);
     alter_retention(&b, 1000);
     ask_changes(&b, s, "changes 1699999999999\r\n",
-                "-GONE not all changes since then are kept any more: the earliest time to go on from is "
+                "-GONE some changes since then are no longer kept: the earliest time to resume from is "
                 "1699999999999-262143\r\n");
     close_bed(&b, s);
 }

@@ -9,7 +9,7 @@
 
 #include "wire/resp/resp_bed_test_util.h"
 
-#define UNMET "-UNMET not executed: what IF asks for is not so\r\n"
+#define UNMET "-UNMET not executed: the condition after IF is false\r\n"
 
 static void test_errors(void **state)
 {

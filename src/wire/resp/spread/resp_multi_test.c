@@ -124,7 +124,7 @@ static void test_conflicts(void **state)
     ask_all(&b, s, "conflicts k replay 2\r\n",
             "-ERR there is no conflict 2 of this key: CONFLICTS lists them, from 1\r\n");
     ask_all(&b, s, "conflicts k replay\r\n",
-            "-ERR say CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR\r\n");
+            "-ERR use CONFLICTS key, CONFLICTS key REPLAY number or CONFLICTS key CLEAR\r\n");
     ask_all(&b, s, "conflicts k replay 1\r\nget k\r\n", "+OK\r\n$1\r\na\r\n");
     ask_all(&b, s, "conflicts k clear\r\nconflicts k\r\n", "+OK\r\n*0\r\n");
     end(&b, s);
@@ -366,9 +366,9 @@ static void test_policies(void **state)
 {
     struct bed b;
     struct fake_stream *s = begin(&b);
-    ask_all(
-        &b, s, "table alter m conflicts paxos\r\n",
-        "-ERR whether replicas agree on each write first is fixed when a table is made: make another, and copy\r\n");
+    ask_all(&b, s, "table alter m conflicts paxos\r\n",
+            "-ERR whether replicas agree on each write first is fixed when a table is made: create another "
+            "table and copy the data\r\n");
     ask_all(&b, s, "table alter m conflicts siblings\r\n", "+OK\r\n");
     write_two(&b, s);
     ask_all(&b, s, "get k\r\n", "-CONFLICT 2 values were written at once: SIBLINGS shows them\r\n");
@@ -377,7 +377,7 @@ static void test_policies(void **state)
     assert_answer(&b, s, "get k\r\n", "-CONFLICT 2 values", "\r\n");
     resolve(&b, s, "both");
     ask_all(&b, s, "get k\r\nconflicts k\r\n", "$4\r\nboth\r\n*0\r\n");
-    ask_all(&b, s, "resolve k what both\r\n", "-ERR that is no context: SIBLINGS answers it before the values\r\n");
+    ask_all(&b, s, "resolve k what both\r\n", "-ERR that is not a context: SIBLINGS answers it before the values\r\n");
     end(&b, s);
 }
 
@@ -529,10 +529,10 @@ static void test_too_few(void **state)
     while (b.gate.waiting_count != 0) fake_gate_answer(&b.gate, 0, ST_UNAVAILABLE, false);
     assert_said(s, "-UNAVAILABLE not executed: 0 of 3 replicas answered, fewer than were asked for\r\n");
     ask_all(&b, s, "at any:4 get k\r\n", "-ERR not executed: 4 replicas were asked for; there are not so many\r\n");
-    ask_all(
-        &b, s, "at strong get k\r\n",
-        "-ERR this table can't promise strong, for its copies take writes apart from each other: it gives bounded, session, monotonic, eventual, weak, "
-        "one, two, quorum, local-quorum, each-quorum, all, any:N\r\n");
+    ask_all(&b, s, "at strong get k\r\n",
+            "-ERR this table can't promise strong, for its replicas take writes apart from each other: it "
+            "gives bounded, session, monotonic, eventual, weak, one, two, quorum, local-quorum, each-quorum, "
+            "all, any:N\r\n");
     end(&b, s);
 }
 
