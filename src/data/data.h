@@ -76,7 +76,7 @@ enum status data_offload(struct data_session *s, void (*run)(void *ctx), void *c
 /* Finds a table that users see. ST_NOT_FOUND. */
 enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err);
 /* Finds an internal table, creating it at first use: ordered by key, replicated by Raft, with history for snapshots, and
- * hidden from users. The name (such as "sql.1" or "files") has up to 48 of a-z 0-9 _ . - and is apart from users' names.
+ * hidden from users. The name (such as "sql.1" or "files") has up to 63 of a-z 0-9 _ . -, a letter first, and is apart from users' names.
  * Keys that agree in their first 93 bytes stay in one partition. ST_UNSUPPORTED until all nodes are upgraded. */
 enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err);
 /* The same without creating it. ST_NOT_FOUND. Does not block: it answers from this node's catalog, which may lag. */
@@ -167,7 +167,8 @@ struct data_value {
 };
 #define DATA_OWN_VERSION UINT64_MAX
 
-/* Reads keys, with one round trip to each partition involved. out has count entries. */
+/* Reads keys, with one round trip to each partition involved. out has count entries. A key that holds no string has an empty
+ * value: use data_run for it. */
 enum status data_get(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
                      enum data_lock lock, unsigned flags, struct data_value *out, struct error *err);
 
@@ -207,12 +208,19 @@ enum status data_sequence(struct data_session *s, uint32_t table, struct bytes k
 
 /* Runs any op of the key-value model that names its keys (model/kv/kv_build.h), wherever they lie, and appends its result
  * (model/result.h). In a transaction it locks those keys, sees their newest values and one frozen time, and only its effects
- * are logged. Do not reach one key through both data_run and the calls above in one transaction. */
+ * are logged. Such a transaction has no savepoints, and must not reach one key through both data_run and the calls above. */
 enum status data_run(struct data_session *s, uint32_t table, uint16_t opcode, uint8_t op_flags, struct bytes body,
                      struct buf *out_result, struct error *err);
 /* Locks keys for later calls of data_run, in one round trip to each partition. Optional: it saves trips and deadlocks. */
 enum status data_run_lock(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
                           struct error *err);
+
+/* For front ends that work by callback: runs a request of session/gate/gate.h as a transaction of its own, so its keys may lie in
+ * any partitions. Conflicts are retried. As with gate_submit, done runs once and never inside this call. */
+struct request;
+void data_submit(struct data *d, struct request *r);
+/* Whether the table can take part in transactions now. */
+bool data_has_transactions(struct data *d, uint32_t table);
 
 /* ---- guards: cached keys, such as schemas, that are checked without being read ----
  *

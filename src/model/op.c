@@ -14,6 +14,7 @@
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
 #include "model/result.h"
+#include "model/txn/txn.h"
 #include "model/view/op_overlay.h"
 #include "table/place.h"
 
@@ -22,8 +23,19 @@ static const struct op_model *model_of(uint16_t opcode)
     switch (opcode & 0xff00) {
     case OPCODE_KV: return &kv_model;
     case OPCODE_CATALOG: return &catalog_model;
+    case OPCODE_TXN: return &txn_model;
     default: return NULL;
     }
+}
+
+static bool may_meet_intents(const struct op_model *model, const struct op_view *view)
+{
+    return view->counters->transactions != 0 && model == &kv_model;
+}
+
+static enum status run_model(const struct op_model *model, const struct op *op, struct op_view *view, struct buf *out)
+{
+    return may_meet_intents(model, view) ? txn_run_plain(op, view, out) : model->run(op, view, out);
 }
 
 bool op_decode(struct bytes in, struct op *out)
@@ -132,7 +144,7 @@ static enum status write_set_run(const struct op *op, struct op_view *view, stru
         }
     }
     inner.answer_mib = op->answer_mib;
-    return model->run(&inner, view, out);
+    return run_model(model, &inner, view, out);
 }
 
 void op_count(struct op_view *v, const struct point *at, int64_t keys, int64_t expires, int64_t garbage)
@@ -163,7 +175,7 @@ enum status op_run(const struct op *op, struct op_view *view, struct buf *out)
         st = write_set_run(op, view, out);
     } else {
         const struct op_model *model = model_of(op->opcode);
-        st = model != NULL ? model->run(op, view, out) : ST_VERSION;
+        st = model != NULL ? run_model(model, op, view, out) : ST_VERSION;
     }
     view->by = by;
     if (st == ST_OK) {
@@ -206,7 +218,8 @@ enum status op_evaluate(const struct op *op, struct op_view *view, struct buf *o
     overlay.view.by = op_partitioner(op, view->by);
     struct buf inner = {0};
     size_t before = out_result->n;
-    enum status st = model->evaluate(op, &overlay.view, &inner, out_result);
+    enum status st = may_meet_intents(model, view) ? txn_check_plain(op, view) : ST_OK;
+    if (st == ST_OK) st = model->evaluate(op, &overlay.view, &inner, out_result);
     if (st != ST_OK) {
         out_result->n = before;
     } else if (inner.n == 0) {

@@ -40,6 +40,7 @@ enum {
     OPCODE_WRITE_SET = 0x0001, /* versions of the rows read, and an op to run if they are unchanged: see op.c */
     OPCODE_KV = 0x0100,        /* model/kv.h */
     OPCODE_CATALOG = 0x0200,   /* model/catalog.h */
+    OPCODE_TXN = 0x0300,       /* model/txn/txn_op.h */
 };
 
 struct op {
@@ -99,6 +100,9 @@ struct op_counters {
     struct handover handover;
     /* Sealed keys (kv_seal.h): there are at most so many, for both halves of a split keep the number. SEAL is refused below the floor. */
     uint64_t sealed : 16, seal_floor : 48;
+    /* Transactions (txn/txn_directory.h): the number of records, and when the last one committed that changed guarded keys. */
+    uint64_t transactions;
+    hlc_t guarded_ts;
 };
 
 #define OP_FRONT_BYTES 24
@@ -154,7 +158,16 @@ struct op_view {
      * nothing that the op did may be used, however it ends. */
     enum status (*answers)(void *answers_ctx, uint64_t bytes);
     void *answers_ctx;
+    /* Not 0: what is written belongs to a transaction that committed at this time, at or before ts. */
+    hlc_t commit_ts;
+    /* Reads: only the intents of transactions prepared up to this time are in the way. 0: all are. */
+    hlc_t intents_up_to;
+    /* NULL, but in some reads: a time that no deletion of this head row was later than. */
+    hlc_t (*deleted_at)(void *deleted_at_ctx, struct bytes row);
+    void *deleted_at_ctx;
 };
+/* The version of what an op writes, and the time of the change in history. */
+static inline hlc_t op_write_ts(const struct op_view *v) { return v->commit_ts != 0 ? v->commit_ts : v->ts; }
 /* What an op changed at a point. */
 void op_count(struct op_view *v, const struct point *at, int64_t keys, int64_t expires, int64_t garbage);
 static inline bool op_here(const struct op_view *v, const struct point *at) { return point_in(at, v->lo, v->hi); }
@@ -171,7 +184,7 @@ bool op_grows(const struct op *op);
 
 /* Runs an op (read or write) and appends its result to out. ST_OK: done, the result may be an error result. ST_NOT_READY:
  * nothing was decided; fetch and run again. ST_STALE: a key is not in the partition: nothing was decided or written, route again.
- * ST_VERSION: this build does not know it. ST_TOO_LARGE, ST_BUSY: see op_view.budget and .parts. Others: the view's faults. Exactly one result is appended on ST_OK; otherwise out
+ * ST_VERSION: this build does not know it. ST_TOO_LARGE, ST_BUSY: see op_view.budget and .parts. ST_LOCKED: see txn/txn.h. Others: the view's faults. Exactly one result is appended on ST_OK; otherwise out
  * and the counters are as before, and the caller drops the overlay's writes. */
 enum status op_run(const struct op *op, struct op_view *view, struct buf *out);
 

@@ -41,6 +41,8 @@ struct node_options {
     size_t clients_max;             /* of the whole node */
     size_t client_bytes_max; /* that all their connections hold; at least four times value_bytes_max is allowed */
     size_t value_bytes_max;
+    size_t txn_memory_bytes; /* these two: data/data_node.h */
+    unsigned txn_piece_items;
     uint64_t request_timeout_ns;
     uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */
     uint64_t accept_loss;            /* host_options.accept_loss */

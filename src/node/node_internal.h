@@ -48,6 +48,7 @@ struct shard {
     uint8_t cluster_id[16];
     struct mesh *mesh;
     struct gate *gate;
+    struct data *data;
     struct port *port;
     struct resp_door *resp;
     struct http_door *http;

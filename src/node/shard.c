@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control/move.h"
+#include "data/data_node.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
@@ -329,6 +330,11 @@ static void on_term_ended(void *ctx, const struct catalog_term_end *e)
     buf_deinit(&body);
 }
 
+static void on_abandoned(void *ctx, uint32_t rows, const struct point *at, const struct txn_record *record)
+{
+    data_recover(((struct shard *)ctx)->data, rows, at, record);
+}
+
 /* ---- stores ---- */
 
 static enum status open_store(struct shard *s, uint16_t store, struct host **out, struct error *err)
@@ -352,6 +358,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .doubted = on_doubted,
                                    .outdated = on_outdated,
                                    .term_ended = on_term_ended,
+                                   .abandoned = on_abandoned,
                                    .wanted = on_wanted,
                                    .replaceable = shard_replaceable,
                                    .catalog_row = store == 0 ? on_catalog_row : NULL, /* meta's replicas are there */
@@ -595,6 +602,21 @@ void shard_open_doors(struct shard *s)
     s->http = http_door_new(&http);
 }
 
+static void data_stopped(void *ctx) { node_leave(((struct shard *)ctx)->node); }
+
+static void open_data(struct shard *s)
+{
+    struct node *n = s->node;
+    char dir[512];
+    snprintf(dir, sizeof dir, "%s/tmp", n->dir);
+    s->data = data_new(&(struct data_options){.gate = s->gate,
+                                              .spill_dir = dir,
+                                              .txn_memory_bytes = n->options.txn_memory_bytes,
+                                              .piece_items = n->options.txn_piece_items,
+                                              .stopped = data_stopped,
+                                              .ctx = s});
+}
+
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err)
 {
     *s = (struct shard){.node = n, .index = index, .loop = loop, .options = n->options};
@@ -634,6 +656,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .results = &n->results,
                                 .ctx = s};
     s->gate = gate_new(&gate);
+    open_data(s);
     s->salvage = salvage_new(s);
     char address[320];
     /* Shard 0 may have taken a free port: the others share it. */
@@ -665,6 +688,8 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
 void shard_close(struct shard *s)
 {
     env_timer_stop(&s->tick);
+    if (!data_stopping(s->data)) s->node->under_way++; /* until its fibers have returned */
+    data_stop(s->data);
     port_close(s->port);
     s->port = NULL;
     if (s->resp != NULL) resp_door_close_all(s->resp);
@@ -678,6 +703,7 @@ void shard_free(struct shard *s)
 {
     if (s->resp != NULL) resp_door_free(s->resp);
     http_door_free(s->http);
+    data_free(s->data);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);
     salvage_free(s->salvage);

@@ -12,6 +12,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
+#include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
 #define TRANSFER_AGAIN_NS (3 * NS_PER_S) /* between attempts to hand leadership over */
@@ -183,7 +184,7 @@ static bool queues_empty(const struct queues *qs)
     return qs->batch_count == 0 && list_empty(&qs->pending) && list_empty(&qs->flights) && list_empty(&qs->answers) &&
            qs->holds.count == 0 && qs->holds_at.n == 0 && qs->history_at.n == 0 && qs->reads_by_id.count == 0 &&
            qs->reads_out == 0 && list_empty(&qs->waits) && list_empty(&qs->awaits) && list_empty(&qs->prefetches) &&
-           qs->windows_dirty.count == 0 && qs->read_entries == NULL;
+           qs->windows_dirty.count == 0 && qs->read_entries == NULL && qs->txn == NULL;
 }
 
 static void queues_free(struct queues *qs)
@@ -216,8 +217,7 @@ struct replica *replica_new(struct host *h, const struct replica_spec *spec)
                           .lo = spec->lo,
                           .hi = spec->hi,
                           .due_ns = UINT64_MAX,
-                          .retain_index = UINT64_MAX,
-                          .read_id_next = 1};
+                          .retain_index = UINT64_MAX};
     keep_point(&r->first_hi, spec->first_hi.slot != 0 ? &spec->first_hi : &spec->hi);
     windows_init(&r->windows, h->limits.window_sessions_max);
     r->acks_due_ns = UINT64_MAX;
@@ -227,6 +227,7 @@ struct replica *replica_new(struct host *h, const struct replica_spec *spec)
 
 void replica_free(struct replica *r)
 {
+    txn_leader_end(r);
     replica_long_abandon(r);
     split_lost_leadership(r);
     near_free(r);
@@ -431,6 +432,7 @@ static void tell_news(struct replica *r, uint64_t now)
 void replica_turn(struct replica *r)
 {
     uint64_t began = host_now(r->host);
+    txn_leader_turn(r);
     /* A leader stamps nothing before the news that it leads has raised the clock above its predecessors'. */
     bool more = take_ready(r) ||
                 (r->queues != NULL && (r->queues->batch_count != 0 || !list_empty(&r->queues->pending)));

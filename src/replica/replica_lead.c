@@ -7,11 +7,15 @@
 #include "model/kv/kv_build.h"
 #include "model/kv/move/kv_seal.h"
 #include "model/result.h"
+#include "model/txn/txn_op.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
+#include "replica/txn/txn_leader.h"
 
 #define EVALUATE_TRIES_MAX 64
 #define READ_FETCHES       4 /* of single rows for one read; then a worker reads all that it needs */
+
+#define BLOCKED_NS         (250 * NS_PER_MS) /* a read waits this long for an intent; then the router asks again */
 
 static void finish(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
@@ -82,6 +86,8 @@ static void begin_request(struct replica *r, struct replica_request *q)
     q->working = false;
     q->evaluated = (struct buf){0};
     q->await = NULL;
+    q->ticket = NULL;
+    q->first_ts = q->blocked_ns = 0;
 }
 
 static enum status submit_near(struct replica *r, struct replica_request *q)
@@ -102,7 +108,6 @@ static void follow_session(struct replica *r, const struct consistency *c)
 
 enum status replica_submit(struct replica *r, struct replica_request *q)
 {
-    struct queues *qs = queues(r);
     struct host *h = r->host;
     if (h->failed || r->stopped || r->dropped || h->closing) return ST_STOPPED;
     q->consistency.generation = replica_generation(r);
@@ -124,6 +129,17 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     begin_request(r, q);
     if (q->elsewhere && !MUTATION("since_of_another_partition"))
         op_limit_since((uint8_t *)q->op.p, q->op.n, r->split_ts);
+    if (txn_leader_holds_back(r, q)) return ST_OK;
+    enum status st = replica_enqueue(r, q);
+    if (st != ST_OK) txn_leader_refused(q);
+    return st;
+}
+
+enum status replica_enqueue(struct replica *r, struct replica_request *q)
+{
+    struct queues *qs = queues(r);
+    struct host *h = r->host;
+    struct raft_view view;
     switch (q->kind) {
     case REPLICA_WRITE:
         follow_session(r, &q->consistency);
@@ -135,7 +151,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     case REPLICA_READ:
         follow_session(r, &q->consistency);
         if (qs->reads_by_id.count + qs->reads_out >= h->limits.raft.reads_max) return ST_OVERLOADED;
-        q->index = r->read_id_next++;
+        q->index = ++h->read_id_last;
         map_set(&qs->reads_by_id, q->index, q);
         list_push_back(&qs->reads, &q->link);
         if (raft_read(r->raft, host_now(h), q->index) != ST_OK) {
@@ -147,6 +163,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
         break;
     case REPLICA_AWAIT: return await_begin(r, q);
     case REPLICA_WAIT:
+        raft_view(r->raft, &view);
         q->index = view.last_index;
         q->deadline_ns = host_now(h) + q->wait_ms * NS_PER_MS;
         list_push_back(&qs->waits, &q->link);
@@ -171,6 +188,8 @@ struct op_counters replica_served_counters(const struct replica *r)
 /* A closed partition, or one that is about to be, answers nothing, not even who asks for all keys. */
 static bool serves(const struct replica *r) { return replica_serves_to(r) != &r->lo; }
 
+static hlc_t deleted_at(void *deletes, struct bytes row) { return recent_deletes_bound(deletes, row); }
+
 /* A view of the applied rows for a read or an evaluation. */
 static void applied_view(struct replica *r, hlc_t ts, struct op_counters *counters, struct op_view *out)
 {
@@ -182,6 +201,8 @@ static void applied_view(struct replica *r, hlc_t ts, struct op_counters *counte
     out->hi = replica_serves_to(r);
     out->ts = ts;
     out->counters = counters;
+    out->deleted_at = deleted_at;
+    out->deleted_at_ctx = &r->host->deletes;
     ahead_view(r, out);
 }
 
@@ -267,7 +288,7 @@ static bool evaluate(struct replica *r, struct replica_request *q, const struct 
         *out_wait = true; /* the tick wakes */
     } else if (st != ST_OK) {
         qs->pending_bytes -= q->op.n;
-        finish(q, st == ST_STALE ? ST_MOVED : ST_IO, false, (struct bytes){0});
+        finish(q, st == ST_STALE ? ST_MOVED : st == ST_LOCKED ? st : ST_IO, false, (struct bytes){0});
     } else if (!to_log) {
         /* It changes nothing; but what it read must be the last word: only true under the lease, with nothing before it. */
         if (host_now(h) < raft_lease_until(r->raft) && caught_up(r) && !in_flight(r) && acks_index(r) >= r->applied) {
@@ -515,6 +536,7 @@ static void answer_flight(struct replica *r, struct flight *f, struct buf *resul
         q->result_whole = whole_for(results, start, ends[i]);
         if (results->p[start] == 'V') finish(q, ST_OVERLOADED, false, (struct bytes){0});
         else if (results->p[start] == 'M') finish(q, ST_MOVED, false, (struct bytes){0});
+        else if (results->p[start] == 'X') finish(q, ST_LOCKED, false, (struct bytes){0});
         else finish(q, ST_OK, false, bytes_of(results->p + start, ends[i] - start));
     }
     flight_free(f);
@@ -601,6 +623,7 @@ void replica_lost_leadership(struct replica *r)
     }
     while ((k = list_pop_front(&qs->waits)) != NULL)
         finish(CONTAINER_OF(k, struct replica_request, link), ST_NOT_LEADER, false, (struct bytes){0});
+    txn_leader_end(r);
     await_end_all(r);
     hold_forget_all(r, false);
     snapshot_abort_all(r);
@@ -676,6 +699,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
 {
     uint64_t began, ended;
     c->generation = replica_generation(r);
+    if (txn_op_uses_locks(op->opcode)) return false;
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);
@@ -761,6 +785,20 @@ static bool fetch_for_read(struct replica *r, struct replica_request *q, hlc_t t
     return true;
 }
 
+/* An intent is in the way of a read. True: it waits here. A follower passes it on to the leader at once. */
+static bool waits_for_intent(struct replica *r, struct replica_request *q)
+{
+    uint64_t now = host_now(r->host);
+    if (q->blocked_ns == 0) q->blocked_ns = now;
+    return !q->near && now < q->blocked_ns + BLOCKED_NS;
+}
+
+/* The levels that promise only some committed state. */
+static bool ignores_intents(const struct replica_request *q)
+{
+    return q->near && (q->consistency.level.kind == LEVEL_EVENTUAL || q->consistency.level.kind == LEVEL_WEAK);
+}
+
 /* Answers the read, or has it under way. False: it can't be served now. */
 static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, unsigned fetches)
 {
@@ -788,9 +826,12 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
         applied_view(r, ts, &counters, &view);
         hold_watch(r, &view);
         view.budget = &budget;
+        if (q->first_ts == 0) q->first_ts = ignores_intents(q) ? 1 : q->near ? UINT64_MAX : ts;
+        view.intents_up_to = q->first_ts;
         st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         q->seen_hi = *view.hi;
         if (st == ST_STALE) st = ST_MOVED;
+        if (st == ST_LOCKED && waits_for_intent(r, q)) return false;
         if (st == ST_NOT_READY) done = fetch_for_read(r, q, ts, fetches);
         if (st == ST_TOO_LARGE) done = disk_read_begin(r, q, ts);
     }

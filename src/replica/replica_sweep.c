@@ -8,11 +8,14 @@
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
-#define FOUND_MAX   64   /* slots or incarnations of one look */
-#define ROWS_MAX    256  /* rows or keys that one op removes */
-#define EXAMINE_MAX 4096 /* history rows that one look goes through */
+#define FOUND_MAX    64   /* slots or incarnations of one look */
+#define ROWS_MAX     256  /* rows or keys that one op removes */
+#define EXAMINE_MAX  4096 /* history rows that one look goes through */
+
+#define PIN_AGAIN_MS 3000
 
 struct sweep {
     struct replica_request request;
@@ -136,12 +139,23 @@ static bool look(struct replica *r, uint16_t opcode)
 /* The watermark rises in steps, so that an idle partition does not write an entry a second. */
 static uint64_t step_ms(uint64_t retention_ms) { return MAX(1000, retention_ms / 16); }
 
+/* Long readers hold the watermark. Their pins are in the leader's memory, so a new leader that finds the watermark held back gives
+ * them time to pin again. */
+static uint64_t watermark_allowed_ms(const struct replica *r, uint64_t target_ms, uint64_t now_ms)
+{
+    const struct op_counters *c = &r->counters;
+    bool held_back = target_ms > hlc_ms(c->watermark) + 2 * step_ms(c->retention_ms);
+    if (held_back && now_ms < hlc_ms(raft_hlc_floor(r->raft)) + PIN_AGAIN_MS) return 0;
+    return MIN(target_ms, hlc_ms(txn_leader_pinned(r)));
+}
+
 static bool raise_watermark(struct replica *r)
 {
     const struct op_counters *c = &r->counters;
     struct buf body = {0};
     uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
     uint64_t target_ms = now_ms > c->retention_ms ? now_ms - c->retention_ms : 0;
+    target_ms = watermark_allowed_ms(r, target_ms, now_ms);
     bool changed = r->retention_known && r->wanted_retention_ms != c->retention_ms;
     bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(c->retention_ms));
     if (changed || due) {

@@ -99,6 +99,17 @@ enum status definition_name(struct table_definition *d, struct bytes name, struc
     return ST_OK;
 }
 
+enum status definition_internal_name(struct table_definition *d, struct bytes name, struct error *err)
+{
+    if (name.n >= TABLE_NAME_MAX) return error_set(err, ST_INVALID, "the name of an internal table is too long");
+    enum status st = definition_name(d, name, err);
+    if (st != ST_OK) return st;
+    memmove(d->name + 1, d->name, name.n);
+    d->name[0] = TABLE_INTERNAL_MARK;
+    d->extra[TABLE_EXTRA_INTERNAL] = 1;
+    return ST_OK;
+}
+
 /* ---- one option each ---- */
 
 #define HASHES_NOTHING "a table that is not partitioned by hash hashes nothing: omit hash-of, or use partitioning hash"
@@ -792,7 +803,12 @@ bool definition_decode(struct reader *r, struct table_definition *out)
 {
     struct table_definition d, other;
     definition_init(&d);
-    if (definition_name(&d, reader_lp(r), NULL) != ST_OK) return false;
+    struct bytes name = reader_lp(r);
+    bool marked = name.n != 0 && name.p[0] == TABLE_INTERNAL_MARK;
+    enum status named = marked ? definition_internal_name(&d, bytes_of(name.p + 1, name.n - 1), NULL)
+                               : definition_name(&d, name, NULL);
+    if (named != ST_OK) return false;
+    d.extra[TABLE_EXTRA_INTERNAL] = 0; /* the encoding has to say so, too */
     d.by.kind = reader_u8(r);
     d.by.argument = reader_u16(r);
     d.partitions = reader_u32(r);
@@ -831,6 +847,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
                 (d.acks != RAFT_ACKS_COPIES || d.acks_least > 1) && d.conflicts < CONFLICTS_KINDS &&
                 d.retention_ms <= TABLE_RETENTION_MAX_MS && d.value_max <= TABLE_VALUE_MAX &&
                 level_valid(&d.consistency) && paxos_sizes_valid(d.quorums);
+    good = good && (!marked || definition_is_internal(&d));
     if (good) *out = d;
     return good;
 }

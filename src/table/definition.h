@@ -71,6 +71,13 @@ struct table_definition {
     uint64_t extra[TABLE_EXTRA_COUNT]; /* by enum table_extra */
 };
 
+/* The name of an internal table is this character and an ordinary name, so no user can say it. */
+#define TABLE_INTERNAL_MARK '_'
+static inline bool definition_is_internal(const struct table_definition *d)
+{
+    return d->extra[TABLE_EXTRA_INTERNAL] != 0;
+}
+
 /* A multi table, whose replicas merge what they have, or agree on each write first. */
 static inline bool definition_merges(const struct table_definition *d)
 {
@@ -130,6 +137,8 @@ enum table_option {
 void definition_init(struct table_definition *d);
 /* Letters, digits, '-', '_', '.'; begins with a letter; not a word that TABLE's commands have. */
 enum status definition_name(struct table_definition *d, struct bytes name, struct error *err);
+/* The same, of an internal table, without the mark. */
+enum status definition_internal_name(struct table_definition *d, struct bytes name, struct error *err);
 /* Sets one option, and its bit in *given. Twice the same is an error. */
 enum status definition_set(struct table_definition *d, struct bytes option, struct bytes value, uint32_t *given,
                            struct error *err);

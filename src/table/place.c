@@ -289,6 +289,7 @@ void row_ranges_init(struct row_ranges *out, uint32_t table, const struct point 
         add_space(out, table, lo, hi, (enum space)space);
     struct point first = place_changes(hashed, lo), end = place_changes(hashed, hi);
     add_space(out, table, &first, &end, SPACE_CHANGE);
+    if (!hashed) add_space(out, table, lo, hi, SPACE_TRANSACTION);
     if (!hashed) return;
     buf_put_be32(&out->at[0].lo, table);
     buf_put_be16(&out->at[0].lo, lo->slot);
@@ -365,6 +366,7 @@ bool row_parse(struct bytes row_key, struct row_parts *out)
         if (!ordered) out->hash48 = reader_be48(&r);
         break;
     case SPACE_NOTE:
+    case SPACE_TRANSACTION:
     case SPACE_CHANGE: break;
     default: return false;
     }

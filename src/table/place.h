@@ -23,6 +23,7 @@
  *              SPACE_CHANGE   changed u64 | number u32           which keys have changed, in the order of time (model/kv_changes.h). A
  *                             partition writes all of them at its first point. In a hashed table that is slot 16,384, too, with the
  *                             slot in place of a unit (place_changes): so what lies in a partition is one range
+ *              SPACE_TRANSACTION  prepared transactions, at the partition's first point (model/txn/txn_directory.h)
  *            In an ordered table there is no hash48, and of the key only what the unit lacks: so heads are in the order of keys.
  *            Elements hang on the incarnation (the timestamp of the op that made the collection), not on the key, so that
  *            RENAME and DEL touch only head rows.
@@ -51,6 +52,7 @@ enum space {
     SPACE_ELEMENT_HISTORY = 6,
     SPACE_NOTE = 7,
     SPACE_CHANGE = 8,
+    SPACE_TRANSACTION = 9,
 };
 
 enum system_kind {
@@ -194,7 +196,7 @@ void row_expiry(struct buf *out, uint32_t table, const struct point *at, uint64_
                 struct bytes key);
 
 /* All rows of the points [lo, hi) of a table, as ranges in rising order. */
-#define ROW_RANGES_MAX 8u
+#define ROW_RANGES_MAX 9u
 struct row_range {
     struct buf lo, hi; /* [lo, hi) */
     uint8_t space;     /* all of its rows are of that one; 0: of all but SPACE_CHANGE */

@@ -226,7 +226,7 @@ void kv_store(struct kv_run *run, struct kv_key *k, const struct kv_head *h)
     ASSERT(run->writing && h->type != KV_NONE);
     ASSERT(!kv_is_inline(h->type) || h->text.n <= KV_INLINE_MAX);
     struct kv_head next = *h;
-    next.version = run->view->ts;
+    next.version = op_write_ts(run->view);
     if (h->type == KV_TYPE_LOCK) {
         next.has_expiry = true;
         next.expiry_ms = KV_LOCK_EXPIRY_MS;

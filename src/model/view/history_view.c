@@ -53,7 +53,7 @@ static void record(struct history_writer *w, struct bytes row)
     if (head) seen->number = ended_as(old, w->base->ts);
     buf_clear(&w->key);
     buf_clear(&w->value);
-    history_key(&w->key, row, space, w->base->ts);
+    history_key(&w->key, row, space, op_write_ts(w->base));
     history_value(&w->value, st == ST_OK, old);
     w->base->put(w->base->ctx, buf_view(&w->key), buf_view(&w->value));
 }
@@ -182,6 +182,10 @@ static enum status reader_get(void *ctx, struct bytes row, struct bytes *out)
     struct history_reader *h = ctx;
     struct change c = {.row = row, .space = history_space(row), .value = &h->value};
     if (c.space == 0) return ST_NOT_FOUND;
+    if (c.space == SPACE_HISTORY) { /* a head that is old enough needs no iterator */
+        enum status now = h->base->get(h->base->ctx, row, out);
+        if (now == ST_OK ? was_there(h->ts, row, *out) : now != ST_NOT_FOUND) return now;
+    }
     enum status st = first_change(h, &c);
     if (st != ST_OK) return st;
     if (c.found) {
@@ -293,6 +297,21 @@ static enum status scan_window(struct history_reader *h, struct gather *g, struc
     return st;
 }
 
+void history_rows_between(struct bytes lo, struct bytes hi, struct buf *out_lo, struct buf *out_hi)
+{
+    uint8_t space = history_space(lo);
+    /* The history of a row below hi may lie above it: to the end of the slot's heads, or of the incarnation. In an ordered table to
+     * the end of hi's unit, as units have ends; where hi is behind the last one, to the end of the heads. */
+    bool units = space == SPACE_HISTORY && row_rest_at(hi) > HISTORY_KEY_MIN;
+    ASSERT(lo.n >= HISTORY_KEY_MIN && hi.n != 0);
+    buf_put_bytes(out_hi, units ? hi : lo);
+    out_hi->n = units ? row_rest_at(hi) : space == SPACE_HISTORY ? HISTORY_KEY_MIN : row_rest_at(lo) + 8;
+    out_hi->p[HISTORY_SPACE_AT] = space;
+    end_of_prefix(out_hi);
+    buf_put_bytes(out_lo, lo);
+    out_lo->p[HISTORY_SPACE_AT] = space;
+}
+
 /* [lo, hi) lies within one space of a slot; of elements, within an incarnation. */
 static enum status scan_part(struct history_reader *h, struct bytes lo, struct bytes hi, bool *out_stopped,
                              bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
@@ -301,14 +320,7 @@ static enum status scan_part(struct history_reader *h, struct bytes lo, struct b
     uint8_t space = history_space(lo);
     size_t rows = MIN(WINDOW_ROWS_MIN, h->rows_max);
     enum status st = ST_OK;
-    /* The history of a row below hi may lie above it: to the end of the slot's heads, or of the incarnation. In an ordered table to
-     * the end of hi's unit, as units have ends; where hi is behind the last one, to the end of the heads. */
-    bool units = space == SPACE_HISTORY && row_rest_at(hi) > HISTORY_KEY_MIN;
-    ASSERT(lo.n >= HISTORY_KEY_MIN && hi.n != 0);
-    buf_put_bytes(&to, units ? hi : lo);
-    to.n = units ? row_rest_at(hi) : space == SPACE_HISTORY ? HISTORY_KEY_MIN : row_rest_at(lo) + 8;
-    to.p[HISTORY_SPACE_AT] = space;
-    end_of_prefix(&to);
+    history_rows_between(lo, hi, &next, &to);
     buf_put_bytes(&at, lo);
     *out_stopped = false;
     while (st == ST_OK && !*out_stopped && at.n != 0) {
@@ -327,6 +339,80 @@ static enum status scan_part(struct history_reader *h, struct bytes lo, struct b
     buf_deinit(&at);
     buf_deinit(&next);
     buf_deinit(&to);
+    return st;
+}
+
+/* Finds where a window begins that ends at `hi` and has a bounded number of rows, present or past. */
+struct window_start {
+    struct buf *start; /* only ever raised */
+    struct bytes hi;
+    size_t rows_left;
+    uint8_t space; /* not 0: history rows of this space are gone through */
+    struct buf row;
+};
+
+static bool window_start_each(void *ctx, struct bytes row, struct bytes value)
+{
+    struct window_start *w = ctx;
+    hlc_t superseded;
+    buf_clear(&w->row);
+    if (w->space == 0) buf_put_bytes(&w->row, row);
+    else if (!history_key_decode(row, w->space, SPACE_OF(buf_view(w->start)), &w->row, &superseded)) return false;
+    if (bytes_compare(buf_view(&w->row), w->hi) >= 0 || --w->rows_left != 0) return true;
+    if (bytes_compare(buf_view(&w->row), buf_view(w->start)) > 0) {
+        buf_clear(w->start);
+        buf_put_bytes(w->start, buf_view(&w->row));
+    }
+    return false;
+}
+
+static enum status find_window_start(struct history_reader *h, struct buf *start, struct bytes hi, size_t rows)
+{
+    struct window_start w = {.start = start, .hi = hi, .rows_left = rows};
+    struct buf from = {0}, to = {0};
+    buf_put_bytes(&from, buf_view(start));
+    enum status st = h->base->scan(h->base->ctx, buf_view(&from), hi, true, window_start_each, &w);
+    buf_clear(&from);
+    history_rows_between(buf_view(start), hi, &from, &to);
+    w.rows_left = rows;
+    w.space = history_space(buf_view(start));
+    if (st == ST_OK) st = h->base->scan(h->base->ctx, buf_view(&from), buf_view(&to), true, window_start_each, &w);
+    buf_deinit(&from);
+    buf_deinit(&to);
+    buf_deinit(&w.row);
+    return st;
+}
+
+static bool keep_row(void *ctx, struct bytes row, struct bytes value)
+{
+    row_tree_put(ctx, row, value);
+    return true;
+}
+
+/* As scan_part, from hi down: each window is read forward, and then given in reverse. */
+static enum status scan_part_reverse(struct history_reader *h, struct bytes lo, struct bytes hi,
+                                     bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    struct buf start = {0}, end = {0};
+    enum status st = ST_OK;
+    bool stopped = false;
+    buf_put_bytes(&end, hi);
+    for (size_t rows = MIN(WINDOW_ROWS_MIN, h->rows_max); st == ST_OK && !stopped && !bytes_equal(buf_view(&end), lo);
+         rows = MIN(2 * rows, h->rows_max)) {
+        struct row_tree window = {0};
+        buf_clear(&start);
+        buf_put_bytes(&start, lo);
+        st = find_window_start(h, &start, buf_view(&end), rows);
+        if (st == ST_OK) st = scan_part(h, buf_view(&start), buf_view(&end), &stopped, keep_row, &window);
+        for (const struct row_node *n = row_tree_below(&window, buf_view(&end)); st == ST_OK && n != NULL && !stopped;
+             n = row_tree_below(&window, n->key))
+            stopped = !each(each_ctx, n->key, n->value);
+        row_tree_deinit(&window);
+        buf_clear(&end);
+        buf_put_bytes(&end, buf_view(&start));
+    }
+    buf_deinit(&start);
+    buf_deinit(&end);
     return st;
 }
 
@@ -394,7 +480,8 @@ static enum status reader_scan(void *ctx, struct bytes lo, struct bytes hi, bool
     /* Within a slot's space, or up to where its next space begins? */
     bool one = memcmp(lo.p, hi.p, 6) == 0 && hi.n >= HISTORY_KEY_MIN &&
                (SPACE_OF(hi) == SPACE_OF(lo) || (SPACE_OF(hi) == SPACE_OF(lo) + 1 && hi.n == HISTORY_KEY_MIN));
-    if (reverse || (!one && SPACE_OF(lo) != SPACE_HEAD)) return ST_UNSUPPORTED;
+    if (!one && (reverse || SPACE_OF(lo) != SPACE_HEAD)) return ST_UNSUPPORTED;
+    if (reverse) return scan_part_reverse(h, lo, hi, each, each_ctx);
     if (one) return scan_part(h, lo, hi, &stopped, each, each_ctx);
     return scan_heads(h, lo, hi, each, each_ctx);
 }

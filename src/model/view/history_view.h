@@ -37,9 +37,12 @@ struct history_reader {
     struct buf lo, hi, value;
 };
 /* ts is at or above the partition's watermark, and all entries at or below it are applied. newest: no op that the rows show
- * was later. Scans go forward only. Their memory has a bound whatever the history's length; they pass all of the history of
+ * was later. Scans over several slots go forward only. Their memory has a bound whatever the history's length; they pass all of the history of
  * the slot's keys, or the collection's elements, that they go over. */
 void history_reader_init(struct history_reader *h, struct op_view *base, hlc_t ts, hlc_t newest);
 void history_reader_deinit(struct history_reader *h);
+
+/* A range that has all history rows of the heads or elements [lo, hi), and maybe others. The buffers must be empty. */
+void history_rows_between(struct bytes lo, struct bytes hi, struct buf *out_lo, struct buf *out_hi);
 
 #endif

@@ -120,6 +120,12 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
         op->flags &= (uint8_t)~OP_HAS_ID;
         st = ST_OK;
     }
+    if (st == ST_LOCKED) { /* by an intent. It is no outcome: the router sends the op again under the same id */
+        results->n = at;
+        result_blocked(results, 0);
+        op->flags &= (uint8_t)~OP_HAS_ID;
+        st = ST_OK;
+    }
     if (st != ST_OK) {
         results->n = at;
         return st;
@@ -166,12 +172,21 @@ static enum status run_ops(struct applying *a, const struct entry *e)
     return st;
 }
 
+static void note_deletes(struct replica *r, const struct stage *stage, hlc_t ts)
+{
+    struct row_parts parts;
+    for (size_t i = 0; i < stage->count; i++)
+        if (stage->list[i].deleted && row_parse(stage_key(stage, i), &parts) && parts.space == SPACE_HEAD)
+            recent_deletes_note(&r->host->deletes, stage_key(stage, i), ts);
+}
+
 static void commit_ops(struct applying *a, const struct entry *e)
 {
     struct replica *r = a->r;
     a->stage->cold = !replica_leads(r);
     a->stage->brief = r->table == TABLE_CATALOG; /* each node has a copy of the catalog (control.h) */
     await_changed(r, a->stage);
+    if (a->counters.last_delete != r->counters.last_delete) note_deletes(r, a->stage, a->counters.last_delete);
     stage_commit(a->stage);
     bool handed_over = r->counters.handover.state != a->counters.handover.state;
     r->counters = a->counters;

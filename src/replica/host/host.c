@@ -10,6 +10,7 @@
 #include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/takeover.h"
+#include "replica/txn/txn_leader.h"
 #include "store/log/log_format.h"
 #include "table/definition.h"
 #include "table/place.h"
@@ -472,6 +473,7 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
     snapshot_tick(r, now);
     rebuild_tick(r, now);
     merge_tick(r, now);
+    txn_leader_tick(r, now);
     if (view.role == RAFT_LEADER && h->limits.sweep_ns != 0 && now >= r->sweep_ns) replica_sweep(r, now);
     if (view.role == RAFT_LEADER) scrub_tick(r);
     host_note_unflushed(r);
@@ -683,6 +685,7 @@ void host_free(struct host *h)
     map_deinit(&h->dropping);
     liveness_deinit(&h->liveness);
     stage_deinit(&h->stage);
+    recent_deletes_deinit(&h->deletes);
     hot_deinit(&h->hot);
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);

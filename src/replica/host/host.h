@@ -69,6 +69,7 @@ uint64_t host_write_buffer_bytes(const struct host_limits *l); /* for engine_opt
 
 #define ACCEPT_LOSS_ALL UINT64_MAX
 
+struct txn_record;
 struct host_options {
     struct clock_guard *clock; /* the shard's */
     struct env_loop *loop;
@@ -92,6 +93,8 @@ struct host_options {
     void (*outdated)(void *ctx, uint64_t node_id, uint64_t epoch);
     /* A replica that led an asynchronous partition has met a later term. NULL: nobody asks. */
     void (*term_ended)(void *ctx, const struct catalog_term_end *e);
+    /* A partition led here, which begins at `at`, has a record whose coordinator is silent. Repeated until it is gone. */
+    void (*abandoned)(void *ctx, uint32_t rows, const struct point *at, const struct txn_record *record);
     /* A split is applied: may this replica be here, as far as is known? NULL: always. */
     bool (*wanted)(void *ctx, uint64_t partition_id, uint64_t replica_id);
     /* By the catalog, can other replicas give this store all its rows anew? If not, the text says what to do. */
@@ -252,7 +255,7 @@ struct host_stats {
         snapshots_installed, duplicates_answered, forgotten_refused, conflicts, scrubs, scrub_mismatches, rebuilt,
         takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped, apply_waits,
         apply_fetches, applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near, nears_asked,
-        lost_entries, weak_writes, weak_in_doubt, leftovers;
+        lost_entries, weak_writes, weak_in_doubt, lock_waits, leftovers;
 };
 void host_stats(struct host *h, struct host_stats *out);
 

@@ -7,6 +7,7 @@
  * costs a look, never too late. */
 #include "base/mem.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/txn_leader.h"
 
 static bool before(const struct replica *a, const struct replica *b)
 {
@@ -82,5 +83,6 @@ void due_update(struct replica *r, uint64_t now)
         due = MIN(due, replica_news_due(r));
     }
     due = MIN(due, MIN(MIN(rebuild_due(r), merge_due(r)), MIN(r->await_check_ns, r->acks_due_ns)));
+    due = MIN(due, txn_leader_due(r));
     due_set(r, MAX(due, now + NS_PER_MS));
 }

@@ -19,6 +19,7 @@
 #include "replica/host/host.h"
 #include "replica/host/host_space.h"
 #include "replica/repair/pace.h"
+#include "replica/txn/recent_deletes.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
@@ -145,6 +146,7 @@ void keep_point(struct kept_point *k, const struct point *p); /* one in slot 0 g
 
 struct sweep_places {
     struct point garbage, expired;
+    uint64_t holds_term; /* in which all locks were looked for once (hold.c) */
 };
 
 /* What waits, or is under way. */
@@ -167,6 +169,8 @@ struct queues {
     struct buf holds_at;                          /* where the look for locks goes on; empty: from the beginning */
     struct buf history_at;                        /* … and that for history rows */
     uint64_t history_seen, history_round_applied; /* in this round; applied at its beginning */
+
+    struct txn_leader *txn; /* NULL: it has seen no transaction lately */
 
     struct list reads; /* waiting for raft_read, a fetch, or applied to catch up; by id */
     struct map reads_by_id;
@@ -266,9 +270,7 @@ struct replica {
     uint64_t log_end, log_end_term; /* the last entry handed to the log */
     struct follower *followers;     /* acks.c: RAFT_VOTERS_MAX; NULL: nobody keeps answers waiting */
     uint64_t acks_due_ns;           /* … when they have to be looked at again; UINT64_MAX: no need */
-    uint64_t read_id_next;
     uint64_t await_check_ns;
-    uint64_t holds_term; /* in which all locks were looked for once (hold.c) */
     uint64_t led_term;   /* the term whose floor the clock was raised for */
     uint64_t nears_term; /* in which followers asked it for strong reads of theirs (near.c) */
     struct near *near;   /* not a leader's alone; NULL: nobody asked for such reads */
@@ -414,6 +416,7 @@ struct host {
     uint64_t copy_rate;               /* bound for each partition that sends, in bytes a second; 0: none */
     uint64_t paced_batches, paced_ns; /* of the log's syncs, up to which the paces have heard */
     uint32_t awaits, holds;
+    uint64_t read_id_last;
     /* prefetch.c */
     struct list prefetch_queue, prefetch_reads;
     unsigned prefetching, plans;
@@ -422,6 +425,7 @@ struct host {
     struct stage stage;
     struct buf scratch, results, message;
     struct hot hot;
+    struct recent_deletes deletes;
     struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
 };
 
@@ -573,6 +577,7 @@ enum status replica_run_read(const struct op *op, struct op_view *view, hlc_t re
 /* replica_lead.c */
 struct op_counters replica_served_counters(const struct replica *r);               /* of what is served, for reads */
 bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out); /* replica_read_now, not counted */
+enum status replica_enqueue(struct replica *r, struct replica_request *q);         /* the last step of replica_submit */
 void replica_close_batch(struct replica *r);
 struct write_results replica_results_for(struct replica *r, const struct entry *e);
 void replica_answer_entry(struct replica *r, const struct entry *e, struct buf *results, const uint32_t *ends,

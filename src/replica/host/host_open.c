@@ -149,6 +149,7 @@ static enum status load_state(struct opening *o)
     struct replica *r = o->replica;
     if (o->applied.n == 0) return ST_OK;
     enum status st = replica_load_applied(r, buf_view(&o->applied), &o->err);
+    recent_deletes_unknown(&r->host->deletes, r->counters.last_delete);
     if (st != ST_OK) return st;
     r->durable_applied = r->applied;
     r->bytes = o->bytes;

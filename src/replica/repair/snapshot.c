@@ -584,6 +584,7 @@ static void installed(struct snapshot_receive *s)
     r->applied_term = s->term;
     r->applied_ts = r->last_ts = s->ts;
     r->counters = s->counters;
+    recent_deletes_unknown(&r->host->deletes, r->counters.last_delete);
     if (had_rows && point_compare(&r->hi, &s->hi) > 0)
         host_delete_rows(r, &s->hi, &r->hi); /* it was split meanwhile; who has the rest gets it from its own leader */
     r->lo = s->lo;

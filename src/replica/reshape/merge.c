@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
 #define SAY_NS       (50 * NS_PER_MS)  /* between words to the other leader */
@@ -167,6 +168,7 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
     bool flushed = r->split_index == 0,
          ready = r->ready_epoch == epoch && host_now(r->host) < r->ready_ns + READY_FOR_NS;
     if (!flushed || !ready || r->closing || view.transferring || r->applied_term != view.term) return true;
+    if (!txn_leader_drained(r)) return true;
     buf_put_u64(&data, epoch);
     buf_put_u64(&data, left_id);
     r->closing = split_propose(r, ENTRY_CLOSE, &data);
@@ -252,6 +254,7 @@ static void unite_counters(struct op_counters *c, const struct op_counters *righ
     c->garbage += right->garbage;
     c->last_delete = MAX(c->last_delete, right->last_delete);
     c->sealed = MIN(c->sealed + right->sealed, OP_SEALED_MAX);
+    c->guarded_ts = MAX(c->guarded_ts, right->guarded_ts);
     c->seal_floor = MAX(c->seal_floor, right->seal_floor);
     c->watermark = both ? MAX(c->watermark, right->watermark) : now; /* of one nothing was kept until now */
     c->behind_keys = c->behind_expires = c->behind_garbage = 0;

@@ -15,13 +15,16 @@
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
-#define ROWS_PER_JOB  50000 /* looked at before others have the worker */
-#define EARLY_MAX     256
-#define EARLY_FOR_NS  NS_PER_S
-#define PARKED_MAX    4096
-#define PARKED_FOR_NS (100 * NS_PER_MS)
+#define ROWS_PER_JOB         50000 /* looked at before others have the worker */
+#define EARLY_MAX            256
+#define EARLY_FOR_NS         NS_PER_S
+#define PARKED_MAX           4096
+#define PARKED_FOR_NS        (100 * NS_PER_MS)
+/* In place of a handover's state: the counters of transactions come first. Only partitions that have some write it. */
+#define TRANSACTION_COUNTERS 0x80
 
 /* ---- replicated state ---- */
 
@@ -33,6 +36,11 @@ void replica_encode_slots(const struct replica *r, struct buf *out)
     point_put(&r->hi, out);
     buf_put_u64(out, r->split_ts);
     buf_put_u64(out, r->plan_epoch);
+    if (c->transactions != 0 || c->guarded_ts != 0) {
+        buf_put_u8(out, TRANSACTION_COUNTERS);
+        buf_put_varint(out, c->transactions);
+        buf_put_varint(out, c->guarded_ts);
+    }
     handover_put(&c->handover, out);
     buf_put_varint(out, c->sealed);
     buf_put_varint(out, c->seal_floor);
@@ -53,6 +61,10 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
     r->hi = point_get(in);
     r->split_ts = reader_u64(in);
     r->plan_epoch = reader_u64(in);
+    bool counted = reader_left(in) != 0 && *in->p == TRANSACTION_COUNTERS;
+    if (counted) reader_u8(in);
+    c->transactions = counted ? reader_varint(in) : 0;
+    c->guarded_ts = counted ? reader_varint(in) : 0;
     bool known = handover_get(in, &c->handover);
     c->sealed = reader_varint(in);
     c->seal_floor = reader_varint(in);
@@ -312,7 +324,7 @@ bool replica_want_split(struct replica *r, const struct replica_split *wanted)
     if (point_compare(&r->hi, &wanted->at) <= 0) return false; /* it has happened */
     if (r->barrier != NULL || !members_fit(&view, &wanted->child)) return true;
     if (r->counting != NULL) {
-        if (r->counting->done && !r->counting->running) propose_split(r, wanted);
+        if (r->counting->done && !r->counting->running && txn_leader_drained(r)) propose_split(r, wanted);
     } else if (r->marked_term != view.term && propose_mark(r, wanted)) {
         r->marked_term = view.term;
     }

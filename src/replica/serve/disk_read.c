@@ -90,7 +90,7 @@ static void on_worker(struct env_job *job)
 static void on_done(struct env_job *job);
 
 /* NULL: the engine takes no rows now. */
-static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts, hlc_t ts)
+static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts, hlc_t ts, hlc_t intents_up_to)
 {
     struct host *h = r->host;
     struct error err = {0};
@@ -117,7 +117,8 @@ static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts
                                .get_front = disk_view_get,
                                .scan = disk_view_scan,
                                .answers = make_room,
-                               .answers_ctx = d};
+                               .answers_ctx = d,
+                               .intents_up_to = intents_up_to};
     buf_put_bytes(&d->op, op);
     d->job = (struct env_job){.run = on_worker, .done = on_done};
     r->jobs++;
@@ -211,7 +212,7 @@ static void expect_next(const struct disk_read *d)
     buf_deinit(&p->op);
     *p = (struct next_part){.replica = owner, .op = next, .since_ns = now};
     /* Where entries are applied all the time it would be in vain. */
-    if (d->goes_on && still_holds(d)) p->read = begin(owner, buf_view(&next), 0, d->view.ts);
+    if (d->goes_on && still_holds(d)) p->read = begin(owner, buf_view(&next), 0, d->view.ts, 0);
     if (p->read != NULL) p->read->goes_on = true;
 }
 
@@ -282,7 +283,7 @@ bool disk_read_begin(struct replica *r, struct replica_request *q, hlc_t ts)
     struct next_part *p = q->read_ts == 0 ? find(r, q->op) : NULL;
     bool goes_on = p != NULL;
     if (goes_on && take_next(p, q)) return true;
-    struct disk_read *d = begin(r, q->op, q->read_ts, ts);
+    struct disk_read *d = begin(r, q->op, q->read_ts, ts, q->first_ts);
     if (d == NULL) return false;
     wait_for(d, q);
     d->goes_on = goes_on;

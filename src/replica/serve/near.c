@@ -297,7 +297,7 @@ enum status near_submit(struct replica *r, struct replica_request *q)
     q->since_ns = now;
     q->near_term = 0;
     q->deadline_ns = waits ? 0 : 1; /* as replica_serve_reads has it: from which index on it may be answered, and one */
-    q->index = r->read_id_next++;
+    q->index = ++r->host->read_id_last;
     map_set(&qs->reads_by_id, q->index, q);
     list_push_back(&qs->reads, &q->link);
     if (waits) ask(r, q->consistency.level.kind == LEVEL_NEAR);

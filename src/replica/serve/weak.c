@@ -11,6 +11,7 @@
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/txn_leader.h"
 
 /* Will an op that is proposed now be executed, if it is committed? And may this leader take anything: others may lead by now. */
 static bool is_certain(struct replica *r, const struct op *op)
@@ -20,7 +21,7 @@ static bool is_certain(struct replica *r, const struct op *op)
     raft_view(r->raft, &view);
     bool open = r->applied_term == view.term && raft_lease_until(r->raft) > host_now(r->host) && r->barrier == NULL &&
                 r->mark.slot == 0 && r->into == 0 && !r->closing && r->counters.handover.state == HANDOVER_NONE &&
-                !replica_may_meet_seal(r, op);
+                !replica_may_meet_seal(r, op) && !txn_leader_may_block(r);
     bool is_new = open && replica_outcome(r, op, &outcome) == WINDOW_NEW;
     buf_deinit(&outcome);
     return is_new;

@@ -110,7 +110,7 @@ static void type_answered(struct request *r)
 
 static void ask_type(struct table_change *t)
 {
-    const struct catalog_table *table = gate_table_named(t->gate, bytes_str(t->definition.name));
+    const struct catalog_table *table = gate_any_table_named(t->gate, bytes_str(t->definition.name));
     struct bytes key = salt_key(&t->salt);
     if (table == NULL || is_dealt(table->is.by) || gate_parts_of(t->gate, table, key) != NULL) {
         salt_as(t, BYTES_LIT("counter")); /* the catalog says why not */
@@ -139,7 +139,7 @@ static void caught_up(struct table_change *t)
         t->guard.count_users(t->guard.ctx, &t->users);
         return;
     }
-    const struct catalog_table *table = gate_table_named(t->gate, bytes_str(t->definition.name));
+    const struct catalog_table *table = gate_any_table_named(t->gate, bytes_str(t->definition.name));
     t->users = (struct table_users){.table = table != NULL ? table->id : 0, .done = counted};
     if (table == NULL || table->id == TABLE_DEFAULT) counted(&t->users); /* the catalog has a better reason */
     else t->guard.count_users(t->guard.ctx, &t->users);

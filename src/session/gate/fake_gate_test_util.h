@@ -275,6 +275,11 @@ uint32_t gate_cluster_version(const struct gate *g) { return g->catalog->cluster
 uint64_t gate_epoch(const struct gate *g) { return g->catalog->epoch; }
 const struct catalog_table *gate_table(struct gate *g, uint32_t id) { return catalog_table(g->catalog, id); }
 bool gate_table_gone(struct gate *g, uint32_t id) { return false; }
+const struct catalog *gate_catalog(const struct gate *g) { return g->catalog; }
+const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name)
+{
+    return catalog_table_named(g->catalog, name);
+}
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
 {
     return catalog_table_named(g->catalog, name);

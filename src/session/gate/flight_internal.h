@@ -46,6 +46,7 @@ struct flight {
     bool near;                     /* the last attempt was to a copy that need not lead */
     bool near_refused;             /* … and one has refused: the leader is asked before another copy is */
     bool busy;                     /* an attempt was answered ST_BUSY */
+    bool locked;                   /* the last one was answered ST_LOCKED */
     uint8_t misfit;                /* enum fit */
     bool abandoned;                /* `here` is with a replica, but the request was answered */
     struct buf op;

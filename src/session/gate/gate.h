@@ -146,7 +146,11 @@ struct catalog_table;
 struct catalog_own;
 const struct catalog_table *gate_table(struct gate *g, uint32_t id);
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name);
-bool gate_table_gone(struct gate *g, uint32_t id); /* it is known to be dropped */
+/* gate_table_named and gate_each_table leave internal tables out. These two have them. */
+const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name);
+struct catalog;
+const struct catalog *gate_catalog(const struct gate *g); /* NULL: this node has none yet */
+bool gate_table_gone(struct gate *g, uint32_t id);        /* it is known to be dropped */
 /* All that have a name, by id: *at begins with 0. NULL: that was the last one. */
 const struct catalog_table *gate_each_table(struct gate *g, size_t *at);
 /* As catalog_parts_of. */

@@ -6,6 +6,7 @@
 #include "mesh/mesh.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "model/txn/txn_op.h"
 #include "session/gate/flight_internal.h"
 
 #define CUTOVER_BACKOFF (6 * NS_PER_MS) /* a closed partition refuses through its log, which the cutover needs, too */
@@ -185,6 +186,12 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     if (!maybe && f->sends > 0) f->sends--; /* that one was not executed, nor will be */
     f->unknown = f->unknown || (maybe && f->request->kind == REQUEST_WRITE);
     f->busy = f->busy || st == ST_BUSY;
+    f->locked = st == ST_LOCKED;
+    bool settled = f->request->kind != REQUEST_WRITE || (!f->unknown && f->sends == 0);
+    if (f->locked && settled && txn_is_op(f->request->opcode)) { /* a coordinator decides for itself how to wait */
+        flight_finish(f, ST_LOCKED, result, "a key is locked by another transaction");
+        return;
+    }
     if (st == ST_OVERLOADED && !f->unknown) {
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");
         return;

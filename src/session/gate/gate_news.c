@@ -112,6 +112,7 @@ void gate_on_tick(struct env_timer *timer)
         if (!late || is_patient(f, now)) continue;
         flight_give_up(f, f->place == NULL        ? "this node does not know the partitions yet"
                           : f->place->leader == 0 ? "the partition has no leader that this node can reach"
+                          : f->locked             ? "a key stayed locked by a transaction"
                           : f->busy ? "the partition's leader was busy with other large replies: try again later"
                                     : "the partition's leader did not answer in time");
     }

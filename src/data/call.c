@@ -1,0 +1,194 @@
+/* call.c - sends ops through the router, and suspends the fiber until they are answered.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "model/catalog/catalog.h"
+#include "model/result.h"
+
+struct call_group {
+    struct fiber *fiber;
+    size_t pending;
+};
+
+void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, struct txn_header header)
+{
+    bool writes = txn_op_writes(opcode);
+    *c = (struct call){.rows = to->rows,
+                       .request = {.kind = writes ? REQUEST_WRITE : REQUEST_READ,
+                                   .table = to->table,
+                                   .at = to->at,
+                                   .opcode = opcode,
+                                   .op_flags = writes ? 0 : OP_READ,
+                                   .consistency.after = writes ? 0 : header.above}};
+    header.at = to->at;
+    buf_reserve(&c->request.body, 256);
+    txn_header_put(&header, &c->request.body);
+}
+
+void call_deinit(struct call *c)
+{
+    buf_deinit(&c->request.body);
+    buf_deinit(&c->result);
+}
+
+static void on_answered(struct request *r)
+{
+    struct call *c = CONTAINER_OF(r, struct call, request);
+    c->status = r->status;
+    if (r->status == ST_OK || r->status == ST_LOCKED) buf_put_bytes(&c->result, r->result);
+    if (--c->group->pending == 0) fiber_wake(c->group->fiber);
+}
+
+static void submit(struct data *d, struct call *c, struct call_group *group)
+{
+    c->status = ST_OK;
+    buf_clear(&c->result);
+    if (c->request.kind == REQUEST_READ && gate_read_now(d->gate, &c->request, &c->result)) return;
+    c->group = group;
+    c->request.done = on_answered;
+    group->pending++;
+    gate_submit(d->gate, &c->request);
+}
+
+static void wait_for_group(const struct call_group *group)
+{
+    while (group->pending != 0) fiber_suspend();
+}
+
+/* A table that has been repartitioned has other partitions, which know nothing of its transactions. */
+static bool table_is_gone(struct data *d, const struct call *c)
+{
+    const struct catalog_table *t = gate_table(d->gate, c->request.table);
+    return t != NULL && t->rows > c->rows;
+}
+
+static void decode_answer(struct call *c)
+{
+    struct request *r = &c->request;
+    if (c->status != ST_OK && c->status != ST_LOCKED) return;
+    if (txn_answer_get(buf_view(&c->result), &c->answer)) {
+        c->status = ST_OK;
+    } else if (c->status == ST_LOCKED) {
+        c->status = ST_OK;
+        c->answer = (struct txn_answer){.verdict = VERDICT_BLOCKED};
+    } else { /* the partition no longer has the outcome of a write, or a read's result was too large */
+        struct reader in = reader_of(buf_view(&c->result));
+        struct result result;
+        bool has_text = result_next(&in, &result) && result.tag == 'e';
+        struct bytes text = has_text ? result.bytes : BYTES_LIT("the answer cannot be read");
+        c->status = error_set(&r->err, r->kind == REQUEST_WRITE ? ST_OUTCOME_UNKNOWN : ST_TOO_LARGE, "%.*s",
+                              (int)MIN(text.n, 300), (const char *)text.p);
+    }
+}
+
+void calls_run(struct data *d, struct call *calls, size_t count)
+{
+    struct call_group group = {.fiber = fiber_current()};
+    ASSERT(group.fiber != NULL);
+    for (struct call *c = calls; c < calls + count; c++) {
+        if (table_is_gone(d, c)) c->status = error_set(&c->request.err, ST_NOT_FOUND, "the table was repartitioned");
+        else submit(d, c, &group);
+    }
+    wait_for_group(&group);
+    for (struct call *c = calls; c < calls + count; c++) decode_answer(c);
+}
+
+static void on_sent_answered(struct request *r)
+{
+    struct call *c = CONTAINER_OF(r, struct call, request);
+    call_deinit(c);
+    mem_free(c);
+}
+
+void call_send(struct data *d, struct call *c)
+{
+    if (d->stopping || table_is_gone(d, c)) {
+        call_deinit(c);
+        return;
+    }
+    struct call *kept = mem_copy(c, sizeof *c);
+    kept->request.done = on_sent_answered;
+    gate_submit(d->gate, &kept->request);
+}
+
+enum status call_error(const struct call *c, struct error *err)
+{
+    if (c->status != ST_OK) return error_set(err, c->status, "%s", c->request.err.text);
+    switch (c->answer.verdict) {
+    case VERDICT_CONFLICT:
+        return error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one depends on");
+    case VERDICT_TOO_OLD:
+        return error_set(err, ST_TOO_OLD, "snapshot too old: the table no longer has the history that it needs");
+    case VERDICT_REFUSED:
+        return error_set(err, ST_UNSUPPORTED, "%.*s", (int)MIN(c->answer.rest.n, 300), (const char *)c->answer.rest.p);
+    default: return error_set(err, ST_CORRUPT, "a partition gave an answer that does not fit the request");
+    }
+}
+
+enum status request_run(struct data *d, struct request *r, struct buf *out_result, struct error *err)
+{
+    struct call_group group = {.fiber = fiber_current()};
+    struct call c = {.request = *r};
+    submit(d, &c, &group);
+    wait_for_group(&group);
+    *r = c.request;
+    buf_put_bytes(out_result, buf_view(&c.result));
+    buf_deinit(&c.result);
+    return c.status == ST_OK ? ST_OK : error_set(err, c.status, "%s", r->err.text);
+}
+
+/* ---- every partition ---- */
+
+struct stretch {
+    struct point lo, hi;
+};
+
+/* Cuts what is left to ask into the partitions of this node's map. */
+static void cut_by_map(struct data *d, const struct table_ref *table, struct stretch whole, struct buf *out)
+{
+    while (point_compare(&whole.lo, &whole.hi) < 0) {
+        struct stretch part = {whole.lo, table_partition(d, table, &whole.lo).hi};
+        if (point_compare(&whole.hi, &part.hi) < 0) part.hi = whole.hi;
+        buf_put(out, &part, sizeof part);
+        whole.lo = part.hi;
+    }
+}
+
+enum status call_each_partition(struct data_session *s, const struct table_ref *table, uint16_t opcode,
+                                void (*answered)(void *ctx, const struct txn_answer *answer), void *ctx,
+                                struct error *err)
+{
+    struct data *d = s->data;
+    struct stretch all;
+    struct buf left = {0};
+    enum status st = ST_OK;
+    place_all(table->by, &all.lo, &all.hi);
+    cut_by_map(d, table, all, &left);
+    while (left.n != 0 && st == ST_OK && (st = session_check(s, err)) == ST_OK) {
+        struct buf asked = left;
+        size_t count = LENGTH_OF(struct stretch, asked);
+        struct stretch *parts = ARRAY_OF(struct stretch, asked);
+        struct call *calls = mem_alloc(count * sizeof *calls);
+        left = (struct buf){0};
+        for (size_t i = 0; i < count; i++) {
+            struct txn_address to = table_address(table, &parts[i].lo);
+            call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1});
+        }
+        calls_run(d, calls, count);
+        for (size_t i = 0; i < count; i++) {
+            const struct call *c = &calls[i];
+            bool done = c->status == ST_OK && c->answer.verdict == VERDICT_OK;
+            if (done) answered(ctx, &c->answer);
+            else if (st == ST_OK && (c->status != ST_OK || c->answer.verdict != VERDICT_BLOCKED))
+                st = call_error(c, err);
+            /* A partition that has been split has answered only for its first part. */
+            if (done && point_compare(&c->request.seen_hi, &parts[i].lo) > 0) parts[i].lo = c->request.seen_hi;
+            cut_by_map(d, table, parts[i], &left);
+            call_deinit(&calls[i]);
+        }
+        mem_free(calls);
+        buf_deinit(&asked);
+    }
+    buf_deinit(&left);
+    return st;
+}

@@ -1,0 +1,541 @@
+/* commit.c - the coordinator's side of a commit: cuts the write set into pieces, prepares them, and has the decider commit.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * model/txn/txn_commit.c has the partitions' side. An attempt that meets an older transaction's intent, or anybody's lock, is
+ * aborted and made again; only one that is older than the intent's transaction waits for it (wait-die). So no two attempts ever
+ * wait for each other.
+ *
+ * Functions here return ST_BUSY for "abort this attempt and make another". */
+#include "base/mem.h"
+#include "data/data_internal.h"
+
+#define PIECE_BYTES    (512u << 10)
+#define PIECES_AT_ONCE 8u
+#define BUFFERED_MAX   (8u << 20) /* bytes of pieces that wait to be sent */
+#define NONE           SIZE_MAX
+#define TRIES_UNLOCKED 2u /* after so many attempts, a lock that was waited for is kept */
+
+/* A partition, as far as the coordinator knows: an answer can show that it is smaller. */
+struct participant {
+    struct table_ref table;
+    struct point at, lo, hi;
+    struct buf piece; /* still being filled */
+    unsigned items, incarnations;
+    bool writes;
+    bool sent, prepared; /* a PREPARE was sent; one has succeeded */
+};
+
+struct piece {
+    size_t participant;
+    struct buf items;
+};
+
+struct commit {
+    struct data_session *session;
+    struct txn *txn;
+    struct buf participants; /* struct participant */
+    size_t last_used;
+    struct buf pieces; /* struct piece: closed, and not yet prepared */
+    size_t buffered;
+    size_t decider;
+    hlc_t opened;        /* the prepare timestamp of the decider's record, if that was made before all others */
+    hlc_t first_prepare; /* the lowest of any record */
+    hlc_t above;
+    hlc_t commit_ts;
+    bool large;
+    unsigned waits;
+    uint64_t began_ns;
+    /* The key whose lock ended the attempt, if one did. */
+    struct table_ref locked_table;
+    struct buf locked_key;
+    enum lock_mode locked_mode;
+};
+
+static size_t participant_count(const struct commit *c) { return LENGTH_OF(struct participant, c->participants); }
+static struct participant *participant(const struct commit *c, size_t i)
+{
+    return &ARRAY_OF(struct participant, c->participants)[i];
+}
+static struct txn_address address_of(const struct participant *p) { return table_address(&p->table, &p->at); }
+
+/* ---- cutting into pieces ---- */
+
+static bool has_point(const struct participant *p, uint32_t table, const struct point *at)
+{
+    return p->table.id == table && point_in(at, &p->lo, &p->hi);
+}
+
+static size_t find_participant(const struct commit *c, uint32_t table, const struct point *at)
+{
+    if (c->last_used < participant_count(c) && has_point(participant(c, c->last_used), table, at)) return c->last_used;
+    for (size_t i = 0; i < participant_count(c); i++)
+        if (has_point(participant(c, i), table, at)) return i;
+    return NONE;
+}
+
+static size_t participant_for(struct commit *c, const struct table_ref *table, const struct point *at)
+{
+    c->last_used = find_participant(c, table->id, at);
+    if (c->last_used != NONE) return c->last_used;
+    struct partition_ref mapped = table_partition(c->txn->data, table, at);
+    struct participant p = {.table = *table, .at = *at, .lo = mapped.lo, .hi = mapped.hi};
+    for (size_t i = 0; i < participant_count(c); i++) { /* what answers have shown counts for more than the map */
+        const struct participant *other = participant(c, i);
+        if (other->table.id != table->id) continue;
+        if (point_compare(&other->hi, at) <= 0 && point_compare(&other->hi, &p.lo) > 0) p.lo = other->hi;
+        if (point_compare(&other->lo, at) > 0 && point_compare(&other->lo, &p.hi) < 0) p.hi = other->lo;
+    }
+    buf_put(&c->participants, &p, sizeof p);
+    return c->last_used = participant_count(c) - 1;
+}
+
+static struct buf take_piece(struct participant *p)
+{
+    struct buf items = p->piece;
+    p->piece = (struct buf){0};
+    p->items = p->incarnations = 0;
+    return items;
+}
+
+static void close_piece(struct commit *c, size_t i)
+{
+    struct piece piece = {i, take_piece(participant(c, i))};
+    if (piece.items.n != 0) buf_put(&c->pieces, &piece, sizeof piece);
+}
+
+static void append_item(struct commit *c, size_t i, const struct txn_item *item)
+{
+    struct participant *p = participant(c, i);
+    if (p->items >= c->txn->data->options.piece_items || p->incarnations == TXN_PIECE_INCARNATIONS ||
+        p->piece.n + item->value.n > PIECE_BYTES)
+        close_piece(c, i);
+    size_t before = p->piece.n;
+    txn_item_put(item, &p->piece);
+    c->buffered += p->piece.n - before;
+    p->items++;
+    p->incarnations += txn_item_makes_incarnation(item);
+    p->writes = p->writes || txn_item_writes(item->kind);
+}
+
+/* A range becomes one item for each partition that it touches. */
+static void add_item(struct commit *c, struct table_ref table, struct txn_item item)
+{
+    struct point at = table_point(&table, item.key), boundary;
+    size_t i = participant_for(c, &table, &at);
+    while (txn_item_is_range(item.kind) && participant(c, i)->hi.slot == SLOT_ORDERED) {
+        boundary = participant(c, i)->hi;
+        struct txn_item part = item;
+        part.value = point_unit(&boundary);
+        if (item.value.n != 0 && bytes_compare(item.value, part.value) <= 0) break;
+        append_item(c, i, &part);
+        at = boundary;
+        item.key = point_unit(&at);
+        i = participant_for(c, &table, &at);
+    }
+    append_item(c, i, &item);
+}
+
+/* The partition has been split: its items are shared out again. */
+static enum status cut_again(struct commit *c, size_t i, struct bytes items, struct bytes bounds, struct error *err)
+{
+    struct participant *p = participant(c, i);
+    struct table_ref table = p->table;
+    struct reader in = reader_of(bounds);
+    struct point lo = point_get(&in), hi = point_get(&in);
+    struct txn_item item;
+    if (in.failed || !point_in(&p->at, &lo, &hi)) return error_set(err, ST_CORRUPT, "a partition named wrong bounds");
+    if (point_compare(&lo, &p->lo) > 0) p->lo = lo;
+    if (point_compare(&hi, &p->hi) < 0) p->hi = hi;
+    for (in = reader_of(items); txn_item_get(&in, &item);) add_item(c, table, item);
+    return ST_OK;
+}
+
+/* ---- answers ---- */
+
+static enum status note_locked_key(struct commit *c, size_t i, struct bytes items, uint64_t index, struct error *err)
+{
+    struct txn_item item = {0};
+    if (c->txn->optimistic) return error_set(err, ST_CONFLICT, "another transaction has locked a key");
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item) && index != 0;) index--;
+    c->locked_table = participant(c, i)->table;
+    c->locked_mode = item.kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE;
+    buf_clear(&c->locked_key);
+    buf_put_bytes(&c->locked_key, item.key);
+    return ST_BUSY;
+}
+
+static bool sent_any(const struct commit *c)
+{
+    for (size_t i = 0; i < participant_count(c); i++)
+        if (participant(c, i)->sent) return true;
+    return false;
+}
+
+static enum status wait_a_moment(struct commit *c, struct error *err)
+{
+    struct data_session *s = c->session;
+    if (s->lock_timeout_ns != 0 && env_now_ns(s->data->env) - c->began_ns >= s->lock_timeout_ns && !c->large)
+        return error_set(err, ST_LOCKED, "a key was not released within the lock timeout");
+    return session_back_off(s, c->waits++, err);
+}
+
+/* Acts on the answer to a piece that was not accepted. ST_OK: its items have been put back, to be sent again. */
+static enum status piece_refused(struct commit *c, size_t i, struct bytes items, const struct call *call,
+                                 struct error *err)
+{
+    const struct txn_answer *answer = &call->answer;
+    struct table_ref table = participant(c, i)->table;
+    struct txn_item item;
+    enum status st;
+    if (call->status != ST_OK) return call_error(call, err);
+    switch (answer->verdict) {
+    case VERDICT_MOVED: return cut_again(c, i, items, answer->rest, err);
+    case VERDICT_LOCKED: return note_locked_key(c, i, items, answer->number, err);
+    case VERDICT_ABORTED: c->above = MAX(c->above, answer->number); return ST_BUSY;
+    case VERDICT_EXISTS:
+        buf_clear(&c->session->failed_key);
+        buf_put_bytes(&c->session->failed_key, answer->rest);
+        return error_set(err, ST_EXISTS, "the key already exists");
+    case VERDICT_BLOCKED:
+        st = sent_any(c) && c->txn->priority >= answer->number ? ST_BUSY : wait_a_moment(c, err);
+        break;
+    case VERDICT_GUARD_CHANGED: st = guards_refresh(c->session, &table, answer->number, err); break;
+    default: return call_error(call, err);
+    }
+    for (struct reader in = reader_of(items); st == ST_OK && txn_item_get(&in, &item);) add_item(c, table, item);
+    return st;
+}
+
+static struct txn_header header_for(const struct commit *c, const struct participant *p)
+{
+    struct txn_header header = txn_header_for(c->txn, p->table.id, p->table.internal ? TXN_FLAG_NO_FEED : 0);
+    header.above = c->above;
+    return header;
+}
+
+/* ---- preparing ---- */
+
+static void build_prepare(struct commit *c, const struct piece *piece, struct call *call)
+{
+    struct participant *p = participant(c, piece->participant);
+    struct txn_address to = address_of(p), decider = address_of(participant(c, c->decider));
+    struct txn_header header = header_for(c, p);
+    header.guard = 0; /* the decider checks them, at the commit timestamp */
+    if (p->prepared) header.flags |= TXN_FLAG_CONTINUES;
+    if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
+    p->sent = true;
+    heartbeat_add_site(c->txn, &p->table, &p->at);
+    call_init(call, &to, TXN_OP_PREPARE, header);
+    txn_address_put(&decider, &call->request.body);
+    buf_put_bytes(&call->request.body, buf_view(&piece->items));
+}
+
+static enum status take_prepared(struct commit *c, const struct piece *piece, const struct call *call,
+                                 struct error *err)
+{
+    if (call->status == ST_OUTCOME_UNKNOWN) /* of the PREPARE. The transaction's is known: it will not be committed */
+        return error_set(err, ST_UNAVAILABLE, "%s", call->request.err.text);
+    if (call->status != ST_OK || call->answer.verdict != VERDICT_OK)
+        return piece_refused(c, piece->participant, buf_view(&piece->items), call, err);
+    struct reader in = reader_of(call->answer.rest);
+    hlc_t prepare_ts = reader_varint(&in);
+    participant(c, piece->participant)->prepared = true;
+    c->first_prepare = c->first_prepare != 0 ? MIN(c->first_prepare, prepare_ts) : prepare_ts;
+    c->above = MAX(c->above, call->answer.number);
+    return ST_OK;
+}
+
+/* Prepares the first `count` closed pieces, in parallel. */
+static enum status prepare_pieces(struct commit *c, size_t count, struct error *err)
+{
+    struct piece *pieces = mem_copy(c->pieces.p, count * sizeof *pieces);
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    enum status st = ST_OK;
+    buf_consume(&c->pieces, count * sizeof *pieces);
+    for (size_t i = 0; i < count; i++) build_prepare(c, &pieces[i], &calls[i]);
+    calls_run(c->txn->data, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        c->buffered -= pieces[i].items.n;
+        if (st == ST_OK) st = take_prepared(c, &pieces[i], &calls[i], err);
+        call_deinit(&calls[i]);
+        buf_deinit(&pieces[i].items);
+    }
+    mem_free(calls);
+    mem_free(pieces);
+    return st == ST_OK ? session_check(c->session, err) : st;
+}
+
+/* A commit that may take long has a record at its decider before it has any other, so it needs no deadline. */
+static enum status open_at_decider(struct commit *c, struct error *err)
+{
+    enum status st = ST_OK;
+    c->large = true;
+    c->decider = ARRAY_OF(struct piece, c->pieces)[0].participant;
+    while (st == ST_OK && !participant(c, c->decider)->prepared) {
+        struct piece empty = {.participant = c->decider};
+        buf_extend(&c->pieces, sizeof empty);
+        memmove(c->pieces.p + sizeof empty, c->pieces.p, c->pieces.n - sizeof empty);
+        ARRAY_OF(struct piece, c->pieces)[0] = empty;
+        st = prepare_pieces(c, 1, err);
+    }
+    c->opened = c->first_prepare;
+    return st;
+}
+
+/* While the write set is being read: sends what is ready, so that memory stays bounded. */
+static enum status prepare_if_due(struct commit *c, struct error *err)
+{
+    if (c->buffered < BUFFERED_MAX && LENGTH_OF(struct piece, c->pieces) < PIECES_AT_ONCE) return ST_OK;
+    for (size_t i = 0; c->buffered >= BUFFERED_MAX && i < participant_count(c); i++) close_piece(c, i);
+    enum status st = c->decider == NONE ? open_at_decider(c, err) : ST_OK;
+    return st == ST_OK ? prepare_pieces(c, LENGTH_OF(struct piece, c->pieces), err) : st;
+}
+
+/* ---- reading the transaction ---- */
+
+static void add_key_items(struct commit *c, const struct table_ref *table, const struct key_state *state)
+{
+    struct bytes key = bytes_of(state->key.p + TXN_KEY_PREFIX, state->key.n - TXN_KEY_PREFIX);
+    const struct key_checks *checks = &state->checks;
+    const struct key_write *write = &state->write;
+    if (checks->has_version) add_item(c, *table, (struct txn_item){ITEM_VERSION, key, .number = checks->version});
+    if (checks->must_exist && (!checks->has_version || checks->version == 0))
+        add_item(c, *table, (struct txn_item){ITEM_EXISTS, key});
+    if (checks->unchanged_since != 0 && !checks->has_version)
+        add_item(c, *table, (struct txn_item){ITEM_UNCHANGED, key, .number = checks->unchanged_since});
+    if (write->must_be_absent) add_item(c, *table, (struct txn_item){ITEM_INSERT, key, write->value});
+    if (write->kind != 0 && !(write->must_be_absent && write->kind == ITEM_PUT))
+        add_item(c, *table, (struct txn_item){write->kind, key, write->value, write->number});
+}
+
+static enum status add_keys(struct commit *c, struct error *err)
+{
+    struct txn *t = c->txn;
+    struct table_ref table = {0};
+    struct key_state state;
+    enum status st = ST_OK;
+    if (t->writes == NULL) return ST_OK;
+    struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    for (size_t count = 1; st == ST_OK; count++) {
+        st = write_set_next(it, &state, err);
+        if (st == ST_NOT_FOUND) {
+            st = ST_OK;
+            break;
+        }
+        if (st == ST_OK && get_be32(state.key.p) != table.id) st = txn_table(t, get_be32(state.key.p), &table, err);
+        if (st == ST_OK) add_key_items(c, &table, &state);
+        if (st == ST_OK) st = prepare_if_due(c, err);
+        if (st == ST_OK && count % 1024 == 0) st = data_yield(c->session, err);
+    }
+    write_set_iterator_free(it);
+    return st;
+}
+
+static enum status add_ranges(struct commit *c, enum txn_item_kind kind, struct error *err)
+{
+    struct txn *t = c->txn;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < LENGTH_OF(struct range_check, t->ranges) && st == ST_OK; i++) {
+        const struct range_check *range = &ARRAY_OF(struct range_check, t->ranges)[i];
+        struct table_ref table;
+        if (range->kind != kind || (st = txn_table(t, range->table, &table, err)) != ST_OK) continue;
+        add_item(c, table, (struct txn_item){kind, buf_view(&range->lo), buf_view(&range->hi), range->since});
+        st = prepare_if_due(c, err);
+    }
+    return st;
+}
+
+/* The decider checks the guards of its own table. Those of other tables are validated like any key that was read. */
+static enum status add_foreign_guards(struct commit *c, struct error *err)
+{
+    struct txn *t = c->txn;
+    for (size_t i = 0; i < LENGTH_OF(struct guard, t->guards); i++) {
+        const struct guard *guard = &ARRAY_OF(struct guard, t->guards)[i];
+        struct table_ref table;
+        if (guard->table == participant(c, c->decider)->table.id) continue;
+        enum status st = txn_table(t, guard->table, &table, err);
+        if (st != ST_OK) return st;
+        add_item(c, table, (struct txn_item){ITEM_VERSION, buf_view(&guard->key), .number = guard->version});
+    }
+    return ST_OK;
+}
+
+/* The decider's locks are free one log round earlier than the others', and the lock taken last is most often the contended one. */
+static size_t choose_decider(const struct commit *c)
+{
+    const struct txn *t = c->txn;
+    size_t chosen = NONE;
+    if (t->sites.n != 0) {
+        const struct txn_address *last = &ARRAY_OF(struct site, t->sites)[LENGTH_OF(struct site, t->sites) - 1].address;
+        chosen = find_participant(c, last->table, &last->at);
+    }
+    for (size_t i = 0; i < participant_count(c); i++) {
+        bool good = chosen != NONE && participant(c, chosen)->piece.n != 0;
+        if (participant(c, i)->piece.n != 0 &&
+            (!good || (participant(c, i)->writes && !participant(c, chosen)->writes)))
+            chosen = i;
+    }
+    return chosen;
+}
+
+/* ---- deciding ---- */
+
+static void build_commit(struct commit *c, struct bytes items, struct call *call)
+{
+    const struct participant *decider = participant(c, c->decider);
+    struct txn_address to = address_of(decider);
+    struct buf others = {0};
+    for (size_t i = 0; i < participant_count(c); i++) {
+        struct txn_address address = address_of(participant(c, i));
+        if (i != c->decider && participant(c, i)->sent) txn_address_put(&address, &others);
+    }
+    bool needs_deadline = c->opened == 0 && c->first_prepare != 0;
+    call_init(call, &to, TXN_OP_COMMIT, header_for(c, decider));
+    buf_put_varint(&call->request.body, c->opened);
+    buf_put_varint(&call->request.body, needs_deadline ? c->first_prepare + hlc_from_ms(TXN_COMMIT_WINDOW_MS) : 0);
+    buf_put_lp(&call->request.body, buf_view(&others));
+    buf_put_bytes(&call->request.body, items);
+    buf_deinit(&others);
+}
+
+/* Sets commit_ts, or puts the decider's items back to be sent again. */
+static enum status decide(struct commit *c, struct error *err)
+{
+    struct participant *decider = participant(c, c->decider);
+    struct buf items = take_piece(decider);
+    struct call call;
+    enum status st = ST_OK;
+    c->buffered -= items.n;
+    build_commit(c, buf_view(&items), &call);
+    calls_run(c->txn->data, &call, 1);
+    if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
+        c->commit_ts = call.answer.number;
+        c->session->commit_copies = call.request.consistency.got.copies;
+    } else {
+        st = piece_refused(c, c->decider, buf_view(&items), &call, err);
+    }
+    call_deinit(&call);
+    buf_deinit(&items);
+    return st;
+}
+
+static enum status make_attempt(struct commit *c, struct error *err)
+{
+    enum status st = add_keys(c, err);
+    if (st == ST_OK) st = add_ranges(c, ITEM_RANGE, err);
+    /* Last, as these hold up every guarded request of their partitions until they are resolved. */
+    if (st == ST_OK) st = add_ranges(c, ITEM_GUARDED, err);
+    if (st == ST_OK && c->decider == NONE) c->decider = choose_decider(c);
+    if (st != ST_OK || c->decider == NONE) return st; /* all that it wrote was rolled back */
+    st = add_foreign_guards(c, err);
+    while (st == ST_OK && c->commit_ts == 0) {
+        for (size_t i = 0; i < participant_count(c); i++)
+            if (i != c->decider) close_piece(c, i);
+        st = c->pieces.n != 0 ? prepare_pieces(c, LENGTH_OF(struct piece, c->pieces), err) : decide(c, err);
+    }
+    return st;
+}
+
+/* ---- ending an attempt ---- */
+
+static struct resolution resolution_of(const struct commit *c)
+{
+    struct resolution r = {
+        .data = c->txn->data, .owner = c->txn->owner, .attempt = c->txn->attempt, .commit_ts = c->commit_ts};
+    for (size_t i = 0; i < participant_count(c); i++) {
+        struct txn_address address = address_of(participant(c, i));
+        if (participant(c, i)->sent) buf_put(&r.participants, &address, sizeof address);
+    }
+    r.has_decision = c->commit_ts != 0 && r.participants.n != 0;
+    if (r.has_decision) r.decider = address_of(participant(c, c->decider));
+    return r;
+}
+
+/* A COMMIT or RESOLVE releases the locks of its partition. If the commit's outcome is unknown, a release could come too early. */
+static void forget_sites_of_participants(struct commit *c, bool decider_too)
+{
+    struct txn *t = c->txn;
+    struct site *sites = ARRAY_OF(struct site, t->sites);
+    size_t kept = 0;
+    for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++) {
+        size_t p = find_participant(c, sites[i].address.table, &sites[i].address.at);
+        if (p == NONE || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
+    }
+    t->sites.n = kept * sizeof *sites;
+}
+
+static void clear_attempt(struct commit *c)
+{
+    for (size_t i = 0; i < participant_count(c); i++) {
+        struct participant *p = participant(c, i);
+        buf_deinit(&p->piece);
+        *p = (struct participant){.table = p->table, .at = p->at, .lo = p->lo, .hi = p->hi};
+    }
+    for (size_t i = 0; i < LENGTH_OF(struct piece, c->pieces); i++)
+        buf_deinit(&ARRAY_OF(struct piece, c->pieces)[i].items);
+    buf_clear(&c->pieces);
+    c->buffered = 0;
+    c->decider = NONE;
+    c->opened = c->first_prepare = 0;
+    c->txn->attempt = 0;
+}
+
+static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct error *err)
+{
+    struct resolution abort = resolution_of(c);
+    abort.flags = TXN_FLAG_KEEP_LOCKS;
+    resolution_run(&abort);
+    clear_attempt(c);
+    if (c->locked_mode == LOCK_NONE) return wait_a_moment(c, err);
+    struct buf results = {0};
+    struct fetch f = {.table = &c->locked_table,
+                      .keys = &(struct fetched){.key = buf_view(&c->locked_key)},
+                      .count = 1,
+                      .lock = c->locked_mode,
+                      .flags = TXN_FLAG_KEYS_ONLY | (attempts <= TRIES_UNLOCKED ? TXN_FLAG_INSTANT : 0),
+                      .results = &results};
+    c->locked_mode = LOCK_NONE;
+    enum status st = fetch_run(c->session, &f, err);
+    results_clear(&results);
+    return st;
+}
+
+static void finish(struct commit *c, enum status st)
+{
+    struct data *d = c->txn->data;
+    if (st == ST_OUTCOME_UNKNOWN) { /* the participants will ask the decider */
+        forget_sites_of_participants(c, true);
+        return;
+    }
+    struct resolution r = resolution_of(c);
+    if (st == ST_OK) *(r.has_decision ? &d->stats.commits_two_phase : &d->stats.commits_one_partition) += 1;
+    data_see(c->session, c->commit_ts);
+    for (size_t i = 0; st == ST_OK && i < LENGTH_OF(struct range_check, c->txn->ranges); i++) {
+        const struct range_check *range = &ARRAY_OF(struct range_check, c->txn->ranges)[i];
+        if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);
+    }
+    /* The client of a large transaction waits until it is written, so that it cannot get far ahead of the partitions. */
+    if (c->large || d->stopping) resolution_run(&r);
+    else if (r.participants.n != 0) resolution_start(&r);
+    forget_sites_of_participants(c, st == ST_OK);
+}
+
+enum status commit_logged(struct data_session *s, struct error *err)
+{
+    struct txn *t = s->txn;
+    struct commit c = {
+        .session = s, .txn = t, .decider = NONE, .above = s->token, .began_ns = env_now_ns(s->data->env)};
+    enum status st = session_check(s, err);
+    for (unsigned attempts = 1; st == ST_OK; attempts++) {
+        t->attempt = rng_next(&s->data->rng) | 1;
+        st = make_attempt(&c, err);
+        if (st != ST_BUSY) break;
+        st = prepare_to_retry(&c, attempts, err);
+    }
+    finish(&c, st);
+    clear_attempt(&c);
+    buf_deinit(&c.participants);
+    buf_deinit(&c.pieces);
+    buf_deinit(&c.locked_key);
+    return st;
+}

@@ -1,0 +1,257 @@
+/* data_internal.h - what the files of data/ share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_DATA_DATA_INTERNAL_H
+#define CAIRN_DATA_DATA_INTERNAL_H
+
+#include "base/hash.h"
+#include "base/map.h"
+#include "data/data_node.h"
+#include "data/write_set.h"
+#include "session/gate/gate.h"
+
+/* A struct buf used as an array. */
+#define ARRAY_OF(type, b)  ((type *)(void *)(b).p)
+#define LENGTH_OF(type, b) ((b).n / sizeof(type))
+
+struct data {
+    struct data_options options;
+    struct gate *gate;
+    struct env_loop *loop;
+    struct env *env;
+    struct fiber_pool *fibers;
+    struct env_worker *compute, *files;
+    char *spill_dir;
+    struct rng rng;
+    struct list sleepers; /* sessions in data_sleep */
+    struct list beating;  /* transactions that hold locks, records or snapshots */
+    struct env_timer heartbeat, stop_timer;
+    struct map guarded;    /* table → hlc_t: data_guarded_changed */
+    struct map recovering; /* hashes of the records that data_recover is working on */
+    bool stopping;
+    struct data_stats stats;
+};
+
+struct data_session {
+    struct data *data;
+    struct txn *txn; /* NULL: none is open */
+    struct level level;
+    hlc_t token;
+    uint64_t deadline_ns, lock_timeout_ns; /* 0: none */
+    bool cancelled;
+    struct link in_sleepers;
+    struct fiber *sleeper;
+    struct buf results; /* struct buf: what the values of the last data_get point into */
+    struct buf failed_key;
+    uint8_t commit_copies; /* how many disks had its last commit when that was answered */
+};
+
+/* A table as a transaction first saw it. */
+struct table_ref {
+    uint32_t id, rows;
+    struct partitioner by;
+    bool internal;
+};
+
+/* A partition whose leader may hold locks or a record of the transaction. */
+struct site {
+    struct txn_address address;
+    uint64_t partition_id;
+};
+
+struct guard {
+    uint32_t table;
+    struct buf key;
+    uint64_t version, sequence;
+    hlc_t read_at;
+};
+
+/* An ITEM_RANGE or ITEM_GUARDED. */
+struct range_check {
+    uint32_t table;
+    enum txn_item_kind kind;
+    struct buf lo, hi;
+    hlc_t since;
+};
+
+struct txn {
+    struct data *data;
+    struct txn_options options;
+    bool optimistic; /* data_run takes no locks, and a commit that meets one is a conflict */
+    uint64_t owner, priority, attempt;
+    uint64_t began_ns;
+    hlc_t snapshot;
+    struct buf tables;  /* struct table_ref */
+    struct buf pinning; /* uint32_t: the tables whose history it needs */
+
+    struct write_set *writes; /* NULL: empty */
+    uint64_t sequence, written_bytes;
+    bool wrote;
+    bool validates_reads;       /* its reads have to be validated even if it writes nothing */
+    struct buf ranges;          /* struct range_check */
+    struct buf guards;          /* struct guard */
+    struct buf key;             /* scratch: a key of the write set */
+    struct remote_views *views; /* data_run's; NULL: it was not used */
+    struct list cursors;
+
+    struct buf sites; /* struct site; the one last locked at is last */
+    struct txn_waiter waiter;
+    uint64_t waits;
+    struct link in_beating;
+    enum status failure; /* the last error of a call, for the metrics */
+};
+
+/* ---- data.c ---- */
+
+/* ST_OK, or why the session must not go on: stopped, cancelled, or past its deadline. */
+enum status session_check(const struct data_session *s, struct error *err);
+/* Sleeps for a random time that grows with `round`. */
+enum status session_back_off(struct data_session *s, unsigned round, struct error *err);
+void data_note_guarded(struct data *d, uint32_t table, hlc_t ts);
+
+/* ---- tables.c ---- */
+
+/* The table, if it can take part in transactions now. */
+enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err);
+/* Where a key lies; and the partition that has a point, by this node's map, which may lag: the whole table if it has none. */
+static inline struct point table_point(const struct table_ref *table, struct bytes key)
+{
+    struct point at;
+    place_of(table->by, key, &at);
+    return at;
+}
+struct partition_ref {
+    uint64_t id;
+    struct point lo, hi;
+};
+struct partition_ref table_partition(struct data *d, const struct table_ref *table, const struct point *at);
+static inline struct txn_address table_address(const struct table_ref *table, const struct point *at)
+{
+    return (struct txn_address){table->id, table->rows, *at};
+}
+
+/* ---- call.c: one op of model/txn, sent to a partition ---- */
+
+struct call {
+    struct request request; /* append the rest of the op to its body */
+    uint32_t rows;
+    /* After calls_run. With ST_OK, `answer` points into `result`. A read that is in an intent's way has VERDICT_BLOCKED. */
+    enum status status;
+    struct txn_answer answer;
+    struct buf result;
+    struct call_group *group;
+};
+void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, struct txn_header header);
+void call_deinit(struct call *c);
+/* Sends the calls in parallel, and waits for all. ST_NOT_FOUND: the table was dropped or repartitioned. */
+void calls_run(struct data *d, struct call *calls, size_t count);
+/* Sends a call without waiting for its answer, and deinits it. Needs no fiber. */
+void call_send(struct data *d, struct call *c);
+/* The status of a call that failed, or whose verdict the caller does not handle itself. */
+enum status call_error(const struct call *c, struct error *err);
+/* Runs one request of any kind, and waits for it; its result is appended to out_result. */
+enum status request_run(struct data *d, struct request *r, struct buf *out_result, struct error *err);
+
+/* Calls every partition of a table with an op that has only a header, whatever splits are under way. Blocked ones are asked
+ * again. */
+enum status call_each_partition(struct data_session *s, const struct table_ref *table, uint16_t opcode,
+                                void (*answered)(void *ctx, const struct txn_answer *answer), void *ctx,
+                                struct error *err);
+
+/* ---- txn.c ---- */
+
+enum status txn_table(struct txn *t, uint32_t table, struct table_ref *out, struct error *err);
+struct txn_header txn_header_for(const struct txn *t, uint32_t table, uint32_t flags);
+/* The key in the write set: table u32 | slot u16 | key, so that a partition's keys are adjacent. It lies in t->key. */
+struct bytes txn_key(struct txn *t, const struct table_ref *table, struct bytes key);
+#define TXN_KEY_PREFIX 6u
+enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
+                           const struct key_checks *checks, struct error *err);
+enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
+                          struct error *err);
+enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
+                          struct error *err);
+/* Takes the snapshot if there is none, and pins it in the table. */
+enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err);
+/* May its reads go to followers, each at its own time? */
+bool txn_reads_loosely(const struct data_session *s);
+/* Takes the transaction off its session, releases its locks at t->sites, and frees it. */
+void txn_end(struct data_session *s);
+/* Ends a call that began a transaction of its own if `implicit`: commits it after ST_OK, else aborts it. Returns the outcome. */
+enum status txn_end_call(struct data_session *s, bool implicit, enum status st, struct error *err);
+bool txn_begin_implicit(struct data_session *s); /* true if none was open */
+
+/* ---- heartbeat.c ---- */
+
+void heartbeat_init(struct data *d);
+void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at);
+void heartbeat_add_pin(struct txn *t, uint32_t table);
+void heartbeat_send(struct txn *t); /* now, to its sites: they learn how it waits */
+void heartbeat_release_sites(struct txn *t);
+
+/* ---- fetch.c: reads and locks keys at their partitions ---- */
+
+struct fetched {
+    struct bytes key;
+    size_t index; /* the caller's */
+    uint16_t slot;
+    bool done, skipped;
+    struct txn_value value;
+    struct txn_elements elements; /* with TXN_FLAG_HEADS */
+    hlc_t read_at;
+};
+struct fetch {
+    const struct table_ref *table;
+    struct fetched *keys; /* key and index are set; they are reordered */
+    size_t count;
+    enum lock_mode lock;
+    uint32_t flags; /* enum txn_flags */
+    bool skip_locked;
+    bool loose;     /* at the session's level */
+    bool unguarded; /* the transaction's guards are not sent along */
+    hlc_t read_ts, above;
+    struct buf *results; /* struct buf: takes the answers that the values point into */
+};
+enum status fetch_run(struct data_session *s, const struct fetch *f, struct error *err);
+void results_clear(struct buf *results);
+/* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed. */
+enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err);
+
+/* ---- scan.c ---- */
+
+void cursors_take_snapshot(struct txn *t); /* those that have none get the transaction's */
+hlc_t cursors_oldest_snapshot(const struct txn *t);
+void cursors_detach(struct txn *t);
+
+/* ---- resolve.c: the second phase ---- */
+
+struct resolution {
+    struct data *data;
+    uint64_t owner, attempt;
+    hlc_t commit_ts; /* 0: abort */
+    uint32_t flags;
+    struct buf participants; /* struct txn_address */
+    bool has_decision;       /* then the decider forgets it once all participants are resolved */
+    struct txn_address decider;
+};
+/* Both take over r->participants. What they cannot finish, the partitions' leaders report as abandoned. */
+void resolution_run(struct resolution *r);
+void resolution_start(const struct resolution *r);
+
+/* ---- remote_view.c: ops of the key-value model, run at the coordinator ---- */
+
+/* Reads, and unless the transaction is optimistic locks, those of the keys that it has not yet. */
+enum status remote_load(struct data_session *s, const struct table_ref *table, const struct bytes *keys, size_t count,
+                        struct error *err);
+enum status remote_run(struct data_session *s, const struct table_ref *table, const struct op *op,
+                       struct buf *out_result, struct error *err);
+/* Of a key that is loaded: whether it is absent, and then a time that its last deletion was not later than. */
+bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes key, hlc_t *out_since);
+enum status remote_collect_writes(struct data_session *s, struct error *err); /* into the write set */
+void remote_views_free(struct remote_views *views);                           /* NULL is fine */
+
+/* ---- commit.c ---- */
+
+/* Commits a transaction that needs the log. */
+enum status commit_logged(struct data_session *s, struct error *err);
+
+#endif

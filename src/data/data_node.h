@@ -1,0 +1,49 @@
+/* data_node.h - what the node needs to run the data API on a shard.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the shard's loop. */
+#ifndef CAIRN_DATA_DATA_NODE_H
+#define CAIRN_DATA_DATA_NODE_H
+
+#include "data/data.h"
+
+struct txn_record;
+
+struct data_options {
+    struct gate *gate;
+    const char *spill_dir;   /* for the write sets of large transactions; copied, and created when first needed */
+    size_t txn_memory_bytes; /* of a write set, beyond which it is spilled; 0: the default */
+    unsigned piece_items;    /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
+    /* Runs once, after data_stop, when every fiber has returned. */
+    void (*stopped)(void *ctx);
+    void *ctx;
+};
+
+struct data *data_new(const struct data_options *options);
+void data_stop(struct data *d); /* call it before gate_stop */
+void data_free(struct data *d); /* after `stopped`, and after every session was closed; NULL is fine */
+
+/* Finishes a transaction whose coordinator is silent (host_options.abandoned). */
+void data_recover(struct data *d, uint32_t rows, const struct point *at, const struct txn_record *record);
+
+enum txn_abort_cause {
+    ABORT_CONFLICT,
+    ABORT_DEADLOCK,
+    ABORT_LOCK_TIMEOUT,
+    ABORT_TOO_OLD,
+    ABORT_UNAVAILABLE,
+    ABORT_OTHER, /* mostly: the client rolled back */
+    ABORT_CAUSES
+};
+const char *txn_abort_cause_name(enum txn_abort_cause cause);
+
+/* Of the transactions that this shard coordinates. */
+struct data_stats {
+    uint64_t open;
+    uint64_t commits_read_only, commits_one_partition, commits_two_phase, unknown;
+    uint64_t aborts[ABORT_CAUSES];
+    uint64_t recovered, spilled_bytes;
+};
+void data_stats(const struct data *d, struct data_stats *out);
+
+#endif

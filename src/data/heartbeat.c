@@ -1,0 +1,113 @@
+/* heartbeat.c - tells leaders that a transaction is alive, what it waits for, and which snapshot it still reads.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A leader drops the locks of a transaction that it has not heard of for two seconds, and then aborts its prepared records. */
+#include "data/data_internal.h"
+
+#define HEARTBEAT_NS (400 * NS_PER_MS)
+#define PIN_AFTER_NS (2 * NS_PER_S)   /* a younger snapshot is covered by the table's retention */
+#define PIN_MAX_MS   (3600ull * 1000) /* an older one is not pinned any more, and soon too old */
+
+static void send_alive(struct txn *t, const struct txn_address *to, hlc_t pin)
+{
+    struct call c;
+    call_init(&c, to, TXN_OP_ALIVE, (struct txn_header){.owner = t->owner});
+    txn_waiter_put(&t->waiter, &c.request.body);
+    buf_put_varint(&c.request.body, pin);
+    call_send(t->data, &c);
+}
+
+/* The oldest timestamp whose history the transaction needs; 0: none that it may pin. */
+static hlc_t oldest_needed(const struct txn *t)
+{
+    hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->snapshot != 0 ? t->snapshot : UINT64_MAX);
+    for (size_t i = 0; i < LENGTH_OF(struct range_check, t->ranges); i++) {
+        hlc_t since = ARRAY_OF(struct range_check, t->ranges)[i].since;
+        if (since != 0) oldest = MIN(oldest, since);
+    }
+    uint64_t open_ms = (env_now_ns(t->data->env) - t->began_ns) / NS_PER_MS;
+    bool expired = open_ms > PIN_MAX_MS && hlc_ms(oldest) + PIN_MAX_MS < env_wall_ms(t->data->env);
+    return oldest == UINT64_MAX || expired ? 0 : oldest;
+}
+
+void heartbeat_send(struct txn *t)
+{
+    hlc_t pin = oldest_needed(t);
+    for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++)
+        send_alive(t, &ARRAY_OF(struct site, t->sites)[i].address, pin);
+}
+
+static void send_pins(struct txn *t)
+{
+    hlc_t pin = oldest_needed(t);
+    for (size_t i = 0; pin != 0 && i < LENGTH_OF(uint32_t, t->pinning); i++) {
+        struct table_ref table;
+        struct point at, end;
+        if (txn_table(t, ARRAY_OF(uint32_t, t->pinning)[i], &table, NULL) != ST_OK) continue;
+        for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;
+             at = table_partition(t->data, &table, &at).hi) {
+            struct txn_address to = table_address(&table, &at);
+            send_alive(t, &to, pin);
+        }
+    }
+}
+
+static void on_heartbeat(struct env_timer *timer)
+{
+    struct data *d = CONTAINER_OF(timer, struct data, heartbeat);
+    uint64_t now = env_now_ns(d->env);
+    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k)) {
+        struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
+        if (now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
+        if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
+    }
+    if (!list_empty(&d->beating)) env_timer_start(timer, HEARTBEAT_NS);
+}
+
+void heartbeat_init(struct data *d)
+{
+    list_init(&d->beating);
+    env_timer_init(d->loop, &d->heartbeat, on_heartbeat);
+}
+
+static void start_beating(struct txn *t)
+{
+    struct data *d = t->data;
+    if (!link_linked(&t->in_beating)) list_push_back(&d->beating, &t->in_beating);
+    if (d->heartbeat.due_ns == 0 && !d->stopping) env_timer_start(&d->heartbeat, HEARTBEAT_NS);
+}
+
+void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)
+{
+    struct site site = {table_address(table, at), table_partition(t->data, table, at).id};
+    struct site *sites = ARRAY_OF(struct site, t->sites);
+    size_t count = LENGTH_OF(struct site, t->sites);
+    start_beating(t);
+    for (size_t i = count; i-- != 0;) {
+        if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
+        site = sites[i];
+        sites[i] = sites[count - 1];
+        sites[count - 1] = site;
+        return;
+    }
+    buf_put(&t->sites, &site, sizeof site);
+}
+
+void heartbeat_add_pin(struct txn *t, uint32_t table)
+{
+    for (size_t i = 0; i < LENGTH_OF(uint32_t, t->pinning); i++)
+        if (ARRAY_OF(uint32_t, t->pinning)[i] == table) return;
+    buf_put_u32(&t->pinning, table);
+    start_beating(t);
+}
+
+void heartbeat_release_sites(struct txn *t)
+{
+    for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++) {
+        struct call c;
+        call_init(&c, &ARRAY_OF(struct site, t->sites)[i].address, TXN_OP_RELEASE,
+                  (struct txn_header){.owner = t->owner});
+        call_send(t->data, &c);
+    }
+    buf_clear(&t->sites);
+}

@@ -1,0 +1,428 @@
+/* remote_view.c - runs ops of the key-value model at the coordinator, on keys that lie in any partitions.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The op sees a table of one partition. Three views lie on one another:
+ *
+ *   the op's overlay            dropped if the op fails
+ *   the transaction's overlay   becomes the write set at commit: each key's new head, and its elements
+ *   the remote view             fetches heads and elements from their leaders when they are first read
+ *
+ * Elements hang on incarnations, and two partitions may have used the same one. So a fetched head is given the number of its key
+ * as its incarnation; those that ops create are timestamps, and far higher. */
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "model/view/op_overlay.h"
+
+#define FIRST_PAGE_ROWS 16u
+#define PAGE_ROWS_MAX   1024u
+#define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one */
+#define LOADED_BYTES    (1u << 30)  /* of all the heads and new elements that a transaction holds */
+/* An op has used at most this many timestamps after the version of a head. */
+#define TIMESTAMPS_USED 65536u
+
+static const struct partitioner ONE_SLOT = {.kind = SINGLE};
+
+struct remote_key {
+    struct buf key;
+    struct buf head;       /* empty: the key is absent */
+    uint64_t version;      /* if it is absent: no deletion of it was later */
+    bool has_all_elements; /* they are in `elements` */
+};
+
+struct remote_view {
+    struct data_session *session;
+    struct table_ref table;
+    struct point lo, hi;
+    struct op_counters counters;
+    struct op_view view;
+    struct op_overlay written;
+    struct buf keys;          /* struct remote_key; its incarnation is its index plus 1 */
+    struct row_tree by_key;   /* `number` is the index */
+    struct row_tree elements; /* rows that were fetched; `deleted`: known to be absent */
+    size_t cached_bytes;
+    struct buf value;  /* the last element that was not cached */
+    struct error *err; /* of the call under way */
+};
+
+struct remote_views {
+    struct buf all; /* struct remote_view * */
+    hlc_t ts;       /* of the next op */
+    size_t loaded_bytes;
+};
+
+static struct remote_key *key_at(const struct remote_view *v, uint64_t index)
+{
+    return &ARRAY_OF(struct remote_key, v->keys)[index];
+}
+
+/* The key that a fetched incarnation belongs to; NULL for one that an op has created. */
+static struct remote_key *owner_of(const struct remote_view *v, uint64_t incarnation)
+{
+    return incarnation - 1 < LENGTH_OF(struct remote_key, v->keys) ? key_at(v, incarnation - 1) : NULL;
+}
+
+static void element_row(const struct remote_view *v, uint64_t incarnation, struct bytes name, struct buf *out)
+{
+    buf_clear(out);
+    row_element(out, v->table.id, &v->lo, incarnation, name);
+}
+
+static enum status count_loaded(struct remote_views *views, size_t bytes, struct error *err)
+{
+    views->loaded_bytes += bytes;
+    if (views->loaded_bytes <= LOADED_BYTES) return ST_OK;
+    return error_set(err, ST_TOO_LARGE, "commands on keys of several partitions can hold at most 1 GiB at a time");
+}
+
+/* ---- heads ---- */
+
+static enum status keep_key(struct remote_view *v, const struct fetched *fetched, enum lock_mode lock,
+                            struct error *err)
+{
+    struct txn *t = v->session->txn;
+    const struct txn_value *value = &fetched->value;
+    uint64_t index = LENGTH_OF(struct remote_key, v->keys);
+    struct remote_key key = {.version = value->version, .has_all_elements = fetched->elements.complete};
+    struct txn_element element;
+    struct buf row = {0};
+    if (row_tree_find(&v->by_key, fetched->key) != NULL) return ST_OK; /* it was named twice */
+    buf_put_bytes(&key.key, fetched->key);
+    buf_put_bytes(&key.head, value->value);
+    size_t incarnation_at = txn_head_incarnation_at(value->value);
+    if (incarnation_at != 0) put_u64(key.head.p + incarnation_at, index + 1);
+    buf_put(&v->keys, &key, sizeof key);
+    row_tree_put(&v->by_key, fetched->key, BYTES_LIT(""))->number = index;
+    for (struct reader in = reader_of(fetched->elements.rows); txn_element_get(&in, &element);) {
+        element_row(v, index + 1, element.name, &row);
+        row_tree_put(&v->elements, buf_view(&row), element.value);
+    }
+    buf_deinit(&row);
+    if (value->found) t->views->ts = MAX(t->views->ts, value->version + TIMESTAMPS_USED);
+    t->validates_reads = true;
+    struct key_checks checks = {
+        .lock = lock, .has_version = true, .version = value->found ? value->version : 0, .read_at = fetched->read_at};
+    enum status st = count_loaded(t->views, value->value.n + fetched->elements.rows.n, err);
+    return st == ST_OK ? txn_add_checks(t, &v->table, fetched->key, &checks, err) : st;
+}
+
+static enum status load_keys(struct remote_view *v, const struct bytes *keys, size_t count, struct error *err)
+{
+    struct txn *t = v->session->txn;
+    struct buf results = {0};
+    struct fetch f = {.table = &v->table,
+                      .keys = mem_alloc((count + 1) * sizeof(struct fetched)),
+                      .lock = t->optimistic ? LOCK_NONE : LOCK_EXCLUSIVE,
+                      .flags = TXN_FLAG_HEADS,
+                      .results = &results};
+    bool sets_time = t->views->ts == 0;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        if (keys[i].n > DATA_KEY_MAX) st = error_set(err, ST_INVALID, "a key is longer than %u bytes", DATA_KEY_MAX);
+        if (row_tree_find(&v->by_key, keys[i]) == NULL)
+            f.keys[f.count++] = (struct fetched){.key = keys[i], .index = i};
+    }
+    if (st == ST_OK) st = fetch_run(v->session, &f, err);
+    for (size_t i = 0; i < f.count && st == ST_OK; i++) {
+        if (sets_time) t->views->ts = MAX(t->views->ts, f.keys[i].read_at);
+        st = keep_key(v, &f.keys[i], f.lock, err);
+        if (st == ST_OK && i % 1024 == 1023) st = data_yield(v->session, err);
+    }
+    mem_free(f.keys);
+    results_clear(&results);
+    return st;
+}
+
+static enum status get_head(struct remote_view *v, struct bytes key, struct bytes *out)
+{
+    enum status st = row_tree_find(&v->by_key, key) == NULL ? load_keys(v, &key, 1, v->err) : ST_OK;
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CONFLICT : st; /* of the table, not the key: the next try says so */
+    *out = buf_view(&key_at(v, row_tree_find(&v->by_key, key)->number)->head);
+    return out->n != 0 ? ST_OK : ST_NOT_FOUND;
+}
+
+/* ---- elements ---- */
+
+struct element_request {
+    struct bytes lo, hi; /* names; an empty hi has no end */
+    uint32_t flags;
+    size_t rows_max;
+};
+
+/* The caller deinits the call, which the elements point into. */
+static enum status fetch_elements(struct remote_view *v, const struct remote_key *key, struct element_request request,
+                                  struct call *c, struct txn_elements *out)
+{
+    struct point at = table_point(&v->table, buf_view(&key->key));
+    struct txn_address to = table_address(&v->table, &at);
+    struct buf *body = &c->request.body;
+    call_init(c, &to, TXN_OP_ELEMENTS, (struct txn_header){.flags = request.flags});
+    buf_put_varint(body, key->version);
+    buf_put_varint(body, request.rows_max);
+    buf_put_lp(body, buf_view(&key->key));
+    buf_put_lp(body, request.lo);
+    buf_put_lp(body, request.hi);
+    enum status st = data_yield(v->session, v->err);
+    if (st != ST_OK) return st;
+    calls_run(v->session->data, c, 1);
+    if (c->status != ST_OK || c->answer.verdict != VERDICT_OK) st = call_error(c, v->err);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CONFLICT : st;
+    struct reader in = reader_of(c->answer.rest);
+    *out = txn_elements_get(&in);
+    return ST_OK;
+}
+
+static enum status get_element(struct remote_view *v, struct bytes row, const struct row_parts *parts,
+                               struct bytes *out)
+{
+    const struct remote_key *key = owner_of(v, parts->incarnation);
+    const struct row_node *known = row_tree_find(&v->elements, row);
+    if (known != NULL) *out = known->value;
+    if (known != NULL) return known->deleted ? ST_NOT_FOUND : ST_OK;
+    if (key == NULL || key->has_all_elements) return ST_NOT_FOUND;
+    struct call c;
+    struct txn_elements page = {0};
+    struct txn_element element = {0};
+    enum status st = fetch_elements(v, key, (struct element_request){parts->rest, .flags = TXN_FLAG_POINT, 1}, &c,
+                                    &page);
+    struct reader in = reader_of(page.rows);
+    bool found = txn_element_get(&in, &element);
+    buf_clear(&v->value);
+    buf_put_bytes(&v->value, element.value);
+    call_deinit(&c);
+    if (st != ST_OK) return st;
+    *out = buf_view(&v->value);
+    if (v->cached_bytes < CACHED_BYTES) row_tree_put(&v->elements, row, *out)->deleted = !found;
+    v->cached_bytes += row.n + out->n;
+    return found ? ST_OK : ST_NOT_FOUND;
+}
+
+static enum status remote_get(void *ctx, struct bytes row, struct bytes *out)
+{
+    struct row_parts parts;
+    if (!row_parse(row, &parts)) return ST_NOT_FOUND;
+    if (parts.space == SPACE_HEAD) return get_head(ctx, parts.rest, out);
+    return parts.space == SPACE_ELEMENT ? get_element(ctx, row, &parts, out) : ST_NOT_FOUND;
+}
+
+struct element_scan {
+    struct bytes lo, hi; /* rows */
+    bool reverse;
+    bool (*each)(void *ctx, struct bytes row, struct bytes value);
+    void *ctx;
+};
+
+static void scan_cached(const struct remote_view *v, const struct element_scan *scan)
+{
+    const struct row_node *n = scan->reverse ? row_tree_below(&v->elements, scan->hi)
+                                             : row_tree_from(&v->elements, scan->lo);
+    while (n != NULL && bytes_compare(n->key, scan->lo) >= 0 && bytes_compare(n->key, scan->hi) < 0 &&
+           scan->each(scan->ctx, n->key, n->value))
+        n = scan->reverse ? row_tree_below(&v->elements, n->key) : row_tree_next(n);
+}
+
+static enum status scan_remote(struct remote_view *v, uint64_t incarnation, struct element_request request,
+                               const struct element_scan *scan)
+{
+    struct buf row = {0}, edge = {0};
+    enum status st = ST_OK;
+    for (bool more = true; more && st == ST_OK; request.rows_max = MIN(4 * request.rows_max, PAGE_ROWS_MAX)) {
+        struct call c;
+        struct txn_elements page = {0};
+        struct txn_element element;
+        st = fetch_elements(v, owner_of(v, incarnation), request, &c, &page);
+        for (struct reader in = reader_of(page.rows); more && txn_element_get(&in, &element);) {
+            element_row(v, incarnation, element.name, &row);
+            more = scan->each(scan->ctx, buf_view(&row), element.value);
+            buf_clear(&edge);
+            buf_put_bytes(&edge, element.name);
+        }
+        if (!scan->reverse) buf_put_u8(&edge, 0);
+        *(scan->reverse ? &request.hi : &request.lo) = buf_view(&edge);
+        more = more && !page.complete && edge.n != 0;
+        call_deinit(&c);
+    }
+    buf_deinit(&row);
+    buf_deinit(&edge);
+    return st;
+}
+
+static enum status remote_scan(void *ctx, struct bytes lo, struct bytes hi, bool reverse,
+                               bool (*each)(void *each_ctx, struct bytes row, struct bytes value), void *each_ctx)
+{
+    struct remote_view *v = ctx;
+    struct row_parts first, end;
+    struct element_scan scan = {lo, hi, reverse, each, each_ctx};
+    if (!row_parse(lo, &first) || first.space != SPACE_ELEMENT)
+        return error_set(v->err, ST_UNSUPPORTED, "a command that goes through all keys cannot run in this transaction");
+    const struct remote_key *key = owner_of(v, first.incarnation);
+    if (key == NULL || bytes_compare(lo, hi) >= 0) return ST_OK;
+    if (key->has_all_elements) {
+        scan_cached(v, &scan);
+        return ST_OK;
+    }
+    struct element_request request = {first.rest, .flags = reverse ? TXN_FLAG_REVERSE : 0, .rows_max = FIRST_PAGE_ROWS};
+    if (row_parse(hi, &end) && end.space == SPACE_ELEMENT && end.incarnation == first.incarnation)
+        request.hi = end.rest;
+    return scan_remote(v, first.incarnation, request, &scan);
+}
+
+/* ---- running ops ---- */
+
+static struct remote_view *view_of(struct data_session *s, const struct table_ref *table, struct error *err)
+{
+    struct txn *t = s->txn;
+    if (t->views == NULL) t->views = mem_zalloc(sizeof *t->views);
+    for (size_t i = 0; i < LENGTH_OF(struct remote_view *, t->views->all); i++) {
+        struct remote_view *known = ARRAY_OF(struct remote_view *, t->views->all)[i];
+        known->err = err;
+        if (known->table.id == table->id) return known;
+    }
+    struct remote_view *v = mem_zalloc(sizeof *v);
+    *v = (struct remote_view){.session = s, .table = *table, .err = err};
+    place_all(ONE_SLOT, &v->lo, &v->hi);
+    v->view = (struct op_view){.ctx = v,
+                               .table = table->id,
+                               .by = ONE_SLOT,
+                               .lo = &v->lo,
+                               .hi = &v->hi,
+                               .counters = &v->counters,
+                               .get = remote_get,
+                               .get_front = remote_get,
+                               .scan = remote_scan};
+    op_overlay_init(&v->written, &v->view);
+    buf_put(&t->views->all, &v, sizeof(struct remote_view *));
+    return v;
+}
+
+enum status remote_load(struct data_session *s, const struct table_ref *table, const struct bytes *keys, size_t count,
+                        struct error *err)
+{
+    return load_keys(view_of(s, table, err), keys, count, err);
+}
+
+bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes key, hlc_t *out_since)
+{
+    for (size_t i = 0; i < LENGTH_OF(struct remote_view *, t->views->all); i++) {
+        const struct remote_view *v = ARRAY_OF(struct remote_view *, t->views->all)[i];
+        const struct row_node *found = v->table.id == table->id ? row_tree_find(&v->by_key, key) : NULL;
+        if (found == NULL) continue;
+        *out_since = key_at(v, found->number)->version;
+        return key_at(v, found->number)->head.n == 0;
+    }
+    return false;
+}
+
+static enum status run_evaluated(const struct op *op, struct op_view *view, struct buf *out_result)
+{
+    struct buf encoded = {0};
+    struct op evaluated;
+    enum status st = op_evaluate(op, view, &encoded, out_result);
+    if (st == ST_OK && encoded.n != 0 && op_decode(buf_view(&encoded), &evaluated))
+        st = op_run(&evaluated, view, out_result);
+    buf_deinit(&encoded);
+    return st;
+}
+
+enum status remote_run(struct data_session *s, const struct table_ref *table, const struct op *op,
+                       struct buf *out_result, struct error *err)
+{
+    struct error failure = {0};
+    struct remote_view *v = view_of(s, table, &failure);
+    struct remote_views *views = s->txn->views;
+    struct op_overlay overlay;
+    if (views->ts == 0) views->ts = MAX(hlc_from_ms(env_wall_ms(s->data->env)), s->token);
+    op_overlay_init(&overlay, &v->written.view);
+    overlay.view.ts = ++views->ts;
+    views->ts += op_timestamps(op);
+    enum status st = op->flags & OP_EVALUATE ? run_evaluated(op, &overlay.view, out_result)
+                                             : op_run(op, &overlay.view, out_result);
+    size_t bytes = 0;
+    for (const struct row_node *n = row_tree_first(&overlay.writes); n != NULL; n = row_tree_next(n))
+        bytes += n->key.n + n->value.n;
+    if (st == ST_OK) st = count_loaded(views, bytes, &failure);
+    if (st == ST_OK) op_overlay_commit(&overlay);
+    op_overlay_deinit(&overlay);
+    if (st == ST_OK) return ST_OK;
+    return error_set(err, st, "%s", failure.status != ST_OK ? failure.text : status_name(st));
+}
+
+/* ---- the effects ---- */
+
+static bool put_whole_element(void *out, struct bytes row, struct bytes value)
+{
+    struct row_parts parts;
+    if (row_parse(row, &parts)) txn_element_put(&(struct txn_element){parts.rest, value}, out);
+    return ((struct buf *)out)->n <= DATA_VALUE_MAX; /* beyond that the write is refused */
+}
+
+/* Appends the elements of a written head. `whole`: all of them, and not only those that were written. */
+static enum status put_elements(struct remote_view *v, uint64_t incarnation, bool whole, struct buf *out)
+{
+    struct buf lo = {0}, hi = {0};
+    struct row_parts parts;
+    enum status st = ST_OK;
+    element_row(v, incarnation, BYTES_LIT(""), &lo);
+    element_row(v, incarnation + 1, BYTES_LIT(""), &hi);
+    if (whole) st = v->written.view.scan(&v->written, buf_view(&lo), buf_view(&hi), false, put_whole_element, out);
+    for (const struct row_node *n = row_tree_from(&v->written.writes, buf_view(&lo));
+         !whole && n != NULL && bytes_compare(n->key, buf_view(&hi)) < 0; n = row_tree_next(n))
+        if (row_parse(n->key, &parts)) txn_element_put(&(struct txn_element){parts.rest, n->value, n->deleted}, out);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return st;
+}
+
+static enum status collect_head(struct remote_view *v, struct bytes key, const struct row_node *head, struct error *err)
+{
+    struct txn *t = v->session->txn;
+    const struct row_node *loaded = row_tree_find(&v->by_key, key);
+    if (head->deleted && loaded != NULL && key_at(v, loaded->number)->head.n == 0) return ST_OK;
+    if (head->deleted) return txn_add_write(t, &v->table, key, &(struct key_write){.kind = ITEM_DELETE}, err);
+    if (txn_head_is_lock(head->value))
+        return error_set(err, ST_UNSUPPORTED, "a lock cannot be changed by a script, or with keys of other slots");
+    struct buf value = {0};
+    size_t incarnation_at = txn_head_incarnation_at(head->value);
+    uint64_t incarnation = incarnation_at != 0 ? get_u64(head->value.p + incarnation_at) : 0;
+    bool whole = incarnation != 0 && (loaded == NULL || incarnation != loaded->number + 1);
+    buf_put_lp(&value, head->value);
+    enum status st = incarnation != 0 ? put_elements(v, incarnation, whole, &value) : ST_OK;
+    struct key_write write = {.kind = ITEM_HEAD, .number = whole, .value = buf_view(&value)};
+    if (st == ST_OK) st = txn_add_write(t, &v->table, key, &write, err);
+    buf_deinit(&value);
+    return st;
+}
+
+enum status remote_collect_writes(struct data_session *s, struct error *err)
+{
+    const struct remote_views *views = s->txn->views;
+    struct row_parts parts;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < LENGTH_OF(struct remote_view *, views->all); i++) {
+        struct remote_view *v = ARRAY_OF(struct remote_view *, views->all)[i];
+        v->err = err;
+        for (const struct row_node *n = row_tree_first(&v->written.writes); n != NULL && st == ST_OK;
+             n = row_tree_next(n))
+            if (row_parse(n->key, &parts) && parts.space == SPACE_HEAD) st = collect_head(v, parts.rest, n, err);
+    }
+    return st;
+}
+
+void remote_views_free(struct remote_views *views)
+{
+    if (views == NULL) return;
+    for (size_t i = 0; i < LENGTH_OF(struct remote_view *, views->all); i++) {
+        struct remote_view *v = ARRAY_OF(struct remote_view *, views->all)[i];
+        for (size_t k = 0; k < LENGTH_OF(struct remote_key, v->keys); k++) {
+            buf_deinit(&key_at(v, k)->key);
+            buf_deinit(&key_at(v, k)->head);
+        }
+        op_overlay_deinit(&v->written);
+        row_tree_deinit(&v->by_key);
+        row_tree_deinit(&v->elements);
+        buf_deinit(&v->keys);
+        buf_deinit(&v->value);
+        mem_free(v);
+    }
+    buf_deinit(&views->all);
+    mem_free(views);
+}

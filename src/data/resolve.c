@@ -1,0 +1,129 @@
+/* resolve.c - the second phase of a commit, by its coordinator or by the leader of a partition that it has abandoned.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Every step can be repeated, and two that resolve one transaction at the same time do no harm. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "model/catalog/catalog.h"
+#include "model/txn/txn_directory.h"
+
+#define PIECES_AT_ONCE 4u /* of one partition */
+
+static struct txn_header header_of(const struct resolution *r)
+{
+    return (struct txn_header){.owner = r->owner, .attempt = r->attempt, .above = r->commit_ts, .flags = r->flags};
+}
+
+/* One RESOLVE for each of r->participants. A partition with pieces left is listed again, several times if it has many. False if a
+ * partition could not be reached. */
+static bool resolve_round(struct resolution *r)
+{
+    struct buf asked = r->participants;
+    const struct txn_address *to = ARRAY_OF(struct txn_address, asked);
+    size_t count = LENGTH_OF(struct txn_address, asked);
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    bool reached = true;
+    r->participants = (struct buf){0};
+    for (size_t i = 0; i < count; i++) call_init(&calls[i], &to[i], TXN_OP_RESOLVE, header_of(r));
+    calls_run(r->data, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        bool answered = calls[i].status == ST_OK && calls[i].answer.verdict == VERDICT_OK;
+        bool last_of_partition = i + 1 == count || to[i + 1].table != to[i].table ||
+                                 !point_equal(&to[i + 1].at, &to[i].at);
+        reached = reached && (answered || calls[i].status == ST_NOT_FOUND);
+        for (uint64_t k = 0; answered && last_of_partition && k < MIN(calls[i].answer.number, PIECES_AT_ONCE); k++)
+            buf_put(&r->participants, &to[i], sizeof to[i]);
+        call_deinit(&calls[i]);
+    }
+    mem_free(calls);
+    buf_deinit(&asked);
+    return reached;
+}
+
+void resolution_run(struct resolution *r)
+{
+    bool reached = true;
+    while (r->participants.n != 0) reached = resolve_round(r) && reached;
+    buf_deinit(&r->participants);
+    if (!r->has_decision || (!reached && !MUTATION("txn_decision_forgotten_early"))) return;
+    struct call forget;
+    call_init(&forget, &r->decider, TXN_OP_FORGET, header_of(r));
+    call_send(r->data, &forget);
+}
+
+static void run_started(void *resolution)
+{
+    resolution_run(resolution);
+    mem_free(resolution);
+}
+
+void resolution_start(const struct resolution *r) { data_spawn(r->data, run_started, mem_copy(r, sizeof *r)); }
+
+/* ---- abandoned transactions ---- */
+
+struct recovery {
+    struct resolution resolution;
+    uint64_t id;    /* in data.recovering */
+    bool undecided; /* the decider has to be asked first */
+    hlc_t prepare_ts;
+};
+
+/* Learns the outcome, which is an abort if there is none yet. False: the decider cannot be reached now. */
+static bool settle(struct recovery *recovery)
+{
+    struct resolution *r = &recovery->resolution;
+    struct call c;
+    call_init(&c, &r->decider, TXN_OP_SETTLE, header_of(r));
+    buf_put_varint(&c.request.body, recovery->prepare_ts + hlc_from_ms(TXN_COMMIT_WINDOW_MS));
+    calls_run(r->data, &c, 1);
+    bool answered = c.status == ST_OK && c.answer.verdict == VERDICT_OK;
+    r->commit_ts = answered ? c.answer.number : 0;
+    call_deinit(&c);
+    return answered || c.status == ST_NOT_FOUND; /* a table that is gone will commit nothing */
+}
+
+static void recover(void *ctx)
+{
+    struct recovery *recovery = ctx;
+    struct resolution *r = &recovery->resolution;
+    bool known = !recovery->undecided || settle(recovery);
+    r->data->stats.recovered += known && recovery->undecided;
+    if (known) resolution_run(r);
+    buf_deinit(&r->participants);
+    map_remove(&r->data->recovering, recovery->id);
+    mem_free(recovery);
+}
+
+/* The table whose partitions have these rows; 0: none that this node knows. */
+static uint32_t table_with_rows(const struct data *d, uint32_t rows)
+{
+    const struct catalog *catalog = gate_catalog(d->gate);
+    for (size_t i = 0; catalog != NULL && i < catalog->table_count; i++)
+        if (catalog_table_is_own(&catalog->tables[i]) && catalog->tables[i].rows == rows) return catalog->tables[i].id;
+    return 0;
+}
+
+void data_recover(struct data *d, uint32_t rows, const struct point *at, const struct txn_record *record)
+{
+    struct txn_address here = {table_with_rows(d, rows), rows, *at}, other;
+    uint64_t id = record->attempt ^ point_hash(at) ^ hash_u64(rows);
+    if (d->stopping || here.table == 0 || map_get(&d->recovering, id) != NULL) return;
+    struct recovery recovery = {.resolution = {.data = d,
+                                               .owner = record->owner,
+                                               .attempt = record->attempt,
+                                               .commit_ts = record->state == RECORD_COMMITTED ? record->commit_ts : 0,
+                                               .has_decision = record->is_decision,
+                                               .decider = here},
+                                .id = id,
+                                .undecided = record->state == RECORD_PREPARED,
+                                .prepare_ts = record->prepare_ts};
+    struct resolution *r = &recovery.resolution;
+    struct reader decider = reader_of(record->decider), participants = reader_of(record->participants);
+    if (recovery.undecided && !txn_address_get(&decider, &r->decider)) return;
+    if (recovery.undecided || record->pieces_resolved != record->pieces) buf_put(&r->participants, &here, sizeof here);
+    while (reader_left(&participants) != 0 && txn_address_get(&participants, &other))
+        buf_put(&r->participants, &other, sizeof other);
+    map_set(&d->recovering, id, d);
+    data_spawn(d, recover, mem_copy(&recovery, sizeof recovery));
+}

@@ -1,0 +1,204 @@
+/* run.c - ops of the key-value model through the data API: alone, in a transaction, or by callback.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "model/catalog/catalog.h"
+#include "model/kv/kv_build.h"
+#include "model/result.h"
+
+#define TIMEOUT_NS (10 * NS_PER_S) /* of a request that names none: for all its attempts and waits together */
+
+static bool collect_key(void *keys, struct bytes key, bool read)
+{
+    buf_put(keys, &key, sizeof key);
+    return true;
+}
+
+/* ---- WATCH ----
+ *
+ * The version that WATCH sees of an absent key is the negated time of its partition's last deletion (model/kv/kv_internal.h), so
+ * within one partition any deletion looks like a change. Here the leader tells when that key itself may last have been deleted. In
+ * the remote view an absent key has version 0, so the watch is rewritten to 0 if it holds, and to 1 if it does not. */
+
+static void rewrite_watches(struct txn *t, const struct table_ref *table, uint16_t opcode, uint8_t *body, size_t size)
+{
+    struct reader in = reader_of(bytes_of(body, size));
+    struct op inner;
+    if (opcode != KV_MULTI && opcode != KV_ONCE) return;
+    for (uint64_t count = reader_varint(&in); count != 0 && !in.failed; count--) {
+        struct bytes key = reader_lp(&in);
+        uint8_t *field = body + size - reader_left(&in);
+        uint64_t watched = reader_u64(&in);
+        hlc_t deleted_by;
+        if (in.failed || opcode == KV_ONCE || !remote_is_absent(t, table, key, &deleted_by)) continue;
+        bool was_absent = watched == 0 || watched > INT64_MAX;
+        put_u64(field, was_absent && deleted_by <= 0 - watched ? 0 : 1);
+    }
+    if (opcode == KV_ONCE && reader_varint(&in) == 1 && op_decode(reader_lp(&in), &inner) && inner.opcode == KV_MULTI)
+        rewrite_watches(t, table, KV_MULTI, body + (inner.body.p - body), inner.body.n);
+}
+
+/* ---- in a transaction ---- */
+
+static enum status run_in_transaction(struct data_session *s, uint32_t table_id, struct op op, struct buf *out_result,
+                                      struct error *err)
+{
+    struct table_ref table;
+    struct buf keys = {0}, rewritten = {0};
+    op_keys(&op, collect_key, &keys);
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    if (st == ST_OK) st = remote_load(s, &table, ARRAY_OF(struct bytes, keys), LENGTH_OF(struct bytes, keys), err);
+    if (st == ST_OK && (op.opcode == KV_MULTI || op.opcode == KV_ONCE) && op.body.n != 0) {
+        buf_put_bytes(&rewritten, op.body);
+        rewrite_watches(s->txn, &table, op.opcode, rewritten.p, rewritten.n);
+        op.body = buf_view(&rewritten);
+    }
+    if (st == ST_OK) st = remote_run(s, &table, &op, out_result, err);
+    buf_deinit(&keys);
+    buf_deinit(&rewritten);
+    return st;
+}
+
+enum status data_run_lock(struct data_session *s, uint32_t table_id, const struct bytes *keys, size_t count,
+                          struct error *err)
+{
+    struct table_ref table;
+    ASSERT(s->txn != NULL);
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    return txn_end_call(s, false, st == ST_OK ? remote_load(s, &table, keys, count, err) : st, err);
+}
+
+/* ---- as a transaction of its own ---- */
+
+struct lone_op {
+    uint32_t table;
+    struct op op;
+    struct buf *result;
+    size_t result_began;
+    unsigned attempts;
+};
+
+/* The first attempt takes no locks, so it reads all partitions at once. Later ones queue for them, and so do not starve. */
+static enum status attempt_lone_op(struct data_session *s, void *ctx, struct error *err)
+{
+    struct lone_op *lone = ctx;
+    s->txn->optimistic = lone->attempts++ == 0;
+    lone->result->n = lone->result_began;
+    return run_in_transaction(s, lone->table, lone->op, lone->result, err);
+}
+
+static enum status run_atomically(struct data_session *s, uint32_t table, struct op op, struct buf *out_result,
+                                  struct error *err)
+{
+    struct lone_op lone = {table, op, out_result, out_result->n};
+    enum status st = txn_run(s, TXN_READ_COMMITTED, attempt_lone_op, &lone, err);
+    if (st != ST_OK) out_result->n = lone.result_began;
+    return st;
+}
+
+struct key_places {
+    struct partitioner by;
+    struct point at;
+    bool any, apart;
+};
+
+static bool place_key(void *ctx, struct bytes key, bool read)
+{
+    struct key_places *places = ctx;
+    struct point at;
+    place_of(places->by, key, &at);
+    places->apart = places->any && !point_equal(&at, &places->at);
+    places->any = true;
+    places->at = at;
+    return !places->apart;
+}
+
+static enum status run_alone(struct data_session *s, uint32_t table, struct op op, struct buf *out_result,
+                             struct error *err)
+{
+    const struct catalog_table *t = gate_table(s->data->gate, table);
+    enum status st = session_check(s, err);
+    if (st != ST_OK) return st;
+    struct key_places places = {.by = t != NULL ? definition_keys_by(&t->is) : (struct partitioner){0}};
+    op_keys(&op, place_key, &places);
+    if (!places.any) return error_set(err, ST_INVALID, "the op names no key");
+    if (t == NULL || places.apart || is_dealt(places.by)) return run_atomically(s, table, op, out_result, err);
+    bool reads = op.flags & OP_READ;
+    struct request r = {.kind = reads ? REQUEST_READ : REQUEST_WRITE,
+                        .table = table,
+                        .at = places.at,
+                        .opcode = op.opcode,
+                        .op_flags = op.flags,
+                        .consistency = {.level = reads ? s->level : (struct level){0}, .after = s->token}};
+    buf_put_bytes(&r.body, op.body);
+    st = request_run(s->data, &r, out_result, err);
+    if (st == ST_OK) data_see(s, r.consistency.got.ts);
+    buf_deinit(&r.body);
+    return st;
+}
+
+enum status data_run(struct data_session *s, uint32_t table, uint16_t opcode, uint8_t op_flags, struct bytes body,
+                     struct buf *out_result, struct error *err)
+{
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = opcode, .flags = op_flags, .body = body};
+    if (s->txn == NULL) return run_alone(s, table, op, out_result, err);
+    return txn_end_call(s, false, run_in_transaction(s, table, op, out_result, err), err);
+}
+
+enum status data_sequence(struct data_session *s, uint32_t table, struct bytes key, int64_t delta, int64_t *out_sum,
+                          struct error *err)
+{
+    struct buf body = {0}, encoded = {0};
+    struct result result = {0};
+    kv_build_key_i64(&body, key, delta);
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_INCR, .body = buf_view(&body)};
+    enum status st = run_alone(s, table, op, &encoded, err);
+    struct reader in = reader_of(buf_view(&encoded));
+    if (st == ST_OUTCOME_UNKNOWN) /* at worst some numbers are skipped */
+        st = error_set(err, ST_UNAVAILABLE, "the counter's partition did not answer in time");
+    if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))
+        st = error_set(err, ST_INVALID, "the counter is not a number, or would overflow");
+    if (st == ST_OK) *out_sum = result.number;
+    buf_deinit(&body);
+    buf_deinit(&encoded);
+    return st;
+}
+
+/* ---- by callback ---- */
+
+bool data_has_transactions(struct data *d, uint32_t table)
+{
+    struct table_ref ref;
+    return table_ref_of(d, table, &ref, NULL) == ST_OK;
+}
+
+struct submitted {
+    struct data *data;
+    struct request *request;
+};
+
+static void run_submitted(void *ctx)
+{
+    struct submitted submitted = *(struct submitted *)ctx;
+    struct request *r = submitted.request;
+    struct data_session *s = data_session_open(submitted.data);
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
+    struct buf result = {0};
+    mem_free(ctx);
+    data_see(s, r->consistency.after);
+    data_set_deadline(s, (r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS) + r->body.n * NS_PER_US);
+    r->status = run_atomically(s, r->table, op, &result, &r->err);
+    if (r->status == ST_CONFLICT || r->status == ST_DEADLOCK) r->status = r->err.status = ST_OVERLOADED;
+    r->result = buf_view(&result);
+    r->result_whole = NULL;
+    r->consistency.got = (struct receipt){.level = LEVEL_STRONG, .node_id = gate_self(s->data->gate), .ts = s->token};
+    r->consistency.got.copies = r->kind == REQUEST_WRITE ? s->commit_copies : 0;
+    data_session_close(s);
+    r->done(r);
+    buf_deinit(&result);
+}
+
+void data_submit(struct data *d, struct request *r)
+{
+    data_spawn(d, run_submitted, mem_copy(&(struct submitted){d, r}, sizeof(struct submitted)));
+}

@@ -1,0 +1,299 @@
+/* scan.c - cursors: a range of keys, page by page, merged with the transaction's own writes.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A page is one partition's answer for the next stretch of the range. The transaction's writes in that stretch are merged into
+ * it, a bounded number for each call of data_next. */
+#include "base/mem.h"
+#include "data/data_internal.h"
+
+#define FIRST_PAGE_ROWS 256u
+#define PAGE_ROWS_MAX   16384u
+#define BULK_ROWS       1024u /* a page of more than this is read by a worker */
+#define OWN_ROWS_MAX    4096u /* of the transaction's own, for one data_next */
+#define OWN_BYTES_MAX   (1u << 20)
+
+struct data_cursor {
+    struct data_session *session;
+    struct data_session *own_session; /* outside a transaction: holds one for this cursor alone */
+    struct txn *txn;                  /* NULL: it has ended */
+    struct link in_txn;
+    uint32_t table_id;
+    struct table_ref table;
+    unsigned flags;
+    bool reverse, sees_writes;
+    uint64_t sequence; /* of the last write that it sees */
+    hlc_t snapshot;
+    size_t page_rows;
+    struct buf lo, hi; /* what no page has been asked for yet */
+    bool exhausted;    /* nothing is */
+
+    struct buf page;             /* the answer that `stored` reads */
+    struct reader stored;        /* its rows that have not been returned */
+    struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
+    bool in_page;
+
+    struct buf rows;     /* struct data_row */
+    struct buf own_text; /* the keys and values of own rows among them */
+};
+
+struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct data_range range, unsigned flags,
+                              size_t expected_rows)
+{
+    struct data_cursor *c = mem_zalloc(sizeof *c);
+    c->session = s;
+    if (s->txn == NULL) {
+        c->own_session = data_session_open(s->data);
+        txn_begin(c->own_session, (struct txn_options){0});
+    }
+    struct txn *t = c->txn = s->txn != NULL ? s->txn : c->own_session->txn;
+    list_push_back(&t->cursors, &c->in_txn);
+    c->table_id = table;
+    c->flags = t->options.as_of != 0 ? flags & ~(unsigned)DATA_LATEST : flags;
+    c->reverse = (flags & DATA_REVERSE) != 0;
+    c->sees_writes = t->wrote;
+    c->sequence = t->sequence;
+    c->snapshot = t->snapshot;
+    c->page_rows = expected_rows != 0 ? MIN(expected_rows, PAGE_ROWS_MAX) : FIRST_PAGE_ROWS;
+    buf_put_bytes(&c->lo, range.lo);
+    buf_put_bytes(&c->hi, range.hi);
+    c->exhausted = range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0;
+    return c;
+}
+
+void data_cursor_close(struct data_cursor *c)
+{
+    if (c == NULL) return;
+    if (c->txn != NULL) link_remove(&c->in_txn);
+    if (c->own_session != NULL) txn_end(c->own_session);
+    data_session_close(c->own_session);
+    buf_deinit(&c->lo);
+    buf_deinit(&c->hi);
+    buf_deinit(&c->page);
+    buf_deinit(&c->page_lo);
+    buf_deinit(&c->page_hi);
+    buf_deinit(&c->rows);
+    buf_deinit(&c->own_text);
+    mem_free(c);
+}
+
+void cursors_take_snapshot(struct txn *t)
+{
+    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+        struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
+        if (c->snapshot == 0) c->snapshot = t->snapshot;
+    }
+}
+
+hlc_t cursors_oldest_snapshot(const struct txn *t)
+{
+    hlc_t oldest = UINT64_MAX;
+    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+        const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
+        if (c->snapshot != 0 && !c->exhausted) oldest = MIN(oldest, c->snapshot);
+    }
+    return oldest;
+}
+
+void cursors_detach(struct txn *t)
+{
+    for (struct link *k; (k = list_pop_front(&t->cursors)) != NULL;)
+        CONTAINER_OF(k, struct data_cursor, in_txn)->txn = NULL;
+}
+
+static void set_key(struct buf *b, struct bytes key)
+{
+    buf_clear(b);
+    buf_put_bytes(b, key);
+}
+
+/* ---- pages ---- */
+
+/* A point of the partition that has the last keys below hi. Boundaries are not longer than a unit, so the keys just below one share
+ * their partition with the longest unit below it. */
+static struct point point_below(const struct table_ref *table, struct bytes hi)
+{
+    struct point at = table_point(table, hi);
+    if (at.n < hi.n) return at;
+    if (at.n != 0 && at.unit[at.n - 1] == 0) {
+        at.n--;
+        return at;
+    }
+    if (at.n != 0) at.unit[at.n - 1]--;
+    memset(at.unit + at.n, 0xff, POINT_UNIT_MAX - at.n);
+    at.n = POINT_UNIT_MAX;
+    return at;
+}
+
+static bool next_stored(struct reader *in, struct data_row *out)
+{
+    if (reader_left(in) == 0 || *in->p == 0) return false;
+    reader_u8(in);
+    out->key = reader_lp(in);
+    out->version = reader_varint(in);
+    out->value = reader_lp(in);
+    return !in->failed;
+}
+
+static enum status take_page(struct data_cursor *c, struct call *call, struct error *err)
+{
+    struct data_row row;
+    struct reader in = c->stored = reader_of(call->answer.rest);
+    while (next_stored(&in, &row)) continue;
+    reader_u8(&in);
+    struct bytes cut = reader_bytes(&in, reader_left(&in));
+    if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
+    buf_deinit(&c->page);
+    c->page = call->result;
+    call->result = (struct buf){0};
+    c->in_page = true;
+    c->exhausted = cut.n == 0;
+    set_key(&c->page_lo, c->reverse && cut.n != 0 ? cut : buf_view(&c->lo));
+    set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
+    set_key(c->reverse ? &c->hi : &c->lo, cut);
+    c->page_rows = MIN(4 * c->page_rows, PAGE_ROWS_MAX);
+
+    struct txn *t = c->txn;
+    bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
+    if (!serializable && !(c->flags & DATA_VALIDATE)) return ST_OK;
+    t->validates_reads = t->validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
+    struct data_range read = {buf_view(&c->page_lo), buf_view(&c->page_hi)};
+    return txn_add_range(t, c->table.id, ITEM_RANGE, read, call->answer.number, err);
+}
+
+static enum status ask_for_page(struct data_session *s, struct data_cursor *c, bool loose, struct error *err)
+{
+    struct point at = c->reverse ? point_below(&c->table, buf_view(&c->hi)) : table_point(&c->table, buf_view(&c->lo));
+    struct txn_address to = table_address(&c->table, &at);
+    struct call call;
+    hlc_t read_ts = loose || c->flags & DATA_LATEST ? 0 : c->snapshot;
+    uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
+                     (c->page_rows > BULK_ROWS && c->page.n != 0 ? TXN_FLAG_BULK : 0);
+    call_init(&call, &to, TXN_OP_SCAN, txn_header_for(c->txn, c->table.id, flags));
+    call.request.consistency = (struct consistency){.after = loose ? s->token : read_ts};
+    if (loose) call.request.consistency.level = s->level;
+    buf_put_varint(&call.request.body, read_ts);
+    buf_put_varint(&call.request.body, c->page_rows);
+    buf_put_lp(&call.request.body, buf_view(&c->lo));
+    buf_put_lp(&call.request.body, buf_view(&c->hi));
+    calls_run(s->data, &call, 1);
+    enum txn_verdict verdict = call.status == ST_OK ? call.answer.verdict : VERDICT_COUNT;
+    enum status st = ST_OK;
+    if (verdict == VERDICT_OK) {
+        data_see(s, call.answer.number);
+        st = take_page(c, &call, err);
+    } else if (verdict == VERDICT_GUARD_CHANGED) {
+        st = guards_refresh(s, &c->table, call.answer.number, err);
+    } else if (verdict != VERDICT_BLOCKED) {
+        st = call_error(&call, err);
+    }
+    call_deinit(&call);
+    return st;
+}
+
+/* `s` is the session that has the cursor's transaction. */
+static enum status fetch_page(struct data_session *s, struct data_cursor *c, struct error *err)
+{
+    enum status st = txn_table(c->txn, c->table_id, &c->table, err);
+    if (st != ST_OK) return st;
+    if (!place_ordered(c->table.by)) return error_set(err, ST_UNSUPPORTED, "only an ordered table can be scanned");
+    bool loose = c->snapshot == 0 && !(c->flags & DATA_VALIDATE) && txn_reads_loosely(s);
+    if (!loose && !(c->flags & DATA_LATEST)) {
+        if (c->snapshot == 0 || c->snapshot == c->txn->options.as_of) st = txn_need_snapshot(s, &c->table, err);
+        heartbeat_add_pin(c->txn, c->table.id);
+    }
+    return st == ST_OK ? ask_for_page(s, c, loose, err) : st;
+}
+
+/* ---- merging ---- */
+
+/* Returns the stored rows that come before the key, and passes over the one that has it. */
+static void return_stored_before(struct data_cursor *c, const struct bytes *key)
+{
+    struct data_row row;
+    for (struct reader in = c->stored; next_stored(&in, &row); c->stored = in) {
+        int order = key == NULL ? -1 : c->reverse ? bytes_compare(*key, row.key) : bytes_compare(row.key, *key);
+        if (order > 0) return;
+        if (order < 0) buf_put(&c->rows, &row, sizeof row);
+    }
+}
+
+/* Its text is pointed at later, when own_text no longer moves. */
+static void return_own(struct data_cursor *c, struct bytes key, struct bytes value)
+{
+    if (c->flags & DATA_KEYS_ONLY) value.n = 0;
+    buf_put(&c->rows, &(struct data_row){{NULL, key.n}, {NULL, value.n}, DATA_OWN_VERSION}, sizeof(struct data_row));
+    buf_put_bytes(&c->own_text, key);
+    buf_put_bytes(&c->own_text, value);
+}
+
+static void point_at_own_text(struct data_cursor *c)
+{
+    struct reader text = reader_of(buf_view(&c->own_text));
+    for (size_t i = 0; i < LENGTH_OF(struct data_row, c->rows); i++) {
+        struct data_row *row = &ARRAY_OF(struct data_row, c->rows)[i];
+        if (row->version != DATA_OWN_VERSION) continue;
+        row->key = reader_bytes(&text, row->key.n);
+        row->value = reader_bytes(&text, row->value.n);
+    }
+}
+
+static struct write_set_iterator *iterate_own(struct data_cursor *c)
+{
+    struct buf lo = {0};
+    buf_put_bytes(&lo, txn_key(c->txn, &c->table, buf_view(&c->page_lo)));
+    struct bytes hi = txn_key(c->txn, &c->table, buf_view(&c->page_hi));
+    if (c->page_hi.n == 0) put_be16(c->txn->key.p + 4, SLOT_ORDERED + 1);
+    struct write_set_iterator *it = write_set_iterate(c->txn->writes, buf_view(&lo), hi, c->reverse, c->sequence);
+    buf_deinit(&lo);
+    return it;
+}
+
+static enum status merge_own_writes(struct data_cursor *c, struct error *err)
+{
+    struct write_set_iterator *it = iterate_own(c);
+    struct key_state own;
+    enum status st;
+    for (size_t seen = 0; (st = write_set_next(it, &own, err)) == ST_OK; seen++) {
+        struct bytes key = bytes_of(own.key.p + TXN_KEY_PREFIX, own.key.n - TXN_KEY_PREFIX);
+        if (seen == OWN_ROWS_MAX || c->own_text.n >= OWN_BYTES_MAX) { /* the next call goes on with this key */
+            set_key(c->reverse ? &c->page_hi : &c->page_lo, key);
+            if (c->reverse) buf_put_u8(&c->page_hi, 0);
+            break;
+        }
+        if (own.write.kind == 0) continue;
+        return_stored_before(c, &key);
+        if (own.write.kind != ITEM_DELETE) return_own(c, key, own.write.value);
+    }
+    write_set_iterator_free(it);
+    return st;
+}
+
+static enum status return_from_page(struct data_cursor *c, struct error *err)
+{
+    enum status st = c->sees_writes ? merge_own_writes(c, err) : ST_NOT_FOUND;
+    if (st != ST_NOT_FOUND) return st;
+    return_stored_before(c, NULL);
+    c->in_page = false;
+    return ST_OK;
+}
+
+enum status data_next(struct data_cursor *c, const struct data_row **out_rows, size_t *out_count, struct error *err)
+{
+    struct data_session *s = c->own_session != NULL ? c->own_session : c->session;
+    enum status st = ST_OK;
+    if (c->txn == NULL) return error_set(err, ST_INVALID, "the cursor's transaction has ended");
+    s->level = c->session->level;
+    data_see(s, c->session->token);
+    buf_clear(&c->rows);
+    buf_clear(&c->own_text);
+    while (st == ST_OK && c->rows.n == 0 && (c->in_page || !c->exhausted)) {
+        st = data_yield(c->session, err);
+        if (st == ST_OK) st = c->in_page ? return_from_page(c, err) : fetch_page(s, c, err);
+    }
+    data_see(c->session, s->token);
+    if (st != ST_OK) return txn_end_call(s, false, st, err);
+    if (c->sees_writes) point_at_own_text(c);
+    *out_rows = ARRAY_OF(struct data_row, c->rows);
+    *out_count = LENGTH_OF(struct data_row, c->rows);
+    return ST_OK;
+}

@@ -1,0 +1,50 @@
+/* spill.h - sorted runs of keys and values in a temporary file.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    the part of a write set that is on disk. The file has no name once it is open, so it goes with the process.
+ * Format:     a run is a series of blocks; a block is records (key lp, value lp). The index in memory has each block's CRC32C.
+ * Threading:  one fiber at a time; calls block while a worker does the I/O. */
+#ifndef CAIRN_DATA_SPILL_H
+#define CAIRN_DATA_SPILL_H
+
+#include "env/env.h"
+
+struct spill_run;
+
+struct spill {
+    struct env *env;
+    struct env_worker *worker;
+    const char *dir;
+    struct env_file *file;
+    uint64_t bytes;
+    struct spill_run *runs; /* oldest first */
+    size_t run_count;
+};
+void spill_deinit(struct spill *s); /* blocks if it is called in a fiber */
+
+/* Appends a run of `count` records, at least one, which `next` gives in ascending order of their keys. */
+enum status spill_write_run(struct spill *s, size_t count,
+                            void (*next)(void *ctx, struct bytes *out_key, struct bytes *out_value), void *ctx,
+                            struct error *err);
+
+bool spill_may_have(const struct spill *s, size_t run, struct bytes key);
+bool spill_overlaps(const struct spill *s, size_t run, struct bytes lo, struct bytes hi); /* an empty hi: no end */
+
+/* A place in a run. Zero-initialised, with `spill` and `run` set, is ready for a seek. */
+struct spill_cursor {
+    struct spill *spill;
+    size_t run;
+    bool valid;
+    struct bytes key, value; /* if valid; borrowed until the cursor moves */
+
+    size_t block;
+    struct buf text;
+    struct buf offsets; /* u32: where each record of the block begins */
+    size_t record;
+};
+void spill_cursor_deinit(struct spill_cursor *c);
+/* To the first record at or above the key; in reverse to the last one below it, where an empty key is the end. */
+enum status spill_seek(struct spill_cursor *c, struct bytes key, bool reverse, struct error *err);
+enum status spill_step(struct spill_cursor *c, bool reverse, struct error *err);
+
+#endif

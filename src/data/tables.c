@@ -1,0 +1,185 @@
+/* tables.c - finds tables and their partitions; creates and drops internal tables.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "model/catalog/catalog.h"
+#include "session/admin/table_change.h"
+
+/* How long an internal table keeps history for readers that have not pinned their snapshot yet. */
+#define INTERNAL_RETENTION_MS 15000u
+
+enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, struct error *err)
+{
+    const struct catalog_table *t = gate_table(d->gate, table);
+    if (t == NULL && gate_table_gone(d->gate, table)) return error_set(err, ST_NOT_FOUND, "the table was dropped");
+    if (t == NULL) return error_set(err, ST_UNAVAILABLE, "this node does not know the table yet");
+    enum status st = gate_require_version(d->gate, CLUSTER_VERSION_2, "a transaction", err);
+    if (st != ST_OK) return st;
+    const char *kind = NULL;
+    if (definition_replication(&t->is) == REPLICATION_PRIMARY) kind = "has primary replication";
+    else if (t->is.by.kind == EVERYWHERE) kind = "is a multi-master table";
+    else if (keys_have_parts(t->is.by)) kind = "spreads each key over its partitions";
+    else if (catalog_successor(gate_catalog(d->gate), t) != NULL) kind = "is being repartitioned";
+    if (kind != NULL)
+        return error_set(err, ST_UNSUPPORTED, "table '%s' %s, so it cannot take part in a transaction", t->is.name,
+                         kind);
+    *out = (struct table_ref){.id = t->id, .rows = t->rows, .by = t->is.by, .internal = definition_is_internal(&t->is)};
+    return ST_OK;
+}
+
+struct partition_ref table_partition(struct data *d, const struct table_ref *table, const struct point *at)
+{
+    struct partition_ref ref = {0};
+    const struct gate_partition *p = gate_partition_of(d->gate, table->id, at);
+    if (p != NULL) return (struct partition_ref){p->partition_id, p->lo, p->hi};
+    place_all(table->by, &ref.lo, &ref.hi);
+    return ref;
+}
+
+void data_spans(struct data *d, uint32_t table, struct data_range range,
+                void (*each)(void *ctx, struct data_range span, uint64_t leader_node), void *ctx)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    /* A copy, as the callback may ask for other maps. */
+    struct gate_partition *all = mem_copy(map.partitions, map.partition_count * sizeof *all);
+    for (size_t i = 0; i < map.partition_count; i++) {
+        struct data_range span = {point_unit(&all[i].lo), point_unit(&all[i].hi)};
+        if (bytes_compare(range.lo, span.lo) > 0) span.lo = range.lo;
+        if (span.hi.n == 0 || (range.hi.n != 0 && bytes_compare(range.hi, span.hi) < 0)) span.hi = range.hi;
+        if (span.hi.n == 0 || bytes_compare(span.lo, span.hi) < 0) each(ctx, span, all[i].leader_node);
+    }
+    mem_free(all);
+}
+
+/* ---- changes of the catalog ---- */
+
+struct waited_change {
+    struct table_change change;
+    struct fiber *fiber;
+    bool done;
+};
+
+static void on_changed(struct table_change *change)
+{
+    struct waited_change *w = CONTAINER_OF(change, struct waited_change, change);
+    w->done = true;
+    fiber_wake(w->fiber);
+}
+
+static enum status change_table(struct data_session *s, enum table_verb verb, const struct table_definition *definition,
+                                struct error *err)
+{
+    enum status st = session_check(s, err);
+    if (st != ST_OK) return st;
+    struct waited_change w = {.change = {.verb = (uint8_t)verb, .definition = *definition, .done = on_changed},
+                              .fiber = fiber_current()};
+    table_change_submit(s->data->gate, &w.change);
+    while (!w.done) fiber_suspend();
+    return w.change.status == ST_OK ? ST_OK : error_set(err, w.change.status, "%s", w.change.err.text);
+}
+
+/* Afterwards this node knows every table that existed when it was called. */
+static enum status catch_up(struct data_session *s, struct error *err)
+{
+    struct table_definition none;
+    definition_init(&none);
+    return change_table(s, TABLE_LOOK, &none, err);
+}
+
+enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err)
+{
+    struct gate *gate = s->data->gate;
+    enum status st = gate_table_named(gate, name) == NULL ? catch_up(s, err) : ST_OK;
+    if (st != ST_OK) return st;
+    const struct catalog_table *t = gate_table_named(gate, name);
+    if (t == NULL)
+        return error_set(err, ST_NOT_FOUND, "table '%.*s' does not exist", (int)MIN(name.n, 80), (const char *)name.p);
+    *out_table = t->id;
+    return ST_OK;
+}
+
+static enum status define_internal(const char *name, struct table_definition *out, struct error *err)
+{
+    definition_init(out);
+    out->by = (struct partitioner){.kind = ORDERED};
+    out->retention_ms = INTERNAL_RETENTION_MS;
+    return definition_internal_name(out, bytes_str(name), err);
+}
+
+enum status data_internal_table_find(struct data *d, const char *name, uint32_t *out_table)
+{
+    struct table_definition definition;
+    if (define_internal(name, &definition, NULL) != ST_OK) return ST_NOT_FOUND;
+    const struct catalog_table *t = gate_any_table_named(d->gate, bytes_str(definition.name));
+    if (t == NULL) return ST_NOT_FOUND;
+    *out_table = t->id;
+    return ST_OK;
+}
+
+enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err)
+{
+    struct table_definition definition;
+    if (data_internal_table_find(s->data, name, out_table) == ST_OK) return ST_OK;
+    enum status st = define_internal(name, &definition, err);
+    if (st == ST_OK) st = catch_up(s, err);
+    if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
+    st = change_table(s, TABLE_CREATE, &definition, err);
+    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = catch_up(s, err);
+    if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
+    return error_set(err, ST_UNAVAILABLE, "the internal table '%s' could not be created in time", name);
+}
+
+enum status data_internal_table_drop(struct data_session *s, const char *name, struct error *err)
+{
+    struct table_definition definition;
+    enum status st = define_internal(name, &definition, err);
+    return st == ST_OK ? change_table(s, TABLE_DROP, &definition, err) : st;
+}
+
+/* ---- locks, for people ---- */
+
+struct lock_listing {
+    uint32_t table;
+    void (*each)(void *ctx, const struct data_lock_info *lock);
+    void *ctx;
+};
+
+static void list_locks(void *ctx, const struct txn_answer *answer)
+{
+    const struct lock_listing *listing = ctx;
+    struct txn_lock_info lock;
+    for (struct reader in = reader_of(answer->rest); txn_lock_info_get(&in, &lock);)
+        listing->each(listing->ctx, &(struct data_lock_info){.table = listing->table,
+                                                             .key = lock.key,
+                                                             .range_hi = lock.range_hi,
+                                                             .is_range = lock.is_range,
+                                                             .mode = (enum data_lock)MIN(lock.mode, LOCK_EXCLUSIVE),
+                                                             .granted = lock.granted,
+                                                             .transaction = lock.owner,
+                                                             .node_id = lock.node_id,
+                                                             .age_ms = lock.age_ms,
+                                                             .blocked_by = lock.blocked_by});
+}
+
+enum status data_each_lock(struct data_session *s, void (*each)(void *ctx, const struct data_lock_info *lock),
+                           void *ctx, struct error *err)
+{
+    struct buf tables = {0};
+    const struct catalog *catalog = gate_catalog(s->data->gate);
+    for (size_t i = 0; catalog != NULL && i < catalog->table_count; i++) {
+        struct table_ref table;
+        if (catalog_table_is_own(&catalog->tables[i]) &&
+            table_ref_of(s->data, catalog->tables[i].id, &table, NULL) == ST_OK)
+            buf_put(&tables, &table, sizeof table);
+    }
+    enum status st = ST_OK;
+    for (size_t i = 0; i < LENGTH_OF(struct table_ref, tables) && st == ST_OK; i++) {
+        const struct table_ref *table = &ARRAY_OF(struct table_ref, tables)[i];
+        st = call_each_partition(s, table, TXN_OP_LOCKS, list_locks, &(struct lock_listing){table->id, each, ctx}, err);
+        if (st == ST_NOT_FOUND) st = ST_OK; /* dropped meanwhile */
+    }
+    buf_deinit(&tables);
+    return st;
+}

@@ -1,0 +1,467 @@
+/* txn.c - a transaction from its beginning to its end: snapshots, buffered writes, savepoints and guards.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "data/data_internal.h"
+
+#define RANGES_MAX      1000000u
+#define FUTURE_MS       1000u /* how far as_of may be ahead of this node's clock */
+#define RETRY_FOR_NS    (30 * NS_PER_S)
+#define RECHECK_KEYS    1000u /* at a time */
+#define DELETE_BATCH    1000u
+#define PRIORITY_RANDOM 20u /* bits below the time that a transaction began */
+
+void txn_begin(struct data_session *s, struct txn_options options)
+{
+    struct data *d = s->data;
+    ASSERT(s->txn == NULL);
+    struct txn *t = s->txn = mem_zalloc(sizeof *t);
+    t->data = d;
+    t->options = options;
+    t->owner = rng_next(&d->rng) >> 1 | 2; /* never 0 or 1, and positive as a signed number */
+    t->priority = env_wall_ms(d->env) << PRIORITY_RANDOM | t->owner >> (64 - PRIORITY_RANDOM);
+    t->began_ns = env_now_ns(d->env);
+    t->snapshot = options.as_of;
+    t->waiter.node_id = gate_self(d->gate);
+    list_init(&t->cursors);
+    d->stats.open++;
+}
+
+bool txn_active(const struct data_session *s) { return s->txn != NULL; }
+
+bool txn_begin_implicit(struct data_session *s)
+{
+    bool implicit = s->txn == NULL;
+    if (implicit) txn_begin(s, (struct txn_options){0});
+    return implicit;
+}
+
+enum status txn_end_call(struct data_session *s, bool implicit, enum status st, struct error *err)
+{
+    if (st != ST_OK) s->txn->failure = st;
+    if (implicit && st == ST_OK) return txn_commit(s, err);
+    if (implicit) txn_abort(s);
+    return st;
+}
+
+enum status txn_table(struct txn *t, uint32_t table, struct table_ref *out, struct error *err)
+{
+    for (size_t i = 0; i < LENGTH_OF(struct table_ref, t->tables); i++) {
+        *out = ARRAY_OF(struct table_ref, t->tables)[i];
+        if (out->id == table) return ST_OK;
+    }
+    enum status st = table_ref_of(t->data, table, out, err);
+    if (st == ST_OK) buf_put(&t->tables, out, sizeof *out);
+    return st;
+}
+
+/* ---- snapshots ---- */
+
+void txn_statement(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    if (t != NULL && t->options.isolation == TXN_READ_COMMITTED) t->snapshot = t->options.as_of;
+}
+
+hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->snapshot : 0; }
+
+bool txn_reads_loosely(const struct data_session *s)
+{
+    const struct txn *t = s->txn;
+    return s->level.kind != LEVEL_STRONG && t->options.isolation == TXN_READ_COMMITTED && t->options.as_of == 0 &&
+           t->writes == NULL && t->sites.n == 0;
+}
+
+static void keep_latest(void *latest, const struct txn_answer *answer)
+{
+    *(hlc_t *)latest = MAX(*(hlc_t *)latest, answer->number);
+}
+
+/* No clock is trusted: the snapshot is the latest time of any leader that it may read from. */
+enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err)
+{
+    struct txn *t = s->txn;
+    hlc_t latest = s->token;
+    enum status st = ST_OK;
+    ASSERT(t != NULL);
+    if (hlc_ms(t->options.as_of) > env_wall_ms(s->data->env) + FUTURE_MS && t->options.as_of > s->token)
+        return error_set(err, ST_INVALID, "the time to read at is in the future");
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        struct table_ref table;
+        st = txn_table(t, tables[i], &table, err);
+        if (st == ST_OK) heartbeat_add_pin(t, table.id);
+        if (st == ST_OK && t->snapshot == 0)
+            st = call_each_partition(s, &table, TXN_OP_TIME, keep_latest, &latest, err);
+    }
+    if (st != ST_OK) return st;
+    if (t->snapshot == 0) t->snapshot = latest;
+    data_see(s, latest);
+    cursors_take_snapshot(t);
+    return ST_OK;
+}
+
+enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err)
+{
+    return txn_snapshot(s, &table->id, 1, err);
+}
+
+/* ---- guards ---- */
+
+void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    if (version == DATA_OWN_VERSION) return;
+    for (size_t i = 0; i < LENGTH_OF(struct guard, t->guards); i++) {
+        struct guard *known = &ARRAY_OF(struct guard, t->guards)[i];
+        if (known->table != table || known->version != version || !bytes_equal(buf_view(&known->key), key)) continue;
+        known->read_at = MAX(known->read_at, read_at);
+        return;
+    }
+    struct guard guard = {.table = table, .version = version, .sequence = ++t->sequence, .read_at = MAX(read_at, 1)};
+    buf_put_bytes(&guard.key, key);
+    buf_put(&t->guards, &guard, sizeof guard);
+}
+
+static void drop_guards_after(struct txn *t, uint64_t sequence)
+{
+    for (size_t count; (count = LENGTH_OF(struct guard, t->guards)) != 0; t->guards.n -= sizeof(struct guard)) {
+        struct guard *last = &ARRAY_OF(struct guard, t->guards)[count - 1];
+        if (last->sequence <= sequence) return;
+        buf_deinit(&last->key);
+    }
+}
+
+void txn_changes_guarded(struct data_session *s, uint32_t table)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    for (size_t i = 0; i < LENGTH_OF(struct range_check, t->ranges); i++) {
+        const struct range_check *known = &ARRAY_OF(struct range_check, t->ranges)[i];
+        if (known->kind == ITEM_GUARDED && known->table == table) return;
+    }
+    buf_put(&t->ranges, &(struct range_check){.table = table, .kind = ITEM_GUARDED}, sizeof(struct range_check));
+}
+
+struct txn_header txn_header_for(const struct txn *t, uint32_t table, uint32_t flags)
+{
+    struct txn_header header = {.owner = t->owner, .attempt = t->attempt, .priority = t->priority, .flags = flags};
+    for (size_t i = 0; i < LENGTH_OF(struct guard, t->guards); i++) {
+        const struct guard *guard = &ARRAY_OF(struct guard, t->guards)[i];
+        if (guard->table == table && (header.guard == 0 || guard->read_at < header.guard))
+            header.guard = guard->read_at;
+    }
+    return header;
+}
+
+/* ---- the write set ---- */
+
+struct bytes txn_key(struct txn *t, const struct table_ref *table, struct bytes key)
+{
+    buf_clear(&t->key);
+    buf_put_be32(&t->key, table->id);
+    buf_put_be16(&t->key, place_slot(table->by, key));
+    buf_put_bytes(&t->key, key);
+    return buf_view(&t->key);
+}
+
+static struct write_set *writes_of(struct txn *t)
+{
+    struct data *d = t->data;
+    if (t->writes == NULL)
+        t->writes = write_set_new(
+            &(struct write_set_options){d->env, d->files, d->spill_dir, d->options.txn_memory_bytes});
+    return t->writes;
+}
+
+enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
+                           const struct key_checks *checks, struct error *err)
+{
+    return write_set_check(writes_of(t), txn_key(t, table, key), checks, err);
+}
+
+enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
+                          struct error *err)
+{
+    if (t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot write");
+    if (key.n > DATA_KEY_MAX) return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
+    if (write->value.n > DATA_VALUE_MAX)
+        return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
+    if (t->written_bytes + key.n + write->value.n > DATA_TXN_BYTES_MAX)
+        return error_set(err, ST_TOO_LARGE, "a transaction can write at most %llu GiB", DATA_TXN_BYTES_MAX >> 30);
+    t->written_bytes += key.n + write->value.n;
+    t->wrote = true;
+    return write_set_write(writes_of(t), txn_key(t, table, key), ++t->sequence, write, err);
+}
+
+/* Makes the last range longer if the new one adjoins it, as the pages of a scan do. */
+static bool extend_last_range(struct txn *t, uint32_t table, struct data_range range, hlc_t since)
+{
+    if (t->ranges.n == 0) return false;
+    struct range_check *last = &ARRAY_OF(struct range_check, t->ranges)[LENGTH_OF(struct range_check, t->ranges) - 1];
+    if (last->kind != ITEM_RANGE || last->table != table || last->since != since) return false;
+    bool after = last->hi.n != 0 && bytes_equal(buf_view(&last->hi), range.lo);
+    bool before = range.hi.n != 0 && bytes_equal(buf_view(&last->lo), range.hi);
+    if (!after && !before)
+        return bytes_equal(buf_view(&last->lo), range.lo) && bytes_equal(buf_view(&last->hi), range.hi);
+    buf_clear(after ? &last->hi : &last->lo);
+    buf_put_bytes(after ? &last->hi : &last->lo, after ? range.hi : range.lo);
+    return true;
+}
+
+enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
+                          struct error *err)
+{
+    if (extend_last_range(t, table, range, since)) return ST_OK;
+    if (LENGTH_OF(struct range_check, t->ranges) == RANGES_MAX)
+        return error_set(err, ST_TOO_LARGE, "a transaction can validate at most %u ranges", RANGES_MAX);
+    struct range_check check = {.table = table, .kind = kind, .since = since};
+    buf_put_bytes(&check.lo, range.lo);
+    buf_put_bytes(&check.hi, range.hi);
+    buf_put(&t->ranges, &check, sizeof check);
+    heartbeat_add_pin(t, table);
+    return ST_OK;
+}
+
+static enum status key_exists(struct data_session *s, struct bytes key, struct error *err)
+{
+    buf_clear(&s->failed_key);
+    buf_put(&s->failed_key, key.p, MIN(key.n, TXN_KEY_SHOWN));
+    return error_set(err, ST_EXISTS, "the key already exists");
+}
+
+static enum status buffer_write(struct data_session *s, uint32_t table_id, struct bytes key, struct key_write write,
+                                struct error *err)
+{
+    struct txn *t = s->txn;
+    struct table_ref table;
+    struct key_state own = {0};
+    enum status st = txn_table(t, table_id, &table, err);
+    if (st == ST_OK && write.must_be_absent && t->wrote)
+        st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
+    if (st != ST_OK) return st;
+    if (own.write.kind != 0 && own.write.kind != ITEM_DELETE) return key_exists(s, key, err);
+    write.must_be_absent = write.must_be_absent && own.write.kind == 0;
+    /* First committer wins. SERIALIZABLE validates what was read instead, and a blind write needs no check there. */
+    if (t->options.isolation == TXN_REPEATABLE_READ && t->snapshot != 0 && !write.must_be_absent)
+        st = txn_add_checks(t, &table, key, &(struct key_checks){.unchanged_since = t->snapshot}, err);
+    return st == ST_OK ? txn_add_write(t, &table, key, &write, err) : st;
+}
+
+static enum status write_key(struct data_session *s, uint32_t table, struct bytes key, struct key_write write,
+                             struct error *err)
+{
+    bool implicit = txn_begin_implicit(s);
+    return txn_end_call(s, implicit, buffer_write(s, table, key, write, err), err);
+}
+
+enum status data_put(struct data_session *s, uint32_t table, struct bytes key, struct bytes value, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_PUT, .value = value}, err);
+}
+
+enum status data_insert(struct data_session *s, uint32_t table, struct bytes key, struct bytes value, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_PUT, .must_be_absent = true, .value = value}, err);
+}
+
+enum status data_delete(struct data_session *s, uint32_t table, struct bytes key, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_DELETE}, err);
+}
+
+struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->failed_key); }
+
+uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
+
+void txn_rollback_to(struct data_session *s, uint64_t savepoint)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL && t->views == NULL);
+    if (t->writes != NULL) write_set_roll_back(t->writes, savepoint, t->sequence);
+    drop_guards_after(t, savepoint);
+}
+
+/* ---- the end ---- */
+
+static void free_spilled(void *writes) { write_set_free(writes); }
+
+void txn_end(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    struct data *d = s->data;
+    uint64_t spilled = t->writes != NULL ? write_set_spilled_bytes(t->writes) : 0;
+    s->txn = NULL;
+    d->stats.open--;
+    d->stats.spilled_bytes += spilled;
+    heartbeat_release_sites(t);
+    if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
+    cursors_detach(t);
+    if (spilled != 0 && !d->stopping) data_spawn(d, free_spilled, t->writes);
+    else write_set_free(t->writes);
+    for (size_t i = 0; i < LENGTH_OF(struct range_check, t->ranges); i++) {
+        buf_deinit(&ARRAY_OF(struct range_check, t->ranges)[i].lo);
+        buf_deinit(&ARRAY_OF(struct range_check, t->ranges)[i].hi);
+    }
+    drop_guards_after(t, 0);
+    remote_views_free(t->views);
+    buf_deinit(&t->tables);
+    buf_deinit(&t->pinning);
+    buf_deinit(&t->ranges);
+    buf_deinit(&t->guards);
+    buf_deinit(&t->key);
+    buf_deinit(&t->sites);
+    mem_free(t);
+}
+
+static enum txn_abort_cause cause_of(enum status st)
+{
+    switch (st) {
+    case ST_CONFLICT:
+    case ST_STALE: return ABORT_CONFLICT;
+    case ST_DEADLOCK: return ABORT_DEADLOCK;
+    case ST_LOCKED: return ABORT_LOCK_TIMEOUT;
+    case ST_TOO_OLD: return ABORT_TOO_OLD;
+    case ST_UNAVAILABLE:
+    case ST_OVERLOADED: return ABORT_UNAVAILABLE;
+    default: return ABORT_OTHER;
+    }
+}
+
+void txn_abort(struct data_session *s)
+{
+    if (s->txn == NULL) return;
+    s->data->stats.aborts[cause_of(s->txn->failure)]++;
+    txn_end(s);
+}
+
+/* ---- validating without the log ----
+ *
+ * A transaction that wrote nothing reads its keys a second time. If none has changed, all had their values at once, between the
+ * last first read and the first second one. */
+
+static bool still_holds(const struct key_checks *checks, const struct txn_value *now)
+{
+    if (!checks->has_version) return now->found || !checks->must_exist;
+    return checks->version != 0 ? now->found && now->version == checks->version
+                                : !now->found && now->version <= checks->read_at;
+}
+
+static enum status recheck_batch(struct data_session *s, uint32_t table_id, struct buf *states, struct error *err)
+{
+    struct table_ref table;
+    struct buf results = {0};
+    const struct key_state *all = ARRAY_OF(struct key_state, *states);
+    size_t count = LENGTH_OF(struct key_state, *states);
+    struct fetch f = {.table = &table, .count = count, .flags = TXN_FLAG_KEYS_ONLY, .results = &results};
+    f.keys = mem_alloc(count * sizeof *f.keys);
+    for (size_t i = 0; i < count; i++)
+        f.keys[i] = (struct fetched){bytes_of(all[i].key.p + TXN_KEY_PREFIX, all[i].key.n - TXN_KEY_PREFIX), i};
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    if (st == ST_OK) st = fetch_run(s, &f, err);
+    for (size_t i = 0; i < count && st == ST_OK; i++)
+        if (!still_holds(&all[f.keys[i].index].checks, &f.keys[i].value))
+            st = error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read");
+    mem_free(f.keys);
+    results_clear(&results);
+    buf_clear(states);
+    return st;
+}
+
+/* The write set has not spilled, so the keys of its states stay valid. */
+static enum status recheck_reads(struct data_session *s, struct error *err)
+{
+    struct write_set_iterator *it = write_set_iterate(s->txn->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    struct buf states = {0};
+    struct key_state state;
+    uint32_t table = 0;
+    enum status st = ST_OK;
+    while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
+        if (states.n != 0 && (get_be32(state.key.p) != table || LENGTH_OF(struct key_state, states) == RECHECK_KEYS))
+            st = recheck_batch(s, table, &states, err);
+        table = get_be32(state.key.p);
+        buf_put(&states, &state, sizeof state);
+    }
+    if (st == ST_OK && states.n != 0) st = recheck_batch(s, table, &states, err);
+    buf_deinit(&states);
+    write_set_iterator_free(it);
+    return st;
+}
+
+static enum status commit(struct data_session *s, struct error *err)
+{
+    struct txn *t = s->txn;
+    enum status st = t->views != NULL ? remote_collect_writes(s, err) : ST_OK;
+    if (st != ST_OK) return st;
+    bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
+    if (t->wrote || (t->validates_reads && (spilled || t->ranges.n != 0))) return commit_logged(s, err);
+    if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, err);
+    s->data->stats.commits_read_only += st == ST_OK;
+    return st;
+}
+
+enum status txn_commit(struct data_session *s, struct error *err)
+{
+    ASSERT(s->txn != NULL);
+    enum status st = commit(s, err);
+    if (st == ST_OUTCOME_UNKNOWN) s->data->stats.unknown++;
+    else if (st != ST_OK) s->data->stats.aborts[cause_of(st)]++;
+    txn_end(s);
+    return st;
+}
+
+enum status txn_run(struct data_session *s, enum txn_isolation isolation,
+                    enum status (*body)(struct data_session *s, void *ctx, struct error *err), void *ctx,
+                    struct error *err)
+{
+    uint64_t began_ns = env_now_ns(s->data->env), priority = 0;
+    for (unsigned round = 0;; round++) {
+        txn_begin(s, (struct txn_options){.isolation = isolation});
+        if (round == 0) priority = s->txn->priority;
+        s->txn->priority = priority; /* it grows older, and wins in the end */
+        enum status st = txn_end_call(s, true, body(s, ctx, err), err);
+        if (st != ST_CONFLICT && st != ST_DEADLOCK && st != ST_TOO_OLD) return st;
+        if (env_now_ns(s->data->env) - began_ns > RETRY_FOR_NS) return st;
+        st = session_back_off(s, round, err);
+        if (st != ST_OK) return st;
+    }
+}
+
+/* ---- deleting a range ---- */
+
+struct range_deletion {
+    uint32_t table;
+    struct data_range range;
+    struct buf last; /* the last key of this batch */
+    size_t count;
+};
+
+static enum status delete_batch(struct data_session *s, void *ctx, struct error *err)
+{
+    struct range_deletion *r = ctx;
+    const struct data_row *rows;
+    struct data_cursor *c = data_scan(s, r->table, r->range, DATA_LATEST | DATA_KEYS_ONLY, DELETE_BATCH);
+    r->count = 0;
+    enum status st = data_next(c, &rows, &r->count, err);
+    for (size_t i = 0; i < r->count && st == ST_OK; i++) {
+        st = data_delete(s, r->table, rows[i].key, err);
+        buf_clear(&r->last);
+        buf_put_bytes(&r->last, rows[i].key);
+    }
+    data_cursor_close(c);
+    return st;
+}
+
+enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err)
+{
+    struct range_deletion r = {.table = table, .range = range};
+    struct buf from = {0};
+    enum status st;
+    while ((st = txn_run(s, TXN_READ_COMMITTED, delete_batch, &r, err)) == ST_OK && r.count != 0) {
+        buf_clear(&from);
+        buf_put_bytes(&from, buf_view(&r.last));
+        r.range.lo = buf_view(&from);
+    }
+    buf_deinit(&from);
+    buf_deinit(&r.last);
+    return st;
+}

@@ -1,0 +1,238 @@
+/* txn.c - the transaction model: dispatch, what its ops will read, and the check of key-value ops against intents.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "model/txn/txn.h"
+
+#include "base/mutation.h"
+#include "model/txn/txn_internal.h"
+#include "model/view/op_overlay.h"
+
+enum status txn_refuse(struct txn_run *run, const char *why)
+{
+    txn_verdict(run, VERDICT_REFUSED, 0);
+    buf_put_bytes(&run->rest, bytes_str(why));
+    return ST_OK;
+}
+
+enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
+{
+    struct op_view *view = run->kv.view;
+    hlc_t guard = run->header.guard;
+    if (guard != 0 && guard < view->counters->guarded_ts && !MUTATION("txn_guard_ignored"))
+        return txn_verdict(run, VERDICT_GUARD_CHANGED, view->counters->guarded_ts);
+    struct intent_query query = {.intents = buf_view(&run->intents.encoded),
+                                 .attempt = run->header.attempt,
+                                 .prepared_up_to = prepared_up_to,
+                                 .any_of_flags = guard != 0 ? TXN_FLAG_GUARDED : 0};
+    return txn_directory_blocks(view, &query, &run->number);
+}
+
+static enum status op_records(struct txn_run *run)
+{
+    struct txn_directory directory;
+    enum status st = txn_directory_open(run->kv.view, 0, &directory);
+    buf_put_bytes(&run->rest, buf_view(&directory.rows));
+    txn_directory_close(&directory);
+    return st;
+}
+
+static enum status dispatch(struct txn_run *run, uint16_t opcode)
+{
+    switch (opcode) { /* these finish what has begun, whatever else happens to the partition */
+    case TXN_OP_RECORDS: return op_records(run);
+    case TXN_OP_RESOLVE: return txn_op_resolve(run);
+    case TXN_OP_SETTLE: return txn_op_settle(run);
+    case TXN_OP_FORGET: return txn_op_forget(run);
+    default: break;
+    }
+    if (run->kv.view->counters->handover.state != HANDOVER_NONE || is_dealt(run->kv.view->by))
+        return txn_refuse(run, "a table has no transactions while it is being repartitioned");
+    switch (opcode) {
+    case TXN_OP_READ:
+    case TXN_OP_LOCK: return txn_op_read(run);
+    case TXN_OP_SCAN: return txn_op_scan(run);
+    case TXN_OP_ELEMENTS: return txn_op_elements(run);
+    case TXN_OP_TIME: return txn_op_time(run);
+    case TXN_OP_PREPARE: return txn_op_prepare(run);
+    case TXN_OP_COMMIT: return txn_op_commit(run);
+    default: return txn_malformed(run); /* the leader answers the others from its memory */
+    }
+}
+
+static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
+{
+    if (op->opcode < TXN_OP_READ || op->opcode > TXN_OP_FORGET) return ST_VERSION;
+    struct kv_made made = kv_made_for(op);
+    struct txn_run run = {0};
+    enum status st;
+    kv_run_init(&run.kv, op, view, &made, &run.rest);
+    if (!txn_header_get(&run.kv.body, &run.header) || txn_op_writes(op->opcode) != (view->put != NULL))
+        st = txn_malformed(&run);
+    else if (!op_here(view, &run.header.at)) st = ST_STALE;
+    else st = dispatch(&run, op->opcode);
+    /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
+    if (st == ST_LOCKED && txn_op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
+    if (st == ST_OK) txn_answer_put(run.verdict, run.number, buf_view(&run.rest), out);
+    kv_run_deinit(&run.kv);
+    buf_deinit(&run.rest);
+    buf_deinit(&run.intents.encoded);
+    return st;
+}
+
+struct bytes txn_items_of(uint16_t opcode, struct reader body, bool *out_makes_record)
+{
+    struct txn_address decider;
+    *out_makes_record = true;
+    if (opcode == TXN_OP_PREPARE) {
+        txn_address_get(&body, &decider);
+    } else {
+        reader_varint(&body);
+        reader_varint(&body);
+        *out_makes_record = reader_lp(&body).n != 0;
+    }
+    return reader_bytes(&body, reader_left(&body));
+}
+
+/* The piece that a RESOLVE would write next, if the directory and the piece are in memory. */
+static struct bytes next_piece(struct op_view *view, uint64_t attempt, struct buf *row, op_reads_each each, void *ctx)
+{
+    struct bytes value;
+    struct txn_record record;
+    if (view->get(view->ctx, buf_view(row), &value) != ST_OK) return (struct bytes){0};
+    for (struct reader in = reader_of(value); txn_record_get(&in, &record);) {
+        if (record.attempt != attempt || record.pieces_resolved == record.pieces) continue;
+        buf_clear(row);
+        txn_piece_row(view, attempt, record.pieces_resolved, row);
+        each(ctx, buf_view(row), (struct bytes){0}, true);
+        return view->get(view->ctx, buf_view(row), &value) == ST_OK ? value : (struct bytes){0};
+    }
+    return (struct bytes){0};
+}
+
+static void txn_reads(const struct op *op, struct op_view *view, op_reads_each each, void *ctx)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    struct txn_item item;
+    struct buf row = {0};
+    struct bytes items = {0};
+    bool makes_record;
+    if (!txn_op_writes(op->opcode) || !txn_header_get(&body, &header)) return;
+    if (op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_COMMIT) {
+        items = txn_items_of(op->opcode, body, &makes_record);
+    } else if (op->opcode == TXN_OP_RESOLVE) {
+        txn_directory_row(view, &row);
+        each(ctx, buf_view(&row), (struct bytes){0}, true);
+        items = next_piece(view, header.attempt, &row, each, ctx);
+    }
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        if (txn_item_is_range(item.kind)) continue;
+        buf_clear(&row);
+        row_head(&row, view->table, view->by, item.key);
+        each(ctx, buf_view(&row), (struct bytes){0}, false);
+    }
+    buf_deinit(&row);
+}
+
+/* Only the first key of a read: enough to sample load, and the router must not take the keys for one slot's. */
+static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    struct txn_waiter waiter;
+    if ((op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || !txn_header_get(&body, &header)) return;
+    if (op->opcode == TXN_OP_LOCK) {
+        txn_waiter_get(&body, &waiter);
+        reader_varint(&body);
+    }
+    reader_varint(&body);
+    struct bytes key = reader_lp(&body);
+    if (!body.failed) each(ctx, key, op->opcode == TXN_OP_READ);
+}
+
+static uint64_t txn_timestamps(const struct op *op)
+{
+    return op->opcode == TXN_OP_COMMIT || op->opcode == TXN_OP_RESOLVE ? TXN_PIECE_INCARNATIONS : 1;
+}
+
+static hlc_t txn_above(const struct op *op)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    if (op->opcode == TXN_OP_COMMIT && MUTATION("txn_commit_ts_too_low")) return 0;
+    return txn_header_get(&body, &header) ? header.above : 0;
+}
+
+const struct op_model txn_model = {
+    .name = "txn",
+    .run = txn_model_run,
+    .reads = txn_reads,
+    .keys = txn_keys,
+    .timestamps = txn_timestamps,
+    .above = txn_above,
+};
+
+/* ---- key-value ops and intents ---- */
+
+struct plain_keys {
+    const struct op_view *view;
+    struct intents intents;
+};
+
+static bool add_plain_key(void *ctx, struct bytes key, bool read)
+{
+    struct plain_keys *keys = ctx;
+    intents_add_key(&keys->intents, keys->view, key, read ? INTENT_READ : INTENT_DELETE);
+    return true;
+}
+
+static bool reads_all_keys(uint16_t opcode)
+{
+    return opcode == KV_SCAN || opcode == KV_KEYS || opcode == KV_DBSIZE || opcode == KV_RANDOMKEY ||
+           opcode == KV_RANGE;
+}
+
+static enum status check_intents(struct op_view *view, struct intents *intents)
+{
+    uint64_t priority;
+    struct intent_query query = {.intents = buf_view(&intents->encoded),
+                                 .prepared_up_to = view->intents_up_to != 0 ? view->intents_up_to : UINT64_MAX};
+    enum status st = intents->count != 0 ? txn_directory_blocks(view, &query, &priority) : ST_OK;
+    buf_deinit(&intents->encoded);
+    return st;
+}
+
+enum status txn_check_plain(const struct op *op, struct op_view *view)
+{
+    struct plain_keys keys = {.view = view};
+    if (op->opcode == KV_HANDOVER) return ST_LOCKED; /* records are not handed over */
+    if (view->put == NULL && MUTATION("txn_reader_ignores_intents")) return ST_OK;
+    if (reads_all_keys(op->opcode))
+        intents_add(&keys.intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
+    else op_keys(op, add_plain_key, &keys);
+    return check_intents(view, &keys.intents);
+}
+
+/* These ops find their keys as they go, so they run on an overlay, which is checked before it is written. */
+static enum status run_sweeping(const struct op *op, struct op_view *view, struct buf *out)
+{
+    struct op_overlay overlay;
+    struct intents written = {0};
+    struct row_parts parts;
+    op_overlay_init(&overlay, view);
+    enum status st = kv_model.run(op, &overlay.view, out);
+    for (struct row_node *n = row_tree_first(&overlay.writes); st == ST_OK && n != NULL; n = row_tree_next(n))
+        if (row_parse(n->key, &parts) && parts.space == SPACE_HEAD)
+            intents_add(&written, (struct intent){.mode = INTENT_DELETE, .lo = n->key});
+    if (st == ST_OK) st = check_intents(view, &written);
+    if (st == ST_OK) op_overlay_commit(&overlay);
+    op_overlay_deinit(&overlay);
+    return st;
+}
+
+enum status txn_run_plain(const struct op *op, struct op_view *view, struct buf *out)
+{
+    if (view->put != NULL && (op->opcode == KV_FLUSH || op->opcode == KV_EXPIRE_SWEEP))
+        return run_sweeping(op, view, out);
+    enum status st = txn_check_plain(op, view);
+    return st == ST_OK ? kv_model.run(op, view, out) : st;
+}

@@ -1,0 +1,23 @@
+/* txn.h - the transaction model: snapshot reads, validation and two-phase commit, on the rows of the key-value model.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    applies the ops of txn_op.h, and keeps key-value ops away from keys that a prepared transaction has claimed.
+ * Errors:     ST_LOCKED from op_run means that an intent is in the way, or that a snapshot's time has not come yet. Nothing
+ *             was written, and the op should be run again later.
+ * Threading:  pure. */
+#ifndef CAIRN_MODEL_TXN_H
+#define CAIRN_MODEL_TXN_H
+
+#include "model/txn/txn_op.h"
+
+extern const struct op_model txn_model;
+
+/* For a key-value op, in a partition that has records: ST_LOCKED if an intent is in the way of the keys that it names. */
+enum status txn_check_plain(const struct op *op, struct op_view *view);
+/* Runs a key-value op in such a partition, unless an intent is in its way. */
+enum status txn_run_plain(const struct op *op, struct op_view *view, struct buf *out);
+
+/* The items of a PREPARE or COMMIT, whose header has been taken off `body`. `out_makes_record`: it may add one to the directory. */
+struct bytes txn_items_of(uint16_t opcode, struct reader body, bool *out_makes_record);
+
+#endif

@@ -1,0 +1,194 @@
+/* txn_commit.c - the steps of two-phase commit in one partition: PREPARE, COMMIT, RESOLVE, SETTLE and FORGET.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * One participant is the decider. It is not prepared, unless the transaction is too large for one op: its COMMIT validates and
+ * writes its own piece and records the decision, so a transaction in one partition is that one op. The commit timestamp is the
+ * COMMIT's own, which the coordinator has raised above every PREPARE.
+ *
+ * SETTLE asks the decider for the outcome, and aborts the attempt if there is none. A COMMIT must not succeed after that, although
+ * the abort is forgotten in the end. So a COMMIT names either its record at the decider (`opened`), which an abort destroys, or a
+ * deadline (`not_after`), until which the abort is remembered. */
+#include "model/txn/txn_internal.h"
+
+static struct txn_record new_record(const struct txn_run *run)
+{
+    const struct txn_header *h = &run->header;
+    return (struct txn_record){.attempt = h->attempt,
+                               .owner = h->owner,
+                               .priority = h->priority,
+                               .state = RECORD_PREPARED,
+                               .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE),
+                               .prepare_ts = run->kv.view->ts};
+}
+
+/* Runs a step with the attempt's record at hand. */
+static enum status with_directory(struct txn_run *run,
+                                  enum status (*step)(struct txn_run *run, const struct txn_directory *d))
+{
+    struct txn_directory directory;
+    if (run->header.attempt == 0) return txn_malformed(run);
+    enum status st = txn_directory_open(run->kv.view, run->header.attempt, &directory);
+    if (st == ST_OK) st = step(run, &directory);
+    txn_directory_close(&directory);
+    return st;
+}
+
+static bool has_room(const struct txn_run *run, const struct txn_directory *d)
+{
+    return d->found || run->kv.view->counters->transactions < TXN_RECORDS_MAX;
+}
+
+static struct bytes piece_row(struct txn_run *run, uint32_t number)
+{
+    struct buf *row = kv_temp(&run->kv);
+    txn_piece_row(run->kv.view, run->header.attempt, number, row);
+    return buf_view(row);
+}
+
+/* ---- PREPARE ---- */
+
+static enum status prepare(struct txn_run *run, const struct txn_directory *d)
+{
+    struct op_view *view = run->kv.view;
+    struct reader *body = &run->kv.body;
+    struct txn_address address;
+    struct piece_summary piece;
+    const uint8_t *decider = body->p;
+    if (!txn_address_get(body, &address)) return txn_malformed(run);
+    struct txn_record record = d->found ? d->record : new_record(run);
+    record.decider = bytes_of(decider, (size_t)(body->p - decider));
+    struct bytes items = reader_bytes(body, reader_left(body));
+    if (record.state != RECORD_PREPARED) return txn_verdict(run, VERDICT_ABORTED, view->ts);
+    if (!has_room(run, d)) return txn_verdict(run, VERDICT_BLOCKED, 0);
+    enum status st = txn_piece_validate(run, items, &piece);
+    if (!txn_going(run, st)) return st;
+
+    struct buf *intents = kv_temp(&run->kv);
+    buf_put_bytes(&run->intents.encoded, record.intents);
+    intents_condense(buf_view(&run->intents.encoded), intents);
+    record.intents = buf_view(intents);
+    if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
+    if (piece.writes) view->put(view->ctx, piece_row(run, record.pieces++), items);
+    txn_directory_store(view, d, &record);
+    run->number = view->ts;
+    buf_put_varint(&run->rest, record.prepare_ts);
+    return ST_OK;
+}
+
+enum status txn_op_prepare(struct txn_run *run) { return with_directory(run, prepare); }
+
+/* ---- deciding ---- */
+
+static void mark_committed(struct op_view *view, struct txn_record *record, hlc_t commit_ts)
+{
+    record->state = RECORD_COMMITTED;
+    record->commit_ts = commit_ts;
+    if (record->flags & TXN_FLAG_GUARDED) view->counters->guarded_ts = MAX(view->counters->guarded_ts, commit_ts);
+    if (record->pieces_resolved == record->pieces) record->intents = (struct bytes){0};
+}
+
+static void mark_aborted(struct txn_record *record)
+{
+    record->state = RECORD_ABORTED;
+    record->intents = (struct bytes){0};
+}
+
+static bool may_commit(const struct txn_run *run, const struct txn_directory *d, hlc_t opened, hlc_t not_after)
+{
+    if (d->found && d->record.state != RECORD_PREPARED) return false;
+    if (opened != 0) return d->found && d->record.prepare_ts == opened;
+    return not_after == 0 || run->kv.view->ts <= not_after;
+}
+
+static enum status commit(struct txn_run *run, const struct txn_directory *d)
+{
+    struct op_view *view = run->kv.view;
+    struct reader *body = &run->kv.body;
+    struct piece_summary piece;
+    hlc_t opened = reader_varint(body), not_after = reader_varint(body);
+    struct bytes participants = reader_lp(body), items = reader_bytes(body, reader_left(body));
+    if (body->failed) return txn_malformed(run);
+    bool keeps_record = d->found || participants.n != 0;
+    if (!may_commit(run, d, opened, not_after)) return txn_verdict(run, VERDICT_ABORTED, view->ts);
+    if (keeps_record && !has_room(run, d)) return txn_verdict(run, VERDICT_BLOCKED, 0);
+    enum status st = txn_piece_validate(run, items, &piece);
+    if (txn_going(run, st) && piece.writes) st = txn_piece_apply(run, items, view->ts, run->header.flags);
+    if (!txn_going(run, st)) return st;
+
+    struct txn_record record = d->found ? d->record : new_record(run);
+    if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
+    mark_committed(view, &record, view->ts);
+    record.is_decision = true;
+    record.participants = participants;
+    if (keeps_record) txn_directory_store(view, d, &record);
+    run->number = view->ts;
+    return ST_OK;
+}
+
+enum status txn_op_commit(struct txn_run *run) { return with_directory(run, commit); }
+
+static enum status settle(struct txn_run *run, const struct txn_directory *d)
+{
+    hlc_t remember_until = reader_varint(&run->kv.body);
+    if (!reader_done(&run->kv.body)) return txn_malformed(run);
+    struct txn_record record = d->found ? d->record : new_record(run);
+    if (record.state == RECORD_COMMITTED) return txn_verdict(run, VERDICT_OK, record.commit_ts);
+    mark_aborted(&record);
+    record.is_decision = true;
+    record.commit_ts = MAX(record.commit_ts, remember_until);
+    txn_directory_store(run->kv.view, d, &record);
+    return txn_verdict(run, VERDICT_OK, 0);
+}
+
+enum status txn_op_settle(struct txn_run *run) { return with_directory(run, settle); }
+
+/* ---- finishing ---- */
+
+static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
+{
+    struct op_view *view = run->kv.view;
+    struct bytes row = piece_row(run, record->pieces_resolved++), stored;
+    if (record->state == RECORD_COMMITTED) {
+        struct buf *items = kv_temp(&run->kv);
+        enum status st = view->get(view->ctx, row, &stored);
+        if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
+        buf_put_bytes(items, stored);
+        st = txn_piece_apply(run, buf_view(items), record->commit_ts, record->flags);
+        if (st != ST_OK) return st;
+    }
+    view->del(view->ctx, row);
+    return ST_OK;
+}
+
+/* Writes one piece, or drops them all. A record that knows its outcome already keeps it. */
+static enum status resolve(struct txn_run *run, const struct txn_directory *d)
+{
+    struct txn_record record = d->record;
+    enum status st = ST_OK;
+    if (!d->found) return txn_verdict(run, VERDICT_OK, 0);
+    if (record.state == RECORD_PREPARED && run->header.above != 0)
+        mark_committed(run->kv.view, &record, run->header.above);
+    if (record.state == RECORD_PREPARED) mark_aborted(&record);
+    while (st == ST_OK && record.pieces_resolved < record.pieces) {
+        st = resolve_piece(run, &record);
+        if (record.state == RECORD_COMMITTED) break;
+    }
+    if (st != ST_OK) return st;
+    uint32_t left = record.pieces - record.pieces_resolved;
+    if (left == 0) record.intents = (struct bytes){0};
+    txn_directory_store(run->kv.view, d, left != 0 || record.is_decision ? &record : NULL);
+    return txn_verdict(run, VERDICT_OK, left);
+}
+
+enum status txn_op_resolve(struct txn_run *run) { return with_directory(run, resolve); }
+
+static enum status forget(struct txn_run *run, const struct txn_directory *d)
+{
+    const struct txn_record *record = &d->record;
+    if (!d->found || !record->is_decision || record->pieces_resolved != record->pieces) return ST_OK;
+    if (record->state == RECORD_COMMITTED || run->kv.view->ts > record->commit_ts)
+        txn_directory_store(run->kv.view, d, NULL);
+    return ST_OK;
+}
+
+enum status txn_op_forget(struct txn_run *run) { return with_directory(run, forget); }

@@ -1,0 +1,71 @@
+/* txn_internal.h - what the files of the transaction model share.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A handler takes its fields off run->kv.body. If it returns ST_OK, the answer is run->verdict, run->number and run->rest. It
+ * writes nothing unless the verdict is VERDICT_OK. */
+#ifndef CAIRN_MODEL_TXN_INTERNAL_H
+#define CAIRN_MODEL_TXN_INTERNAL_H
+
+#include "model/kv/kv_internal.h"
+#include "model/txn/txn_directory.h"
+
+struct txn_run {
+    struct kv_run kv;
+    struct txn_header header;
+    enum txn_verdict verdict;
+    uint64_t number;
+    struct buf rest;
+    struct intents intents; /* of the op */
+};
+
+static inline enum status txn_verdict(struct txn_run *run, enum txn_verdict verdict, uint64_t number)
+{
+    run->verdict = verdict;
+    run->number = number;
+    buf_clear(&run->rest);
+    return ST_OK;
+}
+enum status txn_refuse(struct txn_run *run, const char *why);
+static inline enum status txn_malformed(struct txn_run *run) { return txn_refuse(run, "the op is malformed"); }
+#define TXN_KEY_SALTED "a salted key cannot be used in a transaction"
+
+/* Whether the op may go on after a step that returned st. */
+static inline bool txn_going(const struct txn_run *run, enum status st)
+{
+    return st == ST_OK && run->verdict == VERDICT_OK;
+}
+
+/* Checks the header's guard and run->intents against the records prepared up to a time. A guard that is out of date becomes the
+ * verdict. ST_LOCKED: run->number is the priority of the transaction in the way. */
+enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to);
+
+static inline bool txn_has_history(const struct op_view *view, hlc_t ts)
+{
+    return view->counters->retention_ms != 0 && ts >= view->counters->watermark;
+}
+/* Both say true when the history that would tell is gone. */
+enum status txn_key_changed(struct txn_run *run, struct bytes key, hlc_t since, bool *out_changed);
+enum status txn_range_changed(struct txn_run *run, struct bytes lo_row, struct bytes hi_row, hlc_t since,
+                              bool *out_changed);
+/* The head rows of the keys from lo to hi (empty: no end) that lie in the partition. Valid while the op runs. */
+struct intent txn_range_rows(struct txn_run *run, struct bytes lo, struct bytes hi);
+
+enum status txn_op_read(struct txn_run *run);
+enum status txn_op_scan(struct txn_run *run);
+enum status txn_op_elements(struct txn_run *run);
+enum status txn_op_time(struct txn_run *run);
+enum status txn_op_prepare(struct txn_run *run);
+enum status txn_op_commit(struct txn_run *run);
+enum status txn_op_resolve(struct txn_run *run);
+enum status txn_op_settle(struct txn_run *run);
+enum status txn_op_forget(struct txn_run *run);
+
+/* txn_piece.c. Validates a piece and collects its intents; says whether it writes keys, and whether it has an ITEM_GUARDED. */
+struct piece_summary {
+    bool writes, guarded;
+};
+enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct piece_summary *out);
+/* Writes what a validated piece says, as of commit_ts. */
+enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags);
+
+#endif

@@ -1,0 +1,210 @@
+/* txn_op.h - the ops that a transaction's coordinator sends to partitions, and their answers.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    opcodes and encodings, shared by the coordinator (data/), the leader (replica/txn/) and the model. They are
+ *             permanent: writes are in logs. docs/internals/transactions.md explains the protocol.
+ * Threading:  pure.
+ *
+ * Numbers are varints; lp is a varint length and the bytes. Every body begins with struct txn_header, and every result is one
+ * bulk that begins with a verdict byte and a number.
+ *
+ *   op          rest of the body                                number with VERDICT_OK   rest of the answer
+ *   READ        read_ts, keys (lp, to the end, ascending)       when it was read         a txn_value for each key it could answer
+ *   LOCK        txn_waiter, mode, then as READ                  as READ                  as READ
+ *   SCAN        read_ts, rows_max, lo lp, hi lp                 when it was read         rows, then where to go on (txn_read.c)
+ *   ELEMENTS    version, rows_max, key lp, lo lp, hi lp         -                        txn_elements
+ *   TIME        -                                               the partition's time     -
+ *   RECORDS     -                                               -                        the directory (txn_directory.h)
+ *   PREPARE     the decider's txn_address, items                this op's timestamp      the record's prepare timestamp
+ *   COMMIT      opened, not_after, participants lp, items       the commit timestamp     -
+ *   RESOLVE     -  (`above` is the commit timestamp; 0: abort)  pieces left              -
+ *   SETTLE      how long an abort must be remembered            commit timestamp, or 0   -
+ *   FORGET      -                                               -                        -
+ *   LOCK_RANGE  txn_waiter, lo lp, hi lp                        -                        -
+ *   ALIVE       txn_waiter, the timestamp to pin                -                        -
+ *   RELEASE     -                                               -                        -
+ *   LOCKS       -                                               -                        txn_lock_info, to the end
+ *
+ * The last four, and the locking of LOCK, act on the leader's memory only. */
+#ifndef CAIRN_MODEL_TXN_OP_H
+#define CAIRN_MODEL_TXN_OP_H
+
+#include "model/op.h"
+
+enum txn_opcode {
+    TXN_OP_READ = OPCODE_TXN + 1,
+    TXN_OP_SCAN,
+    TXN_OP_ELEMENTS,
+    TXN_OP_TIME,
+    TXN_OP_RECORDS,
+    TXN_OP_LOCK,
+    TXN_OP_LOCK_RANGE,
+    TXN_OP_ALIVE,
+    TXN_OP_RELEASE,
+    TXN_OP_LOCKS,
+    TXN_OP_PREPARE,
+    TXN_OP_COMMIT,
+    TXN_OP_RESOLVE,
+    TXN_OP_SETTLE,
+    TXN_OP_FORGET,
+};
+static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
+static inline bool txn_op_writes(uint16_t opcode) { return opcode >= TXN_OP_PREPARE && opcode <= TXN_OP_FORGET; }
+static inline bool txn_op_uses_locks(uint16_t opcode) { return opcode >= TXN_OP_LOCK && opcode <= TXN_OP_LOCKS; }
+
+/* A COMMIT or RESOLVE takes this many timestamps, so one piece can create as many collections or long strings. */
+#define TXN_PIECE_INCARNATIONS 256u
+/* A commit whose decider has no prepared record must be logged this soon after its first PREPARE. */
+#define TXN_COMMIT_WINDOW_MS   10000u
+
+enum txn_flags {
+    TXN_FLAG_KEYS_ONLY = 1 << 0,
+    TXN_FLAG_REVERSE = 1 << 1,
+    TXN_FLAG_HEADS = 1 << 2,       /* READ, LOCK: values are encoded heads, each followed by txn_elements */
+    TXN_FLAG_POINT = 1 << 3,       /* ELEMENTS: only the row `lo` */
+    TXN_FLAG_BULK = 1 << 4,        /* SCAN: many rows are expected, so a worker reads them */
+    TXN_FLAG_NOWAIT = 1 << 5,      /* LOCK, LOCK_RANGE */
+    TXN_FLAG_INSTANT = 1 << 6,     /* LOCK: waits for the lock, but does not keep it */
+    TXN_FLAG_NO_FEED = 1 << 7,     /* PREPARE, COMMIT: the writes are left out of the change feed */
+    TXN_FLAG_CROSS_TABLE = 1 << 8, /* PREPARE: the decider is in another table */
+    TXN_FLAG_GUARDED = 1 << 9,     /* in records: it has an ITEM_GUARDED */
+    TXN_FLAG_CONTINUES = 1 << 10,  /* PREPARE: this partition has prepared an earlier piece */
+    TXN_FLAG_KEEP_LOCKS = 1 << 11, /* RESOLVE: the transaction will make another attempt */
+};
+
+struct txn_header {
+    struct point at;   /* the op is for the partition that has this point */
+    uint64_t owner;    /* the transaction, as it holds locks */
+    uint64_t attempt;  /* one try to commit it: the id of its records */
+    uint64_t priority; /* lower is older */
+    hlc_t above;       /* the op runs only at a later timestamp */
+    hlc_t guard;       /* the transaction's guards were read at or after this; 0: it has none */
+    uint32_t flags;
+};
+void txn_header_put(const struct txn_header *h, struct buf *out);
+bool txn_header_get(struct reader *in, struct txn_header *out);
+
+enum txn_verdict {
+    VERDICT_OK,
+    VERDICT_CONFLICT,      /* validation failed */
+    VERDICT_EXISTS,        /* an ITEM_INSERT met its key. Rest: the first TXN_KEY_SHOWN bytes of the key */
+    VERDICT_BLOCKED,       /* by a prepared transaction. Number: its priority */
+    VERDICT_LOCKED,        /* number: the index of the key or item. Rest: txn_probes */
+    VERDICT_GUARD_CHANGED, /* number: the commit timestamp of the change */
+    VERDICT_TOO_OLD,       /* the history that it needs is gone */
+    VERDICT_MOVED,         /* not all items are in this partition. Rest: its first point and its end */
+    VERDICT_ABORTED,       /* the attempt was aborted, or came too late. Number: the partition's time */
+    VERDICT_REFUSED,       /* rest: why, as text */
+    VERDICT_COUNT
+};
+#define TXN_KEY_SHOWN 200u /* so that the answer fits an outcome window */
+
+struct txn_answer {
+    enum txn_verdict verdict;
+    uint64_t number;
+    struct bytes rest;
+};
+void txn_answer_put(enum txn_verdict verdict, uint64_t number, struct bytes rest, struct buf *out);
+bool txn_answer_get(struct bytes result, struct txn_answer *out);
+
+/* A partition, as the one that has a point of a table. */
+struct txn_address {
+    uint32_t table;
+    uint32_t rows; /* catalog_table.rows: it changes when the table is repartitioned */
+    struct point at;
+};
+void txn_address_put(const struct txn_address *a, struct buf *out);
+bool txn_address_get(struct reader *in, struct txn_address *out);
+
+/* ---- what a commit validates and writes. The items that one op carries are a piece ---- */
+
+enum txn_item_kind {
+    ITEM_VERSION = 1, /* the key has the version `number` (0: it is absent) */
+    ITEM_EXISTS,
+    ITEM_UNCHANGED, /* the key has not changed since the timestamp `number` */
+    ITEM_RANGE,     /* no key from `key` up to `value` (empty: the table's end) has changed since `number` */
+    ITEM_GUARDED,   /* the partitions of that range note the commit timestamp in their counters */
+    ITEM_PUT,
+    ITEM_INSERT,
+    ITEM_DELETE,
+    /* `value` is an encoded head (lp) and txn_element to the end. With `number` 1 the elements are all that the key has; with 0
+     * they are changes to those it has. */
+    ITEM_HEAD,
+    ITEM_KINDS
+};
+struct txn_item {
+    enum txn_item_kind kind;
+    struct bytes key, value;
+    uint64_t number;
+};
+static inline bool txn_item_writes(enum txn_item_kind kind) { return kind >= ITEM_PUT; }
+static inline bool txn_item_is_range(enum txn_item_kind kind) { return kind == ITEM_RANGE || kind == ITEM_GUARDED; }
+bool txn_item_makes_incarnation(const struct txn_item *item);
+void txn_item_put(const struct txn_item *item, struct buf *out);
+/* False at the end, and if it is malformed: then in->failed is set. */
+bool txn_item_get(struct reader *in, struct txn_item *out);
+
+/* An element row: `name` is what follows the incarnation in its key. */
+struct txn_element {
+    struct bytes name, value;
+    bool deleted;
+};
+void txn_element_put(const struct txn_element *e, struct buf *out);
+bool txn_element_get(struct reader *in, struct txn_element *out); /* as txn_item_get */
+
+struct txn_elements {
+    bool complete;     /* there are no others in the range that was asked for */
+    struct bytes rows; /* txn_element, to the end */
+};
+void txn_elements_put(const struct txn_elements *e, struct buf *out);
+struct txn_elements txn_elements_get(struct reader *in);
+
+struct txn_value {
+    bool found;
+    uint64_t version; /* if it is absent: no deletion of it was later than this */
+    struct bytes value;
+};
+struct txn_value txn_value_get(struct reader *in);
+
+/* Where the incarnation lies in an encoded head; 0 if the head has none, or is malformed. */
+size_t txn_head_incarnation_at(struct bytes head);
+bool txn_head_is_lock(struct bytes head);
+
+/* ---- locks ---- */
+
+/* The first five are enum data_lock. */
+enum lock_mode { LOCK_NONE, LOCK_KEY_SHARE, LOCK_SHARE, LOCK_UPDATE, LOCK_EXCLUSIVE, LOCK_PLAIN_WRITE, LOCK_MODES };
+
+/* Deadlock detection by edge chasing. A probe names one wait of one transaction. A waiter learns the probes of those that block
+ * it, and passes on those of transactions with a higher id. So only the highest member of a cycle gets its own probe back. */
+#define TXN_PROBES_MAX 8u
+struct txn_probe {
+    uint64_t owner, wait;
+};
+struct txn_probes {
+    struct txn_probe at[TXN_PROBES_MAX]; /* the highest owners, descending */
+    uint32_t count;
+};
+void txn_probes_add(struct txn_probes *probes, struct txn_probe probe);
+void txn_probes_put(const struct txn_probes *probes, struct buf *out);
+bool txn_probes_get(struct reader *in, struct txn_probes *out);
+
+/* What a transaction tells the leaders of its locks about itself. */
+struct txn_waiter {
+    uint64_t node_id;
+    uint64_t wait; /* numbers its waits; 0: it is not waiting */
+    struct txn_probes probes;
+};
+void txn_waiter_put(const struct txn_waiter *w, struct buf *out);
+bool txn_waiter_get(struct reader *in, struct txn_waiter *out);
+
+struct txn_lock_info {
+    struct bytes key, range_hi;
+    bool is_range, granted;
+    enum lock_mode mode;
+    uint64_t owner, node_id, age_ms, blocked_by;
+};
+void txn_lock_info_put(const struct txn_lock_info *info, struct buf *out);
+bool txn_lock_info_get(struct reader *in, struct txn_lock_info *out); /* as txn_item_get */
+
+#endif

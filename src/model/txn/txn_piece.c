@@ -1,0 +1,180 @@
+/* txn_piece.c - validates the items of a commit, and writes them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutation.h"
+#include "model/txn/txn_internal.h"
+#include "model/view/history_view.h"
+
+static bool head_item_well_formed(const struct txn_item *item)
+{
+    struct reader in = reader_of(item->value);
+    struct kv_head head;
+    struct txn_element element;
+    if (!kv_head_decode(reader_lp(&in), &head) || head.seal != 0 || head.type == KV_TYPE_LOCK) return false;
+    if (kv_is_inline(head.type)) return head.text.n <= KV_INLINE_MAX && reader_done(&in);
+    while (txn_element_get(&in, &element)) continue;
+    return reader_done(&in);
+}
+
+static bool item_well_formed(const struct op_view *view, const struct txn_item *item)
+{
+    if (txn_item_is_range(item->kind)) return place_ordered(view->by);
+    if (item->key.n > KV_KEY_MAX) return false;
+    return item->kind == ITEM_HEAD ? head_item_well_formed(item) : item->value.n <= KV_STRING_MAX;
+}
+
+static bool item_is_here(const struct op_view *view, const struct txn_item *item)
+{
+    struct point at;
+    place_of(view->by, item->key, &at);
+    if (!op_here(view, &at)) return false;
+    if (!txn_item_is_range(item->kind) || view->hi->slot > SLOT_ORDERED) return true;
+    return item->value.n != 0 && bytes_compare(item->value, point_unit(view->hi)) <= 0;
+}
+
+static void add_intent(struct txn_run *run, const struct txn_item *item)
+{
+    enum intent_mode mode = INTENT_READ;
+    if (item->kind == ITEM_GUARDED) return;
+    if (item->kind == ITEM_RANGE) {
+        intents_add(&run->intents, txn_range_rows(run, item->key, item->value));
+        return;
+    }
+    if (item->kind == ITEM_EXISTS) mode = INTENT_EXISTS;
+    if (txn_item_writes(item->kind)) mode = item->kind == ITEM_DELETE ? INTENT_DELETE : INTENT_WRITE;
+    intents_add_key(&run->intents, run->kv.view, item->key, mode);
+}
+
+/* What can be told without reading rows. */
+static enum status survey(struct txn_run *run, struct bytes items, struct piece_summary *out)
+{
+    const struct op_view *view = run->kv.view;
+    bool needs_intents = view->counters->transactions != 0 || run->kv.op->opcode == TXN_OP_PREPARE;
+    struct reader in = reader_of(items);
+    struct txn_item item;
+    unsigned incarnations = 0;
+    while (txn_item_get(&in, &item)) {
+        if (!item_well_formed(view, &item)) return txn_malformed(run);
+        if (!item_is_here(view, &item)) {
+            txn_verdict(run, VERDICT_MOVED, 0);
+            point_put(view->lo, &run->rest);
+            point_put(view->hi, &run->rest);
+            return ST_OK;
+        }
+        incarnations += txn_item_makes_incarnation(&item);
+        out->writes = out->writes || txn_item_writes(item.kind);
+        out->guarded = out->guarded || item.kind == ITEM_GUARDED;
+        if (needs_intents) add_intent(run, &item);
+    }
+    return in.failed || incarnations > TXN_PIECE_INCARNATIONS ? txn_malformed(run) : ST_OK;
+}
+
+static enum status validate_key(struct txn_run *run, const struct txn_item *item, bool *out_conflict)
+{
+    struct kv_key k;
+    enum status st = kv_open_stored(&run->kv, &k, item->key);
+    if (st != ST_OK) return st;
+    if (k.head.seal != 0) return txn_refuse(run, TXN_KEY_SALTED);
+    bool exists = k.head.type != KV_NONE && !kv_head_expired(&k.head, run->kv.now_ms);
+    if (item->kind == ITEM_VERSION) *out_conflict = item->number != (exists ? k.head.version : 0);
+    if (item->kind == ITEM_EXISTS) *out_conflict = !exists;
+    if (item->kind == ITEM_INSERT && exists) {
+        txn_verdict(run, VERDICT_EXISTS, 0);
+        buf_put(&run->rest, item->key.p, MIN(item->key.n, TXN_KEY_SHOWN));
+    }
+    return ST_OK;
+}
+
+static enum status validate_item(struct txn_run *run, const struct txn_item *item)
+{
+    bool conflict = false;
+    enum status st = ST_OK;
+    if (item->kind == ITEM_RANGE && !MUTATION("txn_range_not_validated")) {
+        struct intent rows = txn_range_rows(run, item->key, item->value);
+        st = txn_range_changed(run, rows.lo, rows.hi, item->number, &conflict);
+    } else if (item->kind == ITEM_UNCHANGED) {
+        st = txn_key_changed(run, item->key, item->number, &conflict);
+    } else if (!txn_item_is_range(item->kind)) {
+        st = validate_key(run, item, &conflict);
+    }
+    return st == ST_OK && conflict && !MUTATION("txn_validation_skipped") ? txn_verdict(run, VERDICT_CONFLICT, 0) : st;
+}
+
+/* For the planted bug that leaves a record without the intents of what it read. */
+static void keep_write_intents_only(struct txn_run *run, struct bytes items)
+{
+    struct txn_item item;
+    buf_clear(&run->intents.encoded);
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+        if (txn_item_writes(item.kind)) add_intent(run, &item);
+}
+
+enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct piece_summary *out)
+{
+    struct txn_item item;
+    *out = (struct piece_summary){0};
+    enum status st = survey(run, items, out);
+    if (txn_going(run, st)) st = txn_check_others(run, UINT64_MAX);
+    for (struct reader in = reader_of(items); txn_going(run, st) && txn_item_get(&in, &item);)
+        st = validate_item(run, &item);
+    if (MUTATION("txn_read_intents_left_out")) keep_write_intents_only(run, items);
+    return st;
+}
+
+/* ---- writing ---- */
+
+static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_item *item)
+{
+    struct op_view *view = kv->view;
+    struct reader in = reader_of(item->value);
+    struct kv_head head;
+    struct txn_element element;
+    bool decoded = kv_head_decode(reader_lp(&in), &head);
+    ASSERT(decoded);
+    if (!kv_is_inline(head.type)) {
+        /* Changes to elements are validated with the key's version, so the key is as the coordinator saw it. */
+        if (item->number == 0 && k->stored.type != head.type) return;
+        head.incarnation = item->number != 0 ? kv_incarnation(kv) : k->stored.incarnation;
+    }
+    while (txn_element_get(&in, &element)) {
+        buf_clear(&kv->row);
+        row_element(&kv->row, view->table, &k->at, head.incarnation, element.name);
+        if (element.deleted) view->del(view->ctx, buf_view(&kv->row));
+        else view->put(view->ctx, buf_view(&kv->row), element.value);
+    }
+    kv_store(kv, k, &head);
+}
+
+static enum status write_items(struct kv_run *kv, struct bytes items)
+{
+    struct txn_item item;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        struct kv_key k;
+        if (!txn_item_writes(item.kind)) continue;
+        /* As stored: a key that has expired since it was validated is still the one that the transaction changed. */
+        enum status st = kv_open_stored(kv, &k, item.key);
+        if (st != ST_OK) return st;
+        if (item.kind == ITEM_DELETE) kv_delete(kv, &k);
+        else if (item.kind == ITEM_HEAD) write_head(kv, &k, &item);
+        else kv_set_string(kv, &k, item.value, NULL);
+    }
+    return ST_OK;
+}
+
+enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags)
+{
+    struct op_view *base = run->kv.view, view = *base;
+    struct history_writer writer;
+    view.commit_ts = commit_ts;
+    run->kv.view = &view;
+    if (view.keep_history) {
+        history_writer_init(&writer, &view);
+        run->kv.view = &writer.view;
+    }
+    enum status st = write_items(&run->kv, items);
+    run->kv.view = base;
+    if (!view.keep_history) return st;
+    if (st == ST_OK && !(flags & TXN_FLAG_NO_FEED)) history_writer_end(&writer);
+    if (writer.status != ST_OK) st = writer.status;
+    history_writer_deinit(&writer);
+    return st;
+}

@@ -1,0 +1,473 @@
+/* txn_read.c - reads of a transaction: keys and ranges at a timestamp, and the elements of one key.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A head whose version is at or below the timestamp is the answer, and so is an absent head if nothing has been deleted in the
+ * partition since. Only the other keys need history. */
+#include "base/mutation.h"
+#include "model/txn/txn_internal.h"
+#include "model/view/history_view.h"
+#include "store/rows/history.h"
+
+#define READ_BYTES       (4u << 20) /* an answer ends with the key that takes it beyond this */
+#define SCAN_BYTES       (1u << 20)
+#define ELEMENTS_BYTES   (256u << 10)
+#define SMALL_COLLECTION 64u /* elements: such a collection is sent along with its head */
+#define SMALL_BYTES      (16u << 10)
+#define WINDOW_HEADS     256u /* a scan of the past gathers the history of this many keys at a time */
+
+/* Opens a key without deleting it if it has expired. */
+static enum status open_key(struct kv_run *kv, struct bytes key, struct kv_key *out)
+{
+    bool writing = kv->writing;
+    kv->writing = false;
+    enum status st = kv_open(kv, out, key);
+    kv->writing = writing;
+    return st;
+}
+
+static bool is_current_at(const struct op_view *view, const struct kv_key *k, hlc_t ts)
+{
+    return (k->stored.type != KV_NONE ? k->stored.version : view->counters->last_delete) <= ts;
+}
+
+enum status txn_key_changed(struct txn_run *run, struct bytes key, hlc_t since, bool *out_changed)
+{
+    struct op_view *view = run->kv.view;
+    struct history_reader then;
+    struct kv_key k;
+    struct bytes old;
+    enum status st = kv_open_stored(&run->kv, &k, key);
+    if (st != ST_OK) return st;
+    *out_changed = !is_current_at(view, &k, since);
+    if (!*out_changed || k.stored.type != KV_NONE || !txn_has_history(view, since)) return ST_OK;
+    history_reader_init(&then, view, since, view->ts);
+    st = then.view.get(then.view.ctx, k.row, &old);
+    history_reader_deinit(&then);
+    *out_changed = st == ST_OK;
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* Appends the key's value, lp. Only strings have one. */
+static enum status put_string(struct txn_run *run, const struct kv_key *k)
+{
+    uint64_t length = run->header.flags & TXN_FLAG_KEYS_ONLY || !kv_is_string(k) ? 0 : kv_length(k);
+    buf_put_varint(&run->rest, length);
+    if (length == 0) return ST_OK;
+    enum status st = kv_answers(&run->kv, length);
+    if (st == ST_NO_MEMORY) return txn_refuse(run, "the value is larger than an answer may be");
+    return st == ST_OK ? kv_read(&run->kv, k, 0, length, &run->rest) : st;
+}
+
+/* ---- elements ---- */
+
+struct element_page {
+    struct buf *rows;
+    uint64_t count, count_max;
+    size_t bytes_max;
+    bool full;
+};
+
+static bool add_element(void *ctx, struct bytes row, struct bytes value)
+{
+    struct element_page *page = ctx;
+    size_t name_at = kv_element_at(row);
+    page->full = page->count == page->count_max || page->rows->n >= page->bytes_max;
+    if (page->full) return false;
+    txn_element_put(&(struct txn_element){bytes_of(row.p + name_at, row.n - name_at), value}, page->rows);
+    page->count++;
+    return true;
+}
+
+static struct bytes element_row(struct txn_run *run, const struct kv_key *k, struct bytes name)
+{
+    struct buf *row = kv_temp(&run->kv);
+    row_element(row, run->kv.view->table, &k->at, k->head.incarnation, name);
+    return buf_view(row);
+}
+
+/* An empty hi is the end of the key's elements. */
+static enum status scan_elements(struct txn_run *run, const struct kv_key *k, struct bytes lo, struct bytes hi,
+                                 struct element_page *page)
+{
+    struct op_view *view = run->kv.view;
+    struct bytes first, end;
+    kv_element_range(&run->kv, &k->at, k->head.incarnation, &first, &end);
+    return view->scan(view->ctx, element_row(run, k, lo), hi.n != 0 ? element_row(run, k, hi) : end,
+                      (run->header.flags & TXN_FLAG_REVERSE) != 0, add_element, page);
+}
+
+enum status txn_op_elements(struct txn_run *run)
+{
+    struct reader *body = &run->kv.body;
+    struct op_view *view = run->kv.view;
+    struct element_page page = {.rows = kv_temp(&run->kv), .bytes_max = ELEMENTS_BYTES};
+    struct kv_key k;
+    uint64_t version = reader_varint(body);
+    page.count_max = reader_varint(body);
+    struct bytes key = reader_lp(body), lo = reader_lp(body), hi = reader_lp(body);
+    if (!reader_done(body) || page.count_max == 0) return txn_malformed(run);
+    enum status st = kv_through_rows(&run->kv, page.count_max);
+    if (st == ST_OK) st = kv_open_stored(&run->kv, &k, key);
+    if (st != ST_OK) return st;
+    if (k.head.type == KV_NONE || k.head.version != version) return txn_verdict(run, VERDICT_CONFLICT, 0);
+    if (run->header.flags & TXN_FLAG_POINT) {
+        struct bytes row = element_row(run, &k, lo), value;
+        st = view->get(view->ctx, row, &value);
+        if (st == ST_OK) add_element(&page, row, value);
+        if (st == ST_NOT_FOUND) st = ST_OK;
+    } else {
+        st = scan_elements(run, &k, lo, hi, &page);
+    }
+    txn_elements_put(&(struct txn_elements){!page.full, buf_view(page.rows)}, &run->rest);
+    return st;
+}
+
+/* Appends the encoded head, lp, and all its elements if they are few. */
+static enum status put_head(struct txn_run *run, const struct kv_key *k)
+{
+    struct op_view *view = run->kv.view;
+    struct element_page page = {.count_max = 4 * SMALL_COLLECTION, .bytes_max = SMALL_BYTES};
+    struct bytes head = {0};
+    enum status st = k->head.type != KV_NONE ? view->get(view->ctx, k->row, &head) : ST_OK;
+    if (st != ST_OK) return st;
+    buf_put_lp(&run->rest, head);
+    bool small = head.n != 0 && !kv_is_inline(k->head.type) && k->head.count <= SMALL_COLLECTION;
+    if (small) {
+        page.rows = kv_temp(&run->kv);
+        st = kv_through_rows(&run->kv, k->head.count);
+        if (st == ST_OK) st = scan_elements(run, k, BYTES_LIT(""), BYTES_LIT(""), &page);
+    }
+    struct txn_elements all = {.complete = small && !page.full};
+    if (all.complete) all.rows = buf_view(page.rows);
+    txn_elements_put(&all, &run->rest);
+    return st;
+}
+
+/* ---- keys ---- */
+
+/* No deletion or expiry of the absent key was later than this. */
+static hlc_t absent_since(const struct op_view *view, const struct kv_key *k)
+{
+    if (k->expired_version != 0) return k->expired_version;
+    hlc_t bound = view->counters->last_delete;
+    return view->deleted_at != NULL ? MIN(bound, view->deleted_at(view->deleted_at_ctx, k->row)) : bound;
+}
+
+static enum status put_value(struct txn_run *run, const struct kv_key *k)
+{
+    bool found = k->head.type != KV_NONE;
+    if (k->stored.seal != 0) return txn_refuse(run, TXN_KEY_SALTED);
+    buf_put_u8(&run->rest, found);
+    buf_put_varint(&run->rest, found ? k->head.version : absent_since(run->kv.view, k));
+    return run->header.flags & TXN_FLAG_HEADS ? put_head(run, k) : put_string(run, k);
+}
+
+/* Opens the key as it was at ts, and calls put with it. */
+static enum status with_key_at(struct txn_run *run, struct bytes key, hlc_t ts,
+                               enum status (*put)(struct txn_run *run, const struct kv_key *k))
+{
+    struct op_view *view = run->kv.view;
+    struct history_reader then;
+    struct kv_key k;
+    enum status st = open_key(&run->kv, key, &k);
+    if (st != ST_OK) return st;
+    if (is_current_at(view, &k, ts)) return put(run, &k);
+    if (!txn_has_history(view, ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
+    history_reader_init(&then, view, ts, view->ts);
+    run->kv.view = &then.view;
+    st = open_key(&run->kv, key, &k);
+    if (st == ST_OK) st = put(run, &k);
+    run->kv.view = view;
+    history_reader_deinit(&then);
+    return st;
+}
+
+/* The time of a read that names none. A transaction prepared after the read arrived was not acknowledged before the read began,
+ * so it need not be waited for. It may commit below view->ts, though, so the read cannot claim that time. */
+static hlc_t newest_time(const struct txn_run *run)
+{
+    const struct op_view *view = run->kv.view;
+    return view->intents_up_to != 0 ? MIN(view->ts, MAX(view->intents_up_to, run->header.above)) : view->ts;
+}
+
+/* Waits until nothing can commit at or below ts any more among run->intents. */
+static enum status wait_for(struct txn_run *run, hlc_t ts)
+{
+    if (run->kv.view->ts < MAX(ts, run->header.above)) return ST_LOCKED;
+    return txn_check_others(run, MUTATION("txn_snapshot_ignores_intents") ? 0 : ts);
+}
+
+static bool key_is_here(const struct op_view *view, struct bytes key)
+{
+    struct point at;
+    place_of(view->by, key, &at);
+    return op_here(view, &at);
+}
+
+/* A locking read returns the newest value. Its read_ts, if there is one, is the time since which the key must not have changed. */
+static enum status read_key(struct txn_run *run, struct bytes key, hlc_t read_ts, bool locking)
+{
+    bool changed = false;
+    if (read_ts != 0 && !locking) return with_key_at(run, key, read_ts, put_value);
+    enum status st = read_ts != 0 ? txn_key_changed(run, key, read_ts, &changed) : ST_OK;
+    if (st != ST_OK) return st;
+    return changed ? txn_verdict(run, VERDICT_CONFLICT, 0) : with_key_at(run, key, UINT64_MAX, put_value);
+}
+
+enum status txn_op_read(struct txn_run *run)
+{
+    struct reader *body = &run->kv.body;
+    struct op_view *view = run->kv.view;
+    struct txn_waiter waiter;
+    bool locking = run->kv.op->opcode == TXN_OP_LOCK;
+    if (locking) {
+        txn_waiter_get(body, &waiter);
+        reader_varint(body);
+    }
+    hlc_t read_ts = reader_varint(body);
+    size_t count = 0;
+    for (struct reader keys = *body; reader_left(&keys) != 0; count++) {
+        struct bytes key = reader_lp(&keys);
+        if (keys.failed) return txn_malformed(run);
+        if (!key_is_here(view, key)) break;
+        if (view->counters->transactions != 0) intents_add_key(&run->intents, view, key, INTENT_READ);
+    }
+    if (count == 0) return txn_malformed(run);
+    hlc_t ts = locking ? view->ts : read_ts != 0 ? read_ts : newest_time(run);
+    enum status st = kv_through_rows(&run->kv, count / 8); /* look-ups cost less than a scan's rows */
+    if (st == ST_OK) st = wait_for(run, ts);
+    if (!txn_going(run, st)) return st;
+    run->number = ts;
+    run->kv.now_ms = hlc_ms(ts);
+    for (size_t i = 0; i < count && run->rest.n < READ_BYTES && txn_going(run, st); i++)
+        st = read_key(run, reader_lp(body), read_ts, locking);
+    return st;
+}
+
+/* A commit is stamped by its decider. If that is in another table, no partition of this one may have reached the commit
+ * timestamp before the transaction is resolved here. */
+enum status txn_op_time(struct txn_run *run)
+{
+    struct op_view *view = run->kv.view;
+    struct intent_query query = {.prepared_up_to = newest_time(run), .any_of_flags = TXN_FLAG_CROSS_TABLE};
+    uint64_t priority;
+    run->number = view->ts;
+    return txn_directory_blocks(view, &query, &priority);
+}
+
+/* ---- ranges ---- */
+
+struct intent txn_range_rows(struct txn_run *run, struct bytes lo, struct bytes hi)
+{
+    const struct op_view *view = run->kv.view;
+    struct buf *first = kv_temp(&run->kv), *end = kv_temp(&run->kv);
+    struct buf *from = kv_temp(&run->kv), *to = kv_temp(&run->kv);
+    row_range_of_space(first, end, view->table, view->lo, view->hi, SPACE_HEAD);
+    row_head(from, view->table, view->by, lo);
+    row_head(to, view->table, view->by, hi);
+    if (bytes_compare(buf_view(from), buf_view(first)) > 0) first = from;
+    if (hi.n != 0 && bytes_compare(buf_view(to), buf_view(end)) < 0) end = to;
+    return (struct intent){INTENT_READ, buf_view(first), buf_view(end)};
+}
+
+struct change_search {
+    struct txn_run *run;
+    hlc_t since;
+    struct intent rows;
+    struct buf *row;
+    bool found;
+    enum status status;
+};
+
+static bool find_newer_head(void *ctx, struct bytes row, struct bytes value)
+{
+    struct change_search *s = ctx;
+    struct kv_head head;
+    s->status = kv_head_decode(value, &head) ? kv_through_rows(&s->run->kv, 1) : ST_CORRUPT;
+    s->found = s->status == ST_OK && head.version > s->since;
+    return s->status == ST_OK && !s->found;
+}
+
+static bool find_newer_history(void *ctx, struct bytes row, struct bytes value)
+{
+    struct change_search *s = ctx;
+    hlc_t superseded = 0;
+    buf_clear(s->row);
+    bool known = history_key_decode(row, SPACE_HISTORY, SPACE_HEAD, s->row, &superseded);
+    s->status = known ? kv_through_rows(&s->run->kv, 1) : ST_CORRUPT;
+    s->found = superseded > s->since && bytes_compare(buf_view(s->row), s->rows.lo) >= 0 &&
+               bytes_compare(buf_view(s->row), s->rows.hi) < 0;
+    return s->status == ST_OK && !s->found;
+}
+
+enum status txn_range_changed(struct txn_run *run, struct bytes lo_row, struct bytes hi_row, hlc_t since,
+                              bool *out_changed)
+{
+    struct op_view *view = run->kv.view;
+    struct change_search s = {.run = run, .since = since, .rows = {.lo = lo_row, .hi = hi_row}};
+    *out_changed = false;
+    if (bytes_compare(lo_row, hi_row) >= 0) return ST_OK;
+    enum status st = view->scan(view->ctx, lo_row, hi_row, false, find_newer_head, &s);
+    if (st == ST_OK && s.status == ST_OK && !s.found && view->counters->last_delete > since) {
+        struct buf *lo = kv_temp(&run->kv), *hi = kv_temp(&run->kv);
+        s.row = kv_temp(&run->kv);
+        s.found = !txn_has_history(view, since);
+        history_rows_between(lo_row, hi_row, lo, hi);
+        if (!s.found) st = view->scan(view->ctx, buf_view(lo), buf_view(hi), false, find_newer_history, &s);
+    }
+    *out_changed = s.found;
+    return st != ST_OK ? st : s.status;
+}
+
+/* The answer of a SCAN: for each row 1 u8, key lp, version varint, value lp. Then 0 u8, and if the range goes on, the key at which
+ * it was cut, to the end: the next lo, or in reverse the next hi. */
+struct scan {
+    struct txn_run *run;
+    hlc_t ts;
+    bool reverse;
+    struct buf *lo, *hi; /* the head rows that are left */
+    uint64_t rows_left;
+    struct buf *key, *stopped_at; /* of the row last seen; the row that the scan has not passed */
+    enum { SCAN_GOING, SCAN_FULL, SCAN_AT_LONG, SCAN_AT_NEWER } state;
+    enum status status;
+};
+
+static bool scan_stop(struct scan *s, struct bytes row, int state)
+{
+    s->state = state;
+    buf_clear(s->stopped_at);
+    buf_put_bytes(s->stopped_at, row);
+    return false;
+}
+
+static bool scan_row(void *ctx, struct bytes row, struct bytes value)
+{
+    struct scan *s = ctx;
+    struct buf *out = &s->run->rest;
+    struct kv_head head;
+    struct row_parts parts;
+    bool readable = kv_head_decode(value, &head) && row_parse(row, &parts);
+    s->status = readable ? kv_through_rows(&s->run->kv, 1) : ST_CORRUPT;
+    if (s->status != ST_OK) return false;
+    struct bytes key = row_key_of(&parts, s->key);
+    bool keys_only = s->run->header.flags & TXN_FLAG_KEYS_ONLY;
+    if (s->rows_left == 0 || out->n >= SCAN_BYTES) return scan_stop(s, row, SCAN_FULL);
+    if (head.version > s->ts) return scan_stop(s, row, SCAN_AT_NEWER);
+    if (head.type != KV_TYPE_LOCK && kv_head_expired(&head, hlc_ms(s->ts))) return true;
+    s->rows_left--;
+    buf_put_u8(out, 1);
+    buf_put_lp(out, key);
+    buf_put_varint(out, head.version);
+    if (head.type == KV_LONG && !keys_only) return scan_stop(s, row, SCAN_AT_LONG);
+    buf_put_lp(out, head.type == KV_STRING && !keys_only ? head.text : (struct bytes){0});
+    return true;
+}
+
+/* What is left begins at the row where the scan stopped, or just past it. */
+static void scan_resume(struct scan *s, bool past)
+{
+    struct buf *edge = s->reverse ? s->hi : s->lo;
+    buf_clear(edge);
+    buf_put_bytes(edge, buf_view(s->stopped_at));
+    if (past != s->reverse) buf_put_u8(edge, 0);
+    s->state = SCAN_GOING;
+}
+
+struct window {
+    unsigned heads_left;
+    struct buf *end;
+};
+
+static bool find_window_end(void *ctx, struct bytes row, struct bytes value)
+{
+    struct window *w = ctx;
+    if (w->heads_left-- != 0) return true;
+    buf_put_bytes(w->end, row);
+    return false;
+}
+
+/* Scans what is left through history, a window of keys at a time, so that a short page does not pay for a long range. */
+static enum status scan_past(struct scan *s)
+{
+    struct op_view *view = s->run->kv.view;
+    struct history_reader then;
+    struct buf end = {0};
+    enum status st = ST_OK;
+    history_reader_init(&then, view, s->ts, view->ts);
+    do {
+        struct window w = {(unsigned)MIN(s->rows_left + 1, WINDOW_HEADS), &end};
+        buf_clear(&end);
+        if (!s->reverse) st = view->scan(view->ctx, buf_view(s->lo), buf_view(s->hi), false, find_window_end, &w);
+        struct bytes hi = buf_view(end.n != 0 ? &end : s->hi);
+        if (st == ST_OK) st = then.view.scan(then.view.ctx, buf_view(s->lo), hi, s->reverse, scan_row, s);
+        if (st == ST_OK && s->status == ST_OK) st = kv_through_rows(&s->run->kv, WINDOW_HEADS / 8);
+        if (s->state != SCAN_GOING || end.n == 0) break;
+        buf_clear(s->lo);
+        buf_put_bytes(s->lo, buf_view(&end));
+    } while (st == ST_OK && s->status == ST_OK);
+    history_reader_deinit(&then);
+    buf_deinit(&end);
+    return st;
+}
+
+static enum status scan_rows(struct scan *s)
+{
+    struct txn_run *run = s->run;
+    struct op_view *view = run->kv.view;
+    bool needs_history = view->counters->last_delete > s->ts;
+    while (bytes_compare(buf_view(s->lo), buf_view(s->hi)) < 0) {
+        if (needs_history && !txn_has_history(view, s->ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
+        enum status st = needs_history
+                             ? scan_past(s)
+                             : view->scan(view->ctx, buf_view(s->lo), buf_view(s->hi), s->reverse, scan_row, s);
+        if (st == ST_OK) st = s->status;
+        if (st != ST_OK || s->state == SCAN_GOING || s->state == SCAN_FULL) return st;
+        if (s->state == SCAN_AT_LONG) st = with_key_at(run, buf_view(s->key), s->ts, put_string);
+        if (!txn_going(run, st)) return st;
+        needs_history = needs_history || s->state == SCAN_AT_NEWER;
+        scan_resume(s, s->state == SCAN_AT_LONG);
+    }
+    return ST_OK;
+}
+
+static void put_scan_end(struct scan *s, struct bytes lo, struct bytes hi)
+{
+    const struct op_view *view = s->run->kv.view;
+    struct buf *out = &s->run->rest;
+    struct bytes boundary = point_unit(s->reverse ? view->lo : view->hi);
+    buf_put_u8(out, 0);
+    if (s->state == SCAN_FULL) {
+        buf_put_bytes(out, buf_view(s->key));
+        if (s->reverse) buf_put_u8(out, 0);
+    } else if (s->reverse ? bytes_compare(lo, boundary) < 0 : hi.n == 0 || bytes_compare(boundary, hi) < 0) {
+        buf_put_bytes(out, boundary); /* empty at either end of the table */
+    }
+}
+
+enum status txn_op_scan(struct txn_run *run)
+{
+    struct kv_run *kv = &run->kv;
+    struct scan s = {.run = run, .reverse = (run->header.flags & TXN_FLAG_REVERSE) != 0};
+    s.ts = reader_varint(&kv->body);
+    s.rows_left = reader_varint(&kv->body);
+    struct bytes lo = reader_lp(&kv->body), hi = reader_lp(&kv->body);
+    if (!reader_done(&kv->body) || s.rows_left == 0 || s.rows_left > UINT32_MAX || !place_ordered(kv->view->by))
+        return txn_malformed(run);
+    if (s.ts == 0) s.ts = newest_time(run);
+    struct intent rows = txn_range_rows(run, lo, hi);
+    intents_add(&run->intents, rows);
+    enum status st = wait_for(run, s.ts);
+    if (txn_going(run, st) && run->header.flags & TXN_FLAG_BULK && kv->view->budget != NULL) st = ST_TOO_LARGE;
+    if (!txn_going(run, st)) return st;
+    run->number = s.ts;
+    kv->now_ms = hlc_ms(s.ts);
+    s.lo = kv_temp(kv);
+    s.hi = kv_temp(kv);
+    s.key = kv_temp(kv);
+    s.stopped_at = kv_temp(kv);
+    buf_put_bytes(s.lo, rows.lo);
+    buf_put_bytes(s.hi, rows.hi);
+    st = scan_rows(&s);
+    if (txn_going(run, st)) put_scan_end(&s, lo, hi);
+    return st;
+}

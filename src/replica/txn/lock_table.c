@@ -1,0 +1,329 @@
+/* lock_table.c - the row and range locks of one partition, in its leader's memory.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "replica/txn/lock_table.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+struct lock {
+    struct list claims; /* in the order of arrival; a range has one */
+    struct link in_ranges;
+    uint64_t hash;
+    struct bytes key, range_hi; /* in text */
+    bool is_range;
+    uint8_t text[];
+};
+
+struct lock_claim {
+    struct link in_lock, in_owner;
+    struct lock *lock;
+    struct lock_owner *owner;
+    enum lock_mode held, wanted; /* wanted: LOCK_NONE unless the owner waits here */
+    bool temporary;
+};
+
+static bool modes_conflict(enum lock_mode a, enum lock_mode b)
+{
+    enum lock_mode stronger = MAX(a, b), weaker = MIN(a, b);
+    if (weaker == LOCK_NONE || weaker == LOCK_PLAIN_WRITE) return false; /* the log orders plain writes */
+    return stronger >= LOCK_EXCLUSIVE || (stronger == LOCK_UPDATE && weaker >= LOCK_SHARE);
+}
+
+static bool ends_after(const struct lock *lock, struct bytes key)
+{
+    if (!lock->is_range) return bytes_compare(key, lock->key) <= 0;
+    return lock->range_hi.n == 0 || bytes_compare(key, lock->range_hi) < 0;
+}
+
+static bool overlap(const struct lock *a, const struct lock *b)
+{
+    return ends_after(a, b->key) && ends_after(b, a->key);
+}
+
+static struct lock_claim *first_claim(const struct lock *lock)
+{
+    return CONTAINER_OF(list_first(&lock->claims), struct lock_claim, in_lock);
+}
+
+static bool holds_within(const struct lock_owner *owner, const struct lock *range)
+{
+    for (const struct link *k = owner->claims.head.prev; k != &owner->claims.head; k = k->prev) {
+        const struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        if (claim->held != LOCK_NONE && overlap(claim->lock, range)) return true;
+    }
+    return false;
+}
+
+/* ---- who is in the way ---- */
+
+struct blockers {
+    const struct lock_owner *first;
+    struct txn_probes *probes; /* NULL: the first one is enough */
+};
+
+/* True: look no further. */
+static bool add_blocker(struct blockers *b, const struct lock_owner *owner)
+{
+    if (b->first == NULL) b->first = owner;
+    if (b->probes == NULL) return true;
+    if (owner->id == 0 || owner->waiter.wait == 0) return false;
+    txn_probes_add(b->probes, (struct txn_probe){owner->id, owner->waiter.wait});
+    for (uint32_t i = 0; i < owner->waiter.probes.count; i++) txn_probes_add(b->probes, owner->waiter.probes.at[i]);
+    return false;
+}
+
+/* An owner that strengthens a lock it holds passes the queue: those in it wait for that owner anyway. */
+static bool find_in_queue(const struct lock_claim *claim, struct blockers *b)
+{
+    bool earlier = claim->held == LOCK_NONE;
+    for (struct link *k = list_first(&claim->lock->claims); k != NULL; k = list_next(&claim->lock->claims, k)) {
+        const struct lock_claim *other = CONTAINER_OF(k, struct lock_claim, in_lock);
+        if (other == claim) {
+            earlier = false;
+            continue;
+        }
+        bool in_the_way = modes_conflict(other->held, claim->wanted) ||
+                          (earlier && modes_conflict(other->wanted, claim->wanted));
+        if (in_the_way && add_blocker(b, other->owner)) return true;
+    }
+    return false;
+}
+
+/* Likewise, a range that is still wanted does not stop those that it waits for. */
+static bool find_in_ranges(const struct lock_table *t, const struct lock_claim *claim, struct blockers *b)
+{
+    bool earlier = true;
+    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
+        const struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
+        const struct lock_claim *other = first_claim(range);
+        earlier = earlier && other != claim;
+        if (other->owner == claim->owner || !overlap(range, claim->lock)) continue;
+        bool in_the_way = other->held != LOCK_NONE || (earlier && !holds_within(claim->owner, range));
+        if (in_the_way && add_blocker(b, other->owner)) return true;
+    }
+    return false;
+}
+
+static struct blockers find_blockers(const struct lock_table *t, const struct lock_claim *claim,
+                                     struct txn_probes *out_probes)
+{
+    struct blockers b = {.probes = out_probes};
+    if (find_in_queue(claim, &b) || find_in_ranges(t, claim, &b) || !claim->lock->is_range) return b;
+    for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k)) {
+        const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        if (owner != claim->owner && holds_within(owner, claim->lock) && add_blocker(&b, owner)) break;
+    }
+    return b;
+}
+
+/* ---- waking ---- */
+
+static void wake(struct lock_table *t, struct lock_owner *owner)
+{
+    if (owner->waiting != NULL && !link_linked(&owner->in_woken)) list_push_back(&t->woken, &owner->in_woken);
+}
+
+/* Wakes the head of the queue, and holders that want more. The head wakes the next one when it is granted. */
+static void wake_queue(struct lock_table *t, const struct lock *lock)
+{
+    for (struct link *k = list_first(&lock->claims); k != NULL; k = list_next(&lock->claims, k)) {
+        struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_lock);
+        if (claim->wanted != LOCK_NONE) wake(t, claim->owner);
+        if (claim->held == LOCK_NONE) return;
+    }
+}
+
+static void wake_everybody(struct lock_table *t)
+{
+    for (struct link *k = list_first(&t->owners); k != NULL; k = list_next(&t->owners, k))
+        wake(t, CONTAINER_OF(k, struct lock_owner, in_table));
+}
+
+static void wake_ranges(struct lock_table *t)
+{
+    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
+        struct lock_claim *claim = first_claim(CONTAINER_OF(k, struct lock, in_ranges));
+        if (claim->wanted != LOCK_NONE) wake(t, claim->owner);
+    }
+}
+
+/* ---- claims ---- */
+
+static struct lock *lock_new(const struct lock_request *request)
+{
+    struct lock *lock = mem_alloc(sizeof *lock + request->key.n + request->range_hi.n);
+    *lock = (struct lock){.key = bytes_of(lock->text, request->key.n),
+                          .range_hi = bytes_of(lock->text + request->key.n, request->range_hi.n),
+                          .is_range = request->is_range};
+    if (request->key.n != 0) memcpy(lock->text, request->key.p, request->key.n);
+    if (request->range_hi.n != 0) memcpy(lock->text + request->key.n, request->range_hi.p, request->range_hi.n);
+    list_init(&lock->claims);
+    return lock;
+}
+
+static struct lock *find_range(struct lock_table *t, const struct lock_owner *owner, const struct lock_request *request)
+{
+    for (struct link *k = list_first(&t->ranges); k != NULL; k = list_next(&t->ranges, k)) {
+        struct lock *range = CONTAINER_OF(k, struct lock, in_ranges);
+        if (first_claim(range)->owner == owner && bytes_equal(range->key, request->key) &&
+            bytes_equal(range->range_hi, request->range_hi))
+            return range;
+    }
+    struct lock *range = lock_new(request);
+    list_push_back(&t->ranges, &range->in_ranges);
+    return range;
+}
+
+static struct lock *find_key(struct lock_table *t, const struct lock_request *request)
+{
+    uint64_t hash = hash64(request->key, t->seed);
+    struct lock *lock = map_get(&t->keys, hash);
+    if (lock != NULL) return lock;
+    lock = lock_new(request);
+    lock->hash = hash;
+    map_set(&t->keys, hash, lock);
+    return lock;
+}
+
+/* The owner's claim on the lock, made if there is none. */
+static struct lock_claim *find_claim(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request)
+{
+    struct lock *lock = request->is_range ? find_range(t, owner, request) : find_key(t, request);
+    for (struct link *k = list_first(&lock->claims); k != NULL && owner->claim_count != 0;
+         k = list_next(&lock->claims, k)) {
+        struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_lock);
+        if (claim->owner == owner) return claim;
+    }
+    struct lock_claim *claim = mem_alloc(sizeof *claim);
+    *claim = (struct lock_claim){.lock = lock, .owner = owner, .temporary = true};
+    list_push_back(&lock->claims, &claim->in_lock);
+    list_push_back(&owner->claims, &claim->in_owner);
+    owner->claim_count++;
+    return claim;
+}
+
+static void drop_claim(struct lock_table *t, struct lock_claim *claim, bool others_waited)
+{
+    struct lock *lock = claim->lock;
+    if (claim->owner->waiting == claim) claim->owner->waiting = NULL;
+    claim->owner->claim_count--;
+    link_remove(&claim->in_lock);
+    link_remove(&claim->in_owner);
+    mem_free(claim);
+    if (!list_empty(&lock->claims)) {
+        if (others_waited) wake_queue(t, lock);
+        return;
+    }
+    if (lock->is_range) link_remove(&lock->in_ranges);
+    else map_remove(&t->keys, lock->hash);
+    if (lock->is_range && others_waited) wake_everybody(t);
+    mem_free(lock);
+}
+
+/* The claim is not waited for any more. `was_queued`: others may have lined up behind it. */
+static void settle_claim(struct lock_table *t, struct lock_claim *claim, bool was_queued)
+{
+    claim->wanted = LOCK_NONE;
+    if (claim->owner->waiting == claim) claim->owner->waiting = NULL;
+    if (claim->held == LOCK_NONE) drop_claim(t, claim, was_queued);
+    else if (was_queued) wake_queue(t, claim->lock);
+}
+
+void lock_stop_waiting(struct lock_table *t, struct lock_owner *owner)
+{
+    if (owner->waiting != NULL) settle_claim(t, owner->waiting, true);
+}
+
+bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
+                  struct txn_probes *out_probes)
+{
+    ASSERT(request->mode != LOCK_NONE && (!request->is_range || request->mode == LOCK_EXCLUSIVE));
+    struct lock_claim *claim = find_claim(t, owner, request);
+    bool was_queued = owner->waiting == claim;
+    bool granted = claim->held >= request->mode;
+    if (!granted) {
+        claim->wanted = request->mode;
+        granted = find_blockers(t, claim, out_probes).first == NULL;
+    }
+    if (!granted && request->wait) {
+        if (!was_queued) lock_stop_waiting(t, owner);
+        owner->waiting = claim;
+        return false;
+    }
+    bool has_room = claim->held != LOCK_NONE || request->is_range || owner->claim_count <= LOCKS_PER_OWNER_MAX;
+    if (granted && has_room && request->keeping != LOCK_TEST) {
+        claim->held = MAX(claim->held, request->mode);
+        claim->temporary = claim->temporary && request->keeping == LOCK_TEMPORARY;
+    }
+    settle_claim(t, claim, was_queued);
+    return granted;
+}
+
+static void release(struct lock_table *t, struct lock_owner *owner, bool temporary_only)
+{
+    struct link *next;
+    for (struct link *k = list_first(&owner->claims); k != NULL; k = next) {
+        struct lock_claim *claim = CONTAINER_OF(k, struct lock_claim, in_owner);
+        next = list_next(&owner->claims, k);
+        if (claim->temporary || !temporary_only) drop_claim(t, claim, true);
+    }
+    wake_ranges(t);
+}
+
+void lock_release_temporary(struct lock_table *t, struct lock_owner *owner) { release(t, owner, true); }
+
+/* ---- the table and its owners ---- */
+
+void lock_table_init(struct lock_table *t, uint64_t seed)
+{
+    *t = (struct lock_table){.seed = seed};
+    list_init(&t->ranges);
+    list_init(&t->owners);
+    list_init(&t->woken);
+}
+
+void lock_table_deinit(struct lock_table *t)
+{
+    ASSERT(list_empty(&t->owners) && t->keys.count == 0);
+    map_deinit(&t->keys);
+}
+
+void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id)
+{
+    *owner = (struct lock_owner){.id = id};
+    list_init(&owner->claims);
+    list_push_back(&t->owners, &owner->in_table);
+}
+
+void lock_owner_leave(struct lock_table *t, struct lock_owner *owner)
+{
+    release(t, owner, false);
+    link_remove(&owner->in_table);
+    if (link_linked(&owner->in_woken)) link_remove(&owner->in_woken);
+}
+
+static struct txn_lock_info describe(const struct lock_claim *claim, bool granted)
+{
+    return (struct txn_lock_info){.key = claim->lock->key,
+                                  .range_hi = claim->lock->range_hi,
+                                  .is_range = claim->lock->is_range,
+                                  .granted = granted,
+                                  .mode = granted ? claim->held : claim->wanted,
+                                  .owner = claim->owner->id,
+                                  .node_id = claim->owner->waiter.node_id};
+}
+
+void lock_owner_describe(const struct lock_table *t, const struct lock_owner *owner,
+                         bool (*each)(void *ctx, struct txn_lock_info *info), void *ctx)
+{
+    if (owner->waiting != NULL) {
+        struct txn_lock_info info = describe(owner->waiting, false);
+        const struct lock_owner *blocker = find_blockers(t, owner->waiting, NULL).first;
+        info.blocked_by = blocker != NULL ? blocker->id : 0;
+        if (!each(ctx, &info)) return;
+    }
+    for (struct link *k = list_first(&owner->claims); k != NULL; k = list_next(&owner->claims, k)) {
+        struct txn_lock_info info = describe(CONTAINER_OF(k, struct lock_claim, in_owner), true);
+        if (info.mode != LOCK_NONE && !each(ctx, &info)) return;
+    }
+}

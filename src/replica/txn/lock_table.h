@@ -1,0 +1,66 @@
+/* lock_table.h - the row and range locks of one partition, in its leader's memory.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    grants locks in the order of arrival, and says who waits for whom. It decides; it never sends or reads a clock.
+ *             Safety does not rest on it, as commits validate what they read: the table may be dropped at any time.
+ * Waiting:    an owner waits for at most one lock. When it may have become free, the owner is put on `woken`, and asks again.
+ * Ownership:  the caller owns the table and the owners; the table owns the locks.
+ * Threading:  the replica's shard. */
+#ifndef CAIRN_REPLICA_LOCK_TABLE_H
+#define CAIRN_REPLICA_LOCK_TABLE_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "model/txn/txn_op.h"
+
+/* An owner that has this many locks in a partition still waits for others, but gets no more of its own. */
+#define LOCKS_PER_OWNER_MAX 100000u
+
+struct lock_claim;
+
+struct lock_owner {
+    uint64_t id; /* 0: a write outside transactions */
+    struct txn_waiter waiter;
+    struct list claims;
+    size_t claim_count;
+    struct lock_claim *waiting; /* NULL: it does not wait */
+    struct link in_table, in_woken;
+};
+
+struct lock_table {
+    uint64_t seed;      /* of the keys' hashes. Keys with one hash share a lock */
+    struct map keys;    /* hash → struct lock */
+    struct list ranges; /* struct lock, oldest first */
+    struct list owners, woken;
+};
+
+enum lock_keeping {
+    LOCK_KEEP,      /* until the owner leaves */
+    LOCK_TEMPORARY, /* until lock_release_temporary */
+    LOCK_TEST,      /* not at all: the caller only has to get its turn */
+};
+struct lock_request {
+    struct bytes key, range_hi; /* an empty range_hi has no end */
+    bool is_range;              /* a range is always locked exclusively */
+    enum lock_mode mode;
+    enum lock_keeping keeping;
+    bool wait; /* if it is not granted, the owner joins the queue */
+};
+
+void lock_table_init(struct lock_table *t, uint64_t seed);
+void lock_table_deinit(struct lock_table *t); /* every owner must have left */
+
+void lock_owner_join(struct lock_table *t, struct lock_owner *owner, uint64_t id);
+void lock_owner_leave(struct lock_table *t, struct lock_owner *owner); /* releases all that it holds */
+
+/* True: granted. Otherwise, if out_probes is not NULL, adds the probes of all who are in the way. */
+bool lock_acquire(struct lock_table *t, struct lock_owner *owner, const struct lock_request *request,
+                  struct txn_probes *out_probes);
+void lock_stop_waiting(struct lock_table *t, struct lock_owner *owner);
+void lock_release_temporary(struct lock_table *t, struct lock_owner *owner);
+
+/* Describes an owner's locks, the one it waits for first, until each returns false. age_ms is left 0. */
+void lock_owner_describe(const struct lock_table *t, const struct lock_owner *owner,
+                         bool (*each)(void *ctx, struct txn_lock_info *info), void *ctx);
+
+#endif

@@ -1,0 +1,617 @@
+/* txn_leader.c - what a partition's leader does for transactions outside the log.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A request that concerns locks gets a ticket:
+ *
+ *   admit ──► WAITING ──admit──► ANSWERED ──► the answer is given in the next turn
+ *     │          ▲  │
+ *     │          └──┴──► a read goes on to the replica, and its ticket is freed
+ *     └────────────────► LOGGING: a write goes on; its locks are released when it has been applied
+ *
+ * No request waits longer than POLL_NS. A transaction then asks again and keeps its place in the queue; so it can be cancelled,
+ * and carries the probes that find deadlocks. A plain write gives up its place, which ends any deadlock that it is part of. */
+#include "replica/txn/txn_leader.h"
+
+#include "base/mem.h"
+#include "model/txn/txn.h"
+#include "model/txn/txn_directory.h"
+#include "replica/host/host_internal.h"
+#include "replica/txn/lock_table.h"
+
+#define TICK_NS        (50 * NS_PER_MS)
+#define POLL_NS        (250 * NS_PER_MS)
+#define LEASE_NS       (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
+#define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
+#define IDLE_NS        NS_PER_S
+#define DRAIN_NS       (300 * NS_PER_MS)
+#define DRAIN_PAUSE_NS NS_PER_S
+#define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
+#define LISTED_MAX     1000u
+
+/* A transaction that this leader has heard of. */
+struct holder {
+    struct lock_owner locks;
+    uint64_t since_ns, lease_until_ns;
+    hlc_t pinned;              /* 0: nothing */
+    struct txn_ticket *ticket; /* its request that waits for a lock, if any */
+};
+
+enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING };
+
+struct txn_ticket {
+    struct link link; /* in the leader's list for its state */
+    enum ticket_state state;
+    struct txn_leader *leader;
+    struct replica_request *request;
+    void (*done)(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result);
+    struct op op;
+    struct txn_header header; /* of a transaction's op */
+    struct reader body;       /* … and what follows it */
+    struct lock_owner plain;  /* of any other */
+    bool makes_record;
+    uint64_t deadline_ns;
+    enum status status;
+    struct buf result;
+};
+
+struct txn_leader {
+    struct replica *replica;
+    struct lock_table locks;
+    struct map holders; /* by owner id */
+    struct list waiting, answered, logging;
+    size_t records_logging; /* tickets in `logging` that may make a record */
+    struct map suspects;    /* attempts whose record had no lease at the last look */
+    uint64_t tick_ns, look_ns, used_ns;
+    uint64_t drain_until_ns, drain_again_ns;
+};
+
+static struct txn_leader *leader_of(const struct replica *r) { return r->queues != NULL ? r->queues->txn : NULL; }
+
+static struct txn_leader *leader_needed(struct replica *r)
+{
+    struct txn_leader *l = leader_of(r);
+    if (l != NULL) return l;
+    l = queues(r)->txn = mem_zalloc(sizeof *l);
+    l->replica = r;
+    lock_table_init(&l->locks, env_random_u64(r->host->env));
+    list_init(&l->waiting);
+    list_init(&l->answered);
+    list_init(&l->logging);
+    l->used_ns = host_now(r->host);
+    l->tick_ns = l->used_ns + TICK_NS;
+    l->look_ns = l->used_ns + SUSPECT_NS;
+    host_wake(r);
+    return l;
+}
+
+/* ---- holders ---- */
+
+static struct holder *holder_heard(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_get(&l->holders, id);
+    if (h == NULL) {
+        h = mem_zalloc(sizeof *h);
+        lock_owner_join(&l->locks, &h->locks, id);
+        h->since_ns = l->used_ns;
+        map_set(&l->holders, id, h);
+    }
+    h->lease_until_ns = l->used_ns + LEASE_NS;
+    return h;
+}
+
+static void wake_if_needed(struct txn_leader *l)
+{
+    if (!list_empty(&l->locks.woken) || !list_empty(&l->answered)) host_wake(l->replica);
+}
+
+static void holder_release(struct txn_leader *l, uint64_t id)
+{
+    struct holder *h = map_remove(&l->holders, id);
+    if (h == NULL) return;
+    lock_owner_leave(&l->locks, &h->locks);
+    mem_free(h);
+}
+
+/* ---- tickets ---- */
+
+static bool is_plain(const struct txn_ticket *t) { return !txn_is_op(t->op.opcode); }
+
+static void ticket_unlink(struct txn_ticket *t)
+{
+    struct holder *h = is_plain(t) ? NULL : map_get(&t->leader->holders, t->header.owner);
+    if (h != NULL && h->ticket == t) h->ticket = NULL;
+    if (!link_linked(&t->link)) return;
+    t->leader->records_logging -= t->state == TICKET_LOGGING && t->makes_record;
+    link_remove(&t->link);
+}
+
+/* Gives the request back as it came. */
+static void ticket_free(struct txn_ticket *t)
+{
+    ticket_unlink(t);
+    if (is_plain(t)) lock_owner_leave(&t->leader->locks, &t->plain);
+    t->request->done = t->done;
+    t->request->ticket = NULL;
+    buf_deinit(&t->result);
+    mem_free(t);
+}
+
+static void ticket_answer(struct txn_ticket *t, enum status st)
+{
+    ticket_unlink(t);
+    t->state = TICKET_ANSWERED;
+    t->status = st;
+    list_push_back(&t->leader->answered, &t->link);
+}
+
+static void ticket_verdict(struct txn_ticket *t, enum txn_verdict verdict, uint64_t number, struct bytes rest)
+{
+    txn_answer_put(verdict, number, rest, &t->result);
+    ticket_answer(t, ST_OK);
+}
+
+static void ticket_locked(struct txn_ticket *t, uint64_t index, const struct txn_probes *probes)
+{
+    struct buf rest = {0};
+    txn_probes_put(probes, &rest);
+    ticket_verdict(t, VERDICT_LOCKED, index, buf_view(&rest));
+    buf_deinit(&rest);
+}
+
+static void ticket_wait(struct txn_ticket *t)
+{
+    if (link_linked(&t->link)) return;
+    t->state = TICKET_WAITING;
+    t->leader->replica->host->stats.lock_waits++;
+    list_push_back(&t->leader->waiting, &t->link);
+}
+
+static void ticket_finish(struct txn_ticket *t, enum status st)
+{
+    struct replica_request *q = t->request;
+    struct buf result = t->result;
+    q->seen_hi = *replica_serves_to(t->leader->replica);
+    t->result = (struct buf){0};
+    ticket_free(t);
+    q->done(q, st, false, buf_view(&result));
+    buf_deinit(&result);
+}
+
+static void release_after(struct txn_ticket *t, const struct txn_answer *answer)
+{
+    struct txn_leader *l = t->leader;
+    struct holder *h = map_get(&l->holders, t->header.owner);
+    bool succeeded = answer->verdict == VERDICT_OK;
+    bool resolved = t->op.opcode == TXN_OP_RESOLVE && succeeded && answer->number == 0;
+    if (h == NULL) return;
+    if ((t->op.opcode == TXN_OP_COMMIT && succeeded) || (resolved && !(t->header.flags & TXN_FLAG_KEEP_LOCKS)))
+        holder_release(l, t->header.owner);
+    else if (resolved || !succeeded) lock_release_temporary(&l->locks, &h->locks);
+}
+
+static void on_logged(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result)
+{
+    struct txn_ticket *t = q->ticket;
+    struct txn_leader *l = t->leader;
+    struct txn_answer answer;
+    if (!is_plain(t) && st == ST_OK && txn_answer_get(result, &answer)) release_after(t, &answer);
+    ticket_free(t);
+    wake_if_needed(l);
+    q->done(q, st, maybe_executed, result);
+}
+
+/* ---- admission: each function returns true if the request may go on to the replica ---- */
+
+struct plain_keys {
+    struct txn_ticket *ticket;
+    unsigned count;
+    bool granted;
+};
+
+static bool lock_plain_key(void *ctx, struct bytes key, bool read)
+{
+    struct plain_keys *keys = ctx;
+    struct lock_request request = {.key = key, .mode = LOCK_PLAIN_WRITE, .wait = true};
+    if (read) return true;
+    request.keeping = keys->count++ < CLAIMED_ITEMS ? LOCK_KEEP : LOCK_TEST;
+    keys->granted = lock_acquire(&keys->ticket->leader->locks, &keys->ticket->plain, &request, NULL);
+    return keys->granted;
+}
+
+static bool admit_plain(struct txn_ticket *t, bool expired)
+{
+    struct plain_keys keys = {.ticket = t, .granted = true};
+    op_keys(&t->op, lock_plain_key, &keys);
+    if (keys.granted) return true;
+    if (expired) ticket_answer(t, ST_LOCKED);
+    else ticket_wait(t);
+    return false;
+}
+
+static bool acquire_or_wait(struct txn_ticket *t, struct holder *h, struct lock_request *request, uint64_t index,
+                            bool expired)
+{
+    struct txn_probes probes = {0};
+    request->wait = !(t->header.flags & TXN_FLAG_NOWAIT);
+    if (lock_acquire(&t->leader->locks, &h->locks, request, expired ? &probes : NULL)) return true;
+    if (expired || !request->wait) {
+        ticket_locked(t, index, &probes);
+    } else {
+        ticket_wait(t);
+        h->ticket = t;
+    }
+    return false;
+}
+
+static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID); }
+
+static bool admit_lock(struct txn_ticket *t, bool expired)
+{
+    struct replica *r = t->leader->replica;
+    struct holder *h = holder_heard(t->leader, t->header.owner);
+    struct reader in = t->body;
+    txn_waiter_get(&in, &h->locks.waiter);
+    uint64_t mode = reader_varint(&in);
+    reader_varint(&in);
+    if (in.failed || mode == LOCK_NONE || mode > LOCK_EXCLUSIVE) {
+        refuse_malformed(t);
+        return false;
+    }
+    for (uint64_t i = 0; reader_left(&in) != 0; i++) {
+        struct point at;
+        struct lock_request request = {.key = reader_lp(&in),
+                                       .mode = (enum lock_mode)mode,
+                                       .keeping = t->header.flags & TXN_FLAG_INSTANT ? LOCK_TEST : LOCK_KEEP};
+        place_of(r->by, request.key, &at);
+        if (!point_in(&at, &r->lo, replica_serves_to(r))) break;
+        if (!acquire_or_wait(t, h, &request, i, expired)) return false;
+    }
+    h->locks.waiter.wait = 0;
+    lock_stop_waiting(&t->leader->locks, &h->locks);
+    return true;
+}
+
+static void answer_lock_range(struct txn_ticket *t, bool expired)
+{
+    struct holder *h = holder_heard(t->leader, t->header.owner);
+    struct reader in = t->body;
+    struct lock_request request = {.is_range = true, .mode = LOCK_EXCLUSIVE};
+    txn_waiter_get(&in, &h->locks.waiter);
+    request.key = reader_lp(&in);
+    request.range_hi = reader_lp(&in);
+    if (!reader_done(&in)) {
+        refuse_malformed(t);
+    } else if (acquire_or_wait(t, h, &request, 0, expired)) {
+        h->locks.waiter.wait = 0;
+        ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
+    }
+}
+
+static void answer_alive(struct txn_ticket *t)
+{
+    struct holder *h = holder_heard(t->leader, t->header.owner);
+    struct reader in = t->body;
+    txn_waiter_get(&in, &h->locks.waiter);
+    h->pinned = reader_varint(&in);
+    if (h->locks.waiter.wait == 0 && h->ticket == NULL) lock_stop_waiting(&t->leader->locks, &h->locks);
+    ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
+}
+
+struct listing {
+    struct buf rows;
+    uint64_t age_ms;
+    unsigned count, count_of_owner;
+};
+
+static bool list_lock(void *ctx, struct txn_lock_info *info)
+{
+    struct listing *listing = ctx;
+    info->age_ms = listing->age_ms;
+    info->key.n = MIN(info->key.n, TXN_KEY_SHOWN);
+    txn_lock_info_put(info, &listing->rows);
+    listing->count++;
+    return ++listing->count_of_owner < LISTED_MAX / 10; /* one large transaction must not hide the others */
+}
+
+static void answer_locks(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    struct listing listing = {0};
+    for (struct link *k = list_first(&l->locks.owners); k != NULL && listing.count < LISTED_MAX;
+         k = list_next(&l->locks.owners, k)) {
+        const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        if (owner->id == 0 && owner->waiting == NULL) continue;
+        uint64_t since_ns = owner->id != 0 ? CONTAINER_OF(owner, struct holder, locks)->since_ns : l->used_ns;
+        listing.age_ms = (l->used_ns - since_ns) / NS_PER_MS;
+        listing.count_of_owner = 0;
+        lock_owner_describe(&l->locks, owner, list_lock, &listing);
+    }
+    ticket_verdict(t, VERDICT_OK, 0, buf_view(&listing.rows));
+    buf_deinit(&listing.rows);
+}
+
+static bool was_applied(const struct txn_ticket *t)
+{
+    const struct replica *r = t->leader->replica;
+    struct buf outcome = {0};
+    bool applied = !r->running_off && replica_outcome(r, &t->op, &outcome) != WINDOW_NEW;
+    buf_deinit(&outcome);
+    return applied;
+}
+
+/* A commit claims the keys that it writes, so that the next holder of their locks reads what it wrote. It never waits for a lock:
+ * it may be prepared elsewhere. */
+static bool admit_piece(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    struct bytes items = txn_items_of(t->op.opcode, t->body, &t->makes_record);
+    if (t->makes_record && l->drain_until_ns != 0 && !(t->header.flags & TXN_FLAG_CONTINUES)) {
+        ticket_wait(t);
+        return false;
+    }
+    struct holder *h = holder_heard(l, t->header.owner);
+    struct txn_item item;
+    uint64_t index = 0;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item); index++) {
+        struct lock_request request = {.key = item.key,
+                                       .mode = item.kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE,
+                                       .keeping = index < CLAIMED_ITEMS ? LOCK_TEMPORARY : LOCK_TEST};
+        if (!txn_item_writes(item.kind) || lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        lock_release_temporary(&l->locks, &h->locks);
+        if (was_applied(t)) return true; /* the log answers it from the outcome window */
+        /* A status, not an outcome: the router knows whether another copy of the op may still be applied. */
+        txn_answer_put(VERDICT_LOCKED, index, (struct bytes){0}, &t->result);
+        ticket_answer(t, ST_LOCKED);
+        return false;
+    }
+    return true;
+}
+
+static bool admit(struct txn_ticket *t, bool expired)
+{
+    if (is_plain(t)) return admit_plain(t, expired);
+    switch (t->op.opcode) {
+    case TXN_OP_LOCK: return admit_lock(t, expired);
+    case TXN_OP_PREPARE:
+    case TXN_OP_COMMIT: return admit_piece(t);
+    case TXN_OP_SETTLE: t->makes_record = true; return true;
+    case TXN_OP_LOCK_RANGE: answer_lock_range(t, expired); return false;
+    case TXN_OP_ALIVE: answer_alive(t); return false;
+    case TXN_OP_LOCKS: answer_locks(t); return false;
+    case TXN_OP_RELEASE:
+        holder_release(t->leader, t->header.owner);
+        ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
+        return false;
+    default: return true;
+    }
+}
+
+/* The request goes on to the replica. */
+static void ticket_pass(struct txn_ticket *t)
+{
+    if (t->request->kind != REPLICA_WRITE) {
+        ticket_free(t);
+        return;
+    }
+    ticket_unlink(t);
+    t->state = TICKET_LOGGING;
+    t->leader->records_logging += t->makes_record;
+    list_push_back(&t->leader->logging, &t->link);
+    t->request->done = on_logged;
+}
+
+static bool needs_ticket(const struct replica *r, const struct replica_request *q)
+{
+    uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */
+    if (q->kind != REPLICA_WRITE) return q->kind == REPLICA_READ && txn_op_uses_locks(opcode);
+    return txn_is_op(opcode) || (leader_of(r) != NULL && !q->own);
+}
+
+bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
+{
+    struct op op;
+    if (!needs_ticket(r, q) || !op_decode(q->op, &op)) return false;
+    struct txn_leader *l = leader_needed(r);
+    struct txn_ticket *t = q->ticket = mem_alloc(sizeof *t);
+    uint64_t now_ns = host_now(r->host);
+    *t = (struct txn_ticket){.leader = l,
+                             .request = q,
+                             .done = q->done,
+                             .op = op,
+                             .body = reader_of(op.body),
+                             .deadline_ns = now_ns + POLL_NS};
+    if (is_plain(t)) lock_owner_join(&l->locks, &t->plain, 0);
+    else l->used_ns = now_ns;
+    bool well_formed = is_plain(t) || (txn_header_get(&t->body, &t->header) && t->header.owner != 0);
+    if (!well_formed) refuse_malformed(t);
+    bool passes = well_formed && admit(t, false);
+    if (passes) ticket_pass(t);
+    wake_if_needed(l);
+    return !passes;
+}
+
+void txn_leader_refused(struct replica_request *q)
+{
+    if (q->ticket != NULL) ticket_free(q->ticket);
+}
+
+static void admit_again(struct txn_ticket *t, bool expired)
+{
+    struct replica_request *q = t->request;
+    struct replica *r = t->leader->replica;
+    ASSERT(t->state == TICKET_WAITING);
+    t->leader->used_ns = host_now(r->host);
+    if (!point_in(&q->at, &r->lo, replica_serves_to(r))) {
+        ticket_answer(t, ST_MOVED);
+        return;
+    }
+    if (!admit(t, expired)) return;
+    ticket_pass(t);
+    enum status st = replica_enqueue(r, q);
+    if (st != ST_OK) q->done(q, st, false, (struct bytes){0});
+}
+
+void txn_leader_turn(struct replica *r)
+{
+    struct link *k;
+    /* An answer can cause anything, even the end of this leadership. */
+    for (struct txn_leader *l; (l = leader_of(r)) != NULL;) {
+        if ((k = list_pop_front(&l->locks.woken)) != NULL) {
+            struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_woken);
+            struct txn_ticket *t = owner->id != 0 ? CONTAINER_OF(owner, struct holder, locks)->ticket
+                                                  : CONTAINER_OF(owner, struct txn_ticket, plain);
+            if (t != NULL && t->state == TICKET_WAITING) admit_again(t, false);
+        } else if ((k = list_first(&l->answered)) != NULL) {
+            struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+            ticket_finish(t, t->status);
+        } else {
+            return;
+        }
+    }
+}
+
+/* ---- time ---- */
+
+/* Tickets wait in the order of their deadlines. One that waits for a drain stays, and is looked at again. */
+static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
+{
+    struct list due;
+    struct link *next;
+    list_init(&due);
+    for (struct link *k = list_first(&l->waiting); k != NULL; k = next) {
+        struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        next = list_next(&l->waiting, k);
+        if (t->makes_record ? l->drain_until_ns != 0 : t->deadline_ns > now_ns) continue;
+        link_remove(k);
+        list_push_back(&due, k);
+    }
+    for (struct link *k; (k = list_pop_front(&due)) != NULL;)
+        admit_again(CONTAINER_OF(k, struct txn_ticket, link), true);
+}
+
+static void expire_holders(struct txn_leader *l, uint64_t now_ns)
+{
+    struct link *next;
+    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = next) {
+        struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        next = list_next(&l->locks.owners, k);
+        if (owner->id != 0 && CONTAINER_OF(owner, struct holder, locks)->lease_until_ns <= now_ns)
+            holder_release(l, owner->id);
+    }
+}
+
+static bool read_directory(struct replica *r, struct buf *result, struct txn_answer *out)
+{
+    struct buf body = {0};
+    txn_header_put(&(struct txn_header){.at = r->lo}, &body);
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = TXN_OP_RECORDS, .flags = OP_READ, .body = buf_view(&body)};
+    buf_clear(&r->host->stage.missing);
+    bool read = replica_read_leased(r, &op, result);
+    if (!read && r->host->stage.missing.n != 0) host_fetch(r, buf_view(&r->host->stage.missing), (struct bytes){0});
+    buf_deinit(&body);
+    return read && txn_answer_get(buf_view(result), out) && out->verdict == VERDICT_OK;
+}
+
+static void report_abandoned(struct txn_leader *l)
+{
+    struct replica *r = l->replica;
+    const struct host_options *options = &r->host->options;
+    struct buf result = {0};
+    struct map suspects = {0};
+    struct txn_answer directory = {0};
+    struct txn_record record;
+    if (r->counters.transactions == 0 || read_directory(r, &result, &directory)) {
+        for (struct reader in = reader_of(directory.rest); txn_record_get(&in, &record);) {
+            if (record.state == RECORD_PREPARED && map_get(&l->holders, record.owner) != NULL) continue;
+            map_set(&suspects, record.attempt, l);
+            if (map_get(&l->suspects, record.attempt) != NULL && options->abandoned != NULL)
+                options->abandoned(options->ctx, r->table, &r->lo, &record);
+        }
+        map_deinit(&l->suspects);
+        l->suspects = suspects;
+    }
+    buf_deinit(&result);
+}
+
+static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
+{
+    return now_ns >= l->used_ns + IDLE_NS && l->holders.count == 0 && l->replica->counters.transactions == 0 &&
+           list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0;
+}
+
+void txn_leader_tick(struct replica *r, uint64_t now_ns)
+{
+    if (txn_leader_due(r) > now_ns) return;
+    struct txn_leader *l = leader_needed(r);
+    l->tick_ns = now_ns + TICK_NS;
+    if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
+    retry_waiting(l, now_ns);
+    expire_holders(l, now_ns);
+    if (now_ns >= l->look_ns) {
+        l->look_ns = now_ns + SUSPECT_NS;
+        report_abandoned(l);
+    }
+    wake_if_needed(l);
+    if (is_idle(l, now_ns)) txn_leader_end(r);
+}
+
+uint64_t txn_leader_due(const struct replica *r)
+{
+    const struct txn_leader *l = leader_of(r);
+    if (l != NULL) return l->tick_ns;
+    return r->counters.transactions != 0 && replica_leads(r) && !r->stopped ? 0 : UINT64_MAX;
+}
+
+void txn_leader_end(struct replica *r)
+{
+    struct txn_leader *l = leader_of(r);
+    struct link *k;
+    if (l == NULL) return;
+    r->queues->txn = NULL;
+    while ((k = list_first(&l->logging)) != NULL) ticket_free(CONTAINER_OF(k, struct txn_ticket, link));
+    while ((k = list_first(&l->waiting)) != NULL || (k = list_first(&l->answered)) != NULL) {
+        struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
+        buf_clear(&t->result);
+        ticket_finish(t, ST_NOT_LEADER);
+    }
+    while ((k = list_first(&l->locks.owners)) != NULL)
+        holder_release(l, CONTAINER_OF(k, struct lock_owner, in_table)->id);
+    lock_table_deinit(&l->locks);
+    map_deinit(&l->holders);
+    map_deinit(&l->suspects);
+    mem_free(l);
+}
+
+/* ---- what the replica asks ---- */
+
+bool txn_leader_may_block(const struct replica *r)
+{
+    const struct txn_leader *l = leader_of(r);
+    return r->counters.transactions != 0 || (l != NULL && l->records_logging != 0);
+}
+
+bool txn_leader_drained(struct replica *r)
+{
+    bool drained = !txn_leader_may_block(r);
+    struct txn_leader *l = drained ? leader_of(r) : leader_needed(r);
+    uint64_t now_ns = host_now(r->host);
+    if (drained && l != NULL) l->drain_until_ns = 0;
+    if (!drained && now_ns >= l->drain_again_ns) {
+        l->drain_until_ns = now_ns + DRAIN_NS;
+        l->drain_again_ns = l->drain_until_ns + DRAIN_PAUSE_NS + env_random_u64(r->host->env) % DRAIN_PAUSE_NS;
+    }
+    return drained;
+}
+
+hlc_t txn_leader_pinned(const struct replica *r)
+{
+    const struct txn_leader *l = leader_of(r);
+    hlc_t oldest = UINT64_MAX;
+    uint64_t id;
+    void *value;
+    for (size_t i = 0; l != NULL && map_each(&l->holders, &i, &id, &value);) {
+        const struct holder *h = value;
+        if (h->pinned != 0) oldest = MIN(oldest, h->pinned);
+    }
+    return oldest;
+}
