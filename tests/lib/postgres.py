@@ -1,0 +1,61 @@
+"""A real PostgreSQL 15 on loopback, with locale C, for tests to compare Cairn with.
+
+    with Postgres() as postgres: … postgres.port …      the user is `cairn`, and so is a database
+"""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import Sequence
+
+from cluster import free_port, wait_until
+
+BIN = Path("/usr/lib/postgresql/15/bin")
+ACCOUNT = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
+
+
+class Postgres:
+    def __init__(self, settings: Sequence[str] = ("fsync=off",), standby_of: "Postgres | None" = None) -> None:
+        self.port = free_port()
+        self.settings = settings
+        self.standby_of = standby_of
+        self.directory = Path(tempfile.mkdtemp(prefix="cairn-postgres-"))
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def tool(self, name: str, *arguments: str) -> subprocess.CompletedProcess[bytes]:
+        return subprocess.run([str(BIN / name), *arguments], user=ACCOUNT, cwd=self.directory, capture_output=True)
+
+    def address(self) -> list[str]:
+        return ["-h", "127.0.0.1", "-p", str(self.port), "-U", "cairn"]
+
+    def __enter__(self) -> "Postgres":
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def start(self) -> None:
+        if ACCOUNT:
+            shutil.chown(self.directory, ACCOUNT)
+        if self.standby_of:
+            made = self.tool("pg_basebackup", *self.standby_of.address(), "-D", "data", "-R", "-c", "fast")
+        else:
+            made = self.tool("initdb", "-D", "data", "-U", "cairn", "-A", "trust", "--locale=C", "-E", "UTF8", "-N")
+        assert made.returncode == 0, made.stderr
+        settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "timezone=UTC", *self.settings]
+        command = [str(BIN / "postgres"), "-D", "data", "-p", str(self.port), *(f"--{item}" for item in settings)]
+        self.process = subprocess.Popen(command, user=ACCOUNT, cwd=self.directory, stderr=subprocess.DEVNULL)
+        wait_until(lambda: self.tool("pg_isready", *self.address()).returncode == 0, "PostgreSQL is ready")
+        if not self.standby_of:
+            self.tool("createdb", *self.address(), "cairn").check_returncode()
+
+    def __exit__(self, *_: object) -> None:
+        if self.process is not None:
+            self.process.send_signal(signal.SIGQUIT)
+            self.process.wait()
+        shutil.rmtree(self.directory)
