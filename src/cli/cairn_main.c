@@ -79,6 +79,10 @@ static const struct cli_command commands[] = {
     {"restore", "--from CHECKPOINT --data DIR", "creates the data directory of a new cluster from a checkpoint",
      "Reads and checks every row. The new cluster has one node and its own id; other nodes can then join it.",
      restore_main, restore_help},
+    {"cert", "HOST[,NAME …] …  [--dir DIR] [--days N]", "makes a certificate authority and the certificates of nodes",
+     "Each argument is one node: the host names and IP addresses by which clients reach it. The node's files go to\n"
+     "DIR/HOST. Run it again to add a node or to renew a certificate; a running node notices new files by itself.",
+     cert_main, cert_help},
     {"query", "[--address HOST:PORT] COMMAND [ARGUMENT …]", "sends one Redis command and prints its reply", NULL,
      query_main, query_help},
     {"sql", "[--address HOST:PORT] [--database NAME] [--csv] [STATEMENT]", "runs SQL and prints its result", NULL,

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/connection.h"
 #include "cli/escape.h"
 #include "env/real.h"
 #include "node/settings.h"
@@ -60,6 +61,11 @@ static const struct cli_option *option_find(const struct cli_option *options, si
     return NULL;
 }
 
+static bool connects(const struct cli_option *options, size_t count)
+{
+    return option_find(options, count, "address", strlen("address")) != NULL;
+}
+
 static void number_format(enum cli_option_type type, uint64_t v, char out[32])
 {
     static const enum setting_type like[] = {
@@ -107,6 +113,9 @@ static bool option_take(const struct cli_option *options, size_t count, int argc
     const char *arg = argv[*at] + 2, *equals = strchr(arg, '=');
     size_t n = equals != NULL ? (size_t)(equals - arg) : strlen(arg);
     const struct cli_option *o = option_find(options, count, arg, n);
+    size_t shared_count;
+    const struct cli_option *shared = connection_options(&shared_count);
+    if (o == NULL && connects(options, count)) o = option_find(shared, shared_count, arg, n);
     if (o == NULL) {
         char word[64];
         snprintf(word, sizeof word, "%.*s", (int)MIN(n, sizeof word - 1), arg);
@@ -145,17 +154,25 @@ bool cli_options(const struct cli_option *options, size_t count, int *argc, char
         }
     }
     *argc = kept;
-    return true;
+    return !connects(options, count) || connection_prepare();
 }
 
-void cli_options_help(const struct cli_option *options, size_t count)
+static void print_options(const struct cli_option *options, size_t count)
 {
-    printf("Options:\n");
     for (size_t i = 0; i < count; i++) {
         char left[64];
         snprintf(left, sizeof left, "--%s %s", options[i].name, options[i].argument != NULL ? options[i].argument : "");
         printf("  %-26s %s\n", left, options[i].help);
     }
+}
+
+void cli_options_help(const struct cli_option *options, size_t count)
+{
+    size_t shared_count;
+    const struct cli_option *shared = connection_options(&shared_count);
+    printf("Options:\n");
+    print_options(options, count);
+    if (connects(options, count)) print_options(shared, shared_count);
 }
 
 /* ---- numbers for people ---- */

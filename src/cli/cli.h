@@ -100,6 +100,8 @@ int query_main(int argc, char **argv);
 void query_help(void);
 int sql_main(int argc, char **argv);
 void sql_help(void);
+int cert_main(int argc, char **argv);
+void cert_help(void);
 int version_main(int argc, char **argv);
 
 #endif

@@ -19,6 +19,7 @@
 #include "base/units.h"
 #include "cli/cli.h"
 #include "env/real.h"
+#include "node/certificates.h"
 #include "node/settings.h"
 
 #define STOP_NS            (20 * NS_PER_S)   /* an orderly stop takes no longer */
@@ -133,6 +134,8 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
     }
     if (st == ST_OK) st = resolve_data_directory(s, err);
     if (st == ST_OK) st = settings_check(s, err);
+    if (st == ST_OK) st = expand_home(s->tls, sizeof s->tls, err);
+    if (st == ST_OK && s->tls[0] != 0) st = tls_context_open(s->tls, TLS_NODE, &s->node.tls, err);
     return st;
 }
 
@@ -254,6 +257,9 @@ int serve_main(int argc, char **argv)
     s.settings.node.failed = on_failed;
     s.settings.node.stopped = on_stopped;
     s.settings.node.ctx = &s;
+    struct tls_context *tls = s.settings.node.tls;
+    tls_use_for_connections(tls);
+    struct certificate_watch *certificates = tls != NULL ? certificate_watch_new(s.loops[0], tls) : NULL;
     enum status st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
     if (st == ST_OK) {
         env_real_on_signal(s.loops[0], on_signal, &s);
@@ -265,7 +271,11 @@ int serve_main(int argc, char **argv)
                       ? ": another process listens there; stop it, or give another address with --listen"
                       : "");
     }
+    certificate_watch_stop(certificates);
     for (uint16_t i = 0; i < count; i++) env_real_loop_free(s.loops[i]);
+    certificate_watch_free(certificates);
+    tls_use_for_connections(NULL);
+    tls_context_close(tls);
     mem_free(s.loops);
     env_real_free(s.env);
     return st == ST_OK ? EXIT_OK : EXIT_FAILED;

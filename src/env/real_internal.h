@@ -95,6 +95,7 @@ struct real_loop {
     struct list listeners;
     int reserve_fd; /* given up for a moment to turn away a connection when there are no descriptors */
     uint8_t *read_buffer;
+    struct buf tls_plain, tls_wire; /* scratch space of encrypted streams */
 };
 
 struct real_address {

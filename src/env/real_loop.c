@@ -237,6 +237,8 @@ void env_real_loop_free(struct env_loop *loop)
     close(l->wake_fd);
     if (l->reserve_fd >= 0) close(l->reserve_fd);
     mem_free(l->read_buffer);
+    buf_deinit(&l->tls_plain);
+    buf_deinit(&l->tls_wire);
     mem_free(l);
 }
 

@@ -11,7 +11,7 @@
  * what is written before env_stream_close is still sent.
  *
  * Output: `inflight` is with libuv, `pending` waits for it. Only one uv_write is under way, so small writes to a slow
- * peer are joined. */
+ * peer are joined. With TLS both hold encrypted bytes. */
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +19,9 @@
 
 #include "base/mem.h"
 #include "env/real_internal.h"
+#include "env/tls_internal.h"
+
+enum { TLS_WRITE_PIECE = 256 * 1024 }; /* encrypted at a time, which bounds the loop's scratch space */
 
 enum stream_state { STREAM_CONNECTING, STREAM_OPEN, STREAM_FAILED, STREAM_CLOSING };
 
@@ -53,6 +56,7 @@ struct real_stream {
     int report_error;       /* libuv's (negative) */
     char peer[64];          /* empty: not yet written out */
     struct real_address peer_address;
+    struct tls_session *tls; /* NULL: not encrypted */
 };
 
 static struct real_stream *stream_of(const struct env_stream *s) { return (struct real_stream *)s; }
@@ -67,6 +71,7 @@ static void buf_release(struct buf *b)
 static enum status status_of_uv(int rc)
 {
     if (rc == UV_EOF) return ST_OK;
+    if (rc == UV_EPROTO) return ST_DENIED;                                       /* TLS has failed */
     if (rc <= UV_EAI_ADDRFAMILY && rc >= UV_EAI_SOCKTYPE) return ST_UNAVAILABLE; /* the name was not found */
     return real_status_of(-rc);
 }
@@ -89,8 +94,10 @@ static void stream_finish(struct real_stream *r, int rc)
         r->connected(&r->base, r->ctx, st != ST_OK ? st : ST_CLOSED);
         return;
     }
-    char text[128] = "closed by the other side";
+    char text[160] = "closed by the other side";
     if (st != ST_OK) uv_strerror_r(rc, text, sizeof text);
+    if (r->tls != NULL && tls_session_failure(r->tls) != NULL)
+        snprintf(text, sizeof text, "%s", tls_session_failure(r->tls));
     r->events->closed(&r->base, r->ctx, st, text);
 }
 
@@ -116,11 +123,36 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)loop_of(r)->read_buffer, REAL_READ_BUFFER);
 }
 
+static void write_raw(struct real_stream *r, struct bytes data);
+
+/* Sends what the TLS session has put into the loop's scratch space. */
+static void write_encrypted(struct real_stream *r)
+{
+    struct buf *wire = &loop_of(r)->tls_wire;
+    if (wire->n != 0) write_raw(r, buf_view(wire));
+    buf_clear(wire);
+}
+
+/* All that one read holds becomes one event, so a paused stream keeps no decrypted data back. */
+static void read_encrypted(struct real_stream *r, struct bytes received)
+{
+    struct buf *plain = &loop_of(r)->tls_plain;
+    size_t waiting = tls_session_waiting(r->tls);
+    buf_clear(plain);
+    enum status st = tls_session_receive(r->tls, received, plain, &loop_of(r)->tls_wire);
+    write_encrypted(r);
+    if (st != ST_OK) stream_finish_later(r, st == ST_CLOSED ? UV_EOF : UV_EPROTO);
+    if (plain->n != 0) r->events->data(&r->base, r->ctx, buf_view(plain));
+    bool drained = waiting != 0 && r->state == STREAM_OPEN && real_stream_queued(&r->base) == 0;
+    if (drained && r->events->drained != NULL) r->events->drained(&r->base, r->ctx);
+}
+
 static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 {
     struct real_stream *r = handle->data;
     real_loop_awake(loop_of(r));
-    if (n > 0) r->events->data(&r->base, r->ctx, bytes_of(b->base, (size_t)n));
+    if (n > 0 && r->tls != NULL) read_encrypted(r, bytes_of(b->base, (size_t)n));
+    else if (n > 0) r->events->data(&r->base, r->ctx, bytes_of(b->base, (size_t)n));
     else if (n < 0) stream_finish(r, (int)n);
 }
 
@@ -186,9 +218,8 @@ static void stream_send(struct real_stream *r)
     }
 }
 
-void real_stream_write(struct env_stream *s, struct bytes data)
+static void write_raw(struct real_stream *r, struct bytes data)
 {
-    struct real_stream *r = stream_of(s);
     ASSERT(r->state != STREAM_CLOSING);
     if (r->state == STREAM_FAILED) return;
     if (r->state == STREAM_OPEN && !r->writing && r->pending.n == 0) {
@@ -209,11 +240,27 @@ void real_stream_write(struct env_stream *s, struct bytes data)
     buf_put_bytes(&r->pending, data);
 }
 
+void real_stream_write(struct env_stream *s, struct bytes data)
+{
+    struct real_stream *r = stream_of(s);
+    if (r->tls == NULL) {
+        write_raw(r, data);
+        return;
+    }
+    for (size_t at = 0; at < data.n; at += TLS_WRITE_PIECE) {
+        struct bytes piece = bytes_of(data.p + at, MIN(data.n - at, (size_t)TLS_WRITE_PIECE));
+        tls_session_send(r->tls, piece, &loop_of(r)->tls_wire);
+        write_encrypted(r);
+    }
+    if (tls_session_failure(r->tls) != NULL) stream_finish_later(r, UV_EPROTO);
+}
+
 size_t real_stream_queued(const struct env_stream *s)
 {
     struct real_stream *r = stream_of(s);
     if (r->state == STREAM_FAILED) return 0;
-    return r->pending.n + (r->writing ? uv_stream_get_write_queue_size((const uv_stream_t *)&r->tcp) : 0);
+    size_t waiting = r->tls != NULL ? tls_session_waiting(r->tls) : 0;
+    return waiting + r->pending.n + (r->writing ? uv_stream_get_write_queue_size((const uv_stream_t *)&r->tcp) : 0);
 }
 
 /* ---- opening ---- */
@@ -315,8 +362,9 @@ static void on_lookup(uv_getaddrinfo_t *lookup, int rc, struct addrinfo *found)
     else stream_finish_later(r, rc != 0 ? rc : UV_EAI_NODATA);
 }
 
-struct env_stream *real_connect(struct env_loop *loop, const char *address, const struct env_stream_events *events,
-                                void *ctx, void (*connected)(struct env_stream *, void *, enum status))
+struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *context, const char *address,
+                               const struct env_stream_events *events, void *ctx,
+                               void (*connected)(struct env_stream *, void *, enum status))
 {
     struct real_loop *l = real_loop_of(loop);
     struct real_stream *r = stream_new(l);
@@ -330,7 +378,10 @@ struct env_stream *real_connect(struct env_loop *loop, const char *address, cons
     char host[256], port[8];
     if (real_address_split(address, host, port, NULL) != ST_OK) {
         stream_finish_later(r, UV_EINVAL);
-    } else if (real_address_numeric(host, port, &c->addresses[0])) {
+        return &r->base;
+    }
+    if (context != NULL) r->tls = tls_session_connect(context, host, &r->pending);
+    if (real_address_numeric(host, port, &c->addresses[0])) {
         c->n = 1;
         connect_next(r);
     } else {
@@ -340,6 +391,26 @@ struct env_stream *real_connect(struct env_loop *loop, const char *address, cons
         if (rc != 0) stream_finish_later(r, rc);
     }
     return &r->base;
+}
+
+struct env_stream *real_connect(struct env_loop *loop, const char *address, const struct env_stream_events *events,
+                                void *ctx, void (*connected)(struct env_stream *, void *, enum status))
+{
+    return tls_connect(loop, tls_context_for_connections(), address, events, ctx, connected);
+}
+
+void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first)
+{
+    struct real_stream *r = stream_of(s);
+    ASSERT(s->loop->env->ops->stream_write == real_stream_write && r->tls == NULL);
+    r->tls = tls_session_accept(context);
+    read_encrypted(r, first); /* gives no event: a client can't send data before it has our answer */
+}
+
+enum tls_state tls_stream_state(const struct env_stream *s)
+{
+    bool encrypted = s->loop->env->ops->stream_write == real_stream_write && stream_of(s)->tls != NULL;
+    return encrypted ? tls_session_state(stream_of(s)->tls) : TLS_PLAIN;
 }
 
 void real_stream_set_events(struct env_stream *s, const struct env_stream_events *events, void *ctx)
@@ -364,6 +435,7 @@ static void on_closed(uv_handle_t *handle)
     ASSERT(r->state == STREAM_CLOSING && !r->writing);
     link_remove(&r->link);
     mem_free(r->connect);
+    tls_session_free(r->tls);
     buf_deinit(&r->inflight);
     buf_deinit(&r->pending);
     mem_free(r);
@@ -389,6 +461,7 @@ void real_stream_close(struct env_stream *s)
 {
     struct real_stream *r = stream_of(s);
     ASSERT(r->state != STREAM_CLOSING);
+    if (r->tls != NULL) tls_session_end(r->tls, &r->pending);
     stream_flush(r);
     r->state = STREAM_CLOSING;
     real_undefer(&r->report);

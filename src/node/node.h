@@ -16,6 +16,7 @@
 #include "replica/host/host.h"
 
 struct node;
+struct tls_context;
 
 struct node_options {
     const char *dir;
@@ -47,7 +48,8 @@ struct node_options {
     uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */
     uint64_t accept_loss;            /* host_options.accept_loss */
     uint16_t newest_cluster_version; /* only tests lower it, to play an older binary */
-    uint8_t log_level; /* enum diag_level; told to the process's sink only when it is changed while running */
+    uint8_t log_level;       /* enum diag_level; told to the process's sink only when it is changed while running */
+    struct tls_context *tls; /* NULL: the port is not encrypted */
     struct host_limits limits;
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);

@@ -73,6 +73,8 @@ static const struct setting rows[] = {
      "how long a node may be silent before its replicas are rebuilt elsewhere; 0s disables. Only the "
      "value on the metadata leader applies",
      SETTING_DURATION, false, NODE(replace_after_ns), 0, 400ull * 24 * 3600 * NS_PER_S},
+    {"tls", NULL, "DIR", "none", "encrypts all connections, with ca.crt, tls.crt and tls.key of this directory",
+     SETTING_TEXT, false, OWN(tls)},
     {"insecure", NULL, NULL, NULL, "allows listening beyond this machine without passwords or encryption", SETTING_FLAG,
      false, OWN(insecure), 0, 1},
     {"redis-redirects", NULL, NULL, NULL,

@@ -673,6 +673,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .http_max = places.http,
                                 .peers_max = CATALOG_NODES_MAX * MESH_LANES * 4,
                                 .identify_ns = 5 * NS_PER_S,
+                                .tls = n->options.tls,
                                 .resp = on_resp,
                                 .http = on_http,
                                 .mesh = on_mesh,

@@ -7,7 +7,9 @@
 #include "base/diag.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "env/tls.h"
 #include "mesh/mesh_frame.h"
+#include "wire/pg/pg_message.h"
 #include "wire/port_detect.h"
 
 /* A connection that has not said yet what it speaks. */
@@ -18,6 +20,7 @@ struct unidentified {
     struct buf first; /* empty as long as one read was enough */
     uint64_t until_ns;
     bool silent;
+    unsigned offers; /* of encryption, by a PostgreSQL client */
 };
 
 struct port {
@@ -88,11 +91,16 @@ static bool room_for_client(struct port *p)
     return true;
 }
 
+static bool has_begun(const struct unidentified *u)
+{
+    return u->first.n != 0 || tls_stream_state(u->stream) == TLS_HANDSHAKING;
+}
+
 /* Its time is over, or others need its place. */
 static void give_way(struct unidentified *u)
 {
     struct port *p = u->port;
-    if (u->first.n != 0 || !room_for_client(p)) {
+    if (has_begun(u) || !room_for_client(p)) {
         env_stream_close(unidentified_end(u));
         return;
     }
@@ -181,6 +189,43 @@ static void decide(struct port *p, struct env_stream *s, struct bytes first, enu
     }
 }
 
+/* Refuses, in the protocol's own words, what may not use a port with TLS. Returns false if the connection may go on. */
+static bool refuse_insecure(struct port *p, struct env_stream *s, enum port_verdict verdict)
+{
+    static const char pg_error[] = "SFATAL\0VFATAL\0C28000\0Mthis port needs TLS: connect with sslmode=verify-full\0";
+    enum tls_state state = tls_stream_state(s);
+    if (p->o.tls == NULL || state == TLS_FROM_NODE || (state == TLS_ENCRYPTED && verdict != DETECT_MESH)) return false;
+    struct buf answer = {0};
+    switch (verdict) {
+    case DETECT_MESH:
+        mesh_refuse_put(&answer, MESH_REFUSED_FAULT, "this cluster admits only nodes with its certificate (--tls)");
+        break;
+    case DETECT_HTTP:
+        buf_put_bytes(&answer, HTTP_REFUSAL("400 Bad Request", "this port needs TLS (https, or --tls)"));
+        break;
+    case DETECT_POSTGRES: pg_message_put(&answer, 'E', bytes_of(pg_error, sizeof pg_error)); break;
+    default: buf_put_bytes(&answer, BYTES_LIT("-ERR this port needs TLS (--tls)\r\n")); break;
+    }
+    say(p, s, state == TLS_PLAIN ? "it does not use TLS" : "it has no node certificate");
+    refuse(s, buf_view(&answer));
+    buf_deinit(&answer);
+    return true;
+}
+
+/* Returns true if the bytes were a step toward TLS. The connection is then still to be identified. */
+static bool negotiate_tls(struct unidentified *u, struct bytes first, enum port_verdict verdict)
+{
+    if (u->port->o.tls == NULL || tls_stream_state(u->stream) != TLS_PLAIN) return false;
+    bool wants_tls = bytes_equal(first, BYTES_LIT("\0\0\0\10\x04\xd2\x16\x2f"));
+    bool wants_gss = bytes_equal(first, BYTES_LIT("\0\0\0\10\x04\xd2\x16\x30"));
+    if (verdict == DETECT_TLS) tls_accept(u->stream, u->port->o.tls, first);
+    else if ((wants_tls || wants_gss) && u->offers++ < 2) env_stream_write(u->stream, bytes_str(wants_tls ? "S" : "N"));
+    else return false;
+    buf_deinit(&u->first);
+    u->first = (struct buf){0};
+    return true;
+}
+
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct unidentified *u = ctx;
@@ -199,16 +244,19 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
         if (u->first.n == 0) buf_put_bytes(&u->first, data);
         return;
     }
+    if (negotiate_tls(u, first, verdict)) return;
     struct buf kept = u->first; /* first may lie in it */
     u->first = (struct buf){0};
     unidentified_end(u);
-    decide(p, s, first, verdict);
+    if (!refuse_insecure(p, s, verdict)) decide(p, s, first, verdict);
     buf_deinit(&kept);
 }
 
 static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
 {
-    env_stream_close(unidentified_end(ctx));
+    struct unidentified *u = ctx;
+    if (st == ST_DENIED) say(u->port, s, text); /* the handshake failed */
+    env_stream_close(unidentified_end(u));
 }
 
 static void on_timer(struct env_timer *timer)
@@ -218,7 +266,7 @@ static void on_timer(struct env_timer *timer)
     for (struct link *k; (k = list_first(&p->waiting)) != NULL;) {
         struct unidentified *u = CONTAINER_OF(k, struct unidentified, link);
         if (u->until_ns > now) break;
-        p->stats.identify_timeouts += u->first.n != 0;
+        p->stats.identify_timeouts += has_begun(u);
         give_way(u);
     }
     timer_set(p);
@@ -230,7 +278,7 @@ static void on_accept(void *ctx, struct env_stream *s)
     struct port *p = ctx;
     if (p->stats.unidentified >= p->o.unidentified_max) {
         struct unidentified *oldest = first_of(&p->waiting);
-        p->stats.refused_unidentified += oldest->first.n != 0;
+        p->stats.refused_unidentified += has_begun(oldest);
         give_way(oldest);
     }
     struct unidentified *u = mem_zalloc(sizeof *u);

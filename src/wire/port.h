@@ -4,6 +4,8 @@
  * Purpose:    MESH_MAGIC → mesh; a first line (at most 8 KiB, within 5 s) that ends in " HTTP/1.x" → http;
  *             'P','R','I',' ' → an HTTP/2 refusal; 0x16 0x03 → a TLS alert and close, with a diag; PostgreSQL's SSLRequest →
  *             'N' and close; anything else → RESP ('*' at once, inline commands at their first line).
+ * TLS:        with a context, every connection begins with a handshake, directly or after PostgreSQL's SSLRequest, and the
+ *             protocol is told from the decrypted bytes. Only a node's certificate admits to the mesh.
  * Silence:    a connection that has not said a byte in time is kept: a pool of clients may have made it for later. It has a
  *             place that no client needs. One that has begun a line and does not end it is closed.
  * Bounds:     connections not yet identified have a small pool (unidentified_max), where the oldest makes room for others.
@@ -16,11 +18,13 @@
 #include "env/env.h"
 
 struct port;
+struct tls_context;
 struct port_options {
     struct env_loop *loop;
     const char *address;
     size_t unidentified_max, clients_max, http_max, peers_max;
-    uint64_t identify_ns; /* 5 s */
+    uint64_t identify_ns;    /* 5 s */
+    struct tls_context *tls; /* NULL: TLS is refused */
     /* Each takes over the stream, with the bytes read so far. The doors tell port_left when such a connection ends. */
     void (*resp)(void *ctx, struct env_stream *s, struct bytes first);
     void (*http)(void *ctx, struct env_stream *s, struct bytes first);

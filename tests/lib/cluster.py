@@ -17,6 +17,7 @@ import random
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -89,8 +90,17 @@ class Node:
             self.process.wait()
             self.process = None
 
+    def tls(self) -> ssl.SSLContext:
+        """For a client that presents this node's own certificate."""
+        files = Path(self.options[self.options.index("--tls") + 1])
+        context = ssl.create_default_context(cafile=files / "ca.crt")
+        context.load_cert_chain(files / "tls.crt", files / "tls.key")
+        return context
+
     def http(self, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
         connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_SECONDS)
+        if "--tls" in self.options:
+            connection = http.client.HTTPSConnection(self.host, self.port, timeout=PATIENCE_SECONDS, context=self.tls())
         try:
             connection.request(method, path, body, {"Content-Type": "application/json"} if body else {})
             response = connection.getresponse()

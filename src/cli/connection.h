@@ -1,0 +1,12 @@
+/* connection.h - how the commands reach a cluster: the options that every command with --address shares.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_CLI_CONNECTION_H
+#define CAIRN_CLI_CONNECTION_H
+
+#include "cli/cli.h"
+
+const struct cli_option *connection_options(size_t *out_count);
+/* Applies those options, or their environment variables, to all later connections. False: an error was printed. */
+bool connection_prepare(void);
+
+#endif

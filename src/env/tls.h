@@ -1,0 +1,59 @@
+/* tls.h - TLS on the streams of the real environment, by OpenSSL.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    encrypts a stream in place, so that its owner reads and writes as before. A failed handshake is the
+ *             stream's `closed` event, with ST_DENIED and the reason.
+ * Files:      a directory holds ca.crt (the authorities to trust), tls.crt (this side's chain) and tls.key, all in PEM.
+ * Nodes:      a peer is a node if ca.crt vouches for its certificate and the subject has OU=cairn-node. Nodes do not
+ *             check each other's host names, because all nodes have the same rights. Clients do check them.
+ * Threading:  a context may be used and reloaded from any thread. */
+#ifndef CAIRN_ENV_TLS_H
+#define CAIRN_ENV_TLS_H
+
+#include "env/env.h"
+
+#define TLS_AUTHORITY_FILE   "ca.crt"
+#define TLS_CERTIFICATE_FILE "tls.crt"
+#define TLS_KEY_FILE         "tls.key"
+#define TLS_NODE_UNIT        "cairn-node"
+
+struct tls_context;
+
+enum tls_role {
+    TLS_NODE,               /* needs all three files; accepts clients and nodes, and connects only to nodes */
+    TLS_CLIENT,             /* needs ca.crt, or without a directory uses the system's authorities */
+    TLS_CLIENT_CERTIFICATE, /* the same, and presents tls.crt if it and its key can be read */
+};
+
+/* Reads the files, so it blocks. The error names the file and what is wrong with it. */
+enum status tls_context_open(const char *directory, enum tls_role role, struct tls_context **out, struct error *err);
+void tls_context_close(struct tls_context *context); /* NULL is fine; streams that use it keep working */
+/* Reads the files again, and uses them for new connections if they have changed and are valid. Each change is reported
+ * once, by *out_changed or by the error. Blocks; one caller at a time. */
+enum status tls_context_reload(struct tls_context *context, bool *out_changed, struct error *err);
+/* When the certificate in use or one of its issuers expires, in milliseconds since 1970. */
+uint64_t tls_context_expiry_ms(const struct tls_context *context);
+
+/* Makes every later env_connect of this process use TLS. Call it before other threads start. NULL ends that. */
+void tls_use_for_connections(struct tls_context *context);
+/* As env_connect, but with this context whatever the process uses. NULL connects without TLS. */
+struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *context, const char *address,
+                               const struct env_stream_events *events, void *ctx,
+                               void (*connected)(struct env_stream *s, void *ctx, enum status st));
+/* Starts the server's side of the handshake. `first` holds the bytes that were read from the stream so far. */
+void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first);
+
+enum tls_state { TLS_PLAIN, TLS_HANDSHAKING, TLS_ENCRYPTED, TLS_FROM_NODE };
+enum tls_state tls_stream_state(const struct env_stream *s); /* of any stream, simulated ones too */
+
+/* ---- making certificates ---- */
+
+struct tls_identity {
+    struct buf certificate, key; /* PEM; the caller deinits them */
+};
+enum status tls_make_authority(unsigned days, struct tls_identity *out, struct error *err);
+/* A node's certificate for these host names and IP addresses. */
+enum status tls_make_node(const struct tls_identity *authority, const char *const *hosts, size_t host_count,
+                          unsigned days, struct tls_identity *out, struct error *err);
+
+#endif

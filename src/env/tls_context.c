@@ -1,0 +1,264 @@
+/* tls_context.c - reads and checks the certificates of a directory, and replaces them while connections run.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "env/tls_internal.h"
+
+enum { FILE_BYTES_MAX = 1 << 20 };
+enum file { AUTHORITY, CERTIFICATE, KEY, FILE_COUNT };
+static const char *const file_names[FILE_COUNT] = {TLS_AUTHORITY_FILE, TLS_CERTIFICATE_FILE, TLS_KEY_FILE};
+
+struct files {
+    struct buf content[FILE_COUNT];
+    int error[FILE_COUNT]; /* errno */
+};
+
+struct tls_context {
+    char directory[400]; /* empty: the system's authorities */
+    enum tls_role role;
+    pthread_mutex_t mutex;
+    SSL_CTX *current; /* under the mutex */
+    _Atomic uint64_t expiry_ms;
+    uint8_t seen[SHA256_DIGEST_LENGTH]; /* of the files as they were read last, valid or not */
+};
+
+static struct tls_context *for_connections;
+
+void tls_use_for_connections(struct tls_context *context) { for_connections = context; }
+struct tls_context *tls_context_for_connections(void) { return for_connections; }
+enum tls_role tls_context_role(const struct tls_context *context) { return context->role; }
+uint64_t tls_context_expiry_ms(const struct tls_context *context) { return context->expiry_ms; }
+
+const char *tls_last_error(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+    ERR_clear_error();
+    return reason != NULL ? reason : "no reason was given";
+}
+
+bool tls_certificate_is_node(const X509 *certificate)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0;) {
+        const ASN1_STRING *unit = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+        if (bytes_equal(bytes_of(ASN1_STRING_get0_data(unit), (size_t)ASN1_STRING_length(unit)),
+                        BYTES_LIT(TLS_NODE_UNIT)))
+            return true;
+    }
+    return false;
+}
+
+/* ---- files ---- */
+
+static int read_file(const char *directory, const char *name, struct buf *out)
+{
+    char path[512];
+    uint8_t piece[4096];
+    snprintf(path, sizeof path, "%s/%s", directory, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) return errno;
+    ssize_t n = 0;
+    while (out->n <= FILE_BYTES_MAX && (n = read(fd, piece, sizeof piece)) > 0) buf_put(out, piece, (size_t)n);
+    int error = n < 0 ? errno : out->n > FILE_BYTES_MAX ? EFBIG : out->n == 0 ? ENODATA : 0;
+    close(fd);
+    return error;
+}
+
+static void files_read(const struct tls_context *context, struct files *out, uint8_t digest[SHA256_DIGEST_LENGTH])
+{
+    uint8_t digests[FILE_COUNT][SHA256_DIGEST_LENGTH] = {0};
+    *out = (struct files){.error = {ENOENT, ENOENT, ENOENT}};
+    size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT ? 1 : FILE_COUNT;
+    for (size_t i = 0; i < count; i++) {
+        out->error[i] = read_file(context->directory, file_names[i], &out->content[i]);
+        SHA256(out->content[i].p, out->content[i].n, digests[i]);
+    }
+    SHA256(&digests[0][0], sizeof digests, digest);
+}
+
+static void files_deinit(struct files *files)
+{
+    if (files->content[KEY].n != 0) OPENSSL_cleanse(files->content[KEY].p, files->content[KEY].n);
+    for (size_t i = 0; i < FILE_COUNT; i++) buf_deinit(&files->content[i]);
+}
+
+static BIO *file_reader(const struct files *files, enum file which, struct error *err)
+{
+    char text[128];
+    if (files->error[which] == 0) return BIO_new_mem_buf(files->content[which].p, (int)files->content[which].n);
+    error_set(err, ST_INVALID, "%s can't be read: %s", file_names[which],
+              strerror_r(files->error[which], text, sizeof text));
+    return NULL;
+}
+
+/* ---- building OpenSSL's context ---- */
+
+static enum status load_authorities(SSL_CTX *ssl, const struct files *files, struct error *err)
+{
+    BIO *in = file_reader(files, AUTHORITY, err);
+    if (in == NULL) return ST_INVALID;
+    size_t count = 0;
+    for (X509 *authority; (authority = PEM_read_bio_X509(in, NULL, NULL, "")) != NULL; count++) {
+        X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), authority);
+        SSL_CTX_add_client_CA(ssl, authority);
+        X509_free(authority);
+    }
+    BIO_free(in);
+    return count != 0 ? ST_OK : error_set(err, ST_INVALID, TLS_AUTHORITY_FILE " holds no certificate in PEM format");
+}
+
+static enum status load_identity(SSL_CTX *ssl, const struct files *files, struct error *err)
+{
+    BIO *in = file_reader(files, CERTIFICATE, err);
+    if (in == NULL) return ST_INVALID;
+    X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, "");
+    bool used = certificate != NULL && SSL_CTX_use_certificate(ssl, certificate) == 1;
+    for (X509 *issuer; used && (issuer = PEM_read_bio_X509(in, NULL, NULL, "")) != NULL; X509_free(issuer))
+        used = SSL_CTX_add1_chain_cert(ssl, issuer) == 1;
+    X509_free(certificate);
+    BIO_free(in);
+    if (!used)
+        return error_set(err, ST_INVALID, TLS_CERTIFICATE_FILE " is not a usable PEM certificate (%s)",
+                         tls_last_error());
+    in = file_reader(files, KEY, err);
+    if (in == NULL) return ST_INVALID;
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, ""); /* an empty passphrase, so that nothing prompts */
+    BIO_free(in);
+    if (key == NULL) return error_set(err, ST_INVALID, TLS_KEY_FILE " is not a PEM private key without a passphrase");
+    used = SSL_CTX_use_PrivateKey(ssl, key) == 1 && SSL_CTX_check_private_key(ssl) == 1;
+    EVP_PKEY_free(key);
+    return used ? ST_OK : error_set(err, ST_INVALID, TLS_KEY_FILE " is not the key of " TLS_CERTIFICATE_FILE);
+}
+
+static uint64_t earliest_expiry_ms(STACK_OF(X509) * chain)
+{
+    uint64_t earliest = UINT64_MAX;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        struct tm end;
+        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &end) == 1)
+            earliest = MIN(earliest, (uint64_t)timegm(&end) * 1000);
+    }
+    return earliest;
+}
+
+/* Checks the node's own certificate as its peers will, so that the error appears where it can be mended. */
+static enum status check_node_certificate(SSL_CTX *ssl, uint64_t *out_expiry_ms, struct error *err)
+{
+    static const int purposes[] = {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT};
+    X509 *certificate = SSL_CTX_get0_certificate(ssl);
+    STACK_OF(X509) *issuers = NULL;
+    SSL_CTX_get0_chain_certs(ssl, &issuers);
+    for (size_t i = 0; i < ARRAY_COUNT(purposes); i++) {
+        X509_STORE_CTX *check = X509_STORE_CTX_new();
+        bool valid = check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ssl), certificate, issuers) &&
+                     X509_STORE_CTX_set_purpose(check, purposes[i]) && X509_verify_cert(check) == 1;
+        int reason = check != NULL ? X509_STORE_CTX_get_error(check) : X509_V_ERR_OUT_OF_MEM;
+        if (valid) *out_expiry_ms = earliest_expiry_ms(X509_STORE_CTX_get0_chain(check));
+        X509_STORE_CTX_free(check);
+        if (!valid)
+            return error_set(err, ST_INVALID,
+                             TLS_CERTIFICATE_FILE " is not valid for a TLS %s under " TLS_AUTHORITY_FILE ": %s",
+                             i == 0 ? "server" : "client", X509_verify_cert_error_string(reason));
+    }
+    if (tls_certificate_is_node(certificate)) return ST_OK;
+    return error_set(err, ST_INVALID, "the subject of " TLS_CERTIFICATE_FILE " needs OU=" TLS_NODE_UNIT);
+}
+
+static int select_protocol(SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t *offered, unsigned size,
+                           void *unused)
+{
+    static const uint8_t spoken[] = "\10http/1.1\12postgresql";
+    int found = SSL_select_next_proto((uint8_t **)out, out_size, spoken, sizeof spoken - 1, offered, size);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+static void set_policy(SSL_CTX *ssl)
+{
+    SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION);
+    SSL_CTX_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20");
+    SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    /* Without resumption, every connection's certificate is checked against the authorities of that moment. */
+    SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(ssl, 0);
+    SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, NULL); /* a client may present no certificate, but not a bad one */
+    SSL_CTX_set_alpn_select_cb(ssl, select_protocol, NULL);
+}
+
+static enum status install(struct tls_context *context, const struct files *files, struct error *err)
+{
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+    if (ssl == NULL) return error_set(err, ST_IO, "OpenSSL can't start: %s", tls_last_error());
+    set_policy(ssl);
+    enum status st = ST_OK;
+    uint64_t expiry_ms = UINT64_MAX;
+    if (context->directory[0] == 0) SSL_CTX_set_default_verify_paths(ssl);
+    else st = load_authorities(ssl, files, err);
+    bool has_identity = files->error[CERTIFICATE] == 0 && files->error[KEY] == 0;
+    if (st == ST_OK && (context->role == TLS_NODE || has_identity)) st = load_identity(ssl, files, err);
+    if (st == ST_OK && context->role == TLS_NODE) st = check_node_certificate(ssl, &expiry_ms, err);
+    ERR_clear_error();
+    if (st != ST_OK) {
+        SSL_CTX_free(ssl);
+        return error_prefix(err, st, "TLS directory '%s': ", context->directory);
+    }
+    pthread_mutex_lock(&context->mutex);
+    SSL_CTX *previous = context->current;
+    context->current = ssl;
+    context->expiry_ms = expiry_ms;
+    pthread_mutex_unlock(&context->mutex);
+    SSL_CTX_free(previous); /* its connections hold references */
+    return ST_OK;
+}
+
+enum status tls_context_reload(struct tls_context *context, bool *out_changed, struct error *err)
+{
+    struct files files;
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    files_read(context, &files, digest);
+    bool changed = memcmp(digest, context->seen, sizeof digest) != 0;
+    memcpy(context->seen, digest, sizeof digest);
+    enum status st = changed ? install(context, &files, err) : ST_OK;
+    files_deinit(&files);
+    *out_changed = changed && st == ST_OK;
+    return st;
+}
+
+enum status tls_context_open(const char *directory, enum tls_role role, struct tls_context **out, struct error *err)
+{
+    struct tls_context *context = mem_zalloc(sizeof *context);
+    bool changed;
+    snprintf(context->directory, sizeof context->directory, "%s", directory != NULL ? directory : "");
+    context->role = role;
+    pthread_mutex_init(&context->mutex, NULL);
+    enum status st = tls_context_reload(context, &changed, err);
+    if (st == ST_OK) *out = context;
+    else tls_context_close(context);
+    return st;
+}
+
+void tls_context_close(struct tls_context *context)
+{
+    if (context == NULL) return;
+    SSL_CTX_free(context->current);
+    pthread_mutex_destroy(&context->mutex);
+    mem_free(context);
+}
+
+SSL *tls_context_new_connection(struct tls_context *context)
+{
+    pthread_mutex_lock(&context->mutex);
+    SSL *ssl = SSL_new(context->current);
+    pthread_mutex_unlock(&context->mutex);
+    ASSERT(ssl != NULL); /* out of memory, as in base/mem.h */
+    return ssl;
+}

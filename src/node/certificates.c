@@ -1,0 +1,62 @@
+/* certificates.c - makes a running node use its renewed certificates.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "node/certificates.h"
+
+#include "base/diag.h"
+#include "base/mem.h"
+
+struct certificate_watch {
+    struct tls_context *context;
+    struct env_worker *worker; /* NULL: stopped */
+    struct env_timer timer;
+    struct env_job job;
+};
+
+static void reload(struct env_job *job)
+{
+    struct certificate_watch *watch = CONTAINER_OF(job, struct certificate_watch, job);
+    struct error err = {0};
+    bool changed = false;
+    if (tls_context_reload(watch->context, &changed, &err) != ST_OK)
+        diag(DIAG_WARN, "tls.not_reloaded why=\"%s\"", err.text);
+    if (changed)
+        diag(DIAG_INFO, "tls.reloaded expires_ms=%llu", (unsigned long long)tls_context_expiry_ms(watch->context));
+}
+
+static void reloaded(struct env_job *job)
+{
+    struct certificate_watch *watch = CONTAINER_OF(job, struct certificate_watch, job);
+    if (watch->worker != NULL) env_timer_start(&watch->timer, NS_PER_S);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    struct certificate_watch *watch = CONTAINER_OF(timer, struct certificate_watch, timer);
+    watch->job = (struct env_job){.run = reload, .done = reloaded};
+    env_worker_submit(watch->worker, timer->loop, &watch->job);
+}
+
+struct certificate_watch *certificate_watch_new(struct env_loop *loop, struct tls_context *context)
+{
+    struct certificate_watch *watch = mem_zalloc(sizeof *watch);
+    watch->context = context;
+    watch->worker = env_worker_new(env_loop_env(loop), "certificates", 1);
+    env_timer_init(loop, &watch->timer, on_timer);
+    env_timer_start(&watch->timer, NS_PER_S);
+    return watch;
+}
+
+void certificate_watch_stop(struct certificate_watch *watch)
+{
+    if (watch == NULL) return;
+    struct env_worker *worker = watch->worker;
+    watch->worker = NULL;
+    env_timer_stop(&watch->timer);
+    env_worker_free(worker);
+}
+
+void certificate_watch_free(struct certificate_watch *watch)
+{
+    ASSERT(watch == NULL || watch->worker == NULL);
+    mem_free(watch);
+}
