@@ -141,6 +141,9 @@ const struct function *function_named(const char *name);
 int function_parameter_position(const char *function, const char *parameter);
 const char *function_parameter_default(const char *function, size_t position);
 
+/* The two tables that other folders define: query/session and query/system. */
+extern const struct function session_functions[], system_functions[];
+
 /* Every function has a number, from 0, which is the same in all processes of one build. */
 const struct function *function_at(size_t number); /* NULL past the end */
 size_t function_number(const struct function *function);

@@ -198,7 +198,6 @@ static bool unlock_all(struct call *call, const struct value *arguments, struct 
     SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT8), VOLATILE, .variant = (kind)), \
         SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT4, TYPE_INT4), VOLATILE, .variant = (kind))
 
-extern const struct function session_functions[];
 const struct function session_functions[] = {
     SQL_FUNCTION("nextval", next_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),
     SQL_FUNCTION("currval", current_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),

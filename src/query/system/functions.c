@@ -1,0 +1,358 @@
+/* functions.c - the functions of pg_catalog that look at the schema.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/func_internal.h"
+#include "query/session/session.h"
+#include "query/storage/table.h"
+#include "query/system/system_internal.h"
+
+static bool give_text(struct value *out, const char *text)
+{
+    return give(out, text != NULL ? value_string(text) : value_null());
+}
+static uint32_t oid_of(struct value value) { return (uint32_t)value.i; }
+
+/* The optional last argument of the pg_get_ functions. */
+static bool wants_pretty(const struct call *call, const struct value *args)
+{
+    size_t last = call->argument_count - 1;
+    return call->argument_types[last] == TYPE_BOOL && args[last].i != 0;
+}
+
+static bool format_type(struct call *call, const struct value *args, struct value *out)
+{
+    if (args[0].null) return give(out, args[0]);
+    uint32_t type = oid_of(args[0]);
+    if (type == TYPE_BPCHAR && !args[1].null && args[1].i < 0)
+        return give_text(out, "bpchar"); /* `character` means character(1) */
+    return give_text(out, type == TYPE_NONE ? "-"
+                                            : type_format(call->context, type, args[1].null ? -1 : (int32_t)args[1].i));
+}
+
+/* A pg_node_tree already holds SQL text. */
+static bool get_expression(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, args[0]);
+}
+
+static bool get_index(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    const struct index *index = schema_index(call->context->session, oid_of(args[0]), &table);
+    size_t column = call->argument_count > 1 ? (size_t)args[1].i : 0;
+    if (index == NULL) return give(out, value_null());
+    if (column-- == 0) return give_text(out, index_definition(call->context, table, index, wants_pretty(call, args)));
+    if (column < index->key_count)
+        return give_text(out, index_key_definition(call->context, table, &index->keys[column]));
+    column -= index->key_count;
+    return give_text(out, column < index->included_count
+                              ? quoted_name(call->context, table->columns[index->included[column]].name)
+                              : "");
+}
+
+static bool get_constraint(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    const struct constraint *constraint = find_constraint(call->context->session, oid_of(args[0]), &table);
+    return give_text(out, constraint != NULL
+                              ? constraint_definition(call->context, table, constraint, wants_pretty(call, args))
+                              : NULL);
+}
+
+static bool relation_argument(struct call *call, const struct value *args, size_t position, const struct relation **out)
+{
+    uint32_t oid = oid_of(args[position]);
+    if (call->argument_types[position] == TYPE_TEXT &&
+        !system_object_oid(call->context, TYPE_REGCLASS, value_view(args[position]), &oid))
+        return false;
+    *out = schema_object(call->context->session, oid);
+    return true;
+}
+
+static bool get_view(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *view;
+    return relation_argument(call, args, 0, &view) &&
+           give_text(out, view != NULL && view->kind == OBJECT_VIEW ? view_definition(call->context, view) : NULL);
+}
+
+static bool get_serial_sequence(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    if (!relation_argument(call, args, 0, &table)) return false;
+    const char *name = arena_string(call->context->arena, value_view(args[1]));
+    int position = table != NULL ? relation_find_column(table, name) : -1;
+    if (position < 0)
+        return sql_fail(call->context->error, "42703", "column \"%s\" of relation \"%.*s\" does not exist", name,
+                        SHOWN(value_view(args[0])));
+    size_t count;
+    const struct relation *const *objects = schema_objects(call->context->session, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct sequence *sequence = &objects[i]->sequence;
+        if (objects[i]->kind == OBJECT_SEQUENCE && sequence->owner_oid == table->oid &&
+            sequence->owner_number == table->columns[position].number)
+            return give_text(out, qualified_name(call->context, objects[i]->namespace_oid, objects[i]->name));
+    }
+    return give(out, value_null());
+}
+
+static bool get_user(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t oid = oid_of(args[0]);
+    if (oid == OID_USER) return give_text(out, sql_session_user(call->context->session));
+    return give_text(out, oid == OID_DATABASE_OWNER ? "pg_database_owner"
+                                                    : arena_printf(call->context->arena, "unknown (OID=%u)", oid));
+}
+
+static const struct function *function_of(struct value oid)
+{
+    return oid.i >= OID_FIRST_FUNCTION ? function_at((size_t)oid.i - OID_FIRST_FUNCTION) : NULL;
+}
+
+static bool get_function_arguments(struct call *call, const struct value *args, struct value *out)
+{
+    const struct function *function = function_of(args[0]);
+    const char *list = function != NULL ? "" : NULL;
+    for (size_t i = 0; function != NULL && i < function_parameter_count(function); i++)
+        list = arena_printf(call->context->arena, "%s%s%s", list, i > 0 ? ", " : "",
+                            type_format(call->context, function->parameters[i], -1));
+    return give_text(out, list);
+}
+
+static bool get_function_result(struct call *call, const struct value *args, struct value *out)
+{
+    const struct function *function = function_of(args[0]);
+    if (function == NULL) return give(out, value_null());
+    return give_text(out, arena_printf(call->context->arena, "%s%s", function->kind == FUNCTION_SET ? "SETOF " : "",
+                                       type_format(call->context, function->result, -1)));
+}
+
+static bool table_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t namespace_oid;
+    const char *name;
+    if (!class_identity(call->context->session, oid_of(args[0]), &namespace_oid, &name)) return give(out, value_null());
+    return give(out, value_bool(find_class(call->context->session, NULL, name) == oid_of(args[0])));
+}
+
+static bool type_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t type = oid_of(args[0]);
+    if (type_name(call->context, type) == NULL) return give(out, value_null());
+    if (type < TYPE_FIRST_USER) return give(out, value_bool(true));
+    const struct relation *found = schema_find_enum(call->context->session, NULL, type_name(call->context, type & ~1u));
+    return give(out, value_bool(found != NULL && found->oid == (type & ~1u)));
+}
+
+/* to_regclass and its kin: NULL where the cast would find nothing. */
+static bool to_object(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t oid;
+    if (system_object_oid(call->context, call->result_type, value_view(args[0]), &oid))
+        return give(out, value_int(oid));
+    return strstr("42P01 3F000 42704 42883 0A000", call->context->error->sqlstate) != NULL && give(out, value_null());
+}
+
+static bool object_description(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_session *session = call->context->session;
+    const struct relation *object;
+    const struct index *index = schema_index(session, oid_of(args[0]), &object);
+    if (index != NULL) return give_text(out, index->comment);
+    object = schema_object(session, oid_of(args[0]));
+    if (object != NULL) return give_text(out, object_comment(object));
+    const struct constraint *constraint = find_constraint(session, oid_of(args[0]), &object);
+    return give_text(out, constraint != NULL ? constraint->comment : NULL);
+}
+
+static bool column_description(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(call->context->session, oid_of(args[0]));
+    int position = table != NULL ? relation_column_by_number(table, (int16_t)args[1].i) : -1;
+    return give_text(out, position >= 0 ? table->columns[position].comment : NULL);
+}
+
+static bool encoding_name(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out, args[0].i == ENCODING_UTF8 ? "UTF8" : "");
+}
+
+static bool encoding_number(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(bytes_equal_nocase(value_view(args[0]), "utf8") ? ENCODING_UTF8 : -1));
+}
+
+static bool database_encoding(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out, "UTF8");
+}
+
+/* What an object's owner may do by default. */
+static bool default_privileges(struct call *call, const struct value *args, struct value *out)
+{
+    int kind = value_view(args[0]).p[0];
+    const char *letters = kind == 'r'   ? "arwdDxt"
+                          : kind == 's' ? "rwU"
+                          : kind == 'n' ? "UC"
+                          : kind == 'd' ? "CTc"
+                          : kind == 'f' ? "X"
+                                        : "U";
+    const char *owner = system_object_name(call->context, TYPE_REGROLE, oid_of(args[1]));
+    bool none = kind == 'c' || owner == NULL;
+    struct value item = value_string(none ? "" : arena_printf(call->context->arena, "%s=%s/%s", owner, letters, owner));
+    return array_make(call->context, TYPE_ACLITEM, &item, !none, out);
+}
+
+/* The variant is the answer. There are no privileges to lack, every function is visible, and no node is in recovery. */
+static bool constant_answer(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(call->function->variant));
+}
+
+/* Looks up a kind of object that Cairn does not have, such as a trigger; PostgreSQL too gives NULL for an unknown oid. */
+static bool no_such_object(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_null());
+}
+
+static bool empty_text(struct call *call, const struct value *args, struct value *out) { return give_text(out, ""); }
+
+static bool no_rows(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    return end_of_set(state);
+}
+
+static bool options_to_table(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if ((size_t)state->position >= array_count(args[0])) return end_of_set(state);
+    struct bytes option = value_view(array_at(args[0], (size_t)state->position++));
+    const uint8_t *equals = memchr(option.p, '=', option.n);
+    size_t length = equals != NULL ? (size_t)(equals - option.p) : option.n;
+    row[0] = value_bytes(bytes_of(option.p, length));
+    row[1] = equals != NULL ? value_bytes(text_from(option, length + 1)) : value_null();
+    return true;
+}
+
+static bool expand_array(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if ((size_t)state->position >= array_count(args[0])) return end_of_set(state);
+    row[0] = array_at(args[0], (size_t)state->position++);
+    row[1] = value_int(state->position);
+    return true;
+}
+
+/* An estimate, from the planner's count of rows and a usual width for each type. */
+static bool relation_size(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = NULL;
+    const struct index *index = schema_index(call->context->session, oid_of(args[0]), &table);
+    if (index == NULL) table = schema_object(call->context->session, oid_of(args[0]));
+    if (table == NULL || table->kind != OBJECT_TABLE) return give(out, table == NULL ? value_null() : value_int(0));
+    int64_t width = 16;
+    for (size_t i = 0; i < (index != NULL ? index->key_count : table->column_count); i++) {
+        int length = type_length(index != NULL ? index->keys[i].type : table->columns[i].type);
+        width += length > 0 ? length : 32;
+    }
+    return give(out, value_int((int64_t)table_statistics(call->context->session, table).rows * width));
+}
+
+static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
+static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
+static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
+
+#define PRIVILEGE_CHECK(name, ...) \
+    SQL_FUNCTION(name, constant_answer, TYPE_BOOL, (__VA_ARGS__), .flags = FUNCTION_STABLE, .variant = true)
+#define PRIVILEGE(name)                                                                      \
+    PRIVILEGE_CHECK(name, TYPE_TEXT, TYPE_TEXT), PRIVILEGE_CHECK(name, TYPE_OID, TYPE_TEXT), \
+        PRIVILEGE_CHECK(name, TYPE_NAME, TYPE_TEXT, TYPE_TEXT), PRIVILEGE_CHECK(name, TYPE_NAME, TYPE_OID, TYPE_TEXT)
+
+const struct function system_functions[] = {
+    SQL_FUNCTION("format_type", format_type, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_expr", get_expression, TYPE_TEXT, (TYPE_PG_NODE_TREE, TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_expr", get_expression, TYPE_TEXT, (TYPE_PG_NODE_TREE, TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_indexdef", get_index, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_indexdef", get_index, TYPE_TEXT, (TYPE_OID, TYPE_INT4, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_constraintdef", get_constraint, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_constraintdef", get_constraint, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_TEXT, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_serial_sequence", get_serial_sequence, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_userbyid", get_user, TYPE_NAME, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_function_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_identity_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_result", get_function_result, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_table_is_visible", table_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_type_is_visible", type_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_function_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("pg_operator_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("pg_collation_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("to_regclass", to_object, TYPE_REGCLASS, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regtype", to_object, TYPE_REGTYPE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regnamespace", to_object, TYPE_REGNAMESPACE, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regproc", to_object, TYPE_REGPROC, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regrole", to_object, TYPE_REGROLE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("obj_description", object_description, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("obj_description", object_description, TYPE_TEXT, (TYPE_OID, TYPE_NAME),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("col_description", column_description, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("shobj_description", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_NAME), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_partkeydef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_statisticsobjdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_statisticsobjdef_columns", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_tablespace_location", empty_text, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_encoding_to_char", encoding_name, TYPE_NAME, (TYPE_INT4), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("getdatabaseencoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("acldefault", default_privileges, TYPE_ACLITEM_ARRAY, (TYPE_CHAR, TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
+                 .variant = false),
+    SQL_FUNCTION("pg_relation_is_publishable", constant_answer, TYPE_BOOL, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
+                 .variant = false),
+    SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_total_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    PRIVILEGE("has_table_privilege"),
+    PRIVILEGE("has_schema_privilege"),
+    PRIVILEGE("has_database_privilege"),
+    PRIVILEGE("has_sequence_privilege"),
+    PRIVILEGE("has_any_column_privilege"),
+    PRIVILEGE("has_type_privilege"),
+    PRIVILEGE("has_function_privilege"),
+    PRIVILEGE("pg_has_role"),
+    PRIVILEGE_CHECK("has_column_privilege", TYPE_OID, TYPE_INT2, TYPE_TEXT),
+    PRIVILEGE_CHECK("has_column_privilege", TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),
+    SQL_SET("pg_partition_ancestors", no_rows, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
+            .columns = ancestor_columns),
+    SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),
+    SQL_SET("_pg_expandarray", expand_array, TYPE_RECORD, (TYPE_ANYARRAY), .columns = expanded_columns),
+    {0},
+};

@@ -1,0 +1,171 @@
+/* names.c - between the oids of objects and their names: regclass, regtype and their kin.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/query.h"
+#include "query/session/session.h"
+#include "query/system/system_internal.h"
+
+const char *quoted_name(struct sql_context *context, const char *name)
+{
+    struct buf text = {0};
+    sql_quote_identifier(bytes_str(name), &text);
+    const char *result = arena_string(context->arena, buf_view(&text));
+    buf_deinit(&text);
+    return result;
+}
+
+const char *qualified_name(struct sql_context *context, uint32_t namespace_oid, const char *name)
+{
+    const char *namespace_name = schema_namespace_name(context->session, namespace_oid);
+    return arena_printf(context->arena, "%s.%s", quoted_name(context, namespace_name != NULL ? namespace_name : "?"),
+                        quoted_name(context, name));
+}
+
+uint32_t find_class(struct sql_session *session, const char *namespace_name, const char *name)
+{
+    const struct relation *relation = schema_find_relation(session, namespace_name, name);
+    if (relation != NULL) return relation->oid;
+    const struct index *index = schema_find_index(session, namespace_name, name, &relation);
+    return index != NULL ? index->oid : 0;
+}
+
+bool class_identity(struct sql_session *session, uint32_t oid, uint32_t *out_namespace, const char **out_name)
+{
+    const struct relation *relation = NULL;
+    const struct index *index = schema_index(session, oid, &relation);
+    if (index == NULL) relation = schema_object(session, oid);
+    if (relation == NULL || !object_has_columns(relation)) return false;
+    *out_namespace = relation->namespace_oid;
+    *out_name = index != NULL ? index->name : relation->name;
+    return true;
+}
+
+const struct constraint *find_constraint(struct sql_session *session, uint32_t oid, const struct relation **out_table)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(session, &count);
+    for (size_t i = 0; i < count; i++) {
+        *out_table = objects[i];
+        for (size_t c = 0; c < objects[i]->constraint_count; c++)
+            if (objects[i]->constraints[c].oid == oid) return &objects[i]->constraints[c];
+    }
+    return NULL;
+}
+
+const char *type_name(struct sql_context *context, uint32_t type)
+{
+    const struct type_info *info = type_info(type);
+    if (info != NULL) return info->name;
+    if (type_is_array(type)) {
+        const char *element = type_name(context, type_element(type));
+        return element != NULL ? arena_printf(context->arena, "_%s", element) : NULL;
+    }
+    const struct relation *object = schema_object(context->session, type);
+    return object != NULL && object->kind == OBJECT_ENUM ? object->name : NULL;
+}
+
+uint32_t type_collation(uint32_t type)
+{
+    if (!type_is_collatable(type) || type == TYPE_UNKNOWN) return 0;
+    return type == TYPE_NAME || type == TYPE_NAME_ARRAY ? OID_C_COLLATION : OID_DEFAULT_COLLATION;
+}
+
+/* Splits `a."B".c` into its last two parts; the first of them is NULL if there is only one. */
+static bool split_name(struct sql_context *context, struct bytes text, const char **out_namespace,
+                       const char **out_name)
+{
+    char *parts = arena_alloc(context->arena, text.n + 1), *next = parts;
+    bool quoted = false;
+    *out_namespace = NULL;
+    *out_name = parts;
+    for (size_t i = 0; i < text.n; i++) {
+        uint8_t c = text.p[i];
+        if (c == '"') {
+            quoted = !quoted;
+            if (quoted && i > 0 && text.p[i - 1] == '"') *next++ = '"';
+        } else if (c == '.' && !quoted) {
+            *next++ = '\0';
+            *out_namespace = *out_name;
+            *out_name = next;
+        } else if (quoted || !ascii_is_space(c)) {
+            *next++ = (char)(quoted ? c : ascii_lower(c));
+        }
+    }
+    *next = '\0';
+    if (quoted || next == *out_name) return sql_fail(context->error, "42602", "invalid name syntax");
+    *out_name = arena_string(context->arena, utf8_clip(bytes_str(*out_name), SQL_NAME_MAX));
+    return true;
+}
+
+/* A type's name can be several words with numbers among them, so the SQL parser reads it. */
+static bool parse_type(struct sql_context *context, struct bytes name, uint32_t *out)
+{
+    const struct row_expression *expression;
+    struct row_expression_options options = {.clause = "a type name", .typmod = -1};
+    if (!row_expression_parse(context->session, arena_printf(context->arena, "CAST(NULL AS %.*s)", SHOWN(name)),
+                              &options, context->arena, &expression, context->error)) {
+        context->error->position = 0;
+        return false;
+    }
+    *out = row_expression_describe(expression)->type;
+    return true;
+}
+
+static bool find_function(struct sql_context *context, const char *name, uint32_t *out)
+{
+    const struct function *function = function_named(name);
+    if (function != NULL) *out = OID_FIRST_FUNCTION + (uint32_t)function_number(function);
+    else if (strcmp(name, "array_in") == 0) *out = OID_ARRAY_IN;
+    else if (strcmp(name, "enum_in") == 0) *out = OID_ENUM_IN;
+    else return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
+    return true;
+}
+
+bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes text, uint32_t *out)
+{
+    const char *namespace_name, *name;
+    if (type == TYPE_REGTYPE) return parse_type(context, text, out);
+    if (!split_name(context, text, &namespace_name, &name)) return false;
+    switch (type) {
+    case TYPE_REGCLASS:
+        if (namespace_name != NULL && schema_find_namespace(context->session, namespace_name) == 0)
+            return sql_fail(context->error, "3F000", "schema \"%s\" does not exist", namespace_name);
+        *out = find_class(context->session, namespace_name, name);
+        return *out != 0 ||
+               sql_fail(context->error, "42P01", "relation \"%s%s%s\" does not exist",
+                        namespace_name != NULL ? namespace_name : "", namespace_name != NULL ? "." : "", name);
+    case TYPE_REGNAMESPACE:
+        *out = schema_find_namespace(context->session, name);
+        return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
+    case TYPE_REGROLE:
+        *out = OID_USER;
+        return strcmp(name, sql_session_user(context->session)) == 0 ||
+               sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
+    case TYPE_REGPROC: return find_function(context, name, out);
+    default:
+        return sql_fail(context->error, "0A000", "input of type %s is not supported", type_format(context, type, -1));
+    }
+}
+
+const char *system_object_name(struct sql_context *context, uint32_t type, uint32_t oid)
+{
+    const char *name;
+    uint32_t namespace_oid;
+    switch (type) {
+    case TYPE_REGCLASS:
+        if (!class_identity(context->session, oid, &namespace_oid, &name)) return NULL;
+        return find_class(context->session, NULL, name) == oid ? quoted_name(context, name)
+                                                               : qualified_name(context, namespace_oid, name);
+    case TYPE_REGTYPE: return type_name(context, oid) != NULL ? type_format(context, oid, -1) : NULL;
+    case TYPE_REGNAMESPACE:
+        name = schema_namespace_name(context->session, oid);
+        return name != NULL ? quoted_name(context, name) : NULL;
+    case TYPE_REGROLE:
+        return oid == OID_USER             ? quoted_name(context, sql_session_user(context->session))
+               : oid == OID_DATABASE_OWNER ? "pg_database_owner"
+                                           : NULL;
+    default: break;
+    }
+    if (oid == OID_ARRAY_IN || oid == OID_ENUM_IN) return oid == OID_ARRAY_IN ? "array_in" : "enum_in";
+    const struct function *function = oid >= OID_FIRST_FUNCTION ? function_at(oid - OID_FIRST_FUNCTION) : NULL;
+    return function != NULL ? function->name : NULL;
+}

@@ -1,0 +1,469 @@
+/* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/catalog.h"
+#include "query/session/session.h"
+#include "query/system/system_internal.h"
+
+/* A default has no oid of its own. It is numbered by its place among all columns that have one. */
+#define OID_FIRST_DEFAULT 0xf0000000u
+
+static void add_namespace(struct system_scan *scan, uint32_t oid)
+{
+    row_begin(scan);
+    row_int(scan, "oid", oid);
+    row_text(scan, "nspname", schema_namespace_name(scan->session, oid));
+    row_int(scan, "nspowner", oid == OID_NAMESPACE_PUBLIC ? OID_DATABASE_OWNER : OID_USER);
+    row_end(scan);
+}
+
+bool pg_namespace_rows(struct system_scan *scan)
+{
+    add_namespace(scan, OID_NAMESPACE_CATALOG);
+    add_namespace(scan, OID_NAMESPACE_INFORMATION);
+    add_namespace(scan, OID_NAMESPACE_CAIRN);
+    for (size_t o = 0; o < scan->object_count; o++)
+        if (scan->objects[o]->kind == OBJECT_NAMESPACE) add_namespace(scan, scan->objects[o]->oid);
+    return !scan->failed;
+}
+
+static void begin_class(struct system_scan *scan, const struct relation *object, uint32_t oid, const char *name)
+{
+    row_begin(scan);
+    row_int(scan, "oid", oid);
+    row_text(scan, "relname", name);
+    row_int(scan, "relnamespace", object->namespace_oid);
+    row_int(scan, "relowner", OID_USER);
+    row_set(scan, "reltuples", value_float(-1));
+    row_char(scan, "relpersistence", object->temporary ? 't' : 'p');
+    row_int(scan, "relispopulated", true);
+    row_char(scan, "relreplident", 'n');
+}
+
+static size_t count_constraints(const struct relation *table, enum constraint_kind kind)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->constraint_count; i++) count += table->constraints[i].kind == kind;
+    return count;
+}
+
+/* PostgreSQL enforces foreign keys with triggers, and psql looks for foreign keys only where relhastriggers is set. */
+static void mark_foreign_keys(struct system_scan *scan, struct map *marked)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->constraint_count; i++) {
+            if (object->constraints[i].kind != CONSTRAINT_FOREIGN) continue;
+            map_set(marked, object->oid, scan);
+            map_set(marked, object->constraints[i].parent_oid, scan);
+        }
+    }
+}
+
+bool pg_class_rows(struct system_scan *scan)
+{
+    struct map with_foreign_keys = {0};
+    mark_foreign_keys(scan, &with_foreign_keys);
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (!object_has_columns(object)) continue;
+        int kind = object->kind != OBJECT_VIRTUAL ? (int)object->kind : object->oid < 12000 ? 'r' : 'v';
+        begin_class(scan, object, object->oid, object->name);
+        row_int(scan, "relam", kind == 'r' ? OID_HEAP : 0);
+        row_int(scan, "relhasindex", object->index_count > 0);
+        row_char(scan, "relkind", kind);
+        row_int(scan, "relnatts", (int64_t)object->column_count);
+        row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
+        row_int(scan, "relhastriggers", map_get(&with_foreign_keys, object->oid) != NULL);
+        row_char(scan, "relreplident", kind == 'r' ? 'd' : 'n');
+        row_end(scan);
+        for (size_t i = 0; i < object->index_count; i++) {
+            const struct index *index = &object->indexes[i];
+            begin_class(scan, object, index->oid, index->name);
+            row_int(scan, "relam", OID_BTREE);
+            row_char(scan, "relkind", 'i');
+            row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
+            row_end(scan);
+        }
+    }
+    map_deinit(&with_foreign_keys);
+    return !scan->failed;
+}
+
+static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const struct column *column, int number,
+                          bool dropped)
+{
+    int length = type_length(column->type);
+    row_begin(scan);
+    row_int(scan, "attrelid", relation_oid);
+    row_text(scan, "attname", column->name);
+    row_int(scan, "atttypid", dropped ? 0 : column->type);
+    row_int(scan, "attstattarget", -1);
+    row_int(scan, "attlen", length);
+    row_int(scan, "attnum", number);
+    row_int(scan, "attndims", type_is_array(column->type));
+    row_int(scan, "attcacheoff", -1);
+    row_int(scan, "atttypmod", column->typmod);
+    row_int(scan, "attbyval", length > 0 && length <= 8);
+    row_char(scan, "attalign", length == 8 ? 'd' : 'i');
+    row_char(scan, "attstorage", length == -1 ? 'x' : 'p');
+    row_int(scan, "attnotnull", column->not_null);
+    row_int(scan, "atthasdef", column->identity == 0 && (column->default_sql != NULL || column->generated_sql != NULL));
+    row_char(scan, "attidentity", column->identity);
+    row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
+    row_int(scan, "attisdropped", dropped);
+    row_int(scan, "attislocal", true);
+    row_int(scan, "attcollation", type_collation(column->type));
+    row_end(scan);
+}
+
+static void add_index_attributes(struct system_scan *scan, const struct relation *table, const struct index *index)
+{
+    for (size_t i = 0; i < index->key_count + index->included_count; i++) {
+        int position = i < index->key_count ? index->keys[i].column : index->included[i - index->key_count];
+        struct column column = {.name = "expr", .typmod = -1};
+        if (position < 0) column.type = index->keys[i].type;
+        else
+            column = (struct column){.name = table->columns[position].name,
+                                     .type = table->columns[position].type,
+                                     .typmod = table->columns[position].typmod};
+        add_attribute(scan, index->oid, &column, (int)i + 1, false);
+    }
+}
+
+/* pg_dump expects a row for every number, so dropped columns have one too. */
+bool pg_attribute_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (!object_has_columns(object)) continue;
+        int number = 1;
+        for (size_t i = 0; i < object->column_count; i++, number++) {
+            for (; number < object->columns[i].number; number++) {
+                struct column dropped = {
+                    .name = arena_printf(scan->context.arena, "........pg.dropped.%d........", number),
+                    .type = TYPE_INT4,
+                    .typmod = -1};
+                add_attribute(scan, object->oid, &dropped, number, true);
+            }
+            add_attribute(scan, object->oid, &object->columns[i], number, false);
+        }
+        for (size_t i = 0; i < object->index_count; i++) add_index_attributes(scan, object, &object->indexes[i]);
+    }
+    return !scan->failed;
+}
+
+bool pg_attrdef_rows(struct system_scan *scan)
+{
+    uint32_t oid = OID_FIRST_DEFAULT;
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->column_count; i++) {
+            const char *definition = default_definition(&scan->context, &object->columns[i]);
+            if (definition == NULL) continue;
+            row_begin(scan);
+            row_int(scan, "oid", oid++);
+            row_int(scan, "adrelid", object->oid);
+            row_int(scan, "adnum", object->columns[i].number);
+            row_text(scan, "adbin", definition);
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+enum { OPTION_DESCENDING = 1, OPTION_NULLS_FIRST = 2 };
+
+static void add_index(struct system_scan *scan, const struct relation *table, const struct index *index)
+{
+    struct arena *arena = scan->context.arena;
+    size_t keys = index->key_count, total = keys + index->included_count;
+    struct value *numbers = ARENA_ARRAY(arena, struct value, total), *options = ARENA_ARRAY(arena, struct value, keys);
+    struct value *collations = ARENA_ARRAY(arena, struct value, keys);
+    const char *expressions = NULL;
+    for (size_t i = 0; i < keys; i++) {
+        const struct index_key *key = &index->keys[i];
+        options[i].i = (key->descending ? OPTION_DESCENDING : 0) | (key->nulls_first ? OPTION_NULLS_FIRST : 0);
+        collations[i].i = type_collation(key->type);
+        if (key->column >= 0) {
+            numbers[i].i = table->columns[key->column].number;
+            continue;
+        }
+        const char *definition = index_key_definition(&scan->context, table, key);
+        expressions = expressions == NULL ? definition : arena_printf(arena, "%s, %s", expressions, definition);
+    }
+    for (size_t i = keys; i < total; i++) numbers[i].i = table->columns[index->included[i - keys]].number;
+    row_begin(scan);
+    row_int(scan, "indexrelid", index->oid);
+    row_int(scan, "indrelid", table->oid);
+    row_int(scan, "indnatts", (int64_t)total);
+    row_int(scan, "indnkeyatts", (int64_t)keys);
+    row_int(scan, "indisunique", index->unique);
+    row_int(scan, "indnullsnotdistinct", index->nulls_not_distinct);
+    row_int(scan, "indisprimary", index->primary);
+    row_int(scan, "indimmediate", true);
+    row_int(scan, "indisvalid", index->valid);
+    row_int(scan, "indisready", true);
+    row_int(scan, "indislive", true);
+    row_array(scan, "indkey", numbers, total);
+    row_array(scan, "indcollation", collations, keys);
+    row_array(scan, "indclass", ARENA_ARRAY(arena, struct value, keys), keys);
+    row_array(scan, "indoption", options, keys);
+    row_text(scan, "indexprs", expressions);
+    if (index->predicate_sql != NULL)
+        row_text(scan, "indpred",
+                 arena_printf(arena, "(%s)", expression_definition(&scan->context, index->predicate_sql)));
+    row_end(scan);
+}
+
+bool pg_index_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->index_count; i++) add_index(scan, object, &object->indexes[i]);
+    }
+    return !scan->failed;
+}
+
+static void add_constraint(struct system_scan *scan, const struct relation *table, const struct constraint *constraint)
+{
+    bool foreign = constraint->kind == CONSTRAINT_FOREIGN, check = constraint->kind == CONSTRAINT_CHECK;
+    size_t count = constraint->column_count;
+    struct value *numbers = ARENA_ARRAY(scan->context.arena, struct value, count);
+    row_begin(scan);
+    row_int(scan, "oid", constraint->oid);
+    row_text(scan, "conname", constraint->name);
+    row_int(scan, "connamespace", table->namespace_oid);
+    row_char(scan, "contype", constraint->kind);
+    row_int(scan, "condeferrable", constraint->deferrable);
+    row_int(scan, "condeferred", constraint->initially_deferred);
+    row_int(scan, "convalidated", constraint->validated || !(foreign || check));
+    row_int(scan, "conrelid", table->oid);
+    row_int(scan, "conindid", constraint->index_oid);
+    row_int(scan, "confrelid", constraint->parent_oid);
+    row_char(scan, "confupdtype", foreign ? (int)constraint->on_update : ' ');
+    row_char(scan, "confdeltype", foreign ? (int)constraint->on_delete : ' ');
+    row_char(scan, "confmatchtype", !foreign ? ' ' : constraint->match_full ? 'f' : 's');
+    row_int(scan, "conislocal", true);
+    row_int(scan, "connoinherit", !check);
+    for (size_t i = 0; i < count; i++) numbers[i].i = table->columns[constraint->columns[i]].number;
+    if (count > 0) row_array(scan, "conkey", numbers, count);
+    for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
+    if (foreign) row_array(scan, "confkey", numbers, count);
+    if (check)
+        row_text(
+            scan, "conbin",
+            arena_printf(scan->context.arena, "(%s)", expression_definition(&scan->context, constraint->check_sql)));
+    row_end(scan);
+}
+
+bool pg_constraint_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->constraint_count; i++) add_constraint(scan, object, &object->constraints[i]);
+    }
+    return !scan->failed;
+}
+
+bool pg_sequence_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        const struct sequence *sequence = &object->sequence;
+        if (object->kind != OBJECT_SEQUENCE) continue;
+        row_begin(scan);
+        row_int(scan, "seqrelid", object->oid);
+        row_int(scan, "seqtypid", sequence->type);
+        row_int(scan, "seqstart", sequence->start);
+        row_int(scan, "seqincrement", sequence->increment);
+        row_int(scan, "seqmax", sequence->max);
+        row_int(scan, "seqmin", sequence->min);
+        row_int(scan, "seqcache", sequence->cache);
+        row_int(scan, "seqcycle", sequence->cycle);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_enum_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->label_count; i++) {
+            row_begin(scan);
+            row_int(scan, "oid", object->label_oids[i]);
+            row_int(scan, "enumtypid", object->oid);
+            row_set(scan, "enumsortorder", value_float((float)object->labels[i].order));
+            row_text(scan, "enumlabel", object->labels[i].name);
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+struct address {
+    uint32_t catalog, oid;
+    int column;
+};
+
+static void add_dependency(struct system_scan *scan, struct address from, struct address on, int kind)
+{
+    row_begin(scan);
+    row_int(scan, "classid", from.catalog);
+    row_int(scan, "objid", from.oid);
+    row_int(scan, "objsubid", from.column);
+    row_int(scan, "refclassid", on.catalog);
+    row_int(scan, "refobjid", on.oid);
+    row_int(scan, "refobjsubid", on.column);
+    row_char(scan, "deptype", kind);
+    row_end(scan);
+}
+
+static void add_column_dependencies(struct system_scan *scan, const struct relation *table, const struct column *column,
+                                    uint32_t *next_default)
+{
+    struct address own = {OID_PG_CLASS, table->oid, column->number};
+    if (column->type >= TYPE_FIRST_USER) add_dependency(scan, own, (struct address){OID_PG_TYPE, column->type, 0}, 'n');
+    if (default_definition(&scan->context, column) == NULL) return;
+    struct address default_value = {OID_PG_ATTRDEF, (*next_default)++, 0};
+    const struct relation *sequence = default_sequence(&scan->context, column);
+    add_dependency(scan, default_value, own, 'a');
+    if (sequence != NULL) add_dependency(scan, default_value, (struct address){OID_PG_CLASS, sequence->oid, 0}, 'n');
+}
+
+bool pg_depend_rows(struct system_scan *scan)
+{
+    uint32_t next_default = OID_FIRST_DEFAULT;
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE) continue;
+        struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
+        const struct sequence *sequence = &object->sequence;
+        add_dependency(scan, own, (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0}, 'n');
+        if (object->kind == OBJECT_ENUM)
+            add_dependency(scan, (struct address){OID_PG_TYPE, object->oid + 1, 0}, own, 'i');
+        if (object->kind == OBJECT_SEQUENCE && sequence->owner_oid != 0)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, sequence->owner_oid, sequence->owner_number},
+                           sequence->of_identity ? 'i' : 'a');
+        for (size_t i = 0; i < object->depends_on_count; i++)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, object->depends_on[i], 0}, 'n');
+        for (size_t i = 0; i < object->column_count; i++)
+            add_column_dependencies(scan, object, &object->columns[i], &next_default);
+        for (size_t i = 0; i < object->constraint_count; i++) {
+            const struct constraint *constraint = &object->constraints[i];
+            struct address address = {OID_PG_CONSTRAINT, constraint->oid, 0},
+                           index = {OID_PG_CLASS, constraint->index_oid, 0};
+            add_dependency(scan, address, own, 'a');
+            if (constraint->kind == CONSTRAINT_FOREIGN) add_dependency(scan, address, index, 'n');
+            else if (constraint->kind != CONSTRAINT_CHECK) add_dependency(scan, index, address, 'i');
+        }
+    }
+    return !scan->failed;
+}
+
+static void add_description(struct system_scan *scan, struct address of, const char *comment)
+{
+    if (comment == NULL) return;
+    row_begin(scan);
+    row_int(scan, "objoid", of.oid);
+    row_int(scan, "classoid", of.catalog);
+    row_int(scan, "objsubid", of.column);
+    row_text(scan, "description", comment);
+    row_end(scan);
+}
+
+bool pg_description_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        uint32_t catalog = object->kind == OBJECT_NAMESPACE ? OID_PG_NAMESPACE
+                           : object->kind == OBJECT_ENUM    ? OID_PG_TYPE
+                                                            : OID_PG_CLASS;
+        add_description(scan, (struct address){catalog, object->oid, 0}, object_comment(object));
+        for (size_t i = 0; i < object->column_count; i++)
+            add_description(scan, (struct address){catalog, object->oid, object->columns[i].number},
+                            object->columns[i].comment);
+        for (size_t i = 0; i < object->index_count; i++)
+            add_description(scan, (struct address){catalog, object->indexes[i].oid, 0}, object->indexes[i].comment);
+        for (size_t i = 0; i < object->constraint_count; i++)
+            add_description(scan, (struct address){OID_PG_CONSTRAINT, object->constraints[i].oid, 0},
+                            object->constraints[i].comment);
+    }
+    return !scan->failed;
+}
+
+/* ---- PostgreSQL's views of them ---- */
+
+static void begin_named(struct system_scan *scan, const struct relation *object, const char *name_column)
+{
+    row_begin(scan);
+    row_text(scan, "schemaname", schema_namespace_name(scan->session, object->namespace_oid));
+    row_text(scan, name_column, object->name);
+}
+
+bool pg_tables_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->kind != OBJECT_TABLE) continue;
+        begin_named(scan, object, "tablename");
+        row_text(scan, "tableowner", sql_session_user(scan->session));
+        row_int(scan, "hasindexes", object->index_count > 0);
+        row_int(scan, "hasrules", false);
+        row_int(scan, "hastriggers", false);
+        row_int(scan, "rowsecurity", false);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_views_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->kind != OBJECT_VIEW) continue;
+        begin_named(scan, object, "viewname");
+        row_text(scan, "viewowner", sql_session_user(scan->session));
+        row_text(scan, "definition", view_definition(&scan->context, object));
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_indexes_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->index_count; i++) {
+            begin_named(scan, object, "tablename");
+            row_text(scan, "indexname", object->indexes[i].name);
+            row_text(scan, "indexdef", index_definition(&scan->context, object, &object->indexes[i], false));
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+bool pg_sequences_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        const struct sequence *sequence = &object->sequence;
+        int64_t last;
+        bool called;
+        if (object->kind != OBJECT_SEQUENCE) continue;
+        if (!sequence_last_value(scan->session, object, &last, &called, scan->context.error)) return false;
+        begin_named(scan, object, "sequencename");
+        row_text(scan, "sequenceowner", sql_session_user(scan->session));
+        row_int(scan, "data_type", sequence->type);
+        row_int(scan, "start_value", sequence->start);
+        row_int(scan, "min_value", sequence->min);
+        row_int(scan, "max_value", sequence->max);
+        row_int(scan, "increment_by", sequence->increment);
+        row_int(scan, "cycle", sequence->cycle);
+        row_int(scan, "cache_size", sequence->cache);
+        if (called) row_int(scan, "last_value", last);
+        row_end(scan);
+    }
+    return !scan->failed;
+}

@@ -1,0 +1,261 @@
+/* server_catalogs.c - the catalogs that describe the server: its types, functions, databases and settings.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/catalog.h"
+#include "query/session/session.h"
+#include "query/session/sql_settings.h"
+#include "query/system/system_internal.h"
+#include "query/value/datetime.h"
+
+static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace_oid)
+{
+    if (type == TYPE_NONE) return;
+    const struct type_info *info = type_info(type);
+    int length = type_length(type);
+    bool is_enum = type_is_enum(type), pseudo = type_category(type) == 'P' || type == TYPE_UNKNOWN;
+    row_begin(scan);
+    row_int(scan, "oid", type);
+    row_text(scan, "typname", type_name(&scan->context, type));
+    row_int(scan, "typnamespace", namespace_oid);
+    row_int(scan, "typowner", OID_USER);
+    row_int(scan, "typlen", length);
+    row_int(scan, "typbyval", length > 0 && length <= 8);
+    row_char(scan, "typtype", is_enum ? 'e' : pseudo ? 'p' : 'b');
+    row_char(scan, "typcategory", type_category(type));
+    row_int(scan, "typispreferred", info != NULL && info->preferred);
+    row_int(scan, "typisdefined", true);
+    row_char(scan, "typdelim", ',');
+    row_int(scan, "typelem", type_element(type));
+    row_int(scan, "typarray", type_array_of(type));
+    row_int(scan, "typinput", is_enum ? OID_ENUM_IN : info == NULL ? OID_ARRAY_IN : 0);
+    row_char(scan, "typalign", length == 8 ? 'd' : 'i');
+    row_char(scan, "typstorage", length == -1 ? 'x' : 'p');
+    row_int(scan, "typtypmod", -1);
+    row_int(scan, "typcollation", type_collation(type));
+    row_end(scan);
+}
+
+bool pg_type_rows(struct system_scan *scan)
+{
+    const struct type_info *info;
+    for (size_t i = 0; (info = type_info_at(i)) != NULL; i++) {
+        add_type(scan, info->oid, OID_NAMESPACE_CATALOG);
+        add_type(scan, info->array_oid, OID_NAMESPACE_CATALOG);
+    }
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->kind != OBJECT_ENUM) continue;
+        add_type(scan, object->oid, object->namespace_oid);
+        add_type(scan, type_array_of(object->oid), object->namespace_oid);
+    }
+    return !scan->failed;
+}
+
+bool pg_proc_rows(struct system_scan *scan)
+{
+    const struct function *function;
+    for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
+        if (function->kind == FUNCTION_OPERATOR || function->name[0] == '\0') continue;
+        size_t count = function_parameter_count(function);
+        unsigned flags = function->flags;
+        struct value parameters[FUNCTION_PARAMETERS_MAX];
+        for (size_t i = 0; i < count; i++) parameters[i] = value_int(function->parameters[i]);
+        row_begin(scan);
+        row_int(scan, "oid", OID_FIRST_FUNCTION + (int64_t)number);
+        row_text(scan, "proname", function->name);
+        row_int(scan, "pronamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "proowner", OID_USER);
+        row_int(scan, "provariadic", (flags & FUNCTION_VARIADIC) != 0 ? function->parameters[count - 1] : 0);
+        row_char(scan, "prokind",
+                 function->kind == FUNCTION_AGGREGATE ? 'a'
+                 : function->kind == FUNCTION_WINDOW  ? 'w'
+                                                      : 'f');
+        row_int(scan, "proisstrict", (flags & FUNCTION_TAKES_NULL) == 0);
+        row_int(scan, "proretset", function->kind == FUNCTION_SET);
+        row_char(scan, "provolatile",
+                 (flags & FUNCTION_VOLATILE) != 0 ? 'v'
+                 : (flags & FUNCTION_STABLE) != 0 ? 's'
+                                                  : 'i');
+        row_char(scan, "proparallel", (flags & FUNCTION_SESSION) != 0 ? 'r' : 's');
+        row_int(scan, "pronargs", (int64_t)count);
+        row_int(scan, "prorettype", function->result);
+        row_array(scan, "proargtypes", parameters, count);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_operator_rows(struct system_scan *scan)
+{
+    const struct function *function;
+    for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
+        if (function->kind != FUNCTION_OPERATOR) continue;
+        bool binary = function_parameter_count(function) == 2;
+        row_begin(scan);
+        row_int(scan, "oid", OID_FIRST_FUNCTION + (int64_t)number);
+        row_text(scan, "oprname", function->name);
+        row_int(scan, "oprnamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "oprowner", OID_USER);
+        row_char(scan, "oprkind", binary ? 'b' : 'l');
+        row_int(scan, "oprcanmerge", function->comparison == COMPARE_EQ);
+        row_int(scan, "oprcanhash", function->comparison == COMPARE_EQ);
+        row_int(scan, "oprleft", binary ? function->parameters[0] : 0);
+        row_int(scan, "oprright", function->parameters[binary]);
+        row_int(scan, "oprresult", function->result);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+/* As in PostgreSQL, the casts that go through text are not listed. */
+bool pg_cast_rows(struct system_scan *scan)
+{
+    const struct type_info *from, *to;
+    int64_t oid = 10000;
+    for (size_t i = 0; (from = type_info_at(i)) != NULL; i++) {
+        for (size_t j = 0; (to = type_info_at(j)) != NULL; j++) {
+            if (from == to || from->oid == TYPE_UNKNOWN || !cast_allowed(from->oid, to->oid, CAST_EXPLICIT)) continue;
+            bool implicit = cast_allowed(from->oid, to->oid, CAST_IMPLICIT);
+            if (!implicit && (from->category == 'S' || to->category == 'S')) continue;
+            row_begin(scan);
+            row_int(scan, "oid", oid++);
+            row_int(scan, "castsource", from->oid);
+            row_int(scan, "casttarget", to->oid);
+            row_char(scan, "castcontext",
+                     implicit                                            ? 'i'
+                     : cast_allowed(from->oid, to->oid, CAST_ASSIGNMENT) ? 'a'
+                                                                         : 'e');
+            row_char(scan, "castmethod", 'b');
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+bool pg_am_rows(struct system_scan *scan)
+{
+    for (int index = 0; index < 2; index++) {
+        row_begin(scan);
+        row_int(scan, "oid", index ? OID_BTREE : OID_HEAP);
+        row_text(scan, "amname", index ? "btree" : "heap");
+        row_char(scan, "amtype", index ? 'i' : 't');
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_collation_rows(struct system_scan *scan)
+{
+    static const char *const names[] = {"default", "C", "POSIX"};
+    for (int i = 0; i < 3; i++) {
+        row_begin(scan);
+        row_int(scan, "oid", i == 0 ? OID_DEFAULT_COLLATION : OID_C_COLLATION + i - 1);
+        row_text(scan, "collname", names[i]);
+        row_int(scan, "collnamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "collowner", OID_USER);
+        row_char(scan, "collprovider", i == 0 ? 'd' : 'c');
+        row_int(scan, "collisdeterministic", true);
+        row_int(scan, "collencoding", -1);
+        row_text(scan, "collcollate", i == 0 ? NULL : names[i]);
+        row_text(scan, "collctype", i == 0 ? NULL : names[i]);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_database_rows(struct system_scan *scan)
+{
+    struct database_entry *databases;
+    size_t count;
+    if (!database_list(scan->session, scan->context.arena, &databases, &count, scan->context.error)) return false;
+    for (size_t i = 0; i < count; i++) {
+        row_begin(scan);
+        row_int(scan, "oid", databases[i].oid);
+        row_text(scan, "datname", databases[i].name);
+        row_int(scan, "datdba", OID_USER);
+        row_int(scan, "encoding", ENCODING_UTF8);
+        row_char(scan, "datlocprovider", 'c');
+        row_int(scan, "datallowconn", true);
+        row_int(scan, "datconnlimit", -1);
+        row_int(scan, "dattablespace", OID_DEFAULT_TABLESPACE);
+        row_text(scan, "datcollate", "C");
+        row_text(scan, "datctype", "C");
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_tablespace_rows(struct system_scan *scan)
+{
+    row_begin(scan);
+    row_int(scan, "oid", OID_DEFAULT_TABLESPACE);
+    row_text(scan, "spcname", "pg_default");
+    row_int(scan, "spcowner", OID_USER);
+    row_end(scan);
+    return !scan->failed;
+}
+
+bool pg_roles_rows(struct system_scan *scan)
+{
+    for (int user = 0; user < 2; user++) {
+        row_begin(scan);
+        row_text(scan, "rolname", user ? sql_session_user(scan->session) : "pg_database_owner");
+        row_int(scan, "rolsuper", user);
+        row_int(scan, "rolinherit", true);
+        row_int(scan, "rolcreaterole", false);
+        row_int(scan, "rolcreatedb", user);
+        row_int(scan, "rolcanlogin", user);
+        row_int(scan, "rolreplication", false);
+        row_int(scan, "rolconnlimit", -1);
+        row_text(scan, "rolpassword", "********");
+        row_int(scan, "rolbypassrls", user);
+        row_int(scan, "oid", user ? OID_USER : OID_DATABASE_OWNER);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_user_rows(struct system_scan *scan)
+{
+    row_begin(scan);
+    row_text(scan, "usename", sql_session_user(scan->session));
+    row_int(scan, "usesysid", OID_USER);
+    row_int(scan, "usecreatedb", true);
+    row_int(scan, "usesuper", true);
+    row_int(scan, "userepl", false);
+    row_int(scan, "usebypassrls", true);
+    row_text(scan, "passwd", "********");
+    row_end(scan);
+    return !scan->failed;
+}
+
+bool pg_settings_rows(struct system_scan *scan)
+{
+    struct setting_description setting;
+    for (size_t i = 0; sql_settings_at(sql_session_settings(scan->session), i, &setting); i++) {
+        row_begin(scan);
+        row_text(scan, "name", setting.name);
+        row_text(scan, "setting", setting.value);
+        row_text(scan, "vartype", setting.type);
+        row_text(scan, "boot_val", setting.default_value);
+        row_text(scan, "reset_val", setting.default_value);
+        row_int(scan, "pending_restart", false);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_timezone_names_rows(struct system_scan *scan)
+{
+    struct time_zone zone;
+    for (size_t i = 0; time_zone_listed(i, &zone); i++) {
+        struct zone_state state = time_zone_at(&zone, scan->context.transaction_time_us);
+        row_begin(scan);
+        row_text(scan, "name", zone.name);
+        row_text(scan, "abbrev", state.abbreviation);
+        row_set(scan, "utc_offset",
+                interval_value(scan->context.arena, (struct interval){.time_us = state.offset_s * SECOND_US}));
+        row_int(scan, "is_dst", state.daylight);
+        row_end(scan);
+    }
+    return !scan->failed;
+}

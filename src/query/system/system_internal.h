@@ -1,0 +1,125 @@
+/* system_internal.h - what the files of this folder share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_SYSTEM_SYSTEM_INTERNAL_H
+#define CAIRN_QUERY_SYSTEM_SYSTEM_INTERNAL_H
+
+#include "query/catalog/schema.h"
+#include "query/system/system.h"
+#include "query/value/array.h"
+#include "query/value/scalar.h"
+
+/* PostgreSQL's fixed oids. */
+enum {
+    OID_USER = 10, /* the one role: whoever is connected */
+    OID_DATABASE_OWNER = 6171,
+    OID_HEAP = 2,
+    OID_BTREE = 403,
+    OID_DEFAULT_COLLATION = 100,
+    OID_C_COLLATION = 950,
+    OID_DEFAULT_TABLESPACE = 1663,
+    OID_PG_TYPE = 1247,
+    OID_PG_CLASS = 1259,
+    OID_PG_ATTRDEF = 2604,
+    OID_PG_CONSTRAINT = 2606,
+    OID_PG_NAMESPACE = 2615,
+    OID_ARRAY_IN = 750,
+    OID_ENUM_IN = 3506,
+    OID_FIRST_FUNCTION = 7000, /* plus the function's number; operators too */
+    ENCODING_UTF8 = 6,
+    SYSTEM_COLUMNS_MAX = 48,
+};
+
+/* ---- making rows (scan.c) ---- */
+
+struct system_scan {
+    struct sql_context context;
+    struct sql_session *session;
+    const struct relation **objects; /* the system relations, then the stored objects */
+    size_t object_count;
+    struct virtual_rows *rows;
+    const struct column *columns;
+    size_t column_count;
+    struct value row[SYSTEM_COLUMNS_MAX];
+    size_t last_set; /* a column */
+    bool failed;     /* the context has the error */
+};
+
+void system_scan_init(struct system_scan *scan, struct sql_session *session, struct arena *arena,
+                      struct sql_error *err);
+/* Columns that are not set are NULL, or zero, false or empty where they cannot be NULL. */
+void row_begin(struct system_scan *scan);
+void row_end(struct system_scan *scan);
+void row_set(struct system_scan *scan, const char *column, struct value value);
+void row_int(struct system_scan *scan, const char *column, int64_t number);    /* also oids and booleans */
+void row_text(struct system_scan *scan, const char *column, const char *text); /* NULL is fine */
+void row_char(struct system_scan *scan, const char *column, int letter);
+void row_array(struct system_scan *scan, const char *column, const struct value *elements, size_t count);
+
+static inline bool object_has_columns(const struct relation *object)
+{
+    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM;
+}
+
+/* ---- names and definitions, in the context's arena (names.c, definitions.c) ---- */
+
+const char *quoted_name(struct sql_context *context, const char *name);
+const char *qualified_name(struct sql_context *context, uint32_t namespace_oid, const char *name);
+/* The oid of a table, view, sequence or index, or 0. */
+uint32_t find_class(struct sql_session *session, const char *namespace_name, const char *name);
+/* These four give false or NULL if there is no such object. */
+bool class_identity(struct sql_session *session, uint32_t oid, uint32_t *out_namespace, const char **out_name);
+const struct constraint *find_constraint(struct sql_session *session, uint32_t oid, const struct relation **out_table);
+const char *type_name(struct sql_context *context, uint32_t type); /* pg_type.typname */
+/* The sequence that a column's default draws from. */
+const struct relation *default_sequence(struct sql_context *context, const struct column *column);
+uint32_t type_collation(uint32_t type);
+
+const char *default_definition(struct sql_context *context, const struct column *column); /* NULL if it has none */
+const char *expression_definition(struct sql_context *context, const char *sql);
+const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
+                             bool pretty);
+const char *index_key_definition(struct sql_context *context, const struct relation *table,
+                                 const struct index_key *key);
+const char *constraint_definition(struct sql_context *context, const struct relation *table,
+                                  const struct constraint *constraint, bool pretty);
+const char *view_definition(struct sql_context *context, const struct relation *view);
+const char *foreign_action_name(enum foreign_action action);
+const char *object_comment(const struct relation *object);
+const char *cluster_table_name(struct system_scan *scan, uint32_t id); /* borrowed; NULL if there is none */
+
+/* ---- the relations, each as X(oid, name), and the functions that make their rows ---- */
+
+/* clang-format off */
+#define FILLED_CATALOGS(X) \
+    X(2615, pg_namespace) X(1259, pg_class) X(1249, pg_attribute) X(2604, pg_attrdef) X(2610, pg_index) \
+    X(2606, pg_constraint) X(2224, pg_sequence) X(3501, pg_enum) X(2608, pg_depend) X(2609, pg_description) \
+    X(1247, pg_type) X(1255, pg_proc) X(2617, pg_operator) X(2605, pg_cast) X(2601, pg_am) X(3456, pg_collation) \
+    X(1262, pg_database) X(1213, pg_tablespace) X(12001, pg_roles) X(12002, pg_user) X(12003, pg_settings) \
+    X(12004, pg_timezone_names) X(12005, pg_tables) X(12006, pg_views) X(12007, pg_indexes) X(12008, pg_sequences)
+/* The catalogs of what Cairn does not have. */
+#define EMPTY_CATALOGS(X) \
+    X(2602, pg_amop) X(2603, pg_amproc) X(1261, pg_auth_members) X(2607, pg_conversion) X(2964, pg_db_role_setting) \
+    X(826, pg_default_acl) X(3466, pg_event_trigger) X(3079, pg_extension) X(2328, pg_foreign_data_wrapper) \
+    X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(2611, pg_inherits) X(3394, pg_init_privs) \
+    X(2612, pg_language) X(2995, pg_largeobject_metadata) X(12009, pg_matviews) X(2616, pg_opclass) \
+    X(2753, pg_opfamily) X(3350, pg_partitioned_table) X(3256, pg_policy) X(6104, pg_publication) \
+    X(6237, pg_publication_namespace) X(6106, pg_publication_rel) X(3541, pg_range) X(2618, pg_rewrite) \
+    X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
+    X(3381, pg_statistic_ext) X(6100, pg_subscription) X(3576, pg_transform) X(2620, pg_trigger) \
+    X(3602, pg_ts_config) X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)
+#define STANDARD_VIEWS(X) \
+    X(12011, schemata) X(12012, tables) X(12013, columns) X(12014, views) X(12015, sequences) \
+    X(12016, table_constraints) X(12017, key_column_usage) X(12018, referential_constraints) \
+    X(12019, constraint_column_usage) X(12020, check_constraints)
+#define CLUSTER_VIEWS(X) \
+    X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks)
+/* clang-format on */
+
+#define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);
+#define DECLARE_STANDARD(number, name) bool standard_##name##_rows(struct system_scan *scan);
+#define DECLARE_CLUSTER(number, name)  bool cluster_##name##_rows(struct system_scan *scan);
+FILLED_CATALOGS(DECLARE_CATALOG)
+STANDARD_VIEWS(DECLARE_STANDARD)
+CLUSTER_VIEWS(DECLARE_CLUSTER)
+
+#endif
