@@ -369,6 +369,11 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->faults != 0 && rng_chance(world_rng(w), 3))
         c->base.replace_after_ns = rng_between(world_rng(w), 3 * NS_PER_S, 10 * NS_PER_S);
     if (options->replace_after_ns != 0) c->base.replace_after_ns = options->replace_after_ns;
+    if (options->profile == PROFILE_TRANSACTIONS &&
+        rng_chance(world_rng(w), 3)) { /* small ones take the large ones' way */
+        c->base.txn_memory_bytes = 300;
+        c->base.txn_piece_items = 1;
+    }
     if (options->split_keys != 0) c->base.split_keys = options->split_keys;
     if (options->split_load != 0) c->base.split_load = options->split_load;
     if (options->split_bytes != 0) c->base.limits.split_bytes = options->split_bytes;

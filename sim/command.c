@@ -30,6 +30,7 @@
 #include "sim/workload/recovery.h"
 #include "sim/workload/streams.h"
 #include "sim/workload/tables.h"
+#include "sim/workload/transactions.h"
 #include "sim/world/disk.h"
 #include "sim/world/heap.h"
 #include "sim/world/net.h"
@@ -59,6 +60,7 @@ struct totals {
     struct sim_levels_counters levels[SIM_MODES];
     struct sim_followers_counters followers;
     struct sim_locks_counters locks;
+    struct sim_transactions_counters transactions;
     struct sim_multis_counters multis;
     struct sim_balance_counters balance;
     struct history_sum histories;
@@ -309,6 +311,7 @@ struct others {
     struct sim_followers *followers;
     struct sim_locks *locks;
     struct sim_multis *multis;
+    struct sim_transactions *transactions;
 };
 
 static const char *run_cluster(struct world *w, const struct run_options *o, bool clocks_right,
@@ -329,6 +332,7 @@ static const char *run_cluster(struct world *w, const struct run_options *o, boo
     if (why == NULL) why = end_levels(w, cluster, others->levels, 60 * NS_PER_S);
     if (why == NULL) why = end_followers(w, others->followers, 60 * NS_PER_S);
     if (why == NULL) why = end_locks(w, others->locks, 60 * NS_PER_S);
+    if (why == NULL && others->transactions != NULL) why = sim_transactions_end(others->transactions);
     if (why == NULL) why = end_multis(w, others->multis, 60 * NS_PER_S);
     if (why == NULL) why = run_until_whole(w, cluster, 60 * NS_PER_S);
     if (why != NULL) return why;
@@ -471,6 +475,8 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                                                                 .history = history,
                                                                 .alters = alters});
     struct others others = {streams, tables, levels, followers, locks, multis};
+    if (profile == PROFILE_TRANSACTIONS)
+        others.transactions = sim_transactions_new(w, cluster, (enum txn_isolation)(o->seed % 3));
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
                                                                    &t->histories);
     if (violation == NULL && !o->beyond && cluster_options.trace == NULL &&
@@ -499,6 +505,10 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     if (followers != NULL) add_u64(&t->followers, sim_followers_counters(followers), sizeof t->followers);
     if (locks != NULL) add_u64(&t->locks, sim_locks_counters(locks), sizeof t->locks);
     if (multis != NULL) add_u64(&t->multis, sim_multis_counters(multis), sizeof t->multis);
+    if (others.transactions != NULL) {
+        add_u64(&t->transactions, sim_transactions_counters(others.transactions), sizeof t->transactions);
+        if (history != NULL) sim_transactions_write(others.transactions, history);
+    }
     t->runs++;
     *out_trace = world_trace(w);
     if (history != NULL) {
@@ -520,6 +530,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     sim_streams_free(streams);
     sim_followers_free(followers);
     sim_locks_free(locks);
+    sim_transactions_free(others.transactions);
     sim_multis_free(multis);
     sim_raft_trace_free(cluster_options.trace);
     world_free(w);
@@ -605,6 +616,13 @@ static void print_totals(const struct totals *t)
         printf("changes: written %" PRIu64 ", followers told of %" PRIu64 " in %" PRIu64 " answers, empty %" PRIu64
                "\n",
                t->followers.written, t->followers.told, t->followers.asked, t->followers.waited);
+    const struct sim_transactions_counters *txns = &t->transactions;
+    if (txns->committed != 0)
+        printf("transactions: on lists %" PRIu64 " committed, %" PRIu64 " aborted, %" PRIu64 " unknown; %" PRIu64
+               " transfers, %" PRIu64 " audits; %" PRIu64 " two-phase commits, %" PRIu64 " deadlocks, %" PRIu64
+               " recovered; runs with write skew at repeatable read %" PRIu64 "\n",
+               txns->committed, txns->aborted, txns->unknown, txns->transfers, txns->audits, txns->two_phase,
+               txns->deadlocks, txns->recovered, txns->write_skews);
     if (t->locks.taken != 0)
         printf("locks: taken %" PRIu64 ", waited for in vain %" PRIu64 ", renewed %" PRIu64 ", too late %" PRIu64
                "; writes %" PRIu64 ", kept out %" PRIu64 "\n",
@@ -786,6 +804,7 @@ static void add_share(struct totals *t, const struct totals *share)
     add_u64(&t->levels, &share->levels, sizeof t->levels);
     add_u64(&t->followers, &share->followers, sizeof t->followers);
     add_u64(&t->locks, &share->locks, sizeof t->locks);
+    add_u64(&t->transactions, &share->transactions, sizeof t->transactions);
     add_u64(&t->multis, &share->multis, sizeof t->multis);
     uint64_t took_ns_max = MAX(t->balance.took_ns_max, share->balance.took_ns_max);
     add_u64(&t->balance, &share->balance, sizeof t->balance);

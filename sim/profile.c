@@ -11,11 +11,11 @@
 const char *sim_profile_name(enum sim_profile p)
 {
     static const char *const names[PROFILE_COUNT] = {
-        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry", "elections", "repeats",
-        "churn",  "transfers", "members",     "damage",    "power",        "caches", "hashes",    "watches",
-        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits", "streams",   "tables",
-        "merges", "levels",    "replication", "changes",   "losses",       "async",  "locks",     "multi",
-        "paxos",  "pairs",     "survivors",   "salts",     "deals"};
+        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry",      "elections", "repeats",
+        "churn",  "transfers", "members",     "damage",    "power",        "caches",      "hashes",    "watches",
+        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits",      "streams",   "tables",
+        "merges", "levels",    "replication", "changes",   "losses",       "async",       "locks",     "multi",
+        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -200,6 +200,16 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
     case PROFILE_STREAMS:
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 3 * NS_PER_S);
         k->think_ns = 200 * NS_PER_MS;
+        break;
+    case PROFILE_TRANSACTIONS:
+        c->partitions = 1;
+        k->think_ns = 400 * NS_PER_MS;
+        c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
+        c->faults &= ~F(REPARTITION);
+        if (rng_chance(rng, 2)) break; /* all other faults */
+        c->nodes = 3;
+        c->faults = only(c->faults, F(SPLIT) | F(MERGE) | F(PAUSE) | F(CLOCK_JUMP) | F(FRAME_DROP) | F(FRAME_DELAY) |
+                                        F(KILL) | F(CUT_ONE_WAY) | F(ADD_NODE) | F(DRAIN));
         break;
     case PROFILE_CHANGES:
         c->partitions = 1;

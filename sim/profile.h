@@ -51,6 +51,7 @@ enum sim_profile {
     PROFILE_SURVIVORS, /* the default table is primary:sync, and two of its three replicas are lost or cut off together */
     PROFILE_SALTS,     /* as streams, with a counter, a set and a stream that are salted and unsalted all the time */
     PROFILE_DEALS,     /* as streams, in a table that becomes round-robin and something else all the time */
+    PROFILE_TRANSACTIONS, /* transactions at one isolation level (transactions.h), on tables that are split and merged */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

@@ -285,7 +285,8 @@ static enum status open_at_decider(struct commit *c, struct error *err)
 /* While the write set is being read: sends what is ready, so that memory stays bounded. */
 static enum status prepare_if_due(struct commit *c, struct error *err)
 {
-    if (c->buffered < BUFFERED_MAX && LENGTH_OF(struct piece, c->pieces) < PIECES_AT_ONCE) return ST_OK;
+    size_t at_once = MIN(PIECES_AT_ONCE, c->txn->data->options.piece_items + 1);
+    if (c->buffered < BUFFERED_MAX && LENGTH_OF(struct piece, c->pieces) < at_once) return ST_OK;
     for (size_t i = 0; c->buffered >= BUFFERED_MAX && i < participant_count(c); i++) close_piece(c, i);
     enum status st = c->decider == NONE ? open_at_decider(c, err) : ST_OK;
     return st == ST_OK ? prepare_pieces(c, LENGTH_OF(struct piece, c->pieces), err) : st;
