@@ -29,7 +29,7 @@ struct load_input {
 };
 
 /* Begins to read records. A second call starts again from the top, which needs load_input_make_seekable first. */
-enum status load_input_start(struct load_input *input, const struct record_options *options, struct error *err);
+enum status load_input_start(struct load_input *input, const struct record_options *format, struct error *err);
 /* Copies a pipe to a temporary file. */
 enum status load_input_make_seekable(struct load_input *input, struct error *err);
 

@@ -228,14 +228,12 @@ static void put_value(struct buf *out, const struct column *column)
         buf_put_bytes(out, BYTES_LIT("\\N"));
         return;
     }
-    uint8_t *start = buf_extend(out, 2 * field->value.n), *at = start;
     for (size_t i = 0; i < field->value.n; i++) {
         uint8_t byte = field->value.p[i];
         uint8_t escape = byte == '\\' ? '\\' : byte == '\t' ? 't' : byte == '\n' ? 'n' : byte == '\r' ? 'r' : 0;
-        if (escape != 0) *at++ = '\\';
-        *at++ = escape != 0 ? escape : byte;
+        if (escape != 0) buf_put_u8(out, '\\');
+        buf_put_u8(out, escape != 0 ? escape : byte);
     }
-    out->n -= 2 * field->value.n - (size_t)(at - start);
 }
 
 static void put_row(struct sql_loader *l, const struct record *record, struct buf *out)
