@@ -256,6 +256,12 @@ void mesh_answer(struct mesh *m, void *conn, enum mesh_kind kind, struct bytes b
     mem_free(h);
 }
 
+size_t mesh_queued(const struct mesh *m, uint64_t node_id, enum mesh_lane lane)
+{
+    struct mesh_peer *p = map_get(&m->peers, node_id);
+    return p != NULL ? mesh_link_queued(&p->links[lane]) : 0;
+}
+
 bool mesh_reaches(const struct mesh *m, uint64_t node_id, uint64_t *out_rtt_ns)
 {
     const struct mesh_peer *p = map_get(&m->peers, node_id);

@@ -1,4 +1,4 @@
-/* mesh.h - messages between shards and nodes: frames, two lanes, bounded queues.
+/* mesh.h - messages between shards and nodes: frames, three lanes, bounded queues.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    one mesh per shard. mesh_send takes a message to an endpoint on any node: another node through this
@@ -7,8 +7,9 @@
  *             or a queue is full, and whoever sends has to cope (raft resends, the gate retries by op id).
  * Endpoints:  0 … 0x7fff a store of the node (its shard is store mod shard count); MESH_SHARD + i the gate of shard
  *             i; MESH_NODE the node itself (shard 0).
- * Lanes:      MESH_URGENT for what is small and must not wait; MESH_BULK for snapshots and large entries. Each is a
- *             connection of its own, opened by the sender on first use, used in one direction.
+ * Lanes:      MESH_URGENT for what is small and must not wait; MESH_BULK for snapshots and large entries; MESH_FILES
+ *             for the content of files, from cluster version 2 on. Each is a connection of its own, opened by the
+ *             sender on first use, used in one direction.
  * Frames:     mesh_frame.h: length, CRC32C over all that follows, kind, endpoint; the first frame of a connection is
  *             a hello with format version, cluster id, node id, shard, lane, semantics versions: a mismatch closes
  *             the connection with a diag on both sides that names both values, and backs off for long.
@@ -38,7 +39,7 @@ struct mesh;
 #define MESH_NODE  0xffffu
 #define MESH_MAGIC "CAIRNMSH" /* a peer connection begins with these 8 bytes */
 
-enum mesh_lane { MESH_URGENT, MESH_BULK, MESH_LANES };
+enum mesh_lane { MESH_URGENT, MESH_BULK, MESH_FILES, MESH_LANES };
 
 enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_HELLO = 1,
@@ -65,6 +66,8 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_USERS_REPLY,
                  MESH_WHERE, /* node: the addresses of the members. A call */
                  MESH_WHERE_REPLY,
+                 MESH_FRAGMENT, /* blob: put, read, probe or drop fragments of chunks */
+                 MESH_FRAGMENT_REPLY,
                  MESH_KIND_COUNT
 };
 
@@ -153,6 +156,9 @@ enum status mesh_send_taking(struct mesh *m, uint64_t node_id, uint16_t endpoint
  * before this returns, also if this fails. What is sent within the process is copied all the same. */
 enum status mesh_send_ref(struct mesh *m, uint64_t node_id, uint16_t endpoint, enum mesh_lane lane, enum mesh_kind kind,
                           struct bytes head, struct bytes body, void (*release)(void *owner), void *owner);
+
+/* Bytes queued to a node in a lane and not yet taken by the kernel. */
+size_t mesh_queued(const struct mesh *m, uint64_t node_id, enum mesh_lane lane);
 
 /* A stream that began with MESH_MAGIC (first holds what was read so far, magic included) becomes an incoming
  * connection. */

@@ -187,7 +187,7 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
                            "one is right: try again");
     c->greeted = true;
     c->in.body_max = m->o.frame_bytes_max;
-    c->in.keep_buffer = c->hello.lane == MESH_BULK;
+    c->in.keep_buffer = c->hello.lane == MESH_BULK || c->hello.lane == MESH_FILES;
     if (c->hello.lane == MESH_LANE_CALL) {
         c->id = ++m->conn_id;
         map_set(&m->conns_by_id, c->id, c);
@@ -239,7 +239,7 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
     f->conn = call ? &handle : NULL;
     if (call && c->hello.semantics_newest < m->cluster_version && m->o.outdated_call != NULL)
         m->o.outdated_call(m->o.ctx, f, c->hello.semantics_newest);
-    else mesh_arrived(m, f, c->hello.lane == MESH_BULK ? MESH_BULK : MESH_URGENT);
+    else mesh_arrived(m, f, c->hello.lane < MESH_LANES ? c->hello.lane : MESH_URGENT);
     return true;
 }
 

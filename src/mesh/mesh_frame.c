@@ -61,11 +61,17 @@ enum status mesh_frame_decode(struct bytes b, bool with_crc, struct mesh_frame *
     return ST_OK;
 }
 
+/* Between a lane and its number in a hello, both ways: calls had the number 2 before there was a lane for files. */
+static uint8_t swap_lane(uint8_t lane)
+{
+    return lane == MESH_FILES ? MESH_LANE_CALL : lane == MESH_LANE_CALL ? MESH_FILES : lane;
+}
+
 void mesh_hello_put(struct buf *out, const struct mesh_hello *h)
 {
     uint8_t body[MESH_HELLO_BYTES] = {0};
     put_u16(body, h->format);
-    body[2] = h->lane;
+    body[2] = swap_lane(h->lane);
     put_u16(body + 4, h->semantics_oldest);
     put_u16(body + 6, h->semantics_newest);
     memcpy(body + 8, h->cluster_id, sizeof h->cluster_id);
@@ -87,7 +93,7 @@ enum status mesh_hello_decode(struct bytes body, struct mesh_hello *out, struct 
         *out = (struct mesh_hello){.format = h.format};
         return error_set(err, ST_VERSION, "frame format %u here, %u there", MESH_FORMAT, h.format);
     }
-    h.lane = reader_u8(&r);
+    h.lane = swap_lane(reader_u8(&r));
     uint8_t zero = reader_u8(&r);
     h.semantics_oldest = reader_u16(&r);
     h.semantics_newest = reader_u16(&r);

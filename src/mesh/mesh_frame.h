@@ -16,7 +16,7 @@
  *            12      n     body; who sends is in the connection's hello
  *
  *   hello    0       2     MESH_FORMAT; what follows may differ in another format
- *            2       1     lane: 0 urgent, 1 bulk, 2 a call (one frame there, one answer)
+ *            2       1     lane: 0 urgent, 1 bulk, 2 a call (one frame there, one answer), 3 files
  *            3       1     0
  *            4       2     oldest cluster version that the node accepts of a peer
  *            6       2     newest that it knows

@@ -10,7 +10,10 @@
 
 static void link_connect(struct mesh_link *l);
 
-static const char *lane_name(const struct mesh_link *l) { return l->lane == MESH_URGENT ? "urgent" : "bulk"; }
+static const char *lane_name(const struct mesh_link *l)
+{
+    return l->lane == MESH_URGENT ? "urgent" : l->lane == MESH_BULK ? "bulk" : "files";
+}
 
 static uint64_t now_ns(const struct mesh_link *l) { return env_now_ns(env_loop_env(l->peer->mesh->o.loop)); }
 
@@ -133,7 +136,7 @@ void mesh_link_write(struct mesh_link *l)
     size_t written = 0;
     if (l->state != LINK_READY) return;
     while (l->out_bytes > 0 && env_stream_queued(l->stream) == 0) {
-        if (l->lane == MESH_BULK && written >= MESH_BULK_TURN_BYTES) {
+        if (l->lane != MESH_URGENT && written >= MESH_BULK_TURN_BYTES) {
             link_mark(l);
             break;
         }
@@ -313,7 +316,7 @@ static void link_tick(struct mesh_link *l)
     uint64_t now = now_ns(l), max = MESH_PINGS_LOST_MAX * m->o.ping_ns;
     size_t queued = env_stream_queued(l->stream);
     if (now - l->tick_ns > 2 * m->o.ping_ns) l->alive_ns = now; /* this loop stood still: answers may lie unread */
-    if (l->lane == MESH_BULK && l->tick_queued > 0 && queued != l->tick_queued) l->alive_ns = now;
+    if (l->lane != MESH_URGENT && l->tick_queued > 0 && queued != l->tick_queued) l->alive_ns = now;
     l->tick_ns = now;
     l->tick_queued = queued;
     if (l->pings_out > 0 && now - MAX(l->ping_ns, l->alive_ns) >= max) {

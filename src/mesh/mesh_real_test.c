@@ -46,7 +46,7 @@ struct world {
     atomic_bool stop;
 };
 
-static const uint64_t count_of_lane[MESH_LANES] = {URGENT, BULK};
+static const uint64_t count_of_lane[MESH_LANES] = {URGENT, BULK, BULK};
 
 static void deliver(void *ctx, const struct mesh_frame *f)
 {
@@ -60,7 +60,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
     ASSERT(number >= *next); /* in order, and at most once */
     s->missed += number - *next;
     *next = number + 1;
-    if (lane == MESH_BULK) ASSERT(f->body.n == BULK_BYTES && f->body.p[BULK_BYTES - 1] == 0x5a);
+    if (lane != MESH_URGENT) ASSERT(f->body.n == BULK_BYTES && f->body.p[BULK_BYTES - 1] == 0x5a);
     if (++*got != count_of_lane[lane] || --s->sources_left > 0) return;
     if (atomic_fetch_add(&s->world->satisfied, 1) + 1 < NODES * SHARDS) return;
     atomic_store(&s->world->stop, true);
@@ -75,11 +75,11 @@ static void pump(struct env_task *task)
     for (unsigned n = 0; n < NODES; n++) {
         for (uint16_t i = 0; i < SHARDS; i++) {
             for (enum mesh_lane lane = 0; lane < MESH_LANES; lane++) {
-                for (unsigned k = 0; k < (lane == MESH_BULK ? 1 : PER_TURN); k++) {
+                for (unsigned k = 0; k < (lane != MESH_URGENT ? 1 : PER_TURN); k++) {
                     uint8_t head[9];
                     put_u64(head, s->sent[n][i][lane]);
                     head[8] = (uint8_t)lane;
-                    size_t rest = lane == MESH_BULK ? BULK_BYTES - sizeof head : 20;
+                    size_t rest = lane != MESH_URGENT ? BULK_BYTES - sizeof head : 20;
                     enum status st = mesh_send2(s->mesh, n + 1, (uint16_t)(MESH_SHARD + i), lane, MESH_RAFT,
                                                 bytes_of(head, sizeof head),
                                                 bytes_of(s->bulk + BULK_BYTES - rest, rest));
@@ -110,7 +110,7 @@ static void shard_start(struct world *w, unsigned node, uint16_t i)
         .frame_bytes_max = 1 << 20,
         .ping_ns = 600 * NS_PER_S, /* a starved machine must not look like dead peers: order ends with a connection */
         .peers_max = NODES,
-        .queue_bytes_max = {1 << 20, 4 << 20}};
+        .queue_bytes_max = {1 << 20, 4 << 20, 4 << 20}};
     struct error err = {0};
     s->world = w;
     s->node = node;
