@@ -58,6 +58,7 @@ struct budget_share *budget_share(struct budget *b, uint16_t shard)
 
 void budget_set_limit(struct budget *b, size_t limit) { b->limit = limit; }
 size_t budget_limit(const struct budget_share *s) { return s != NULL ? s->budget->limit : SIZE_MAX; }
+size_t budget_used(const struct budget_share *s) { return s != NULL ? s->budget->used : 0; }
 void budget_stats(const struct budget_share *s, struct budget_stats *out) { *out = s->stats; }
 
 static void count(struct budget_share *s, struct budget_holder *h, size_t bytes)

@@ -45,6 +45,7 @@ void budget_hold(struct budget_share *s, struct budget_holder *h, size_t bytes);
 /* Evicts holders of this shard while the sum is above the limit and the largest is here; if it is elsewhere, asks that shard. */
 void budget_shed(struct budget_share *s);
 size_t budget_limit(const struct budget_share *s); /* s may be NULL */
+size_t budget_used(const struct budget_share *s);  /* on all shards; s may be NULL */
 void budget_stats(const struct budget_share *s, struct budget_stats *out);
 
 #endif

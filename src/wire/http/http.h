@@ -17,6 +17,8 @@
 
 struct http_door;
 struct http_exchange; /* one request and its answer */
+struct http_transfer; /* the same with bodies that stream: http_transfer.h */
+struct http_head;
 
 /* A header that handlers may need. One that is longer than HTTP_FIELD_MAX has count > 1, as if it had come twice. */
 #define HTTP_FIELD_MAX 320
@@ -42,12 +44,18 @@ struct http_door_options {
     /* Answers with http_answer, now or later (the exchange stays valid until then; the request only during the call).
      */
     void (*handle)(void *ctx, struct http_exchange *x, const struct http_request *r);
+    /* Asked once the headers have come; NULL: never. If so, `transfer` gets the request instead of `handle`, and must not use
+     * it before it has returned. body_max does not apply. */
+    bool (*is_transfer)(void *ctx, const struct http_head *head);
+    void (*transfer)(void *ctx, struct http_transfer *t);
     void (*left)(void *ctx); /* a connection ended */
     void *ctx;
 };
 
 struct http_door *http_door_new(const struct http_door_options *options);
 void http_door_free(struct http_door *d); /* closes its connections; exchanges not answered yet stay valid */
+/* Closes the connections that have a transfer, so that its handler returns, and starts no more transfers. NULL is fine. */
+void http_door_stop_transfers(struct http_door *d);
 void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes first);
 /* Adds a header to the answer, e.g. "Allow", "GET". Before http_answer; a value with control characters is left out. */
 void http_header(struct http_exchange *x, const char *name, const char *value);

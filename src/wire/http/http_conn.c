@@ -8,6 +8,7 @@
  *      +-----------> DRAINING (reads what still comes, so ---+-- told the answer, the client is let go)
  *                    that the answer is not lost to a reset)
  *   HANDLING --http_stream--> STREAMING --http_stream_end--> CLOSING     what comes is read, for its end, and thrown away
+ *   READING --is_transfer, at the end of the headers--> TRANSFER --http_transfer_end--> READING, or DRAINING
  *
  * llhttp is fed the bytes where they lie; it pauses at the end of a message. What came behind it waits in `in`, and the
  * stream is paused, until the answer has been given: so a connection holds at most one read and one request. */
@@ -18,7 +19,7 @@
 #include "base/diag.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "wire/http/http.h"
+#include "wire/http/http_internal.h"
 #include "wire/http/http_text.h"
 
 enum {
@@ -43,7 +44,7 @@ struct kept_field {
     unsigned count;
 };
 
-enum conn_state { READING, HANDLING, STREAMING, DRAINING, CLOSING };
+enum conn_state { READING, HANDLING, STREAMING, TRANSFER, DRAINING, CLOSING };
 
 struct http_conn {
     struct http_door *door;
@@ -67,6 +68,7 @@ struct http_conn {
     size_t head_bytes;
     bool head_done, keep_alive, complete, sent_continue;
     struct buf target, path, body;
+    struct buf headers; /* all of them, as pairs */
     size_t body_step;
     char name[NAME_MAX_OF_INTEREST + 1], value[HTTP_FIELD_MAX];
     size_t name_n, value_n; /* as they came; what does not fit is not kept */
@@ -76,6 +78,7 @@ struct http_conn {
     int error_status; /* set by a callback that stops the parser */
     char error_text[400];
     struct http_exchange *exchange; /* HANDLING, STREAMING */
+    struct http_transfer *transfer; /* TRANSFER */
 };
 
 struct http_exchange {
@@ -118,7 +121,12 @@ static void conn_end(struct http_conn *c)
     } else if (x != NULL) {
         x->conn = NULL;
     }
+    if (c->transfer != NULL) {
+        c->transfer->conn = NULL;
+        http_transfer_wake(c->transfer);
+    }
     link_remove(&c->link);
+    buf_deinit(&c->headers);
     buf_deinit(&c->in);
     buf_deinit(&c->target);
     buf_deinit(&c->path);
@@ -153,7 +161,79 @@ static void release(struct buf *b)
 /* After the body or the output has grown, or was given back. */
 static void count_memory(struct http_conn *c)
 {
-    if (c->evicted_why == NULL) budget_hold(c->door->o.budget, &c->holder, c->body.n + env_stream_queued(c->stream));
+    const struct http_transfer *t = c->transfer;
+    size_t held = t != NULL ? t->held + t->received.n + t->piece.n : c->body.n;
+    if (c->evicted_why == NULL) budget_hold(c->door->o.budget, &c->holder, held + env_stream_queued(c->stream));
+}
+
+static void set_paused(struct http_conn *c, bool pause)
+{
+    if (pause == c->paused || c->eof) return;
+    c->paused = pause;
+    if (pause) env_stream_pause(c->stream);
+    else env_stream_resume(c->stream);
+}
+
+/* ---- transfers ---- */
+
+/* If the request is a transfer, hands it on together with the buffers that hold its head. */
+static bool begin_transfer(struct http_conn *c, struct bytes query)
+{
+    const struct http_door_options *o = &c->door->o;
+    llhttp_t *p = &c->parser;
+    if (o->is_transfer == NULL) return false;
+    struct http_transfer t = {.conn = c, .stream = c->stream, .idle_ns = o->idle_ns, .env = env_loop_env(o->loop)};
+    struct bytes raw_path = http_target_path(buf_view(&c->target));
+    buf_put_bytes(&t.target, raw_path);
+    buf_put_u8(&t.target, 0);
+    buf_put_bytes(&t.target, query);
+    buf_put_u8(&t.target, 0);
+    buf_put_u8(&c->path, 0);
+    t.head = (struct http_head){.method = llhttp_method_name(p->method),
+                                .path = (const char *)c->path.p,
+                                .raw_path = (const char *)t.target.p,
+                                .query = (const char *)t.target.p + raw_path.n + 1,
+                                .headers = buf_view(&c->headers),
+                                .has_length = (p->flags & F_CONTENT_LENGTH) != 0,
+                                .chunked = (p->flags & F_CHUNKED) != 0,
+                                .length = p->content_length};
+    if (!o->is_transfer(o->ctx, &t.head)) {
+        buf_deinit(&t.target);
+        return false;
+    }
+    t.path = c->path;
+    t.headers = c->headers;
+    c->path = c->headers = (struct buf){0};
+    t.keep_alive = llhttp_should_keep_alive(p) && !p->upgrade;
+    t.owes_continue = c->expects_continue && p->http_minor > 0;
+    t.half_closed = c->eof;
+    c->transfer = mem_copy(&t, sizeof t);
+    c->state = TRANSFER;
+    env_timer_stop(&c->timer);
+    c->door->stats.requests++;
+    o->transfer(o->ctx, c->transfer);
+    return true;
+}
+
+/* Nothing more of the body will come: because it is whole, or for that reason. */
+static void end_transfer_body(struct http_conn *c, enum status st, const char *why)
+{
+    c->complete = c->transfer->complete = true;
+    if (st != ST_OK) error_set(&c->transfer->failure, st, "the body is cut short: %s", why);
+    http_transfer_wake(c->transfer);
+}
+
+bool http_conn_has_room(const struct http_conn *c, size_t bytes)
+{
+    const struct budget_share *budget = c->door->o.budget;
+    size_t others = budget_used(budget) - c->holder.bytes;
+    return others == 0 || others + bytes <= budget_limit(budget) / 2;
+}
+
+void http_conn_recount(struct http_conn *c)
+{
+    count_memory(c);
+    set_paused(c, c->complete || c->transfer->received.n >= TRANSFER_BUFFER_BYTES);
 }
 
 /* ---- answers ---- */
@@ -226,15 +306,25 @@ static int on_header_field(llhttp_t *p, const char *at, size_t n)
 {
     struct http_conn *c = conn_of(p);
     if (memchr(at, ' ', n) != NULL || memchr(at, '\t', n) != NULL) c->name_has_space = true;
+    for (size_t i = 0; i < n && !c->head_done; i++)
+        buf_put_u8(&c->headers, (uint8_t)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]));
     for (size_t i = 0; i < n && c->name_n <= NAME_MAX_OF_INTEREST; i++, c->name_n++)
         if (c->name_n < NAME_MAX_OF_INTEREST)
             c->name[c->name_n] = (char)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]);
     return 0;
 }
 
+static int on_header_field_complete(llhttp_t *p)
+{
+    struct http_conn *c = conn_of(p);
+    if (!c->head_done) buf_put_u8(&c->headers, 0);
+    return 0;
+}
+
 static int on_header_value(llhttp_t *p, const char *at, size_t n)
 {
     struct http_conn *c = conn_of(p);
+    if (!c->head_done) buf_put(&c->headers, at, n);
     if (c->value_n < sizeof c->value) memcpy(c->value + c->value_n, at, MIN(n, sizeof c->value - c->value_n));
     c->value_n += n;
     return 0;
@@ -256,6 +346,10 @@ static int on_header_value_complete(llhttp_t *p)
     /* llhttp allows it, but a proxy may read such a header differently (RFC 9112, 5.1). Refused only here, so that
      * the answer to a header with a second fault does not depend on where the input was cut. */
     if (c->name_has_space) return stop(c, 400, "a header name must not contain or end with whitespace");
+    if (!c->head_done) {
+        while (c->headers.p[c->headers.n - 1] == ' ' || c->headers.p[c->headers.n - 1] == '\t') c->headers.n--;
+        buf_put_u8(&c->headers, 0);
+    }
     c->name[MIN(c->name_n, (size_t)NAME_MAX_OF_INTEREST)] = 0;
     struct bytes value = bytes_of(c->value, MIN(c->value_n, sizeof c->value));
     bool fits = c->name_n <= NAME_MAX_OF_INTEREST, whole = c->value_n <= sizeof c->value;
@@ -281,6 +375,7 @@ static int on_headers_complete(llhttp_t *p)
     if (c->fields[FIELD_HOST].count == 0 && p->http_minor > 0) return stop(c, 400, "a request needs one Host header");
     if (c->fields[FIELD_HOST].count > 1) return stop(c, 400, "a request needs one Host header");
     if (http_target(buf_view(&c->target), &c->path, &query, &err) != ST_OK) return stop(c, 400, err.text);
+    if (begin_transfer(c, query)) return 0;
     if ((p->flags & F_CONTENT_LENGTH) && p->content_length > c->door->o.body_max)
         return stop(c, 413, "the body is larger than is allowed here");
     bool body = (p->flags & F_CHUNKED) || ((p->flags & F_CONTENT_LENGTH) && p->content_length > 0);
@@ -294,6 +389,11 @@ static int on_headers_complete(llhttp_t *p)
 static int on_body(llhttp_t *p, const char *at, size_t n)
 {
     struct http_conn *c = conn_of(p);
+    if (c->state == TRANSFER) {
+        buf_put(&c->transfer->received, at, n);
+        http_transfer_wake(c->transfer);
+        return 0;
+    }
     if (n > c->door->o.body_max - c->body.n) return stop(c, 413, "the body is larger than is allowed here");
     buf_put(&c->body, at, n);
     count_memory(c);
@@ -316,6 +416,7 @@ static int on_message_complete(llhttp_t *p)
 static const llhttp_settings_t settings = {
     .on_url = on_url,
     .on_header_field = on_header_field,
+    .on_header_field_complete = on_header_field_complete,
     .on_header_value = on_header_value,
     .on_header_value_complete = on_header_value_complete,
     .on_headers_complete = on_headers_complete,
@@ -334,6 +435,7 @@ static void next_request(struct http_conn *c)
         c->fields[i].count = 0;
     }
     c->error_status = 0;
+    buf_clear(&c->headers);
     buf_clear(&c->target);
     buf_clear(&c->path);
     release(&c->body);
@@ -349,6 +451,10 @@ static void parse_failed(struct http_conn *c, llhttp_errno_t e)
 {
     char text[200];
     int status = 400;
+    if (c->state == TRANSFER) {
+        end_transfer_body(c, ST_INVALID, "its chunked encoding is malformed");
+        return;
+    }
     if (c->error_status != 0) {
         answer_error(c, c->error_status, c->error_text);
         return;
@@ -404,7 +510,8 @@ static struct bytes parse(struct http_conn *c, struct bytes data)
     if (e == HPE_PAUSED || e == HPE_PAUSED_UPGRADE) {
         size_t used = (size_t)(llhttp_get_error_pos(&c->parser) - p);
         ASSERT(c->complete && used <= n);
-        handle(c);
+        if (c->state == TRANSFER) end_transfer_body(c, ST_OK, NULL);
+        else handle(c);
         return bytes_of(data.p + used, data.n - used);
     }
     if (e != HPE_OK) {
@@ -423,12 +530,17 @@ static void listen_for_end(struct http_conn *c)
     c->paused = false;
 }
 
+static bool wants_input(const struct http_conn *c)
+{
+    return c->state == TRANSFER ? !c->complete : c->state == READING && env_stream_queued(c->stream) <= OUT_MAX;
+}
+
 /* Goes on as far as it can. data may lie in c->in. The connection may be gone afterwards. */
 static void pump(struct http_conn *c, struct bytes data)
 {
     ASSERT(!c->pumping);
     c->pumping = true;
-    while (data.n > 0 && c->state == READING && env_stream_queued(c->stream) <= OUT_MAX) data = parse(c, data);
+    while (data.n > 0 && wants_input(c)) data = parse(c, data);
     c->pumping = false;
     if (c->state == DRAINING || c->state == CLOSING || (c->state == READING && c->eof && data.n == 0)) {
         if (c->paused) env_stream_resume(c->stream);
@@ -446,13 +558,20 @@ static void pump(struct http_conn *c, struct bytes data)
     } else {
         buf_put_bytes(&c->in, data);
     }
-    bool pause = c->state == HANDLING || c->in.n > 0;
+    if (c->state == TRANSFER && c->eof && !c->complete) end_transfer_body(c, ST_CLOSED, "the client stopped sending");
     if (c->eof && c->state == READING) env_timer_start(&c->timer, LINGER_NS); /* no event will say that there is room */
-    if (pause != c->paused && !c->eof) {
-        c->paused = pause;
-        if (pause) env_stream_pause(c->stream);
-        else env_stream_resume(c->stream);
-    }
+    if (c->state == TRANSFER) http_conn_recount(c);
+    else set_paused(c, c->state == HANDLING || c->in.n > 0);
+}
+
+void http_conn_transfer_ended(struct http_conn *c, bool reusable)
+{
+    ASSERT(c->state == TRANSFER);
+    c->transfer = NULL;
+    if (reusable) next_request(c);
+    else c->state = c->complete || c->eof ? CLOSING : DRAINING;
+    count_memory(c);
+    pump(c, buf_view(&c->in));
 }
 
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
@@ -479,7 +598,8 @@ static void on_drained(struct env_stream *s, void *ctx)
     if (c->state == STREAMING) {
         env_timer_stop(&c->timer);
         c->exchange->events->room(c->exchange->ctx);
-    } else if (c->state == CLOSING) conn_end(c);
+    } else if (c->state == TRANSFER) http_transfer_wake(c->transfer);
+    else if (c->state == CLOSING) conn_end(c);
     else if (c->state == READING && c->in.n > 0) pump(c, buf_view(&c->in)); /* it waited for room */
 }
 
@@ -491,8 +611,9 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
         return;
     }
     c->eof = true; /* only its half is shut: what it asked for is still answered */
+    if (c->state == TRANSFER) c->transfer->half_closed = true;
     if (c->state == HANDLING) return;
-    if (c->state == READING && c->in.n > 0) {
+    if (c->state == TRANSFER || (c->state == READING && c->in.n > 0)) {
         pump(c, buf_view(&c->in));
         return;
     }
@@ -549,6 +670,17 @@ void http_door_free(struct http_door *d)
     if (d == NULL) return;
     for (struct link *k; (k = list_first(&d->conns)) != NULL;) conn_end(CONTAINER_OF(k, struct http_conn, link));
     mem_free(d);
+}
+
+void http_door_stop_transfers(struct http_door *d)
+{
+    if (d == NULL) return;
+    d->o.is_transfer = NULL;
+    for (struct link *k = list_first(&d->conns), *next; k != NULL; k = next) {
+        struct http_conn *c = CONTAINER_OF(k, struct http_conn, link);
+        next = list_next(&d->conns, k);
+        if (c->state == TRANSFER) conn_end(c);
+    }
 }
 
 void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes first)

@@ -17,6 +17,7 @@ const char *http_reason(int status)
         {201, "Created"},
         {202, "Accepted"},
         {204, "No Content"},
+        {206, "Partial Content"},
         {301, "Moved Permanently"},
         {302, "Found"},
         {303, "See Other"},
@@ -32,10 +33,12 @@ const char *http_reason(int status)
         {408, "Request Timeout"},
         {409, "Conflict"},
         {410, "Gone"},
+        {411, "Length Required"},
         {412, "Precondition Failed"},
         {413, "Content Too Large"},
         {414, "URI Too Long"},
         {415, "Unsupported Media Type"},
+        {416, "Range Not Satisfiable"},
         {417, "Expectation Failed"},
         {422, "Unprocessable Content"},
         {425, "Too Early"},
@@ -92,6 +95,14 @@ static struct bytes without_authority(struct bytes target)
     return target;
 }
 
+struct bytes http_target_path(struct bytes target)
+{
+    struct bytes path = without_authority(target);
+    const uint8_t *mark = path.n > 0 ? memchr(path.p, '?', path.n) : NULL;
+    if (mark != NULL) path.n = (size_t)(mark - path.p);
+    return path.n != 0 ? path : BYTES_LIT("/");
+}
+
 enum status http_target(struct bytes target, struct buf *out_path, struct bytes *out_query, struct error *err)
 {
     struct bytes rest = without_authority(target), query = {0};
@@ -143,6 +154,32 @@ enum status http_query_check(struct bytes query, size_t max, struct error *err)
     }
     buf_deinit(&decoded);
     return st;
+}
+
+enum status http_query_pairs(struct bytes query, struct buf *out, struct error *err)
+{
+    while (query.n > 0) {
+        struct bytes name, value;
+        take_parameter(&query, &name, &value);
+        if (name.n == 0 && value.n == 0) continue;
+        bool well_formed = http_unescape(name, true, out) == ST_OK;
+        buf_put_u8(out, 0);
+        if (!well_formed || http_unescape(value, true, out) != ST_OK)
+            return error_set(err, ST_INVALID, "parameter '%.*s' has a malformed %%-escape or zero bytes",
+                             (int)MIN(name.n, 60u), (const char *)name.p);
+        buf_put_u8(out, 0);
+    }
+    return ST_OK;
+}
+
+void http_escape(const char *text, bool is_path, struct buf *out)
+{
+    for (; *text != 0; text++) {
+        uint8_t c = (uint8_t)*text;
+        bool alphanumeric = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+        if (alphanumeric || strchr(is_path ? "-._~/" : "-._~", c) != NULL) buf_put_u8(out, c);
+        else buf_printf(out, "%%%02X", c);
+    }
 }
 
 bool http_query(struct bytes query, const char *name, char *out, size_t max)

@@ -1,0 +1,31 @@
+/* http_link.h - an HTTP client for fibers: one connection, kept open, with bodies that stream both ways.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Errors:     ST_UNAVAILABLE: no connection, or it broke; ST_TIMEOUT: nothing moved for timeout_ns; or the error of the
+ *             source or the sink. After any of them the next request connects again.
+ * Threading:  one fiber at a time. */
+#ifndef CAIRN_WIRE_HTTP_HTTP_LINK_H
+#define CAIRN_WIRE_HTTP_HTTP_LINK_H
+
+#include "env/env.h"
+
+struct http_link;
+
+struct http_link_request {
+    const char *method;
+    const char *target;  /* percent-encoded, with its query */
+    const char *headers; /* whole lines; may be NULL */
+    /* Appends the next piece of the body to `out`, and nothing at its end. NULL: there is no body. */
+    enum status (*source)(void *ctx, struct buf *out, struct error *err);
+    /* Takes the body of a successful answer, on the loop. NULL: it goes to `answer`, as that of any other answer does. */
+    enum status (*sink)(void *ctx, struct bytes data, struct error *err);
+    void *ctx;
+    int status;        /* result */
+    struct buf answer; /* result; the caller's to free */
+};
+
+struct http_link *http_link_new(struct env_loop *loop, const char *address, uint64_t timeout_ns);
+void http_link_free(struct http_link *link);
+enum status http_link_request(struct http_link *link, struct http_link_request *request, struct error *err);
+
+#endif
