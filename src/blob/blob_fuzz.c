@@ -1,0 +1,31 @@
+/* blob_fuzz.c - any bytes as each row and message of the files: refused, or the same when written again.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "blob/chunk/calls.h"
+#include "blob/files/manifest.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct bytes input = bytes_of(data, size);
+    struct buf again = {0};
+    struct file file = {0};
+    struct chunk_row row;
+    struct fragment_call_request request;
+    struct layout layout;
+    if (manifest_decode(input, &file)) {
+        manifest_encode(&file, &again);
+        ASSERT(bytes_equal(buf_view(&again), input));
+    }
+    buf_clear(&again);
+    if (chunk_row_decode(input, &row)) {
+        chunk_row_encode(&row, &again);
+        ASSERT(bytes_equal(buf_view(&again), input));
+    }
+    if (fragment_call_request_decode(input, &request)) ASSERT(request.body.n <= size);
+    buf_clear(&again);
+    buf_put_bytes(&again, input);
+    buf_put_u8(&again, 0);
+    if (layout_parse((const char *)again.p, &layout, NULL) == ST_OK) ASSERT(layout_slots(layout) <= LAYOUT_SLOTS_MAX);
+    buf_deinit(&again);
+    return 0;
+}

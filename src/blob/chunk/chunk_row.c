@@ -1,0 +1,104 @@
+/* chunk_row.c - the rows that say where chunks are, and which blobs are being written or freed.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "blob/chunk/chunk_row.h"
+
+enum { CHUNK_ROW_FORMAT = 1 };
+
+void chunk_key(struct chunk_id id, uint8_t out[CHUNK_KEY_BYTES])
+{
+    out[0] = ROW_CHUNK;
+    memcpy(out + 1, id.blob.bytes, sizeof id.blob.bytes);
+    put_be32(out + 17, id.index);
+}
+
+bool chunk_key_decode(struct bytes key, struct chunk_id *out)
+{
+    if (key.n != CHUNK_KEY_BYTES || key.p[0] != ROW_CHUNK) return false;
+    memcpy(out->blob.bytes, key.p + 1, sizeof out->blob.bytes);
+    out->index = get_be32(key.p + 17);
+    return true;
+}
+
+static void put_holder(struct buf *out, struct holder h)
+{
+    buf_put_varint(out, h.node);
+    if (h.node != 0) buf_put_u64(out, h.fragment);
+}
+
+static struct holder take_holder(struct reader *r)
+{
+    struct holder h = {.node = reader_varint(r)};
+    if (h.node != 0) h.fragment = reader_u64(r);
+    return h;
+}
+
+/*   0   1   format
+ *   1   1   data slots
+ *   2   1   parity slots
+ *   3   4   bytes of the chunk
+ *   7   4   their CRC32C
+ *   11  …   a holder for each slot, then the pending one: the node as a varint and, unless that is 0, 8 bytes of fragment id */
+void chunk_row_encode(const struct chunk_row *row, struct buf *out)
+{
+    buf_put_u8(out, CHUNK_ROW_FORMAT);
+    buf_put_u8(out, row->layout.data);
+    buf_put_u8(out, row->layout.parity);
+    buf_put_u32(out, row->size);
+    buf_put_u32(out, row->crc);
+    for (size_t slot = 0; slot < layout_slots(row->layout); slot++) put_holder(out, row->holders[slot]);
+    put_holder(out, row->pending);
+}
+
+bool chunk_row_decode(struct bytes value, struct chunk_row *out)
+{
+    struct reader r = reader_of(value);
+    struct chunk_row row = {0};
+    if (reader_u8(&r) != CHUNK_ROW_FORMAT) return false;
+    row.layout.data = reader_u8(&r);
+    row.layout.parity = reader_u8(&r);
+    row.size = reader_u32(&r);
+    row.crc = reader_u32(&r);
+    if (!layout_valid(row.layout) || row.size == 0 || row.size > CHUNK_BYTES_MAX) return false;
+    for (size_t slot = 0; slot < layout_slots(row.layout); slot++) row.holders[slot] = take_holder(&r);
+    row.pending = take_holder(&r);
+    if (!reader_done(&r)) return false;
+    *out = row;
+    return true;
+}
+
+static bool same_holder(struct holder a, struct holder b) { return a.node == b.node && a.fragment == b.fragment; }
+
+bool chunk_row_names(const struct chunk_row *row, struct holder h)
+{
+    for (size_t slot = 0; slot < layout_slots(row->layout); slot++)
+        if (same_holder(row->holders[slot], h)) return true;
+    return same_holder(row->pending, h);
+}
+
+void ticket_key(struct blob_id id, uint8_t out[TICKET_KEY_BYTES])
+{
+    out[0] = ROW_TICKET;
+    memcpy(out + 1, id.bytes, sizeof id.bytes);
+}
+
+bool ticket_key_decode(struct bytes key, struct blob_id *out)
+{
+    if (key.n != TICKET_KEY_BYTES || key.p[0] != ROW_TICKET) return false;
+    memcpy(out->bytes, key.p + 1, sizeof out->bytes);
+    return true;
+}
+
+/*   0   1   enum ticket_state
+ *   1   8   when it expires, in milliseconds since 1970 */
+void ticket_encode(struct ticket t, uint8_t out[TICKET_VALUE_BYTES])
+{
+    out[0] = (uint8_t)t.state;
+    put_u64(out + 1, t.expires_ms);
+}
+
+bool ticket_decode(struct bytes value, struct ticket *out)
+{
+    if (value.n != TICKET_VALUE_BYTES || value.p[0] < TICKET_UPLOADING || value.p[0] > TICKET_FREEING) return false;
+    *out = (struct ticket){value.p[0], get_u64(value.p + 1)};
+    return true;
+}

@@ -1,0 +1,72 @@
+/* chunk_row.h - the rows that say where chunks are, and which blobs are being written or freed.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    keys and values of the chunk store's rows in the table of files (docs/internals/files.md has the formats).
+ * Threading:  pure. */
+#ifndef CAIRN_BLOB_CHUNK_CHUNK_ROW_H
+#define CAIRN_BLOB_CHUNK_CHUNK_ROW_H
+
+#include "blob/chunk/layout.h"
+
+/* The first byte of every key in the table of files. */
+enum blob_row {
+    ROW_BUCKET = 'B',
+    ROW_CHUNK = 'C',
+    ROW_FILE = 'F',
+    ROW_LISTING = 'L',
+    ROW_MULTIPART = 'M',
+    ROW_PART = 'P',
+    ROW_REPORT = 'R',
+    ROW_TICKET = 'T',
+};
+
+/* A blob is an immutable run of bytes, cut into chunks. Its id is random and never used again. */
+struct blob_id {
+    uint8_t bytes[16];
+};
+
+struct chunk_id {
+    struct blob_id blob;
+    uint32_t index;
+};
+
+/* Where one fragment lies. Each attempt to store a fragment draws a new id. node 0: the slot is empty. */
+struct holder {
+    uint64_t node, fragment;
+};
+
+struct chunk_row {
+    struct layout layout;
+    uint32_t size, crc; /* of the chunk's bytes */
+    struct holder holders[LAYOUT_SLOTS_MAX];
+    struct holder pending; /* a fragment that a repair is writing: its node must not free it */
+};
+
+#define CHUNK_BYTES_MAX (4u << 20)
+#define CHUNK_KEY_BYTES 21u
+void chunk_key(struct chunk_id id, uint8_t out[CHUNK_KEY_BYTES]);
+bool chunk_key_decode(struct bytes key, struct chunk_id *out);
+void chunk_row_encode(const struct chunk_row *row, struct buf *out);
+bool chunk_row_decode(struct bytes value, struct chunk_row *out);
+bool chunk_row_names(const struct chunk_row *row, struct holder h); /* as a holder, or as pending */
+
+/* A blob that no file refers to has a ticket, by which the collector finds it. */
+enum ticket_state {
+    TICKET_UPLOADING = 1, /* the commit of a file may still remove the ticket */
+    TICKET_DELETED,       /* readers may still put its expiry off */
+    TICKET_FREEING,
+};
+
+struct ticket {
+    enum ticket_state state;
+    uint64_t expires_ms;
+};
+
+#define TICKET_KEY_BYTES   17u
+#define TICKET_VALUE_BYTES 9u
+void ticket_key(struct blob_id id, uint8_t out[TICKET_KEY_BYTES]);
+bool ticket_key_decode(struct bytes key, struct blob_id *out);
+void ticket_encode(struct ticket t, uint8_t out[TICKET_VALUE_BYTES]);
+bool ticket_decode(struct bytes value, struct ticket *out);
+
+#endif

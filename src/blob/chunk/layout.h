@@ -1,0 +1,41 @@
+/* layout.h - how a chunk becomes fragments: whole replicas, or the pieces and parity of a Reed-Solomon code.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a chunk has data + parity *slots*, each holding one fragment, and any `data` of them give the chunk back.
+ *             `replicas N` is the case data = 1, parity = N - 1, where every fragment is the chunk itself.
+ *             With data > 1, slot i < data holds the i-th consecutive piece, the last one padded with zeros.
+ * Threading:  pure. */
+#ifndef CAIRN_BLOB_CHUNK_LAYOUT_H
+#define CAIRN_BLOB_CHUNK_LAYOUT_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+#define LAYOUT_SLOTS_MAX    24u
+#define LAYOUT_REPLICAS_MAX 9u
+#define LAYOUT_TEXT_MAX     24u
+
+struct layout {
+    uint8_t data, parity;
+};
+
+#define LAYOUT_DEFAULT ((struct layout){1, 2})
+
+static inline size_t layout_slots(struct layout l) { return (size_t)l.data + l.parity; }
+static inline bool layout_is_coded(struct layout l) { return l.data > 1; }
+bool layout_valid(struct layout l);
+
+/* "replicas 3" or "erasure 4+2"; ':' or '=' may stand for the blank. */
+enum status layout_parse(const char *text, struct layout *out, struct error *err);
+void layout_format(struct layout l, char out[LAYOUT_TEXT_MAX]);
+
+/* How many fragments, on distinct nodes, must be synced before a write is acknowledged, in a cluster of so many nodes. */
+size_t layout_write_quorum(struct layout l, size_t nodes);
+size_t layout_fragment_bytes(struct layout l, size_t chunk_bytes);
+
+/* For coded layouts. `stripe` holds all slots' fragments one after another; this computes the parity from the data. */
+void layout_encode(struct layout l, uint8_t *stripe, size_t fragment_bytes);
+/* For coded layouts. Computes `size` bytes of the data slot `wanted` from the same byte range of l.data other slots. */
+void layout_decode(struct layout l, const uint8_t *slots, uint8_t **pieces, size_t size, size_t wanted, uint8_t *out);
+
+#endif

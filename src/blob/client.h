@@ -1,0 +1,49 @@
+/* client.h - what a fiber needs to work with files: a data session, and the reason why its last call failed.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    every call of blob/ takes a client. A failed call leaves its text in `err`, and in `fault` the detail that a
+ *             protocol needs to choose its own error code.
+ * Threading:  one fiber at a time, on the shard of its service. */
+#ifndef CAIRN_BLOB_CLIENT_H
+#define CAIRN_BLOB_CLIENT_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+struct blob_service;
+struct data_session;
+
+enum blob_fault {
+    BLOB_NO_DETAIL,     /* the status says all */
+    BLOB_NO_BUCKET,     /* ST_NOT_FOUND */
+    BLOB_NO_FILE,       /* ST_NOT_FOUND */
+    BLOB_NO_UPLOAD,     /* ST_NOT_FOUND */
+    BLOB_NO_PART,       /* ST_NOT_FOUND */
+    BLOB_NOT_EMPTY,     /* ST_EXISTS */
+    BLOB_IS_DIRECTORY,  /* ST_EXISTS */
+    BLOB_NOT_DIRECTORY, /* ST_EXISTS: a parent is a file */
+};
+
+struct blob_client {
+    struct blob_service *service;
+    struct data_session *session;
+    struct error err;
+    enum blob_fault fault;
+    uint32_t table;      /* internal: of the files, once it is known */
+    bool has_table;      /* internal */
+    unsigned read_flags; /* internal: how the open transaction reads */
+};
+
+void blob_client_open(struct blob_client *c, struct blob_service *service);
+void blob_client_close(struct blob_client *c);
+
+uint64_t blob_wall_ms(const struct blob_client *c);
+void blob_random(const struct blob_client *c, void *out, size_t size);
+
+/* Runs work(arg), which handles so many bytes: on a worker if they are many. */
+void blob_compute(struct blob_client *c, size_t bytes, void (*work)(void *arg), void *arg);
+
+/* Sets the fault and the text, and returns the status. */
+#define blob_fail(c, st, why, ...) ((c)->fault = (why), error_set(&(c)->err, st, __VA_ARGS__))
+
+#endif

@@ -1,0 +1,75 @@
+/* files.h - the namespace: buckets, and files by bucket and path.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    the one API under S3 and WebHDFS. Here a path is a flat key, as in S3; tree.h reads the same keys as
+ *             directories, and multipart.h builds a file from parts. Every call is linearizable.
+ *             To write a file: bucket_get for the layout, a content_writer for the bytes, then file_put.
+ * Errors:     see client.h. After ST_OUTCOME_UNKNOWN the change may or may not have been made, as a whole.
+ * Threading:  a fiber. */
+#ifndef CAIRN_BLOB_FILES_FILES_H
+#define CAIRN_BLOB_FILES_FILES_H
+
+#include "base/pairs.h"
+#include "blob/chunk/content.h"
+#include "blob/files/manifest.h"
+#include "blob/files/names.h"
+
+struct bucket {
+    struct layout layout;
+    struct file root; /* its time of creation, owner and attributes */
+};
+
+struct file_name {
+    const char *bucket, *path;
+};
+
+/* Called within the transaction, perhaps more than once, with what the name holds now (NULL: nothing). An error leaves it so. */
+struct file_guard {
+    enum status (*check)(void *ctx, const struct file *current);
+    void *ctx;
+};
+
+/* Likewise, to change a manifest but not its content. What it makes `file` point at must last until the call ends. */
+struct file_editor {
+    enum status (*edit)(void *ctx, struct file *file);
+    void *ctx;
+};
+
+/* ST_EXISTS; ST_INVALID for the name, or for a code with more slots than the cluster has nodes. */
+enum status bucket_create(struct blob_client *c, const char *name, const struct bucket *bucket);
+enum status bucket_get(struct blob_client *c, const char *name, struct bucket *out); /* file_deinit(&out->root) */
+enum status bucket_edit(struct blob_client *c, const char *name, struct file_editor editor);
+enum status bucket_list(struct blob_client *c, void (*each)(void *ctx, const char *name, const struct bucket *b),
+                        void *ctx);
+/* BLOB_NOT_EMPTY while it has files. Unfinished multipart uploads are aborted. */
+enum status bucket_drop(struct blob_client *c, const char *name);
+
+enum status file_get(struct blob_client *c, struct file_name name, struct file *out); /* file_deinit(out) */
+/* Replaces what the name holds, and adopts the file's blobs. Sets file->modified_ms. guard.check may be NULL. */
+enum status file_put(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard);
+enum status file_edit(struct blob_client *c, struct file_name name, struct file_editor editor);
+/* Deletes all of them in one transaction. A path that holds nothing is no error. */
+enum status file_delete(struct blob_client *c, const char *bucket, const char *const *paths, size_t count,
+                        struct file_guard guard);
+
+struct listed {
+    const char *path;
+    bool is_prefix;        /* it stands for all paths that begin with it */
+    bool is_marker;        /* of a prefix: the first file under it has the prefix itself for its path */
+    const char *upload_id; /* in a listing of multipart uploads */
+    struct file file;      /* without attributes and extents; of a prefix, the first file under it */
+};
+
+/* A listing shows one moment. Its cost is that of the entries it returns. */
+struct listing {
+    const char *bucket, *prefix;
+    const char *delimiter; /* "": none. Paths that hold it after the prefix are rolled up to there */
+    const char *after;     /* "": from the first */
+    size_t max;
+    void (*each)(void *ctx, const struct listed *entry);
+    void *ctx;
+    bool truncated; /* result: there are more than max */
+};
+enum status file_list(struct blob_client *c, struct listing *listing);
+
+#endif

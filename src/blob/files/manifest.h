@@ -1,0 +1,40 @@
+/* manifest.h - the row that describes a file.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    also the row of a directory's marker, of a multipart upload and of a part.
+ * Threading:  pure. */
+#ifndef CAIRN_BLOB_FILES_MANIFEST_H
+#define CAIRN_BLOB_FILES_MANIFEST_H
+
+#include "base/bytes.h"
+
+#define FILE_ETAG_MAX    47u
+#define FILE_OWNER_MAX   63u
+#define FILE_EXTENTS_MAX 10000u
+
+struct file {
+    uint64_t size, modified_ms;
+    char etag[FILE_ETAG_MAX + 1];                              /* without quotes */
+    uint16_t mode;                                             /* POSIX permission bits, with FILE_MODE_SET; 0: none */
+    char owner[FILE_OWNER_MAX + 1], group[FILE_OWNER_MAX + 1]; /* "": none */
+    struct bytes attributes;                                   /* pairs (base/pairs.h) */
+    struct bytes extents;                                      /* chunk/content.h */
+    struct buf row;                                            /* of a file that was read: what the views point into */
+};
+
+/* An attribute whose name begins with this, such as a checksum, is about the content, and goes when that is appended to. */
+#define FILE_ATTRIBUTE_OF_CONTENT ':'
+
+#define FILE_MODE_SET             0x8000u
+#define FILE_EMPTY_ETAG           "d41d8cd98f00b204e9800998ecf8427e"
+
+static inline void file_deinit(struct file *f) { buf_deinit(&f->row); }
+
+void manifest_encode(const struct file *f, struct buf *out);
+/* The views point into `value`; out->row is left alone. */
+bool manifest_decode(struct bytes value, struct file *out);
+/* The *front* is what a listing shows: all but attributes and extents. A whole manifest begins with its front. */
+void manifest_encode_front(const struct file *f, struct buf *out);
+bool manifest_decode_front(struct bytes value, struct file *out);
+
+#endif

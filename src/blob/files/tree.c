@@ -1,0 +1,565 @@
+/* tree.c - the namespace as a tree of directories.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each change is one serializable transaction, which reads every row and range that its outcome depends on. A new entry reads
+ * the markers of all its parents, and renaming or removing a directory reads its whole range, so the two can't pass each other. */
+#include "blob/files/tree.h"
+
+#include <stdio.h>
+
+#include "blob/files/files_internal.h"
+#include "blob/service_internal.h"
+
+enum { REMOVE_BATCH = 10000 };
+
+/* Room for a path, a slash and a name, so that a path which is too long is seen to be. */
+struct path {
+    char text[2 * FILE_PATH_MAX + 4];
+};
+
+static struct file_name joined(const char *bucket, const char *first, const char *second, struct path *out)
+{
+    snprintf(out->text, sizeof out->text, "%s%s", first, second);
+    return (struct file_name){bucket, out->text};
+}
+
+static const char *separator(struct file_name directory) { return directory.path[0] != 0 ? "/" : ""; }
+
+static struct file_name parent_of(struct file_name name, struct path *out)
+{
+    const char *slash = strrchr(name.path, '/');
+    snprintf(out->text, sizeof out->text, "%.*s", slash != NULL ? (int)(slash - name.path) : 0, name.path);
+    return (struct file_name){name.bucket, out->text};
+}
+
+static enum status already_exists(struct blob_client *c, struct file_name name, bool is_directory)
+{
+    return blob_fail(c, ST_EXISTS, is_directory ? BLOB_IS_DIRECTORY : BLOB_NO_DETAIL, "/%s/%s already exists as a %s",
+                     name.bucket, name.path, is_directory ? "directory" : "file");
+}
+
+/* ---- looking up ---- */
+
+/* The number of rows in a directory, its marker included, up to `max`. */
+static enum status count_rows(struct blob_client *c, struct file_name directory, size_t max, size_t *out)
+{
+    struct blob_scan scan = {.max = max, .keys_only = true};
+    enum status st = scan_prefix(c, ROW_LISTING, directory, separator(directory), &scan);
+    *out = scan.count;
+    return st;
+}
+
+enum kind { ABSENT, IS_FILE, IS_DIRECTORY, IS_MARKED_DIRECTORY };
+
+static bool names_directory(enum kind kind) { return kind == IS_DIRECTORY || kind == IS_MARKED_DIRECTORY; }
+
+/* For a path that is not "". *out is the file or the marker, and zero otherwise. */
+static enum status look_up(struct blob_client *c, struct file_name name, enum kind *out_kind, struct file *out)
+{
+    struct path marker;
+    size_t rows = 0;
+    bool found;
+    enum status st = file_read_row(c, joined(name.bucket, name.path, "/", &marker), DATA_NO_LOCK, out, &found);
+    *out_kind = IS_MARKED_DIRECTORY;
+    if (st != ST_OK || found) return st;
+    st = count_rows(c, name, 1, &rows);
+    *out_kind = IS_DIRECTORY;
+    if (st != ST_OK || rows != 0) return st;
+    st = file_read_row(c, name, DATA_NO_LOCK, out, &found);
+    *out_kind = found ? IS_FILE : ABSENT;
+    return st;
+}
+
+static enum status kind_of(struct blob_client *c, struct file_name name, enum kind *out)
+{
+    struct file file;
+    if (name.path[0] == 0) {
+        enum status st = bucket_check(c, name.bucket);
+        *out = st == ST_OK ? IS_MARKED_DIRECTORY : ABSENT;
+        return st == ST_NOT_FOUND ? ST_OK : st;
+    }
+    enum status st = look_up(c, name, out, &file);
+    file_deinit(&file);
+    return st;
+}
+
+struct change {
+    struct file_name name;
+    struct tree_entry *entry;
+    struct file *file;
+    const struct file *like;
+    bool overwrite;
+    struct file_editor editor;
+    struct layout layout;
+};
+
+static enum status get_body(struct blob_client *c, void *ctx)
+{
+    struct change *change = ctx;
+    struct tree_entry *entry = change->entry;
+    struct bucket bucket;
+    enum kind kind;
+    file_deinit(&entry->file);
+    enum status st = bucket_get(c, change->name.bucket, &bucket);
+    *entry = (struct tree_entry){true, bucket.layout, bucket.root};
+    if (st != ST_OK || change->name.path[0] == 0) return st;
+    file_deinit(&entry->file);
+    st = look_up(c, change->name, &kind, &entry->file);
+    entry->is_directory = names_directory(kind);
+    return st == ST_OK && kind == ABSENT ? no_such_file(c, change->name) : st;
+}
+
+enum status tree_get(struct blob_client *c, struct file_name name, struct tree_entry *out)
+{
+    struct change change = {.name = name, .entry = out};
+    *out = (struct tree_entry){0};
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, get_body, &change);
+    if (st != ST_OK) file_deinit(&out->file);
+    return st;
+}
+
+/* ---- making ---- */
+
+static struct file new_directory(struct blob_client *c, const struct file *like, bool with_mode)
+{
+    struct file directory = {.modified_ms = blob_wall_ms(c), .etag = FILE_EMPTY_ETAG};
+    if (like == NULL) return directory;
+    directory.mode = with_mode ? like->mode : 0;
+    memcpy(directory.owner, like->owner, sizeof directory.owner);
+    memcpy(directory.group, like->group, sizeof directory.group);
+    return directory;
+}
+
+static enum status ensure_bucket(struct blob_client *c, const char *name, const struct file *like, bool with_mode,
+                                 struct layout *out)
+{
+    struct bucket bucket;
+    enum status st = bucket_get(c, name, &bucket);
+    file_deinit(&bucket.root);
+    if (st == ST_NOT_FOUND) {
+        bucket = (struct bucket){LAYOUT_DEFAULT, new_directory(c, like, with_mode)};
+        st = bucket_write_row(c, name, &bucket);
+    }
+    *out = bucket.layout;
+    return st;
+}
+
+/* Gives the directory and each of its parents a marker, so that they stay when they become empty. With `write` false it only
+ * checks that none of them is a file. */
+static enum status ensure_markers(struct blob_client *c, struct file_name directory, const struct file *like,
+                                  bool with_mode, bool write)
+{
+    struct path part, marker;
+    size_t length = strlen(directory.path);
+    enum status st = ST_OK;
+    for (size_t end = 1; st == ST_OK && end <= length; end++) {
+        enum kind kind;
+        if (end < length && directory.path[end] != '/') continue;
+        snprintf(part.text, sizeof part.text, "%.*s", (int)end, directory.path);
+        st = kind_of(c, (struct file_name){directory.bucket, part.text}, &kind);
+        if (st != ST_OK || kind == IS_MARKED_DIRECTORY) continue;
+        if (kind == IS_FILE)
+            return blob_fail(c, ST_EXISTS, BLOB_NOT_DIRECTORY, "/%s/%s is not a directory", directory.bucket,
+                             part.text);
+        struct file file = new_directory(c, like, with_mode && end == length);
+        if (write) st = file_write_rows(c, joined(directory.bucket, part.text, "/", &marker), &file);
+    }
+    return st;
+}
+
+static enum status make_directory_body(struct blob_client *c, void *ctx)
+{
+    struct change *change = ctx;
+    enum kind kind = ABSENT;
+    enum status st = ensure_bucket(c, change->name.bucket, change->like, change->name.path[0] == 0, &change->layout);
+    if (st == ST_OK) st = kind_of(c, change->name, &kind);
+    if (st == ST_OK && kind == IS_FILE) return already_exists(c, change->name, false);
+    return st == ST_OK ? ensure_markers(c, change->name, change->like, true, true) : st;
+}
+
+enum status tree_make_directory(struct blob_client *c, struct file_name name, const struct file *like)
+{
+    struct change change = {.name = name, .like = like};
+    return blob_transact(c, BLOB_SNAPSHOT, make_directory_body, &change);
+}
+
+/* Without a file, it only prepares. */
+static enum status create_body(struct blob_client *c, void *ctx)
+{
+    struct change *change = ctx;
+    struct path parent;
+    enum kind kind = ABSENT;
+    enum status st = kind_of(c, change->name, &kind);
+    if (st != ST_OK) return st;
+    if (names_directory(kind) || (kind == IS_FILE && !change->overwrite))
+        return already_exists(c, change->name, names_directory(kind));
+    if (change->name.path[0] == 0)
+        return error_set(&c->err, ST_INVALID,
+                         "a file can't lie at the top, where every entry is a bucket: use /BUCKET/%.80s",
+                         change->name.bucket);
+    st = name_check_path(change->name.path, &c->err);
+    if (st == ST_OK) st = ensure_bucket(c, change->name.bucket, change->file, false, &change->layout);
+    if (st == ST_OK)
+        st = ensure_markers(c, parent_of(change->name, &parent), change->file, false, change->file != NULL);
+    if (st != ST_OK || change->file == NULL) return st;
+    st = content_adopt(c, change->file->extents);
+    return st == ST_OK ? file_replace(c, change->name, change->file, (struct file_guard){0}) : st;
+}
+
+enum status tree_prepare(struct blob_client *c, struct file_name name, bool overwrite, struct layout *out)
+{
+    struct change change = {.name = name, .overwrite = overwrite};
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, create_body, &change);
+    if (st == ST_OK) *out = change.layout;
+    return st;
+}
+
+enum status tree_create(struct blob_client *c, struct file_name name, struct file *file, bool overwrite)
+{
+    struct change change = {.name = name, .file = file, .overwrite = overwrite};
+    return blob_transact(c, BLOB_SNAPSHOT, create_body, &change);
+}
+
+static enum status edit_body(struct blob_client *c, void *ctx)
+{
+    struct change *change = ctx;
+    struct path marker;
+    struct file file;
+    enum kind kind;
+    enum status st = look_up(c, change->name, &kind, &file);
+    if (st == ST_OK && kind == ABSENT) st = no_such_file(c, change->name);
+    if (st == ST_OK && kind == IS_DIRECTORY) file = new_directory(c, NULL, false);
+    if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
+    if (st == ST_OK)
+        st = file_write_rows(c, joined(change->name.bucket, change->name.path, kind == IS_FILE ? "" : "/", &marker),
+                             &file);
+    file_deinit(&file);
+    return st;
+}
+
+enum status tree_edit(struct blob_client *c, struct file_name name, struct file_editor editor)
+{
+    struct change change = {.name = name, .editor = editor};
+    return name.path[0] == 0 ? bucket_edit(c, name.bucket, editor)
+                             : blob_transact(c, BLOB_SNAPSHOT, edit_body, &change);
+}
+
+/* ---- appending ---- */
+
+/* A short last extent is written again together with what is appended, so that many small appends make few extents. Returns
+ * the extents that stay, and their number. */
+static struct bytes kept_extents(struct blob_client *c, const struct file *file, size_t *out_count, uint64_t *out_size)
+{
+    struct bytes rest = file->extents, kept = bytes_of(rest.p, 0);
+    *out_count = 0;
+    *out_size = 0;
+    for (struct extent e; extent_next(&rest, &e);) {
+        if (rest.n == 0 &&
+            e.size < MAX(c->service->options.limits.chunk_bytes / 4, c->service->options.limits.inline_bytes + 1))
+            break;
+        kept.n = file->extents.n - rest.n;
+        *out_size += e.size;
+        ++*out_count;
+    }
+    return kept;
+}
+
+enum status tree_append_begin(struct blob_client *c, const struct tree_entry *before, struct content_writer **out)
+{
+    size_t count;
+    uint64_t size;
+    kept_extents(c, &before->file, &count, &size);
+    if (count >= FILE_EXTENTS_MAX)
+        return error_set(&c->err, ST_TOO_LARGE,
+                         "the file consists of %u pieces, which is the limit; copy it to append more",
+                         FILE_EXTENTS_MAX);
+    *out = content_writer_new(c, before->layout);
+    return content_stream(c, before->file.extents, size, before->file.size - size, content_sink, *out);
+}
+
+struct appending {
+    struct file_name name;
+    const struct file *before;
+    struct bytes added, replaced; /* extents */
+    struct file after;
+};
+
+static enum status append_body(struct blob_client *c, void *ctx)
+{
+    struct appending *a = ctx;
+    struct file now;
+    bool found;
+    enum status st = file_read_row(c, a->name, DATA_UPDATE, &now, &found);
+    if (st == ST_OK && !found) st = no_such_file(c, a->name);
+    if (st == ST_OK && !bytes_equal(buf_view(&now.row), buf_view(&a->before->row)))
+        st = error_set(&c->err, ST_BUSY, "/%s/%s was changed by another client during the append", a->name.bucket,
+                       a->name.path);
+    file_deinit(&now);
+    a->after.modified_ms = blob_wall_ms(c);
+    if (st == ST_OK) st = content_adopt(c, a->added);
+    if (st == ST_OK) st = content_release(c, a->replaced);
+    return st == ST_OK ? file_write_rows(c, a->name, &a->after) : st;
+}
+
+/* If the writer saw all of the content the ETag is its MD5. Otherwise it has the form of a multipart ETag, which says that it is not. */
+static void set_appended_etag(struct file *file, const struct content_writer *writer, size_t kept_count)
+{
+    struct digest_value md5 = content_digest(writer, DIGEST_MD5);
+    char hex[33];
+    if (kept_count != 0) {
+        struct digest both;
+        digest_init(&both, DIGEST_MD5);
+        digest_update(&both, bytes_str(file->etag));
+        digest_update(&both, digest_view(&md5));
+        md5 = digest_result(&both);
+    }
+    digest_hex(digest_view(&md5), hex);
+    if (kept_count != 0) snprintf(file->etag, sizeof file->etag, "%s-%zu", hex, kept_count + 1);
+    else snprintf(file->etag, sizeof file->etag, "%s", hex);
+}
+
+enum status tree_append_commit(struct blob_client *c, struct file_name name, const struct tree_entry *before,
+                               struct content_writer *writer)
+{
+    struct appending a = {.name = name, .before = &before->file, .after = before->file};
+    struct buf extents = {0}, attributes = {0};
+    struct extent added;
+    size_t count;
+    enum status st = content_finish(writer, &added);
+    if (st != ST_OK) return st;
+    struct bytes kept = kept_extents(c, a.before, &count, &a.after.size), old_attributes = a.before->attributes;
+    buf_put_bytes(&extents, kept);
+    if (added.size != 0) extent_put(&extents, &added);
+    if (extents.n > kept.n) a.added = bytes_of(extents.p + kept.n, extents.n - kept.n);
+    if (a.before->extents.n > kept.n) a.replaced = bytes_of(kept.p + kept.n, a.before->extents.n - kept.n);
+    for (struct pair p; pairs_next(&old_attributes, &p);)
+        if (p.name[0] != FILE_ATTRIBUTE_OF_CONTENT) pairs_put(&attributes, p.name, p.value);
+    a.after.size += added.size;
+    a.after.extents = buf_view(&extents);
+    a.after.attributes = buf_view(&attributes);
+    set_appended_etag(&a.after, writer, count);
+    st = blob_transact(c, BLOB_LATEST, append_body, &a);
+    buf_deinit(&extents);
+    buf_deinit(&attributes);
+    return st;
+}
+
+/* ---- removing ---- */
+
+struct removal {
+    struct file_name name;
+    bool recursive, more, begun;
+    struct buf path;
+};
+
+static enum status remove_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct removal *r = ctx;
+    struct file file = {0};
+    enum status st = manifest_decode(row->value, &file) ? content_release(c, file.extents) : blob_corrupt(c, row->key);
+    return st == ST_OK ? file_delete_rows(c, (struct file_name){r->name.bucket, path_of_key(row->key, &r->path)}) : st;
+}
+
+static enum status remove_file(struct blob_client *c, struct file_name name)
+{
+    struct file file;
+    bool found;
+    enum status st = file_read_row(c, name, DATA_NO_LOCK, &file, &found);
+    if (st == ST_OK) st = content_release(c, file.extents);
+    file_deinit(&file);
+    return st == ST_OK && found ? file_delete_rows(c, name) : st;
+}
+
+static enum status check_empty(struct blob_client *c, struct file_name directory, enum kind kind)
+{
+    size_t rows;
+    enum status st = count_rows(c, directory, 2, &rows);
+    if (st != ST_OK || rows <= (kind == IS_MARKED_DIRECTORY && directory.path[0] != 0 ? 1 : 0)) return st;
+    return blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "/%s/%s is not empty", directory.bucket, directory.path);
+}
+
+static enum status remove_body(struct blob_client *c, void *ctx)
+{
+    struct removal *r = ctx;
+    struct blob_scan scan = {.max = REMOVE_BATCH, .each = remove_row, .ctx = r};
+    struct path parent;
+    enum kind kind;
+    r->more = false;
+    enum status st = kind_of(c, r->name, &kind);
+    if (st != ST_OK || (r->begun && !names_directory(kind))) return st;
+    if (kind == ABSENT) return no_such_file(c, r->name);
+    st = ensure_markers(c, parent_of(r->name, &parent), NULL, false, true);
+    if (st != ST_OK || kind == IS_FILE) return st == ST_OK ? remove_file(c, r->name) : st;
+    if (!r->recursive) st = check_empty(c, r->name, kind);
+    if (st == ST_OK) st = scan_prefix(c, ROW_FILE, r->name, separator(r->name), &scan);
+    r->more = scan.count == scan.max;
+    return st;
+}
+
+enum status tree_remove(struct blob_client *c, struct file_name name, bool recursive)
+{
+    struct removal r = {.name = name, .recursive = recursive};
+    enum status st;
+    do {
+        st = blob_transact(c, BLOB_SNAPSHOT, remove_body, &r);
+        r.begun = true;
+    } while (st == ST_OK && r.more);
+    buf_deinit(&r.path);
+    return st == ST_OK && name.path[0] == 0 ? bucket_drop(c, name.bucket) : st;
+}
+
+/* ---- renaming ---- */
+
+struct renaming {
+    struct file_name from, to; /* as asked */
+    enum rename_mode mode;
+    struct file_name target;
+    struct buf path;
+};
+
+/* The row may be the file itself, a directory's marker, or anything under the directory. */
+static enum status move_file(struct blob_client *c, struct renaming *r, const char *path, const struct file *file)
+{
+    struct path moved;
+    enum status st = file_write_rows(c, joined(r->target.bucket, r->target.path, path + strlen(r->from.path), &moved),
+                                     file);
+    return st == ST_OK ? file_delete_rows(c, (struct file_name){r->from.bucket, path}) : st;
+}
+
+static enum status move_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct renaming *r = ctx;
+    struct file file = {0};
+    if (!manifest_decode(row->value, &file)) return blob_corrupt(c, row->key);
+    return move_file(c, r, path_of_key(row->key, &r->path), &file);
+}
+
+static enum status move_directory(struct blob_client *c, struct renaming *r)
+{
+    struct blob_scan scan = {.each = move_row, .ctx = r};
+    size_t rows;
+    enum status st = count_rows(c, r->from, TREE_RENAME_MAX + 2, &rows);
+    if (st == ST_OK && rows > TREE_RENAME_MAX + 1)
+        return error_set(&c->err, ST_TOO_LARGE,
+                         "/%s/%s has more than %u entries, which is the limit for renaming a directory", r->from.bucket,
+                         r->from.path, TREE_RENAME_MAX);
+    return st == ST_OK ? scan_prefix(c, ROW_FILE, r->from, "/", &scan) : st;
+}
+
+/* Makes room at r->target for a file or a directory, or says why not. */
+static enum status clear_target(struct blob_client *c, struct renaming *r, bool for_directory)
+{
+    struct path path;
+    struct file_name parent = parent_of(r->target, &path);
+    enum kind kind, parent_kind = ABSENT;
+    enum status st = kind_of(c, r->target, &kind);
+    if (st != ST_OK) return st;
+    if (kind != ABSENT && (r->mode != RENAME_REPLACE || names_directory(kind) != for_directory))
+        return already_exists(c, r->target, names_directory(kind));
+    if (r->target.path[0] == 0)
+        return error_set(&c->err, ST_UNSUPPORTED, "nothing can be renamed to the top, where every entry is a bucket");
+    st = bucket_check(c, parent.bucket);
+    if (st == ST_OK) st = kind_of(c, parent, &parent_kind);
+    if (st == ST_OK && parent_kind == ABSENT) return no_such_file(c, parent);
+    if (st == ST_OK) st = ensure_markers(c, parent, NULL, false, true);
+    if (st != ST_OK || kind == ABSENT) return st;
+    if (kind == IS_FILE) return remove_file(c, r->target);
+    st = check_empty(c, r->target, kind);
+    return st == ST_OK ? remove_file(c, joined(r->target.bucket, r->target.path, "/", &path)) : st;
+}
+
+static enum status rename_found(struct blob_client *c, struct renaming *r, enum kind kind, const struct file *file)
+{
+    struct path parent;
+    size_t length = strlen(r->from.path);
+    bool same_start = strcmp(r->from.bucket, r->target.bucket) == 0 &&
+                      strncmp(r->from.path, r->target.path, length) == 0;
+    if (same_start && r->target.path[length] == 0)
+        return r->mode == RENAME_INTO ? ST_OK : already_exists(c, r->target, names_directory(kind));
+    if (same_start && r->target.path[length] == '/')
+        return blob_fail(c, ST_EXISTS, BLOB_NOT_DIRECTORY, "/%s/%s can't be moved into itself", r->from.bucket,
+                         r->from.path);
+    enum status st = clear_target(c, r, names_directory(kind));
+    if (st == ST_OK) st = ensure_markers(c, parent_of(r->from, &parent), NULL, false, true);
+    if (st != ST_OK) return st;
+    return kind == IS_FILE ? move_file(c, r, r->from.path, file) : move_directory(c, r);
+}
+
+static enum status rename_body(struct blob_client *c, void *ctx)
+{
+    struct renaming *r = ctx;
+    struct path inside;
+    struct file file;
+    enum kind kind, target_kind = ABSENT;
+    const char *slash = strrchr(r->from.path, '/');
+    enum status st = look_up(c, r->from, &kind, &file);
+    if (st == ST_OK && kind == ABSENT) st = no_such_file(c, r->from);
+    if (st == ST_OK && r->mode == RENAME_INTO) st = kind_of(c, r->to, &target_kind);
+    r->target = r->to;
+    if (names_directory(target_kind)) {
+        snprintf(inside.text, sizeof inside.text, "%s%s%s", r->to.path, separator(r->to),
+                 slash != NULL ? slash + 1 : r->from.path);
+        r->target.path = inside.text;
+    }
+    if (st == ST_OK) st = rename_found(c, r, kind, &file);
+    r->target = r->to;
+    file_deinit(&file);
+    return st;
+}
+
+enum status tree_rename(struct blob_client *c, struct file_name from, struct file_name to, enum rename_mode mode)
+{
+    struct renaming r = {.from = from, .to = to, .mode = mode};
+    if (from.path[0] == 0) return error_set(&c->err, ST_UNSUPPORTED, "a bucket can't be renamed; rename what is in it");
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, rename_body, &r);
+    buf_deinit(&r.path);
+    return st;
+}
+
+/* ---- summing up ---- */
+
+struct summing {
+    struct file_name directory;
+    struct tree_summary sum;
+    struct buf path, previous;
+};
+
+/* Rows come in order, so each slash beyond what a path shares with the one before begins a directory not seen yet. */
+static enum status sum_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct summing *s = ctx;
+    struct file file;
+    const char *path = path_of_key(row->key, &s->path);
+    size_t at = 0;
+    if (!manifest_decode_front(row->value, &file)) return blob_corrupt(c, row->key);
+    while (at < s->previous.n && path[at] != 0 && path[at] == (char)s->previous.p[at]) at++;
+    for (; path[at] != 0; at++) s->sum.directories += path[at] == '/';
+    s->sum.files += at > 0 && path[at - 1] != '/';
+    s->sum.bytes += file.size;
+    buf_clear(&s->previous);
+    buf_put(&s->previous, path, at);
+    return ST_OK;
+}
+
+static enum status summarize_body(struct blob_client *c, void *ctx)
+{
+    struct summing *s = ctx;
+    struct blob_scan scan = {.each = sum_row, .ctx = s};
+    s->sum = (struct tree_summary){.directories = 1};
+    buf_clear(&s->previous);
+    buf_printf(&s->previous, "%s%s", s->directory.path, separator(s->directory));
+    return scan_prefix(c, ROW_LISTING, s->directory, separator(s->directory), &scan);
+}
+
+enum status tree_summarize(struct blob_client *c, struct file_name directory, struct tree_summary *sum)
+{
+    struct summing s = {.directory = directory};
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, summarize_body, &s);
+    buf_deinit(&s.path);
+    buf_deinit(&s.previous);
+    if (st != ST_OK) return st;
+    sum->files += s.sum.files;
+    sum->directories += s.sum.directories;
+    sum->bytes += s.sum.bytes;
+    return ST_OK;
+}

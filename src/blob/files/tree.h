@@ -1,0 +1,53 @@
+/* tree.h - the namespace as a tree of directories, as HDFS has it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    "a/b" is a directory if any key begins with "a/b/", and an empty directory is kept by the *marker* "a/b/".
+ *             Where both "a" and "a/b" exist, which S3 allows, "a" is the directory. The path "" is the bucket itself.
+ *             Paths here have no empty segments and no slash at either end.
+ * Threading:  a fiber. */
+#ifndef CAIRN_BLOB_FILES_TREE_H
+#define CAIRN_BLOB_FILES_TREE_H
+
+#include "blob/files/files.h"
+
+#define TREE_RENAME_MAX 100000u /* entries of a directory that is renamed */
+
+struct tree_entry {
+    bool is_directory;
+    struct layout layout; /* of the bucket */
+    struct file file;     /* of a directory, its marker; all zeros if it has none */
+};
+
+enum status tree_get(struct blob_client *c, struct file_name name,
+                     struct tree_entry *out); /* file_deinit(&out->file) */
+/* Makes the directory and its parents, the bucket included, with the owner and mode of `like`. ST_EXISTS: it is a file. */
+enum status tree_make_directory(struct blob_client *c, struct file_name name, const struct file *like);
+/* What tree_create would say now, before the bytes are sent. Makes the bucket if there is none, and gives its layout. */
+enum status tree_prepare(struct blob_client *c, struct file_name name, bool overwrite, struct layout *out);
+/* As file_put, but makes the parents, and never replaces a directory. */
+enum status tree_create(struct blob_client *c, struct file_name name, struct file *file, bool overwrite);
+enum status tree_edit(struct blob_client *c, struct file_name name, struct file_editor editor);
+
+/* Appending: tree_append_begin gives a writer; write to it; then tree_append_commit; then content_writer_free. `before` is the
+ * file as it was read. ST_BUSY: it has changed since. */
+enum status tree_append_begin(struct blob_client *c, const struct tree_entry *before, struct content_writer **out);
+enum status tree_append_commit(struct blob_client *c, struct file_name name, const struct tree_entry *before,
+                               struct content_writer *writer);
+
+enum rename_mode {
+    RENAME_INTO,    /* a target that is a directory receives the source under its own name */
+    RENAME_EXACT,   /* the target must not exist */
+    RENAME_REPLACE, /* a file replaces a file, and a directory an empty directory */
+};
+/* Atomic, and moves no data. The target's parent must exist. ST_TOO_LARGE above TREE_RENAME_MAX. */
+enum status tree_rename(struct blob_client *c, struct file_name from, struct file_name to, enum rename_mode mode);
+/* Atomic up to 10,000 entries; a larger directory is removed in several transactions. */
+enum status tree_remove(struct blob_client *c, struct file_name name, bool recursive);
+
+struct tree_summary {
+    uint64_t files, directories, bytes;
+};
+/* Adds what is in a directory, and the directory itself, to *sum. */
+enum status tree_summarize(struct blob_client *c, struct file_name directory, struct tree_summary *sum);
+
+#endif

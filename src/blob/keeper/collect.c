@@ -1,0 +1,120 @@
+/* collect.c - frees the blobs of deleted files and of dead uploads.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Clocks only decide when a ticket has expired. A wrong clock can make an upload or a read fail, but can't free the blob of a
+ * file: the commit that adopts a blob and the collector both change its ticket, and only one of them succeeds. */
+#include "blob/chunk/calls.h"
+#include "blob/keeper/keeper_internal.h"
+
+enum { CHUNKS_PER_COMMIT = 1024 };
+
+struct collection {
+    struct bytes keys[PAGE_ROWS]; /* of tickets that were seen expired */
+    size_t count;
+    size_t finished; /* by this transaction: so many of the first keys need nothing more */
+    size_t chunks;
+    struct buf holders; /* of the chunks that it deleted */
+};
+
+static bool is_expired(struct blob_client *c, struct bytes value)
+{
+    struct ticket ticket;
+    return ticket_decode(value, &ticket) && (ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c));
+}
+
+static enum status delete_chunk(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct collection *collection = ctx;
+    struct chunk_row chunk;
+    if (chunk_row_decode(row->value, &chunk))
+        buf_put(&collection->holders, chunk.holders, layout_slots(chunk.layout) * sizeof *chunk.holders);
+    collection->chunks++;
+    return blob_delete(c, row->key);
+}
+
+/* Deletes the blob's chunk rows and its ticket; or as many rows as fit this transaction, and marks the ticket. */
+static enum status free_blob(struct blob_client *c, struct collection *collection, struct bytes ticket_row,
+                             bool *out_whole)
+{
+    uint8_t prefix[TICKET_KEY_BYTES], value[TICKET_VALUE_BYTES];
+    struct buf end = {0};
+    memcpy(prefix, ticket_row.p, sizeof prefix);
+    prefix[0] = ROW_CHUNK;
+    struct blob_scan scan = {blob_prefix_range(bytes_of(prefix, sizeof prefix), &end),
+                             CHUNKS_PER_COMMIT - collection->chunks, false, delete_chunk, collection};
+    enum status st = blob_scan(c, &scan);
+    buf_deinit(&end);
+    *out_whole = scan.count < scan.max;
+    if (st != ST_OK) return st;
+    ticket_encode((struct ticket){.state = TICKET_FREEING}, value);
+    return *out_whole ? blob_delete(c, ticket_row) : blob_put(c, ticket_row, bytes_of(value, sizeof value));
+}
+
+static enum status collect_body(struct blob_client *c, void *ctx)
+{
+    struct collection *collection = ctx;
+    struct data_value tickets[PAGE_ROWS];
+    bool expired[PAGE_ROWS] = {0}, whole = true;
+    collection->finished = collection->chunks = 0;
+    buf_clear(&collection->holders);
+    enum status st = blob_get_many(c, collection->keys, collection->count, DATA_EXCLUSIVE, tickets);
+    for (size_t i = 0; st == ST_OK && i < collection->count; i++)
+        expired[i] = tickets[i].found && is_expired(c, tickets[i].value);
+    for (size_t i = 0; st == ST_OK && whole && i < collection->count; i++) {
+        if (expired[i]) st = free_blob(c, collection, collection->keys[i], &whole);
+        collection->finished += whole;
+    }
+    return st;
+}
+
+/* Sends each node one message with all its fragments. */
+static void drop_fragments(struct blob_service *s, struct buf *list)
+{
+    struct holder *holders = (void *)list->p;
+    size_t count = list->n / sizeof *holders;
+    struct buf ids = {0};
+    for (size_t first = 0; first < count; first++) {
+        uint64_t node = holders[first].node;
+        buf_clear(&ids);
+        for (size_t i = first; node != 0 && i < count && ids.n < 8 * CALL_IDS_MAX; i++) {
+            if (holders[i].node != node) continue;
+            buf_put_u64(&ids, holders[i].fragment);
+            holders[i].node = 0;
+        }
+        if (ids.n != 0) fragment_calls_drop(s, node, buf_view(&ids));
+    }
+    buf_deinit(&ids);
+}
+
+static enum status collect_page(struct blob_client *c, const struct page *page)
+{
+    struct collection collection = {0};
+    struct blob_id blob;
+    enum status st = ST_OK;
+    for (const struct data_row *row = page->rows; row < page->rows + page->count; row++)
+        if (ticket_key_decode(row->key, &blob) && is_expired(c, row->value))
+            collection.keys[collection.count++] = row->key;
+    while (st == ST_OK && collection.count > 0) {
+        st = blob_transact(c, BLOB_LATEST, collect_body, &collection);
+        if (st != ST_OK) break;
+        drop_fragments(c->service, &collection.holders);
+        collection.count -= collection.finished;
+        memmove(collection.keys, collection.keys + collection.finished, collection.count * sizeof *collection.keys);
+    }
+    buf_deinit(&collection.holders);
+    return st;
+}
+
+enum status keeper_collect(struct task *task)
+{
+    struct page page;
+    enum status st;
+    page_begin(&page, ROW_TICKET, keeper_share(task->keeper->service));
+    do {
+        st = page_next(&task->client, &page);
+        if (st == ST_OK) st = collect_page(&task->client, &page);
+        task->rest_ns += page.count * REST_PER_ROW_NS / 20;
+    } while (st == ST_OK && page.count == PAGE_ROWS);
+    page_end(&page);
+    return st;
+}

@@ -1,0 +1,155 @@
+/* rows.c - a client, and its access to the table of files.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "blob/rows.h"
+
+#include "blob/digest.h"
+#include "blob/service_internal.h"
+#include "model/catalog/catalog.h"
+#include "session/admin/table_change.h"
+
+void blob_client_open(struct blob_client *c, struct blob_service *service)
+{
+    *c = (struct blob_client){.service = service, .session = data_session_open(service->options.data)};
+}
+
+void blob_client_close(struct blob_client *c) { data_session_close(c->session); }
+
+uint64_t blob_wall_ms(const struct blob_client *c) { return env_wall_ms(c->service->env); }
+void blob_random(const struct blob_client *c, void *out, size_t size) { env_random(c->service->env, out, size); }
+
+void blob_compute(struct blob_client *c, size_t bytes, void (*work)(void *arg), void *arg)
+{
+    service_compute(c->service, bytes, work, arg);
+}
+
+static enum status find_table(struct blob_client *c)
+{
+    if (c->has_table) return ST_OK;
+    enum status st = data_internal_table(c->session, BLOB_TABLE, &c->table, &c->err);
+    c->has_table = st == ST_OK;
+    return st;
+}
+
+struct transaction {
+    struct blob_client *client;
+    enum status (*body)(struct blob_client *c, void *ctx);
+    void *ctx;
+};
+
+static enum status run_body(struct data_session *session, void *ctx, struct error *err)
+{
+    struct transaction *t = ctx;
+    return t->body(t->client, t->ctx);
+}
+
+enum status blob_transact(struct blob_client *c, enum blob_mode mode,
+                          enum status (*body)(struct blob_client *c, void *ctx), void *ctx)
+{
+    struct transaction t = {c, body, ctx};
+    enum status st = find_table(c);
+    if (st != ST_OK) return st;
+    c->read_flags = mode == BLOB_LATEST ? DATA_LATEST | DATA_VALIDATE : 0;
+    st = txn_run(c->session, mode == BLOB_LATEST ? TXN_READ_COMMITTED : TXN_SERIALIZABLE, run_body, &t, &c->err);
+    c->read_flags = 0;
+    return st;
+}
+
+enum status blob_get_many(struct blob_client *c, const struct bytes *keys, size_t count, enum data_lock lock,
+                          struct data_value *out)
+{
+    enum status st = find_table(c);
+    if (st != ST_OK || count == 0) return st;
+    return data_get(c->session, c->table, keys, count, lock, txn_active(c->session) ? c->read_flags : DATA_LATEST, out,
+                    &c->err);
+}
+
+enum status blob_get(struct blob_client *c, struct bytes key, enum data_lock lock, struct data_value *out)
+{
+    return blob_get_many(c, &key, 1, lock, out);
+}
+
+enum status blob_put(struct blob_client *c, struct bytes key, struct bytes value)
+{
+    enum status st = find_table(c);
+    return st == ST_OK ? data_put(c->session, c->table, key, value, &c->err) : st;
+}
+
+enum status blob_delete(struct blob_client *c, struct bytes key)
+{
+    enum status st = find_table(c);
+    return st == ST_OK ? data_delete(c->session, c->table, key, &c->err) : st;
+}
+
+enum status blob_scan(struct blob_client *c, struct blob_scan *scan)
+{
+    enum status st = find_table(c);
+    scan->count = 0;
+    if (st != ST_OK || bytes_compare(scan->range.lo, scan->range.hi) >= 0) return st;
+    unsigned flags = (txn_active(c->session) ? c->read_flags : DATA_LATEST) | (scan->keys_only ? DATA_KEYS_ONLY : 0);
+    struct data_cursor *cursor = data_scan(c->session, c->table, scan->range, flags, scan->max);
+    for (bool stop = false; st == ST_OK && !stop;) {
+        const struct data_row *rows = NULL;
+        size_t count = 0;
+        st = data_next(cursor, &rows, &count, &c->err);
+        stop = count == 0;
+        for (size_t i = 0; st == ST_OK && !stop && i < count; i++) {
+            if (scan->each != NULL) st = scan->each(c, scan->ctx, &rows[i], &stop);
+            stop = ++scan->count == scan->max || stop;
+        }
+        if (st == ST_OK && !stop) st = data_yield(c->session, &c->err);
+    }
+    data_cursor_close(cursor);
+    return st;
+}
+
+struct data_range blob_prefix_range(struct bytes prefix, struct buf *end)
+{
+    ASSERT(prefix.n > 0 && prefix.p[0] != 0xff);
+    buf_clear(end);
+    buf_put_bytes(end, prefix);
+    while (end->p[end->n - 1] == 0xff) end->n--;
+    end->p[end->n - 1]++;
+    return (struct data_range){prefix, buf_view(end)};
+}
+
+struct alteration {
+    struct table_change change;
+    struct fiber *fiber;
+    bool done;
+};
+
+static void on_altered(struct table_change *change)
+{
+    struct alteration *a = CONTAINER_OF(change, struct alteration, change);
+    a->done = true;
+    fiber_wake(a->fiber);
+}
+
+enum status blob_survive_losses(struct blob_client *c, size_t nodes)
+{
+    struct gate *gate = data_gate(c->service->options.data);
+    uint8_t wanted = (uint8_t)MIN(2 * nodes + 1, TABLE_REPLICAS_MAX);
+    enum status st = find_table(c);
+    if (st != ST_OK) return st;
+    const struct catalog_table *table = gate_table(gate, c->table), *usual = gate_table(gate, TABLE_DEFAULT);
+    if ((table->is.replicas != 0 ? table : usual)->is.replicas >= wanted) return ST_OK;
+    struct alteration a = {.change = {.verb = TABLE_ALTER,
+                                      .definition = table->is,
+                                      .given = 1u << TABLE_OPTION_REPLICAS,
+                                      .if_epoch = table->epoch,
+                                      .done = on_altered},
+                           .fiber = fiber_current()};
+    a.change.definition.replicas = wanted;
+    table_change_submit(gate, &a.change);
+    while (!a.done) fiber_suspend();
+    if (a.change.status == ST_OK) return ST_OK;
+    return error_set(&c->err, ST_UNAVAILABLE, "the table of files could not be given %u replicas: %s", wanted,
+                     a.change.err.text);
+}
+
+enum status blob_corrupt(struct blob_client *c, struct bytes key)
+{
+    char hex[129];
+    digest_hex(bytes_of(key.p, MIN(key.n, 64)), hex);
+    return error_set(&c->err, ST_CORRUPT, "the row %s of the table of files can't be decoded", hex);
+}

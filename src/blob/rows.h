@@ -1,0 +1,47 @@
+/* rows.h - the table of files through the data API, with a client's session and error. For blob/ alone.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: a fiber. */
+#ifndef CAIRN_BLOB_ROWS_H
+#define CAIRN_BLOB_ROWS_H
+
+#include "blob/client.h"
+#include "data/data.h"
+
+/* Both are serializable once they commit. */
+enum blob_mode {
+    BLOB_LATEST,   /* each read sees the newest state, and is validated at commit: saves the trip for a snapshot */
+    BLOB_SNAPSHOT, /* all reads see one moment: for bodies that may fail or only read, after reading several rows */
+};
+
+/* Runs body in a transaction, again after a conflict. */
+enum status blob_transact(struct blob_client *c, enum blob_mode mode,
+                          enum status (*body)(struct blob_client *c, void *ctx), void *ctx);
+
+/* The value is borrowed until the client's next call; out->found says whether there is one. */
+enum status blob_get(struct blob_client *c, struct bytes key, enum data_lock lock, struct data_value *out);
+enum status blob_get_many(struct blob_client *c, const struct bytes *keys, size_t count, enum data_lock lock,
+                          struct data_value *out);
+enum status blob_put(struct blob_client *c, struct bytes key, struct bytes value);
+enum status blob_delete(struct blob_client *c, struct bytes key);
+
+/* Calls `each` for up to `max` rows of the range. It may use the client, and ends the scan by setting *stop or by an error. */
+struct blob_scan {
+    struct data_range range;
+    size_t max; /* 0: all */
+    bool keys_only;
+    enum status (*each)(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop);
+    void *ctx;
+    size_t count; /* result */
+};
+enum status blob_scan(struct blob_client *c, struct blob_scan *scan);
+
+/* The range of the keys that begin with the prefix, whose first byte is below 0xff. `end` holds its upper bound. */
+struct data_range blob_prefix_range(struct bytes prefix, struct buf *end);
+
+/* Raises the number of replicas of the table, if need be, so that its rows survive the loss of so many nodes. */
+enum status blob_survive_losses(struct blob_client *c, size_t nodes);
+
+enum status blob_corrupt(struct blob_client *c, struct bytes key); /* ST_CORRUPT: that row can't be decoded */
+
+#endif
