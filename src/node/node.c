@@ -37,6 +37,7 @@ void node_options_default(struct node_options *o)
                                .newest_cluster_version = CLUSTER_VERSION_NEWEST,
                                .log_level = DIAG_INFO};
     host_limits_default(&o->limits);
+    blob_limits_default(&o->files);
 }
 
 /* ---- between shards ---- */
@@ -184,6 +185,7 @@ static void hear_node_down(struct shard *s, void *arg)
 {
     struct node_news *news = arg;
     gate_node_down(s->gate, news->node_id, news->down);
+    blob_service_node_down(s->blobs, news->node_id, news->down);
     mem_free(news);
 }
 

@@ -10,6 +10,7 @@
 #ifndef CAIRN_NODE_NODE_H
 #define CAIRN_NODE_NODE_H
 
+#include "blob/service.h"
 #include "env/env.h"
 #include "mesh/mesh.h"
 #include "model/catalog/catalog.h"
@@ -51,6 +52,7 @@ struct node_options {
     uint8_t log_level;       /* enum diag_level; told to the process's sink only when it is changed while running */
     struct tls_context *tls; /* NULL: the port is not encrypted */
     struct host_limits limits;
+    struct blob_limits files;
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);
     /* The node can't go on: the process should end with this text. */

@@ -26,10 +26,12 @@ struct shard_stats {
     uint64_t clients, keys, expires; /* keys of partitions led here */
     uint64_t lost;                   /* copies whose log is damaged and whose partition has no leader */
     char lost_text[400];             /* the first of them */
-    char store_trouble[400];         /* a full disk or a damaged engine; "": none */
-    uint64_t clock_ahead_ms;         /* host_condition.ahead_ms, the largest */
-    uint64_t mistaken_for;           /* mesh_mistaken_for */
-    bool disk_stalls;                /* of one of its stores */
+    struct blob_report files;        /* of the whole cluster; shard 0 alone fills it in */
+    bool has_files;
+    char store_trouble[400]; /* a full disk or a damaged engine; "": none */
+    uint64_t clock_ahead_ms; /* host_condition.ahead_ms, the largest */
+    uint64_t mistaken_for;   /* mesh_mistaken_for */
+    bool disk_stalls;        /* of one of its stores */
 };
 
 /* Those of all shards, as shard 0 passes them on: immutable, and shared by counted references. */
@@ -52,6 +54,7 @@ struct shard {
     struct port *port;
     struct resp_door *resp;
     struct http_door *http;
+    struct blob_service *blobs;
     struct salvage *salvage;
     struct host **hosts; /* of stores index, index + shards, …: by store / shards */
     size_t host_count;
@@ -207,7 +210,12 @@ void node_info(struct shard *s, const char *section, struct buf *out);
 bool node_config_get(struct shard *s, size_t at, const char **out_name, char *out_value, size_t value_max);
 enum status node_config_set(struct shard *s, const char *name, const char *value, struct error *err);
 
+/* node_files.c: http_door_options.is_transfer and transfer; ctx is the shard */
+bool node_is_file_request(void *ctx, const struct http_head *head);
+void node_file_request(void *ctx, struct http_transfer *t);
+
 /* node_http.c */
+bool node_knows_host(void *shard, struct bytes host); /* is it a name that some node listens on or is known by? */
 void node_http(void *ctx, struct http_exchange *x, const struct http_request *r);
 
 #endif

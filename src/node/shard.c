@@ -13,9 +13,10 @@
 #include "session/admin/repartition.h"
 #include "table/place.h"
 
-#define TICK_NS  (50 * NS_PER_MS)
-#define QUIET_NS NS_PER_S /* between ticks while there is nothing to do */
-#define ASK_MAX  1024u    /* leaders asked for at a time */
+#define TICK_NS              (50 * NS_PER_MS)
+#define QUIET_NS             NS_PER_S /* between ticks while there is nothing to do */
+#define HTTP_CONNECTIONS_MAX 4096u    /* of each shard */
+#define ASK_MAX              1024u    /* leaders asked for at a time */
 
 /* Of two, while a copy moves from one store to another, the one that leads. */
 struct replica *shard_replica(struct shard *s, uint64_t partition_id)
@@ -44,6 +45,8 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         users_on_question(s, f);
     } else if (f->kind == MESH_USERS_REPLY) {
         users_on_answer(s, f);
+    } else if (f->kind == MESH_FRAGMENT || f->kind == MESH_FRAGMENT_REPLY) {
+        blob_service_deliver(s->blobs, f);
     } else if (f->endpoint == MESH_NODE) {
         if (s->index == 0 && s->node->control != NULL) control_deliver(s->node->control, f);
     } else if (f->endpoint >= MESH_SHARD) {
@@ -78,6 +81,9 @@ struct shard_places shard_places(const struct shard *s)
     places.http = MIN(places.http, sockets / 16 + 2);
     places.unidentified = MIN(places.unidentified, sockets / 16 + 2);
     places.clients = MIN(places.clients, MAX(sockets - MIN(sockets, places.http + places.unidentified), 1));
+    /* Clients of files open many connections, so HTTP also gets what the others leave. */
+    places.http = MIN(HTTP_CONNECTIONS_MAX,
+                      MAX(places.http, sockets - MIN(sockets, places.clients + places.unidentified)));
     return places;
 }
 
@@ -479,6 +485,17 @@ static void drive_salter(struct shard *s)
     if (s->index == 0 && n->control != NULL) salter_drive(n->salter, s->catalog, control_term(n->control) != 0);
 }
 
+/* Until its groups have left it behind its copies count: entries may be on it and on one more only. So do fragments of files. */
+static void end_if_removed(struct shard *s)
+{
+    const struct catalog_node *self = catalog_node(s->catalog, s->node_id);
+    if (s->index == 0 && self != NULL && self->state == NODE_REMOVED && !holds_copies(s->catalog, self->id) &&
+        !blob_service_holds_fragments(s->blobs))
+        node_fail(s->node, ST_DENIED,
+                  "this node was removed from the cluster: to use the machine again, start it with an empty "
+                  "data directory");
+}
+
 void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
@@ -497,6 +514,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
     s->clock.has_peers = node_has_peers(c, s->node_id);
     gate_set_catalog(s->gate, c);
+    blob_service_set_catalog(s->blobs, c);
     if (s->index == 0) upgrade_step(&s->node->upgrade, s);
     drive_salter(s);
     bound_copies(s);
@@ -506,11 +524,7 @@ void shard_set_catalog(struct shard *s, void *arg)
         lineage_compare(&s->node->identity.lineage, self->incarnation) == LINEAGE_SAME)
         s->new_replicas = c->next_replica;
     if (s->index == 0 && self != NULL) node_judge(s->node, self->incarnation);
-    /* Until its groups have left it behind its copies count: entries may be on it and on one more only. */
-    if (s->index == 0 && self != NULL && self->state == NODE_REMOVED && !holds_copies(c, self->id))
-        node_fail(s->node, ST_DENIED,
-                  "this node was removed from the cluster: to use the machine again, start it with an empty "
-                  "data directory");
+    end_if_removed(s);
 }
 
 void shard_catalog_saved(struct shard *s, void *arg)
@@ -542,6 +556,7 @@ static void on_tick(struct env_timer *timer)
             repartition_drive(n->repartitioner, control_catalog(n->control), control_term(n->control),
                               s->options.repartition_pause_ns);
         drive_salter(s);
+        if (blob_service_in_use(s->blobs)) end_if_removed(s);
         if (s->index == 0) upgrade_step(&n->upgrade, s);
     }
     /* A step's probation begins now, also on an idle shard. */
@@ -594,9 +609,11 @@ void shard_open_doors(struct shard *s)
     struct http_door_options http = {.loop = s->loop,
                                      .budget = resp.budget,
                                      .body_max = 1 << 20,
-                                     .connections_max = 256,
+                                     .connections_max = HTTP_CONNECTIONS_MAX,
                                      .idle_ns = 60 * NS_PER_S,
                                      .handle = node_http,
+                                     .is_transfer = node_is_file_request,
+                                     .transfer = node_file_request,
                                      .left = http_left,
                                      .ctx = s};
     s->http = http_door_new(&http);
@@ -629,7 +646,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .shard_count = n->shard_count,
                                 .semantics_oldest = CLUSTER_VERSION_1,
                                 .semantics_newest = n->options.newest_cluster_version,
-                                .queue_bytes_max = {64 << 20, 64 << 20},
+                                .queue_bytes_max = {64 << 20, 64 << 20, 64 << 20},
                                 .frame_bytes_max = n->options.limits.pending_bytes_max +
                                                    (16u << 20), /* any entry fits */
                                 .results = &n->results,
@@ -657,6 +674,9 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .ctx = s};
     s->gate = gate_new(&gate);
     open_data(s);
+    struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
+    blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
+    s->blobs = blob_service_new(&blobs);
     s->salvage = salvage_new(s);
     char address[320];
     /* Shard 0 may have taken a free port: the others share it. */
@@ -693,6 +713,8 @@ void shard_close(struct shard *s)
     data_stop(s->data);
     port_close(s->port);
     s->port = NULL;
+    http_door_stop_transfers(s->http);
+    blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
     s->opened = false; /* a catalog that is still on its way here opens no replicas */
     for (size_t i = 0; i < s->host_count; i++) host_stop(s->hosts[i]);
@@ -704,6 +726,7 @@ void shard_free(struct shard *s)
 {
     if (s->resp != NULL) resp_door_free(s->resp);
     http_door_free(s->http);
+    blob_service_free(s->blobs);
     data_free(s->data);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);

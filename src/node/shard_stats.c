@@ -141,6 +141,7 @@ void shard_tell_stats(struct shard *s)
 {
     struct stats_news news = {.from = s->index};
     gate_stats(s->gate, &news.stats.gate);
+    news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
     resp_door_stats(s->resp, &news.stats.resp);
     port_stats(s->port, &news.stats.port);
     budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);

@@ -546,9 +546,9 @@ static bool address_has_host(const char *address, struct bytes host)
 }
 
 /* The names that nodes listen on or are told to be known by. */
-static bool known_host(void *ctx, struct bytes host)
+bool node_knows_host(void *shard, struct bytes host)
 {
-    struct shard *s = ctx;
+    struct shard *s = shard;
     bool found = address_has_host(s->node->listen, host) || address_has_host(s->node->advertise, host);
     for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count && !found; i++)
         found = address_has_host(s->catalog->nodes[i].address, host);
@@ -561,8 +561,8 @@ static bool admit(struct shard *s, struct http_exchange *x, const struct http_re
     struct error err = {0};
     bool probe = bytes_equal(r->path, BYTES_LIT("/health")) || bytes_equal(r->path, BYTES_LIT("/metrics"));
     enum status st = ST_OK;
-    if (!reads) st = http_guard(r, known_host, s, &err);
-    else if (!probe) st = http_guard_read(r, known_host, s, &err);
+    if (!reads) st = http_guard(r, node_knows_host, s, &err);
+    else if (!probe) st = http_guard_read(r, node_knows_host, s, &err);
     if (st != ST_OK) {
         answer_error(x, st == ST_INVALID ? 415 : 403, err.text);
         return false;

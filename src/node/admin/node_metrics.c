@@ -114,6 +114,11 @@ static const struct sum sums[] = {
     {"cairn_applied_off_total", COUNTER, AT(hosts.applied_off), "entries run by a worker, on the disk"},
     {"cairn_takeovers_total", COUNTER, AT(hosts.takeovers),
      "times a replica of a primary table went on without a majority"},
+    {"cairn_file_chunks", GAUGE, AT(files.chunks), "chunks of files, in the whole cluster"},
+    {"cairn_file_chunks_degraded", GAUGE, AT(files.degraded),
+     "chunks in the cluster that lack some of their redundancy"},
+    {"cairn_file_chunks_unreadable", GAUGE, AT(files.unreadable), "chunks in the cluster with too few good fragments"},
+    {"cairn_file_volume_bytes", GAUGE, AT(files.volume_bytes), "volume files of all reachable nodes"},
     {"cairn_disk_stalls_total", COUNTER, AT(hosts.stalls), "disk stalls that cost leadership"},
 };
 
@@ -328,7 +333,8 @@ static void put_peers(const struct node_report *r, struct buf *out)
                     continue;
                 }
                 memcpy(&number, (const char *)p + peer_values[v].offset, sizeof number);
-                if (peer_values[v].offset == OF(queued)) number = p->queued[MESH_URGENT] + p->queued[MESH_BULK];
+                if (peer_values[v].offset == OF(queued))
+                    number = p->queued[MESH_URGENT] + p->queued[MESH_BULK] + p->queued[MESH_FILES];
                 put(out, name, labels, number);
             }
         }

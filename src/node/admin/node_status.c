@@ -466,7 +466,7 @@ static void put_peers(struct json *j, const struct node_report *r)
             json_put_u64(j, "rtt_us", p->rtt_ns / NS_PER_US);
             json_put_u64(j, "pings", p->pings);
             json_put_u64(j, "pongs", p->pongs);
-            json_put_u64(j, "queued_bytes", p->queued[MESH_URGENT] + p->queued[MESH_BULK]);
+            json_put_u64(j, "queued_bytes", p->queued[MESH_URGENT] + p->queued[MESH_BULK] + p->queued[MESH_FILES]);
             json_put_u64(j, "sent_bytes", p->sent_bytes);
             json_put_u64(j, "received_bytes", p->received_bytes);
             json_put_u64(j, "dropped_frames", p->dropped_frames);
@@ -522,6 +522,11 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
     leaders_init(&leaders, s, r);
     put_health(&j, s, r, &leaders);
     put_load(&j, s, r);
+    if (s->stats->shards[0].has_files) {
+        json_begin_object(&j, "files");
+        blob_report_json(&s->stats->shards[0].files, &j);
+        json_end_object(&j);
+    }
     put_nodes(&j, s, r);
     put_losses(&j, s->catalog);
     put_tables(&j, s->catalog);

@@ -1,0 +1,71 @@
+/* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "blob/files/names.h"
+#include "data/data.h"
+#include "node/node_internal.h"
+#include "wire/hdfs/hdfs.h"
+#include "wire/http/http_guard.h"
+#include "wire/s3/s3.h"
+
+static bool comes_from_s3_client(const struct http_head *head)
+{
+    struct bytes headers = head->headers;
+    for (struct pair h; pairs_next(&headers, &h);)
+        if (strncmp(h.name, "x-amz-", 6) == 0 ||
+            (strcmp(h.name, "authorization") == 0 && strncmp(h.value, "AWS", 3) == 0))
+            return true;
+    return strstr(head->query, "X-Amz-Signature=") != NULL || strstr(head->query, "AWSAccessKeyId=") != NULL;
+}
+
+/* A stray request for an unknown name must not create the table of files, and gets the node's own 404 while there is none. */
+bool node_is_file_request(void *ctx, const struct http_head *head)
+{
+    const struct shard *s = ctx;
+    if (head->path[0] != '/') return false;
+    if (hdfs_is_route(head->path)) return true;
+    struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
+    if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
+    if (comes_from_s3_client(head)) return true;
+    return first.n != 0 && (blob_service_in_use(s->blobs) || strcmp(head->method, "PUT") == 0);
+}
+
+/* Pages of other sites get what they would get from the node's own routes: nothing. Only following a link is allowed. */
+static enum status guard(struct shard *s, struct http_transfer *t, struct error *err)
+{
+    const struct http_head *head = http_transfer_head(t);
+    const char *mode = pairs_get(head->headers, "sec-fetch-mode");
+    struct http_request request = http_transfer_request(t);
+    if (strcmp(head->method, "GET") == 0 && mode != NULL && strcmp(mode, "navigate") == 0)
+        request.fetch_site = (struct http_field){BYTES_LIT("none"), 1};
+    return http_guard_read(&request, node_knows_host, s, err);
+}
+
+struct file_request {
+    struct shard *shard;
+    struct http_transfer *transfer;
+};
+
+static void serve(void *ctx)
+{
+    struct file_request *request = ctx;
+    struct shard *s = request->shard;
+    struct http_transfer *t = request->transfer;
+    struct s3_options s3 = {.service = s->blobs}; /* without users there is no find_secret, and any key is accepted */
+    struct error err = {0};
+    bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
+    mem_free(request);
+    /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
+    http_transfer_header(t, "Content-Security-Policy", "sandbox");
+    http_transfer_header(t, "X-Content-Type-Options", "nosniff");
+    if (guard(s, t, &err) != ST_OK) (hdfs ? hdfs_refuse : s3_refuse)(t, err.text);
+    else if (hdfs) hdfs_handle(s->blobs, t);
+    else s3_handle(&s3, t);
+    http_transfer_end(t);
+}
+
+void node_file_request(void *ctx, struct http_transfer *t)
+{
+    struct file_request request = {ctx, t};
+    data_spawn(request.shard->data, serve, mem_copy(&request, sizeof request));
+}

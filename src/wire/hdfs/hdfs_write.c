@@ -1,0 +1,218 @@
+/* hdfs_write.c - the WebHDFS operations that change something.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "wire/hdfs/hdfs_internal.h"
+
+static enum status refuse_root(struct hdfs_request *r)
+{
+    return r->name.bucket[0] != 0 ? ST_OK
+                                  : error_set(&r->client.err, ST_INVALID, "the root directory can't be changed");
+}
+
+static enum status read_mode(struct hdfs_request *r, uint16_t *mode)
+{
+    const char *text = hdfs_param(r, "permission");
+    if (text == NULL) return ST_OK;
+    if (text[0] == 0 || strlen(text) > 5 || text[strspn(text, "01234567")] != 0 || strtoul(text, NULL, 8) > 01777)
+        return error_set(&r->client.err, ST_INVALID, "the parameter 'permission' must be an octal number up to 1777");
+    *mode = (uint16_t)(FILE_MODE_SET | strtoul(text, NULL, 8));
+    return ST_OK;
+}
+
+static enum status copy_name(struct hdfs_request *r, const char *name, char out[FILE_OWNER_MAX + 1])
+{
+    if (name == NULL || name[0] == 0) return ST_OK;
+    if (strlen(name) > FILE_OWNER_MAX)
+        return error_set(&r->client.err, ST_INVALID, "the name of a user or a group has %u bytes at most",
+                         FILE_OWNER_MAX);
+    snprintf(out, FILE_OWNER_MAX + 1, "%s", name);
+    return ST_OK;
+}
+
+static enum status describe_new(struct hdfs_request *r, struct file *out)
+{
+    *out = (struct file){0};
+    enum status st = read_mode(r, &out->mode);
+    return st == ST_OK ? copy_name(r, hdfs_user(r), out->owner) : st;
+}
+
+/* ---- CREATE and APPEND ---- */
+
+static enum status receive(struct hdfs_request *r, struct content_writer *writer)
+{
+    for (uint64_t total = 0;;) {
+        struct bytes piece;
+        enum status st = http_transfer_read(r->transfer, &piece, &r->client.err);
+        if (st != ST_OK || piece.n == 0) return st;
+        total += piece.n;
+        /* Without a length, a body that has outgrown the first buffer is taken to be large. */
+        uint64_t expected = r->head->has_length ? r->head->length : total > CONTENT_WINDOW_BYTES ? UINT64_MAX : 0;
+        http_transfer_hold(r->transfer, (size_t)MIN(expected, CONTENT_WRITER_BYTES));
+        st = content_write(writer, piece);
+        if (st != ST_OK) return st;
+    }
+}
+
+static enum status create_from_body(struct hdfs_request *r, struct layout layout, struct file *file, bool overwrite)
+{
+    struct content_writer *writer = content_writer_new(&r->client, layout);
+    struct buf extents = {0};
+    struct extent extent;
+    enum status st = receive(r, writer);
+    if (st == ST_OK) st = content_finish(writer, &extent);
+    if (st == ST_OK) {
+        struct digest_value md5 = content_digest(writer, DIGEST_MD5);
+        digest_hex(digest_view(&md5), file->etag);
+        extent_put(&extents, &extent);
+        file->size = extent.size;
+        file->extents = buf_view(&extents);
+        st = tree_create(&r->client, r->name, file, overwrite);
+    }
+    content_writer_free(writer, st == ST_OK);
+    buf_deinit(&extents);
+    return st == ST_OK ? hdfs_answer_empty(r, 201) : st;
+}
+
+enum status hdfs_create(struct hdfs_request *r)
+{
+    struct file file;
+    struct layout layout;
+    bool overwrite = false, has_data = false;
+    enum status st = refuse_root(r);
+    if (st == ST_OK) st = describe_new(r, &file);
+    if (st == ST_OK) st = hdfs_flag_param(r, "overwrite", &overwrite);
+    if (st == ST_OK) st = hdfs_flag_param(r, "data", &has_data);
+    if (st == ST_OK) st = tree_prepare(&r->client, r->name, overwrite, &layout);
+    if (st != ST_OK) return st;
+    return has_data ? create_from_body(r, layout, &file, overwrite) : hdfs_redirect(r);
+}
+
+static enum status append_from_body(struct hdfs_request *r, const struct tree_entry *entry)
+{
+    struct content_writer *writer = NULL;
+    enum status st = tree_append_begin(&r->client, entry, &writer);
+    if (st == ST_OK) st = receive(r, writer);
+    if (st == ST_OK) st = tree_append_commit(&r->client, r->name, entry, writer);
+    content_writer_free(writer, st == ST_OK);
+    return st == ST_OK ? hdfs_answer_empty(r, 200) : st;
+}
+
+enum status hdfs_append(struct hdfs_request *r)
+{
+    struct tree_entry entry = {0};
+    bool has_data = false;
+    enum status st = hdfs_flag_param(r, "data", &has_data);
+    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    if (st == ST_OK) st = has_data ? append_from_body(r, &entry) : hdfs_redirect(r);
+    file_deinit(&entry.file);
+    return st;
+}
+
+/* ---- the tree ---- */
+
+enum status hdfs_mkdirs(struct hdfs_request *r)
+{
+    struct file like;
+    enum status st = describe_new(r, &like);
+    if (st == ST_OK && r->name.bucket[0] != 0) st = tree_make_directory(&r->client, r->name, &like);
+    return st == ST_OK ? hdfs_answer_boolean(r, true) : st;
+}
+
+static enum status read_rename_mode(struct hdfs_request *r, enum rename_mode *out)
+{
+    const char *options = hdfs_param(r, "renameoptions");
+    if (options == NULL || options[0] == 0) *out = RENAME_INTO;
+    else if (strcasestr(options, "OVERWRITE") != NULL) *out = RENAME_REPLACE;
+    else if (strcasecmp(options, "NONE") == 0 || strcasecmp(options, "TO_TRASH") == 0) *out = RENAME_EXACT;
+    else
+        return error_set(&r->client.err, ST_INVALID,
+                         "the parameter 'renameoptions' must be NONE, OVERWRITE or TO_TRASH");
+    return ST_OK;
+}
+
+/* Hadoop has two renames: one that answers false where it can't, and one, with renameoptions, that throws. */
+enum status hdfs_rename(struct hdfs_request *r)
+{
+    const char *destination = hdfs_param(r, "destination");
+    struct buf storage = {0};
+    struct file_name to;
+    enum rename_mode mode;
+    if (destination == NULL || destination[0] != '/')
+        return error_set(&r->client.err, ST_INVALID, "the parameter 'destination' must be an absolute path");
+    enum status st = read_rename_mode(r, &mode);
+    if (st != ST_OK) return st;
+    st = refuse_root(r);
+    if (st == ST_OK) st = hdfs_parse_name(r, destination, &storage, &to);
+    if (st == ST_OK) st = tree_rename(&r->client, r->name, to, mode);
+    buf_deinit(&storage);
+    if (mode != RENAME_INTO) return st == ST_OK ? hdfs_answer_empty(r, 200) : st;
+    return st == ST_OK || st == ST_NOT_FOUND || st == ST_EXISTS ? hdfs_answer_boolean(r, st == ST_OK) : st;
+}
+
+enum status hdfs_delete(struct hdfs_request *r)
+{
+    bool recursive = false;
+    enum status st = hdfs_flag_param(r, "recursive", &recursive);
+    if (st == ST_OK) st = r->name.bucket[0] != 0 ? tree_remove(&r->client, r->name, recursive) : ST_NOT_FOUND;
+    return st == ST_OK || st == ST_NOT_FOUND ? hdfs_answer_boolean(r, st == ST_OK) : st;
+}
+
+/* ---- labels ---- */
+
+/* Copies the fields of `ctx` that are set. */
+static enum status relabel(void *ctx, struct file *file)
+{
+    const struct file *labels = ctx;
+    if (labels->mode != 0) file->mode = labels->mode;
+    if (labels->modified_ms != UINT64_MAX) file->modified_ms = labels->modified_ms;
+    if (labels->owner[0] != 0) memcpy(file->owner, labels->owner, sizeof file->owner);
+    if (labels->group[0] != 0) memcpy(file->group, labels->group, sizeof file->group);
+    return ST_OK;
+}
+
+static enum status set_labels(struct hdfs_request *r, struct file *labels)
+{
+    enum status st = refuse_root(r);
+    if (st == ST_OK) st = tree_edit(&r->client, r->name, (struct file_editor){relabel, labels});
+    return st == ST_OK ? hdfs_answer_empty(r, 200) : st;
+}
+
+enum status hdfs_set_permission(struct hdfs_request *r)
+{
+    struct file labels = {.modified_ms = UINT64_MAX, .mode = FILE_MODE_SET | 0755};
+    enum status st = read_mode(r, &labels.mode);
+    return st == ST_OK ? set_labels(r, &labels) : st;
+}
+
+enum status hdfs_set_owner(struct hdfs_request *r)
+{
+    struct file labels = {.modified_ms = UINT64_MAX};
+    enum status st = copy_name(r, hdfs_param(r, "owner"), labels.owner);
+    if (st == ST_OK) st = copy_name(r, hdfs_param(r, "group"), labels.group);
+    return st == ST_OK ? set_labels(r, &labels) : st;
+}
+
+enum status hdfs_set_times(struct hdfs_request *r)
+{
+    struct file labels = {.modified_ms = UINT64_MAX};
+    const char *time = hdfs_param(r, "modificationtime");
+    bool keeps = time == NULL || strcmp(time, "-1") == 0;
+    enum status st = keeps ? ST_OK : hdfs_number_param(r, "modificationtime", &labels.modified_ms);
+    return st == ST_OK ? set_labels(r, &labels) : st;
+}
+
+/* Redundancy belongs to the bucket, so the answer is true only for the number that the file has already. */
+enum status hdfs_set_replication(struct hdfs_request *r)
+{
+    struct tree_entry entry = {0};
+    uint64_t wanted = layout_slots(LAYOUT_DEFAULT);
+    enum status st = hdfs_number_param(r, "replication", &wanted);
+    if (st == ST_OK) st = hdfs_get_file(r, &entry);
+    file_deinit(&entry.file);
+    if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    return hdfs_answer_boolean(r,
+                               st == ST_OK && !layout_is_coded(entry.layout) && wanted == layout_slots(entry.layout));
+}

@@ -1,0 +1,39 @@
+/* s3_sign.h - reads and verifies AWS signatures, versions 4 and 2, in a header or in the query.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: pure. */
+#ifndef CAIRN_WIRE_S3_S3_SIGN_H
+#define CAIRN_WIRE_S3_S3_SIGN_H
+
+#include "blob/digest.h"
+#include "wire/http/http_transfer.h"
+
+#define S3_KEY_MAX    128u
+#define S3_SECRET_MAX 128u
+
+enum s3_signature_kind { S3_ANONYMOUS, S3_SIGNED_V2, S3_SIGNED_V4 };
+
+/* What a request claims. */
+struct s3_signature {
+    enum s3_signature_kind kind;
+    bool presigned;
+    char key[S3_KEY_MAX + 1];
+    char value[65];                  /* hex in version 4, base64 in version 2 */
+    char scope[128];                 /* version 4: "DATE/REGION/SERVICE/aws4_request" */
+    struct bytes signed_headers;     /* version 4; borrowed from the request */
+    uint64_t signed_s;               /* since 1970; 0 for a presigned URL of version 2 */
+    uint64_t expires_s;              /* of a presigned URL */
+    struct digest_value signing_key; /* version 4; set by s3_signature_verify */
+};
+
+/* `params` are the decoded pairs of the query. ST_INVALID: malformed; ST_DENIED: there is no usable date. */
+enum status s3_signature_parse(const struct http_head *head, struct bytes params, struct s3_signature *out,
+                               struct error *err);
+bool s3_signature_verify(struct s3_signature *s, const struct http_head *head, struct bytes params, const char *secret);
+
+/* Verify the links of the chain that begins with a verified request's signature, and make `claimed` the newest link.
+ * `sha256` is that of the chunk's data, or of the trailer's lines. */
+bool s3_signature_verify_chunk(struct s3_signature *s, struct digest_value sha256, const char *claimed);
+bool s3_signature_verify_trailer(struct s3_signature *s, struct digest_value sha256, const char *claimed);
+
+#endif
