@@ -92,6 +92,12 @@ static const struct cli_command commands[] = {
      "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"
      "compression are detected. A hash replaces whatever its key held, so the last record with a key wins.",
      load_main, load_help},
+    {"fs", "ls [PATH …] | cp SOURCE … TARGET | cat PATH … | rm PATH … | mv PATH TARGET | du [PATH …]  [--recursive]",
+     "lists, copies, prints, removes, moves and measures files",
+     "A path is /BUCKET/NAME. In cp, a path in the cluster begins with cairn: and any other is local; - is standard input.",
+     fs_main, fs_help},
+    {"bucket", "create NAME [--replicas N | --erasure K+M] | list | show NAME | drop NAME [--force]",
+     "creates, lists, shows and drops buckets of files", NULL, bucket_main, bucket_help},
     {"bench", "[--address HOST:PORT,…] [--clients N] [--rate R] …", "measures throughput and latency",
      "By default, each connection keeps --pipeline requests in flight (a closed loop). With --rate, "
      "requests start\n"

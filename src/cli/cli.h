@@ -102,6 +102,10 @@ int sql_main(int argc, char **argv);
 void sql_help(void);
 int cert_main(int argc, char **argv);
 void cert_help(void);
+int fs_main(int argc, char **argv);
+void fs_help(void);
+int bucket_main(int argc, char **argv);
+void bucket_help(void);
 int version_main(int argc, char **argv);
 
 #endif

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cli/escape.h"
+#include "cli/files/status_files.h"
 #include "cli/status.h"
 #include "env/real.h"
 #include "model/catalog/catalog_loss.h"
@@ -804,6 +805,12 @@ static size_t print_problems(const struct cluster *c)
         printf("partition %" PRIu64 " has %" PRIu64 " of %" PRIu64 " replicas\n", num(p, "id"), voters,
                num(p, "voters_wanted"));
     }
+    const json_t *files = json_object_get(c->seen, "files");
+    if (num(files, "degraded") != 0) {
+        n = problem(n);
+        printf("%" PRIu64 " chunks of files lack some of their redundancy; %" PRIu64 " of them can't be read\n",
+               num(files, "degraded"), num(files, "unreadable"));
+    }
     n = print_stranded(partitions, n);
     n = and_more(n, behind, "replicas are not in sync");
     return and_more(n, few, "partitions have too few replicas");
@@ -842,6 +849,7 @@ void print_status(struct cluster *c)
     print_nodes(c);
     print_tables(c);
     print_partitions(c);
+    status_print_files(json_object_get(c->seen, "files"));
     if (print_problems(c) == 0) printf("\nHealthy.\n");
     map_deinit(&c->listed);
     map_deinit(&c->leaders);

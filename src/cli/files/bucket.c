@@ -1,0 +1,131 @@
+/* bucket.c - cairn bucket: creates, lists, shows and drops buckets.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
+#include "blob/chunk/layout.h"
+#include "blob/files/names.h"
+#include "cli/files/remote.h"
+#include "wire/s3/s3_xml.h"
+
+static struct {
+    const char *address, *erasure;
+    uint64_t replicas;
+    bool force;
+    const char *name;
+    struct layout layout;
+} options = {.address = DEFAULT_ADDRESS};
+
+static const struct cli_option bucket_options[] = {
+    {"replicas", CLI_NUMBER, &options.replicas, "N", "create: keep N whole replicas of the data [3]", 1,
+     LAYOUT_REPLICAS_MAX},
+    {"erasure", CLI_TEXT, &options.erasure, "K+M", "create: keep K data and M parity pieces instead, on K+M nodes", 0,
+     0},
+    {"force", CLI_FLAG, &options.force, NULL, "drop: delete the bucket's files first", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
+};
+
+void bucket_help(void)
+{
+    cli_options_help(bucket_options, ARRAY_COUNT(bucket_options));
+    printf("\nExample: cairn bucket create archive --erasure 4+2\n");
+}
+
+static enum status create(struct remote *r, void *unused)
+{
+    char redundancy[LAYOUT_TEXT_MAX], header[64];
+    layout_format(options.layout, redundancy);
+    snprintf(header, sizeof header, "x-cairn-redundancy: %s", redundancy);
+    enum status st = remote_s3(r, "PUT", options.name, header, NULL);
+    if (st == ST_OK) printf("created bucket %s with %s\n", options.name, redundancy);
+    return st;
+}
+
+static enum status drop(struct remote *r, void *unused)
+{
+    json_t *removed = NULL;
+    enum status st = options.force
+                         ? remote_hdfs_json(r, "DELETE", options.name, "DELETE&recursive=true", "boolean", &removed)
+                         : remote_s3(r, "DELETE", options.name, "", NULL);
+    if (json_is_false(removed)) st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
+    json_decref(removed);
+    if (st == ST_OK) printf("dropped bucket %s\n", options.name);
+    return st;
+}
+
+static const char *field(const struct s3_element *bucket, const char *name)
+{
+    const char *text = s3_xml_child_text(bucket, name);
+    return text != NULL ? text : "";
+}
+
+static enum status show_one(struct remote *r, const struct s3_element *bucket)
+{
+    json_t *summary;
+    char files[32], size[32], space[32];
+    enum status st = remote_hdfs_json(r, "GET", options.name, "GETCONTENTSUMMARY", "ContentSummary", &summary);
+    if (st != ST_OK) return st;
+    printf("name        %s\nredundancy  %s\ncreated     %.19sZ\nfiles       %s\nsize        %s (%s with redundancy)\n",
+           options.name, field(bucket, "Redundancy"), field(bucket, "CreationDate"),
+           cli_thousands(remote_number(summary, "fileCount"), files), cli_bytes(remote_number(summary, "length"), size),
+           cli_bytes(remote_number(summary, "spaceConsumed"), space));
+    json_decref(summary);
+    return ST_OK;
+}
+
+/* With a name it shows that bucket alone. */
+static enum status list(struct remote *r, void *unused)
+{
+    struct buf answer = {0};
+    struct s3_element *root = NULL;
+    enum status st = remote_s3(r, "GET", "/", "", &answer);
+    if (st == ST_OK) st = s3_xml_parse(buf_view(&answer), "ListAllMyBucketsResult", 0, &root, &r->err);
+    buf_deinit(&answer);
+    if (st != ST_OK) return st;
+    const struct s3_element *buckets = s3_xml_child(root, "Buckets");
+    if (options.name == NULL) printf("%-24s %-13s %s\n", "BUCKET", "REDUNDANCY", "CREATED");
+    else st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
+    for (const struct s3_element *b = buckets != NULL ? buckets->first_child : NULL; b != NULL; b = b->next) {
+        if (options.name == NULL)
+            printf("%-24s %-13s %.19sZ\n", field(b, "Name"), field(b, "Redundancy"), field(b, "CreationDate"));
+        else if (strcmp(field(b, "Name"), options.name) == 0) st = show_one(r, b);
+    }
+    s3_xml_free(root);
+    return st;
+}
+
+static enum status check_options(const char *verb, struct error *err)
+{
+    char text[64];
+    bool creates = strcmp(verb, "create") == 0;
+    if ((options.replicas != 0) + (options.erasure != NULL) > creates)
+        return error_set(err, ST_INVALID,
+                         "'cairn bucket create' takes either --replicas or --erasure, and other verbs neither");
+    if (options.force && strcmp(verb, "drop") != 0)
+        return error_set(err, ST_INVALID, "--force belongs to 'cairn bucket drop'");
+    if (options.erasure != NULL) snprintf(text, sizeof text, "erasure %s", options.erasure);
+    else
+        snprintf(text, sizeof text, "replicas %" PRIu64,
+                 options.replicas != 0 ? options.replicas : layout_slots(LAYOUT_DEFAULT));
+    enum status st = layout_parse(text, &options.layout, err);
+    return st == ST_OK && options.name != NULL ? name_check_bucket(options.name, err) : st;
+}
+
+int bucket_main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int argc;
+        enum status (*run)(struct remote *r, void *ctx);
+    } verbs[] = {{"create", 3, create}, {"list", 2, list}, {"show", 3, list}, {"drop", 3, drop}};
+    struct error err = {0};
+    if (!cli_options(bucket_options, ARRAY_COUNT(bucket_options), &argc, argv, 2)) return EXIT_USAGE;
+    options.name = argc == 3 ? argv[2] : NULL;
+    for (size_t i = 0; i < ARRAY_COUNT(verbs); i++) {
+        if (argc != verbs[i].argc || strcmp(argv[1], verbs[i].name) != 0) continue;
+        if (check_options(argv[1], &err) == ST_OK) return remote_command(options.address, verbs[i].run, NULL);
+        cli_error("%s", err.text);
+        return EXIT_USAGE;
+    }
+    cli_error("say what to do: cairn bucket create NAME, list, show NAME or drop NAME");
+    return EXIT_USAGE;
+}
