@@ -611,6 +611,7 @@ void shard_open_doors(struct shard *s)
                                      .body_max = 1 << 20,
                                      .connections_max = HTTP_CONNECTIONS_MAX,
                                      .idle_ns = 60 * NS_PER_S,
+                                     .encrypted = n->options.tls != NULL,
                                      .handle = node_http,
                                      .is_transfer = node_is_file_request,
                                      .transfer = node_file_request,

@@ -113,7 +113,7 @@ enum status hdfs_redirect(struct hdfs_request *r)
     enum status st = hdfs_flag_param(r, "noredirect", &as_json);
     if (st != ST_OK) return st;
     if (host == NULL) return error_set(&r->client.err, ST_INVALID, "the request needs a Host header to be redirected");
-    buf_printf(&url, "http://%s", host);
+    buf_printf(&url, "%s://%s", r->head->scheme, host);
     http_escape(r->head->path, true, &url);
     buf_printf(&url, "?%s&data=true", r->head->query);
     buf_put_u8(&url, 0);

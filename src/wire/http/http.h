@@ -41,6 +41,7 @@ struct http_door_options {
     struct budget_share *budget; /* of the memory that bodies and unsent answers take; NULL: no bound but their own */
     size_t body_max, connections_max;
     uint64_t idle_ns;
+    bool encrypted; /* its connections are: URLs in answers begin with https */
     /* Answers with http_answer, now or later (the exchange stays valid until then; the request only during the call).
      */
     void (*handle)(void *ctx, struct http_exchange *x, const struct http_request *r);

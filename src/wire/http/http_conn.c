@@ -196,7 +196,8 @@ static bool begin_transfer(struct http_conn *c, struct bytes query)
                                 .headers = buf_view(&c->headers),
                                 .has_length = (p->flags & F_CONTENT_LENGTH) != 0,
                                 .chunked = (p->flags & F_CHUNKED) != 0,
-                                .length = p->content_length};
+                                .length = p->content_length,
+                                .scheme = o->encrypted ? "https" : "http"};
     if (!o->is_transfer(o->ctx, &t.head)) {
         buf_deinit(&t.target);
         return false;

@@ -21,7 +21,8 @@ struct http_head {
     const char *query;    /* after '?', as it was sent */
     struct bytes headers; /* pairs, with names in lower case */
     bool has_length, chunked;
-    uint64_t length; /* Content-Length */
+    uint64_t length;    /* Content-Length */
+    const char *scheme; /* "http" or "https" */
 };
 
 const struct http_head *http_transfer_head(const struct http_transfer *t);

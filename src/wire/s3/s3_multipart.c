@@ -324,7 +324,7 @@ static enum status put_object_checksum(struct s3_request *r, const struct comple
 static enum status answer_completed(struct s3_request *r, const struct file *file)
 {
     struct buf xml = {0}, location = {0};
-    buf_printf(&location, "http://%s%s", s3_or(s3_header(r, "host"), ""), r->head->raw_path);
+    buf_printf(&location, "%s://%s%s", r->head->scheme, s3_or(s3_header(r, "host"), ""), r->head->raw_path);
     buf_put_u8(&location, 0);
     begin_result(r, &xml, "CompleteMultipartUploadResult");
     s3_xml_text(&xml, "Location", (const char *)location.p);
