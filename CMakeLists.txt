@@ -109,6 +109,10 @@ pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd)
 target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS)
 target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's
 
+# Redis scripts.
+pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1 lua5.1-cjson lua5.1-bitop)
+target_link_libraries(cairn_wire PUBLIC PkgConfig::LUA PRIVATE PkgConfig::LIBCRYPTO)
+
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn src/cli/cairn_main.c)
   target_link_libraries(cairn PRIVATE ${BELOW})

@@ -27,6 +27,7 @@
 #include "sim/workload/levels.h"
 #include "sim/workload/locks.h"
 #include "sim/workload/multis.h"
+#include "sim/workload/queues.h"
 #include "sim/workload/recovery.h"
 #include "sim/workload/streams.h"
 #include "sim/workload/tables.h"
@@ -62,6 +63,7 @@ struct totals {
     struct sim_locks_counters locks;
     struct sim_transactions_counters transactions;
     struct sim_multis_counters multis;
+    struct sim_queues_counters queues;
     struct sim_balance_counters balance;
     struct history_sum histories;
     uint64_t runs, failed, virtual_ns, events;
@@ -312,6 +314,7 @@ struct others {
     struct sim_locks *locks;
     struct sim_multis *multis;
     struct sim_transactions *transactions;
+    struct sim_queues *queues;
 };
 
 static const char *run_cluster(struct world *w, const struct run_options *o, bool clocks_right,
@@ -333,6 +336,7 @@ static const char *run_cluster(struct world *w, const struct run_options *o, boo
     if (why == NULL) why = end_followers(w, others->followers, 60 * NS_PER_S);
     if (why == NULL) why = end_locks(w, others->locks, 60 * NS_PER_S);
     if (why == NULL && others->transactions != NULL) why = sim_transactions_end(others->transactions);
+    if (why == NULL && others->queues != NULL) why = sim_queues_end(others->queues, 120 * NS_PER_S);
     if (why == NULL) why = end_multis(w, others->multis, 60 * NS_PER_S);
     if (why == NULL) why = run_until_whole(w, cluster, 60 * NS_PER_S);
     if (why != NULL) return why;
@@ -474,7 +478,11 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                                                                 .timeout_ns = client_options.timeout_ns,
                                                                 .history = history,
                                                                 .alters = alters});
-    struct others others = {streams, tables, levels, followers, locks, multis};
+    struct sim_queues *queues = NULL;
+    if (profile == PROFILE_QUEUES)
+        queues = sim_queues_new(w, &(struct sim_queues_options){client_options.addresses, client_options.address_count,
+                                                                client_options.timeout_ns});
+    struct others others = {streams, tables, levels, followers, locks, multis, .queues = queues};
     if (profile == PROFILE_TRANSACTIONS)
         others.transactions = sim_transactions_new(w, cluster, (enum txn_isolation)(o->seed % 3));
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
@@ -509,6 +517,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
         add_u64(&t->transactions, sim_transactions_counters(others.transactions), sizeof t->transactions);
         if (history != NULL) sim_transactions_write(others.transactions, history);
     }
+    if (queues != NULL) add_u64(&t->queues, sim_queues_counters(queues), sizeof t->queues);
     t->runs++;
     *out_trace = world_trace(w);
     if (history != NULL) {
@@ -532,6 +541,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
     sim_locks_free(locks);
     sim_transactions_free(others.transactions);
     sim_multis_free(multis);
+    sim_queues_free(queues);
     sim_raft_trace_free(cluster_options.trace);
     world_free(w);
     return violation == NULL;
@@ -623,6 +633,10 @@ static void print_totals(const struct totals *t)
                " recovered; runs with write skew at repeatable read %" PRIu64 "\n",
                txns->committed, txns->aborted, txns->unknown, txns->transfers, txns->audits, txns->two_phase,
                txns->deadlocks, txns->recovered, txns->write_skews);
+    if (t->queues.pushed != 0)
+        printf("queues: jobs pushed %" PRIu64 ", moved by a script %" PRIu64 ", taken %" PRIu64
+               "; scripts stopped %" PRIu64 ", unknown outcomes %" PRIu64 "\n",
+               t->queues.pushed, t->queues.moved, t->queues.taken, t->queues.stopped, t->queues.unsure);
     if (t->locks.taken != 0)
         printf("locks: taken %" PRIu64 ", waited for in vain %" PRIu64 ", renewed %" PRIu64 ", too late %" PRIu64
                "; writes %" PRIu64 ", kept out %" PRIu64 "\n",
@@ -805,6 +819,7 @@ static void add_share(struct totals *t, const struct totals *share)
     add_u64(&t->followers, &share->followers, sizeof t->followers);
     add_u64(&t->locks, &share->locks, sizeof t->locks);
     add_u64(&t->transactions, &share->transactions, sizeof t->transactions);
+    add_u64(&t->queues, &share->queues, sizeof t->queues);
     add_u64(&t->multis, &share->multis, sizeof t->multis);
     uint64_t took_ns_max = MAX(t->balance.took_ns_max, share->balance.took_ns_max);
     add_u64(&t->balance, &share->balance, sizeof t->balance);

@@ -11,11 +11,11 @@
 const char *sim_profile_name(enum sim_profile p)
 {
     static const char *const names[PROFILE_COUNT] = {
-        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry",      "elections", "repeats",
-        "churn",  "transfers", "members",     "damage",    "power",        "caches",      "hashes",    "watches",
-        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits",      "streams",   "tables",
-        "merges", "levels",    "replication", "changes",   "losses",       "async",       "locks",     "multi",
-        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions"};
+        "none",   "leases",    "restarts",    "pauses",    "clocks",       "expiry",       "elections", "repeats",
+        "churn",  "transfers", "members",     "damage",    "power",        "caches",       "hashes",    "watches",
+        "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits",       "streams",   "tables",
+        "merges", "levels",    "replication", "changes",   "losses",       "async",        "locks",     "multi",
+        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions", "queues"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -194,6 +194,7 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
         k->ttl_ms_max = 2000;
         c->faults = only(c->faults, ~(F(CLOCK_JUMP) | F(CLOCK_DRIFT)));
         break;
+    case PROFILE_QUEUES:
     case PROFILE_LOCKS:
     case PROFILE_SALTS:
     case PROFILE_DEALS:

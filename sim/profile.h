@@ -52,6 +52,7 @@ enum sim_profile {
     PROFILE_SALTS,     /* as streams, with a counter, a set and a stream that are salted and unsalted all the time */
     PROFILE_DEALS,     /* as streams, in a table that becomes round-robin and something else all the time */
     PROFILE_TRANSACTIONS, /* transactions at one isolation level (transactions.h), on tables that are split and merged */
+    PROFILE_QUEUES,       /* workers that share a list and a sorted set, and run scripts (queues.h) */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

@@ -68,6 +68,7 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_WHERE_REPLY,
                  MESH_FRAGMENT, /* blob: put, read, probe or drop fragments of chunks */
                  MESH_FRAGMENT_REPLY,
+                 MESH_REDIS, /* wire: between Redis front ends (resp_peers.h) */
                  MESH_KIND_COUNT
 };
 

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "model/kv/kv_build_types.h"
 #include "model/kv/kv_test_util.h"
 
 static void test_encoding(void **state)
@@ -53,7 +54,7 @@ static void test_unknown_ops_stop(void **state)
 {
     struct kv_bench b;
     bench_init(&b, 0, SLOTS);
-    assert_string_equal(bench_run(&b, KV_OPCODE_END, 0), "status version");
+    assert_string_equal(bench_run(&b, KV_TYPE_OPCODE_LAST, 0), "status version");
     assert_string_equal(bench_run(&b, OPCODE_KV, 0), "status version");
     assert_string_equal(bench_run(&b, 0x7f01, 0), "status version");
     struct op future = {.semantics = OP_SEMANTICS + 1, .opcode = KV_GET, .flags = OP_READ, .body = BYTES_LIT("k")};

@@ -47,6 +47,8 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         users_on_answer(s, f);
     } else if (f->kind == MESH_FRAGMENT || f->kind == MESH_FRAGMENT_REPLY) {
         blob_service_deliver(s->blobs, f);
+    } else if (f->kind == MESH_REDIS) {
+        if (s->resp != NULL) resp_door_deliver(s->resp, f);
     } else if (f->endpoint == MESH_NODE) {
         if (s->index == 0 && s->node->control != NULL) control_deliver(s->node->control, f);
     } else if (f->endpoint >= MESH_SHARD) {
@@ -290,6 +292,13 @@ static void on_catalog_row(void *ctx, struct bytes row, struct bytes value)
     if (s->node->control != NULL) control_row(s->node->control, row, value);
 }
 
+static void on_key_removed(void *ctx, uint32_t rows, struct bytes key, bool evicted)
+{
+    const struct shard *s = ctx;
+    if (s->resp != NULL && s->catalog != NULL)
+        resp_door_key_removed(s->resp, catalog_table_of_rows(s->catalog, rows), key, evicted);
+}
+
 static void on_host_failed(void *ctx, enum status st, const char *text)
 {
     struct shard *s = ctx;
@@ -360,6 +369,7 @@ static enum status open_store(struct shard *s, uint16_t store, struct host **out
                                    .accept_loss = n->options.accept_loss,
                                    .changed = on_replica_changed,
                                    .failed = on_host_failed,
+                                   .key_removed = on_key_removed,
                                    .refused = shard_replica_refused,
                                    .doubted = on_doubted,
                                    .outdated = on_outdated,
@@ -591,6 +601,8 @@ void shard_open_doors(struct shard *s)
     struct resp_door_config resp;
     resp_door_config_init(&resp);
     resp.gate = s->gate;
+    resp.data = s->data;
+    resp.mesh = s->mesh;
     resp.budget = budget_share(n->budget, s->index);
     resp.table = TABLE_DEFAULT;
     resp.clients_max = shard_places(s).clients;

@@ -8,6 +8,7 @@
 #include "model/kv/move/kv_seal.h"
 #include "model/result.h"
 #include "model/txn/txn_op.h"
+#include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
 #include "replica/txn/txn_leader.h"
@@ -41,6 +42,7 @@ static void count_read(struct replica *r, const struct op *op, uint64_t now, uin
     r->load.counts.reads++;
     r->load.counts.busy_ns += busy_ns;
     if (now > r->told.at_ns + NS_PER_S) host_wake(r); /* reads alone give it no turn in which to tell of them */
+    if (r->host->eviction != NULL) eviction_note_read(r, op);
     if (hot_due(&r->host->hot)) hot_sample(&r->host->hot, now, r->table, r->by, op);
 }
 
@@ -56,6 +58,7 @@ static void count_submitted(struct replica *r, const struct replica_request *q)
         r->load.counts.write_bytes += q->op.n;
     } else {
         r->load.counts.reads += kv_commands(&op);
+        if (r->host->eviction != NULL) eviction_note_read(r, &op);
     }
     if (!hot_due(&r->host->hot)) return;
     hot_sample(&r->host->hot, r->asked_ns, r->table, r->by, &op);

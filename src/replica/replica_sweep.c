@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
@@ -211,7 +212,7 @@ static bool has_history(const struct replica *r)
 bool replica_sweeps(const struct replica *r)
 {
     return r->table != TABLE_CATALOG && !r->stopped &&
-           (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r));
+           (r->counters.garbage > 0 || r->counters.expires > 0 || has_history(r) || eviction_due(r));
 }
 
 /* ---- where an ordered partition is halved ---- */
@@ -283,6 +284,7 @@ void replica_sweep(struct replica *r, uint64_t now)
     if (r->counters.expires > 0) looks += look(r, KV_EXPIRED_FIND);
     if (r->counters.expires > 0) hold_look(r);
     if (has_history(r) && !raise_watermark(r)) sweep_history(r);
+    eviction_sweep(r);
     /* While there is much to do, go on soon. */
     if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;
 }

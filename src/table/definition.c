@@ -9,8 +9,10 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "table/notify.h"
 #include "table/replica_sets.h"
 
+#define EVICTIONS "allkeys-lru, allkeys-random, volatile-lru, volatile-random, volatile-ttl or none"
 #define PARTITIONERS                                                                                                 \
     "hash (keys spread over partitions), range (keys in their order), directory (the same, with partitions for "     \
     "tenants that are assigned some), single (one partition, all keys together), round-robin (streams, each spread " \
@@ -76,7 +78,16 @@ static const struct {
                               "with conflicts paxos: how many replicas each phase needs. majority, or "
                               "prepare:P,accept:A[,fast:F]",
                               true},
+    [TABLE_OPTION_EVICTION] = {"eviction",
+                               "makes the table a cache, which gives up keys at keys-max and bytes-max: " EVICTIONS,
+                               true},
+    [TABLE_OPTION_NOTIFY] = {"notify",
+                             "keyspace notifications, in the letters of Redis's notify-keyspace-events: KEA, Ex; none",
+                             true},
 };
+
+static const char *const evictions[EVICTION_KINDS] = {"none",         "allkeys-lru",     "allkeys-random",
+                                                      "volatile-lru", "volatile-random", "volatile-ttl"};
 
 const char *definition_option(enum table_option o) { return options[o].name; }
 const char *definition_help(enum table_option o) { return options[o].help; }
@@ -382,6 +393,22 @@ static enum status only(const char *option, const char *v, const char *there_is,
     return error_set(err, ST_INVALID, "there is no %s '%.40s': there is %s", option, v, there_is);
 }
 
+static enum status set_eviction(struct table_definition *d, const char *v, struct error *err)
+{
+    for (uint64_t policy = 0; policy < EVICTION_KINDS; policy++) {
+        if (strcmp(v, evictions[policy]) != 0) continue;
+        d->extra[TABLE_EXTRA_EVICTION] = policy;
+        return ST_OK;
+    }
+    return error_set(err, ST_INVALID, "eviction '%.40s': say " EVICTIONS, v);
+}
+
+static enum status set_notify(struct table_definition *d, const char *v, struct error *err)
+{
+    if (notify_parse(strcmp(v, "none") == 0 ? "" : v, &d->extra[TABLE_EXTRA_NOTIFY])) return ST_OK;
+    return error_set(err, ST_INVALID, "notify '%.40s': use the letters of Ag$lshzxetdnKE, or say none", v);
+}
+
 static enum status set_value(struct table_definition *d, enum table_option o, const char *v, uint32_t given,
                              struct error *err)
 {
@@ -402,6 +429,8 @@ static enum status set_value(struct table_definition *d, enum table_option o, co
     case TABLE_OPTION_VALUE_MAX: return set_value_max(d, v, err);
     case TABLE_OPTION_KEYS_MAX: return set_keys_max(d, v, err);
     case TABLE_OPTION_BYTES_MAX: return set_bytes_max(d, v, err);
+    case TABLE_OPTION_EVICTION: return set_eviction(d, v, err);
+    case TABLE_OPTION_NOTIFY: return set_notify(d, v, err);
     case TABLE_OPTION_QUORUMS: /* "none" is what other tables show */
         return strcmp(v, "none") == 0 ? ST_OK : paxos_sizes_parse(v, &d->quorums, err);
     default: return set_retention(d, v, err);
@@ -466,6 +495,11 @@ enum status definition_conflicts_fit(const struct table_definition *d, uint32_t 
 
 enum status definition_limits_fit(const struct table_definition *d, struct error *err)
 {
+    if (d->extra[TABLE_EXTRA_EVICTION] != EVICTION_NONE && (is_dealt(d->by) || place_ordered(d->by)))
+        return error_set(err, ST_INVALID,
+                         "eviction is for tables with partitioning hash or single that are not multi-master");
+    if (d->extra[TABLE_EXTRA_NOTIFY] != 0 && is_dealt(d->by))
+        return error_set(err, ST_INVALID, "round-robin, salted and multi-master tables have no keyspace notifications");
     if (!keys_have_parts(d->by) || d->keys_max == 0) return ST_OK;
     return error_set(
         err, ST_INVALID,
@@ -536,7 +570,7 @@ void definition_deal(struct table_definition *d)
 static bool is_laid_out(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->by.argument != 0; }
 
 #define ALTERABLE \
-    "colocate-with, replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max and bytes-max"
+    "colocate-with, replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max, bytes-max, eviction and notify"
 
 enum status definition_may_alter(uint32_t given, struct error *err)
 {
@@ -575,6 +609,8 @@ void definition_alter(struct table_definition *d, const struct table_definition 
     if (given & 1u << TABLE_OPTION_RETENTION) d->retention_ms = from->retention_ms;
     if (given & 1u << TABLE_OPTION_CONSISTENCY) d->consistency = from->consistency;
     if (given & 1u << TABLE_OPTION_VALUE_MAX) d->value_max = from->value_max;
+    if (given & 1u << TABLE_OPTION_EVICTION) d->extra[TABLE_EXTRA_EVICTION] = from->extra[TABLE_EXTRA_EVICTION];
+    if (given & 1u << TABLE_OPTION_NOTIFY) d->extra[TABLE_EXTRA_NOTIFY] = from->extra[TABLE_EXTRA_NOTIFY];
     if (given & 1u << TABLE_OPTION_KEYS_MAX) d->keys_max = from->keys_max;
     if (given & 1u << TABLE_OPTION_BYTES_MAX) d->bytes_max = from->bytes_max;
 }
@@ -643,6 +679,14 @@ void definition_show(const struct table_definition *d, enum table_option o, char
     case TABLE_OPTION_BYTES_MAX:
         if (d->bytes_max == 0) snprintf(out, max, "none");
         else format_size(d->bytes_max, out, max);
+        break;
+    case TABLE_OPTION_EVICTION:
+        snprintf(out, max, "%s", evictions[d->extra[TABLE_EXTRA_EVICTION] % EVICTION_KINDS]);
+        break;
+    case TABLE_OPTION_NOTIFY:
+        ASSERT(max >= NOTIFY_TEXT_MAX);
+        notify_show(d->extra[TABLE_EXTRA_NOTIFY], out);
+        if (out[0] == 0) snprintf(out, max, "none");
         break;
     case TABLE_OPTION_QUORUMS:
         if (definition_agrees(d)) paxos_sizes_show(d->quorums, out, max);

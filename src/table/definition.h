@@ -42,11 +42,23 @@ enum table_conflicts {
 /* Options that were added after cluster version 1. Each is a number whose default is 0, and is encoded only when it is not 0, so a
  * table that uses none of them keeps the encoding that older binaries read. The values are stored: append, never reorder. */
 enum table_extra {
-    TABLE_EXTRA_INTERNAL,    /* 1: the table belongs to Cairn itself */
-    TABLE_EXTRA_EVICT_ABOVE, /* bytes above which keys are evicted */
-    TABLE_EXTRA_EVICTION,    /* the eviction policy */
+    TABLE_EXTRA_INTERNAL, /* 1: the table belongs to Cairn itself */
+    TABLE_EXTRA_NOTIFY,   /* enum notify_class */
+    TABLE_EXTRA_EVICTION, /* enum table_eviction */
     TABLE_EXTRA_COUNT
 };
+
+/* Which keys a table gives up to stay within keys-max and bytes-max. The values are stored. */
+enum table_eviction {
+    EVICTION_NONE, /* it refuses writes instead */
+    EVICTION_ALLKEYS_LRU,
+    EVICTION_ALLKEYS_RANDOM,
+    EVICTION_VOLATILE_LRU,
+    EVICTION_VOLATILE_RANDOM,
+    EVICTION_VOLATILE_TTL,
+    EVICTION_KINDS
+};
+static inline bool eviction_needs_expiry(uint64_t policy) { return policy >= EVICTION_VOLATILE_LRU; }
 
 struct table_definition {
     char name[TABLE_NAME_MAX + 1];
@@ -129,6 +141,8 @@ enum table_option {
     TABLE_OPTION_KEYS_MAX,
     TABLE_OPTION_BYTES_MAX,
     TABLE_OPTION_QUORUMS,
+    TABLE_OPTION_EVICTION,
+    TABLE_OPTION_NOTIFY,
     TABLE_OPTION_COUNT
 };
 /* Beside the options' bits: `conflicts` was given as "none". A definition has the same number for that as for lww. */

@@ -41,8 +41,12 @@ size_t plan_full(const struct plan_input *in, struct plan_full *out, size_t max)
         uint8_t full = 0;
         if (t->is.keys_max != 0 || t->is.bytes_max != 0) {
             struct use_of_table sum = sum_up(in, t);
-            if (is_full(t->full & FULL_KEYS, sum.keys, t->is.keys_max, sum.all_known)) full |= FULL_KEYS;
-            if (is_full(t->full & FULL_BYTES, sum.bytes, t->is.bytes_max, sum.all_known)) full |= FULL_BYTES;
+            /* A cache refuses writes only if it may evict nothing but keys that expire, and is far beyond its limit. */
+            uint64_t policy = t->is.extra[TABLE_EXTRA_EVICTION];
+            uint64_t keys = policy == EVICTION_NONE ? sum.keys : eviction_needs_expiry(policy) ? sum.keys / 2 : 0;
+            uint64_t bytes = policy == EVICTION_NONE ? sum.bytes : eviction_needs_expiry(policy) ? sum.bytes / 4 : 0;
+            if (is_full(t->full & FULL_KEYS, keys, t->is.keys_max, sum.all_known)) full |= FULL_KEYS;
+            if (is_full(t->full & FULL_BYTES, bytes, t->is.bytes_max, sum.all_known)) full |= FULL_BYTES;
         }
         if (full != t->full) out[n++] = (struct plan_full){t->id, full};
     }

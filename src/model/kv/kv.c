@@ -9,28 +9,8 @@
 #include "model/kv/move/kv_seal.h"
 #include "model/kv/multi/kv_merge.h"
 #include "model/kv/stream/kv_stream.h"
+#include "model/kv/types/kv_type.h"
 #include "model/view/history_view.h"
-
-/* Where a body names its keys. */
-enum kv_keys {
-    KEYS_NONE,
-    KEYS_BODY,    /* the body is the key */
-    KEYS_FIRST,   /* lp */
-    KEYS_TWO,     /* lp, lp */
-    KEYS_LIST,    /* varint count, lp … */
-    KEYS_PAIRS,   /* varint count, lp key, lp value, … */
-    KEYS_READ,    /* of streams: kv_build_stream.h */
-    KEYS_RECORDS, /* kv_handover.h */
-    KEYS_IF_THEN, /* its own, and those of the op in it */
-    KEYS_MULTI,
-    KEYS_EFFECT,
-};
-
-struct kv_row_op {
-    enum status (*run)(struct kv_run *run); /* NULL: evaluated by the leader, never applied */
-    bool read;                              /* runs on views that take no writes */
-    uint8_t keys;                           /* enum kv_keys */
-};
 
 #define AT(opcode) [(opcode)-OPCODE_KV]
 static const struct kv_row_op ops[KV_OPCODE_END - OPCODE_KV] = {
@@ -172,6 +152,7 @@ static const struct kv_row_op ops[KV_OPCODE_END - OPCODE_KV] = {
 
 static const struct kv_row_op *op_row(uint16_t opcode)
 {
+    if (kv_is_type_opcode(opcode)) return kv_type_op(opcode);
     return opcode > OPCODE_KV && opcode < KV_OPCODE_END ? &ops[opcode - OPCODE_KV] : NULL;
 }
 
@@ -326,7 +307,31 @@ static hlc_t kv_above(const struct op *op)
 
 static bool kv_grows(const struct op *op)
 {
-    return op->opcode == KV_COPY || op->opcode == KV_BITOP || op->opcode == KV_SSTORE;
+    return op->opcode == KV_COPY || op->opcode == KV_BITOP || op->opcode == KV_SSTORE || op->opcode == KV_ZSTORE ||
+           op->opcode == KV_ZRANGESTORE;
+}
+
+struct type_op_search {
+    unsigned depth;
+    bool found;
+};
+
+static void find_type_op(void *ctx, const struct op *op)
+{
+    struct type_op_search *s = ctx;
+    bool nests = op->opcode == KV_MULTI || op->opcode == KV_IF_THEN || op->opcode == KV_ONCE || op->opcode == KV_EFFECT;
+    s->found = s->found || kv_is_type_opcode(op->opcode);
+    if (s->found || !nests || s->depth == DEPTH_MAX) return;
+    s->depth++;
+    each_sub_op(op, find_type_op, s);
+    s->depth--;
+}
+
+bool kv_has_type_op(const struct op *op)
+{
+    struct type_op_search s = {0};
+    find_type_op(&s, op);
+    return s.found;
 }
 
 /* A pass over the keys that an op names. */
@@ -433,7 +438,8 @@ static enum status dispatch(struct kv_run *run)
 
 void kv_limit_answer(struct op *op, uint64_t bytes)
 {
-    bool many = op->opcode == KV_MULTI || op->opcode == KV_ONCE || op->opcode == KV_IF_THEN || op->opcode == KV_SPOP;
+    bool many = op->opcode == KV_MULTI || op->opcode == KV_ONCE || op->opcode == KV_IF_THEN || op->opcode == KV_SPOP ||
+                op->opcode == KV_LPOP || op->opcode == KV_ZPOP;
     if (!many || bytes >= KV_ANSWER_MAX) return;
     op->flags |= OP_LIMITED;
     op->answer_mib = (uint16_t)MAX(bytes >> 20, 1);

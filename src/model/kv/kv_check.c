@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_type.h"
 
 /* What is known of an incarnation. */
 struct owner {
@@ -23,6 +23,7 @@ struct check {
     uint64_t expiry_rows;
     struct buf heads;   /* lp: the expiry rows that must be there */
     struct buf streams; /* point, lp head */
+    struct buf checked; /* lp: the keys whose types have a check of their own */
     struct error *err;
     enum status status;
 };
@@ -72,6 +73,7 @@ static bool check_head(struct check *c, const struct row_parts *p, struct bytes 
         buf_put_lp(&c->heads, buf_view(&expiry));
         buf_deinit(&expiry);
     }
+    if (placed && kv_type_of(h.type)->check != NULL) buf_put_lp(&c->checked, key);
     buf_deinit(&scratch);
     buf_deinit(&expected);
     if (!placed) return bad(c, "kv invariant 1: a head in the wrong place", row);
@@ -80,8 +82,7 @@ static bool check_head(struct check *c, const struct row_parts *p, struct bytes 
     c->counted.expires += h.has_expiry;
     if (h.seal != 0 && ++c->sealed > c->view->counters->sealed)
         return bad(c, "kv invariant 16: more sealed keys than counted", row);
-    if ((h.type == KV_HASH || h.type == KV_TYPE_SET) && h.count == 0)
-        return bad(c, "kv invariant 3: an empty hash or set", row);
+    if (kv_type_of(h.type)->never_empty && h.count == 0) return bad(c, "kv invariant 3: an empty hash or set", row);
     if (h.type == KV_LONG && (h.count <= KV_INLINE_MAX || h.count > KV_STRING_MAX))
         return bad(c, "kv invariant 4: a long string of that length", row);
     if (h.type == KV_TYPE_LOCK && (h.text.n == 0 || h.expiry_ms != KV_LOCK_EXPIRY_MS))
@@ -140,8 +141,25 @@ static bool pass_elements(void *ctx, struct bytes row, struct bytes value)
     return true;
 }
 
+static void check_value(struct check *c, struct bytes key)
+{
+    struct kv_run run;
+    struct kv_key k;
+    uint64_t rows = 0;
+    kv_run_init(&run, &(struct op){0}, c->view, NULL, NULL);
+    enum status st = kv_open_stored(&run, &k, key);
+    if (st == ST_OK) st = kv_type_of(k.head.type)->check(&run, &k, &rows);
+    const struct owner *o = st == ST_OK ? map_get(&c->owners, owner_key(&k.at, k.head.incarnation)) : NULL;
+    if (st == ST_CORRUPT || (o != NULL && o->elements != rows))
+        bad(c, "kv invariant 17: a list or sorted set whose rows do not fit together", k.row);
+    else c->status = st;
+    kv_run_deinit(&run);
+}
+
 static void check_counts(struct check *c)
 {
+    for (struct reader keys = reader_of(buf_view(&c->checked)); c->status == ST_OK && reader_left(&keys) != 0;)
+        check_value(c, reader_lp(&keys));
     uint64_t key;
     void *value;
     for (size_t i = 0; map_each(&c->owners, &i, &key, &value);) {
@@ -196,6 +214,7 @@ enum status kv_check(struct op_view *view, struct error *err)
     map_deinit(&c.owners);
     buf_deinit(&c.heads);
     buf_deinit(&c.streams);
+    buf_deinit(&c.checked);
     row_ranges_deinit(&rows);
     return st != ST_OK ? st : c.status;
 }

@@ -4,12 +4,12 @@
  * Head row value:
  *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking; 32, 64: sealed as a set, a stream) |
  *   version u64 | [expiry_ms u64, or seal u32] |
- *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set: incarnation u64, elements u64;
+ *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set, list, sorted set: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
  * Expiry rows have no value. */
 #include "base/mutation.h"
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_type.h"
 
 #define HEAD_HAS_EXPIRY 1
 #define HEAD_FORM       (KV_FORM_RAW | KV_FORM_TEXT)
@@ -42,12 +42,6 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
     switch (h.type) {
     case KV_STRING:
     case KV_TYPE_LOCK: h.text = reader_bytes(&r, reader_left(&r)); break;
-    case KV_LONG:
-    case KV_HASH:
-    case KV_TYPE_SET:
-        h.incarnation = reader_u64(&r);
-        h.count = reader_u64(&r);
-        break;
     case KV_STREAM:
         h.incarnation = reader_u64(&r);
         h.count = reader_u64(&r);
@@ -56,7 +50,10 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
         h.stream.deleted = kv_take_id(&r);
         h.stream.added = reader_u64(&r);
         break;
-    default: return false;
+    default:
+        if (kv_type_of(h.type) == NULL || !kv_type_of(h.type)->counted) return false;
+        h.incarnation = reader_u64(&r);
+        h.count = reader_u64(&r);
     }
     uint8_t known = HEAD_FORM | (h.seal != 0 ? seal_flags(&h) : HEAD_HAS_EXPIRY);
     if (!reader_done(&r) || (flags & ~known) != 0) return false;

@@ -1,23 +1,10 @@
 /* kv_key.c - what holds for keys of every type: DEL, EXPIRE, RENAME, COPY, TYPE and their kin.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_type.h"
 
 #define CROSS_SLOT "CROSSSLOT Keys in request don't hash to the same slot"
 /* Its tokens would not rise under another name. */
 #define LOCK_STAYS "ERR not executed: a lock can't be copied, renamed, or made to expire at a time"
-
-/* As TYPE names it. */
-const char *kv_type_name(uint8_t type)
-{
-    switch (type) {
-    case KV_NONE: return "none";
-    case KV_HASH: return "hash";
-    case KV_STREAM: return "stream";
-    case KV_TYPE_SET: return "set";
-    case KV_TYPE_LOCK: return "lock";
-    default: return "string";
-    }
-}
 
 /* DEL, EXISTS: both look at keys one by one. */
 static enum status each_key(struct kv_run *run, bool del)
@@ -278,13 +265,9 @@ enum status kv_op_object(struct kv_run *run)
                              "adjust.");
     default: break;
     }
-    if (k.head.type == KV_HASH) {
-        st = kv_hash_encoding(run, &k, &encoding);
+    if (kv_type_of(k.head.type)->encoding != NULL) {
+        st = kv_type_of(k.head.type)->encoding(run, &k, &encoding);
         if (st != ST_OK) return st;
-    } else if (k.head.type == KV_STREAM) {
-        encoding = "stream";
-    } else if (k.head.type == KV_TYPE_SET) {
-        encoding = k.head.form == KV_FORM_RAW ? "hashtable" : "intset";
     } else if (k.head.type == KV_STRING && k.head.form == KV_FORM_SET && bytes_to_i64(k.head.text, &number)) {
         encoding = "int";
     } else {

@@ -54,7 +54,6 @@ static void info_clients(struct shard *s, struct buf *out)
 {
     line(out, "connected_clients", SUM(s, clients));
     line(out, "maxclients", MIN(s->options.clients_max, shard_places(s).clients * s->node->shard_count));
-    line(out, "blocked_clients", SUM(s, resp.blocked));
 }
 
 static void info_memory(struct shard *s, struct buf *out)
@@ -68,8 +67,6 @@ static void info_memory(struct shard *s, struct buf *out)
     line(out, "rows_memory", SUM(s, hosts.rows.bytes));
     line(out, "engine_memory", SUM(s, hosts.engine.memory_bytes));
     line(out, "mem_clients_normal", SUM(s, budget.bytes));
-    line(out, "maxmemory", 0);
-    buf_printf(out, "maxmemory_policy:noeviction\r\n");
 }
 
 static void info_persistence(struct shard *s, struct buf *out)

@@ -8,6 +8,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/kv/kv_build_types.h"
 #include "model/result.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
@@ -133,6 +134,8 @@ static enum status run_op(struct applying *a, struct op *op, hlc_t ts)
     /* 'V' (conflict) changed nothing and is evaluated again under the same id: not an outcome. */
     if (op->flags & OP_HAS_ID) {
         if (results->p[at] == 'V' || MUTATION("window_ignored")) op->flags &= (uint8_t)~OP_HAS_ID;
+        else if (results->n - at > WINDOW_RESULT_MAX && kv_has_type_op(op) && !MUTATION("popped_value_not_kept"))
+            windows_add_whole(&r->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
         else windows_add(&r->windows, op->session, op->sequence, bytes_of(results->p + at, results->n - at));
     }
     return ST_OK;
@@ -180,6 +183,18 @@ static void note_deletes(struct replica *r, const struct stage *stage, hlc_t ts)
             recent_deletes_note(&r->host->deletes, stage_key(stage, i), ts);
 }
 
+/* An expiry row that is deleted when its time has come means that its key has expired. */
+static void tell_expired(const struct replica *r, const struct stage *stage, hlc_t ts)
+{
+    const struct host_options *options = &r->host->options;
+    for (size_t i = 0; options->key_removed != NULL && i < stage->count; i++) {
+        struct row_parts p;
+        if (stage->list[i].deleted && row_parse(stage_key(stage, i), &p) && p.space == SPACE_EXPIRY &&
+            p.expiry_ms <= hlc_ms(ts))
+            options->key_removed(options->ctx, r->table, p.rest, false);
+    }
+}
+
 static void commit_ops(struct applying *a, const struct entry *e)
 {
     struct replica *r = a->r;
@@ -187,6 +202,7 @@ static void commit_ops(struct applying *a, const struct entry *e)
     a->stage->brief = r->table == TABLE_CATALOG; /* each node has a copy of the catalog (control.h) */
     await_changed(r, a->stage);
     if (a->counters.last_delete != r->counters.last_delete) note_deletes(r, a->stage, a->counters.last_delete);
+    if (r->counters.expires > 0 && replica_leads(r)) tell_expired(r, a->stage, a->last_ts);
     stage_commit(a->stage);
     bool handed_over = r->counters.handover.state != a->counters.handover.state;
     r->counters = a->counters;

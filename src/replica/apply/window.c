@@ -82,12 +82,18 @@ static struct window *window_of(struct windows *w, uint64_t session)
 
 void windows_add(struct windows *w, uint64_t session, uint64_t sequence, struct bytes result)
 {
-    struct window *s = window_of(w, session);
     struct buf large = {0};
     if (result.n > WINDOW_RESULT_MAX) {
         result_too_large(&large);
         result = buf_view(&large);
     }
+    windows_add_whole(w, session, sequence, result);
+    buf_deinit(&large);
+}
+
+void windows_add_whole(struct windows *w, uint64_t session, uint64_t sequence, struct bytes result)
+{
+    struct window *s = window_of(w, session);
     if (s->count == s->cap) {
         s->cap = s->cap != 0 ? s->cap * 2 : 4;
         s->outcomes = mem_realloc(s->outcomes, s->cap * sizeof *s->outcomes);
@@ -98,7 +104,6 @@ void windows_add(struct windows *w, uint64_t session, uint64_t sequence, struct 
     memmove(s->outcomes + i + 1, s->outcomes + i, (s->count - i) * sizeof *s->outcomes);
     s->outcomes[i] = (struct outcome){sequence, (uint32_t)result.n, mem_copy(result.p, result.n)};
     s->count++;
-    buf_deinit(&large);
 }
 
 void windows_undo(struct windows *w, uint64_t session, uint64_t sequence)
@@ -189,9 +194,9 @@ bool windows_load(struct windows *w, uint64_t session, struct bytes row)
     for (uint64_t i = 0; i < count; i++) {
         uint64_t step = reader_varint(&r);
         struct bytes result = reader_lp(&r);
-        if (r.failed || (i > 0 && step == 0) || result.n > WINDOW_RESULT_MAX) return false;
+        if (r.failed || (i > 0 && step == 0)) return false;
         sequence += step;
-        windows_add(w, session, sequence, result);
+        windows_add_whole(w, session, sequence, result);
     }
     struct window *s = window_of(w, session);
     s->resolved = resolved;
@@ -223,7 +228,7 @@ static void unite_session(struct windows *w, const struct window *from)
         const struct outcome *o = &from->outcomes[i];
         size_t at = lower_bound(s, o->sequence);
         if (at < s->count && s->outcomes[at].sequence == o->sequence) continue;
-        windows_add(w, from->session, o->sequence, bytes_of(o->result, o->size));
+        windows_add_whole(w, from->session, o->sequence, bytes_of(o->result, o->size));
     }
     windows_settle(w, from->session, from->resolved, MAX(s->last_ts, from->last_ts));
 }

@@ -48,6 +48,8 @@ enum window_answer windows_find(const struct windows *w, uint64_t session, uint6
                                 struct bytes *out);
 /* Remembers an outcome. Until windows_settle it can be undone. */
 void windows_add(struct windows *w, uint64_t session, uint64_t sequence, struct bytes result);
+/* As windows_add, but keeps a result of any size: for ops whose reply is all that is left of what they removed. */
+void windows_add_whole(struct windows *w, uint64_t session, uint64_t sequence, struct bytes result);
 void windows_undo(struct windows *w, uint64_t session, uint64_t sequence);
 /* The entry is applied: forgets what `resolved` says, and outcomes beyond the bound. */
 void windows_settle(struct windows *w, uint64_t session, uint64_t resolved, hlc_t ts);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
+#include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/takeover.h"
 #include "replica/txn/txn_leader.h"
@@ -690,6 +691,7 @@ void host_free(struct host *h)
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);
     buf_deinit(&h->message);
+    eviction_free(h->eviction);
     mem_free(h);
 }
 

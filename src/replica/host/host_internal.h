@@ -345,6 +345,7 @@ struct host {
     store_addr_t self;
     const struct catalog *catalog; /* the shard's; NULL: none yet */
     uint64_t required_epoch;       /* host_require_catalog */
+    struct eviction *eviction;     /* NULL: it has led no partition of a cache table */
     struct log *log;
     struct engine *engine;
     struct rows *rows;

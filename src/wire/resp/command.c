@@ -5,10 +5,12 @@
 #include "wire/resp/command.h"
 
 #define NAME_MAX_BYTES 40u   /* no command's name is longer */
-#define TABLE_SLOTS    1024u /* a power of two, several times the number of commands */
+#define TABLE_SLOTS    2048u /* a power of two, several times the number of commands */
 
-static const struct command *const arrays[] = {commands_string, commands_bit,    commands_key,  commands_hash,
-                                               commands_set,    commands_stream, commands_lock, commands_door};
+static const struct command *const arrays[] = {commands_string, commands_bit,         commands_key,  commands_hash,
+                                               commands_set,    commands_stream,      commands_lock, commands_list,
+                                               commands_zset,   commands_hyperloglog, commands_geo,  commands_script,
+                                               commands_door};
 static const struct command *table[TABLE_SLOTS];
 static uint8_t lengths[TABLE_SLOTS];
 
@@ -45,7 +47,7 @@ __attribute__((constructor)) static void table_fill(void)
             /* A data command that passes the arity check has its first key. */
             int least = c->arity < 0 ? -c->arity : c->arity;
             ASSERT((c->scope != SCOPE_SLOT && c->scope != SCOPE_FANOUT) ||
-                   c->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_NO_KEY) ||
+                   c->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_KEY) ||
                    (c->key_first > 0 && c->key_first < least));
         }
     }

@@ -35,6 +35,9 @@ enum command_flags {
     COMMAND_GROWS = 4096,      /* a full table refuses it (Redis: denyoom) */
     COMMAND_NO_KEY = 8192,     /* a data command without one: ELSE, which is for the transaction that it is in */
     COMMAND_IN_PARTS = 512,    /* its op may answer that there is more to do: an array with a number, to be added up */
+    COMMAND_KEY_COUNT_SECOND = 1 << 14, /* its second argument says how many keys follow; key_first may name one more */
+    COMMAND_VERSION_2 = 1 << 15,        /* it needs cluster version 2, and a table whose keys lie in one place */
+    COMMAND_NO_SCRIPT = 1 << 16,        /* a script may not call it */
 };
 
 /* How a COMMAND_BLOCKING waits. The bodies of all its ops are the same. */
@@ -43,22 +46,32 @@ struct command_wait {
     int64_t ms;              /* so long; 0: for ever */
     uint16_t prepare_opcode; /* not 0: a read before all else, of whose result `prepare` makes the body of the others */
     bool (*prepare)(struct buf *body, struct bytes result);
-    uint16_t opcode; /* a read that is nil while there is nothing, else an error that ends the command, or … */
-    bool answers;    /* … its reply; if not that: the op may be tried again */
-    uint32_t line;   /* not 0: of those who have the same number, one at a time is told that it may */
-    bool in_turn;    /* it tries only when it is told to: who waits already comes first */
+    uint16_t opcode;  /* a read that is nil while there is nothing, else an error that ends the command, or … */
+    bool answers;     /* … its reply; if not that: the op may be tried again */
+    uint32_t line;    /* not 0: of those who have the same number, one at a time is told that it may */
+    bool in_turn;     /* it tries only when it is told to: who waits already comes first */
+    uint8_t pop_type; /* not 0: it pops from a value of this type (resp_pop.c), and only `ms` and `pop_keys` count */
+    size_t pop_keys;  /* how many of its op's keys it waits for */
 };
+
+/* A command that is no single op, but a function that runs ops in a transaction (resp_program.h). */
+struct resp_program;
+typedef enum status (*command_program_run)(struct resp_program *p, const struct bytes *argv, size_t argc,
+                                           struct buf *out_result);
 
 struct command_op {
     uint16_t opcode;
-    uint64_t random;       /* set by the door for COMMAND_RANDOM: goes into the op */
-    uint64_t value_max;    /* set by the door: the longest value that may come to be; 0: KV_STRING_MAX */
-    struct partitioner by; /* set by the door: of the connection's table */
-    uint8_t database;      /* … and its number for SELECT */
-    uint16_t slot;         /* … and in a round-robin table the slot that it is for */
-    bool cluster;          /* … and whether it answers as Redis Cluster does */
-    bool first_version;    /* … and whether the cluster is still at version 1 */
-    bool queued;           /* … and whether it is in a MULTI */
+    uint64_t random;             /* set by the door for COMMAND_RANDOM: goes into the op */
+    uint64_t value_max;          /* set by the door: the longest value that may come to be; 0: KV_STRING_MAX */
+    struct partitioner by;       /* set by the door: of the connection's table */
+    uint8_t database;            /* … and its number for SELECT */
+    uint16_t slot;               /* … and in a round-robin table the slot that it is for */
+    bool cluster;                /* … and whether it answers as Redis Cluster does */
+    bool first_version;          /* … and whether the cluster is still at version 1 */
+    bool queued;                 /* … and whether it is in a MULTI */
+    bool version_1_only;         /* … and whether commands with COMMAND_VERSION_2 can't be used */
+    bool takes_program;          /* … and whether the builder may set `program` */
+    command_program_run program; /* not NULL: there is no op */
     struct command_wait wait;
     uint8_t flags;     /* enum op_flags; builders may set OP_READ or OP_EVALUATE (GETEX without options is a read) */
     struct buf *body;  /* append here */
@@ -85,7 +98,8 @@ bool command_stream_keys(const struct bytes *argv, size_t argc, size_t *out_firs
 
 /* The data commands' rows, one array per file, ended by a row with name NULL. */
 extern const struct command commands_string[], commands_bit[], commands_key[], commands_hash[], commands_set[],
-    commands_stream[], commands_lock[], commands_door[];
+    commands_stream[], commands_lock[], commands_list[], commands_zset[], commands_hyperloglog[], commands_geo[],
+    commands_script[], commands_door[];
 bool command_in(const struct command *array, const struct command *command);
 
 #endif

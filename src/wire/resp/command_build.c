@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "model/kv/kv_build_types.h"
+
 enum status command_fail(struct command_op *out, const char *fmt, ...)
 {
     char text[256];
@@ -81,12 +83,7 @@ enum status command_scan_options(const struct bytes *argv, size_t argc, size_t a
         } else if (command_word(argv[i], "match")) {
             *pattern = value;
         } else if (type != NULL && command_word(argv[i], "type")) {
-            *type = command_word(value, "string")   ? KV_STRING
-                    : command_word(value, "hash")   ? KV_HASH
-                    : command_word(value, "set")    ? KV_TYPE_SET
-                    : command_word(value, "stream") ? KV_STREAM
-                    : command_word(value, "lock")   ? KV_TYPE_LOCK
-                                                    : UINT8_MAX;
+            *type = kv_type_named(value);
         } else {
             return command_fail(out, ERROR_SYNTAX);
         }
@@ -99,4 +96,102 @@ enum status command_cursor(struct command_op *out, struct bytes arg, uint64_t *c
     while (arg.n > 1 && arg.p[0] == '0') arg = bytes_of(arg.p + 1, arg.n - 1);
     if (arg.n == 0) arg = BYTES_LIT("0"); /* as Redis reads it */
     return bytes_to_u64(arg, cursor) ? ST_OK : command_fail(out, "ERR invalid cursor");
+}
+
+bool command_double(struct bytes arg, double *out)
+{
+    char copy[512], *end;
+    if (arg.n == 0 || arg.n >= sizeof copy || isspace(arg.p[0])) return false;
+    memcpy(copy, arg.p, arg.n);
+    copy[arg.n] = 0;
+    errno = 0;
+    *out = strtod(copy, &end);
+    return (size_t)(end - copy) == arg.n && !isnan(*out) && !(errno == ERANGE && (isinf(*out) || *out == 0));
+}
+
+enum status command_program(struct command_op *out, const char *name, command_program_run run, bool writes)
+{
+    if (!out->takes_program) return command_fail(out, "ERR not executed: %s can't be used inside this command", name);
+    out->program = run;
+    return command_is(out, 0, writes ? 0 : OP_READ);
+}
+
+enum status command_pop_wait(struct command_op *out, struct bytes seconds, uint8_t type, size_t keys)
+{
+    double timeout;
+    if (!command_double(seconds, &timeout)) return command_fail(out, "ERR timeout is not a float or out of range");
+    if (timeout * 1000 > (double)RELATIVE_MS_MAX) return command_fail(out, "ERR timeout is out of range");
+    if (timeout < 0) return command_fail(out, "ERR timeout is negative");
+    out->wait = (struct command_wait){
+        .asked = true, .ms = (int64_t)ceil(timeout * 1000), .pop_type = type, .pop_keys = keys};
+    return ST_OK;
+}
+
+enum status command_pop(struct command_op *out, uint16_t opcode, const struct bytes *keys, size_t n, uint8_t end,
+                        uint8_t form, int64_t count)
+{
+    kv_build_keys(out->body, keys, n);
+    buf_put_u8(out->body, end);
+    buf_put_u8(out->body, form);
+    buf_put_u64(out->body, (uint64_t)count);
+    return command_is(out, opcode, 0);
+}
+
+enum status command_multi_pop(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t type, bool blocks)
+{
+    bool list = type == KV_TYPE_LIST;
+    size_t first = blocks ? 3 : 2;
+    int64_t keys, count = 0;
+    if (!bytes_to_i64(argv[first - 1], &keys) || keys < 1)
+        return command_fail(out, "ERR numkeys should be greater than 0");
+    if ((uint64_t)keys >= argc - first) return command_fail(out, ERROR_SYNTAX);
+    size_t where = first + (size_t)keys;
+    bool last = command_word(argv[where], list ? "right" : "max");
+    if (!last && !command_word(argv[where], list ? "left" : "min")) return command_fail(out, ERROR_SYNTAX);
+    for (size_t i = where + 1; i < argc; i += 2) {
+        if (count != 0 || !command_word(argv[i], "count") || i + 1 == argc) return command_fail(out, ERROR_SYNTAX);
+        if (!bytes_to_i64(argv[i + 1], &count) || count < 1)
+            return command_fail(out, "ERR count should be greater than 0");
+    }
+    if (blocks && command_pop_wait(out, argv[1], type, (size_t)keys) != ST_OK) return ST_INVALID;
+    return command_pop(out, list ? KV_LPOP : KV_ZPOP, argv + first, (size_t)keys, last, KV_POP_KEYED_MANY,
+                       MAX(count, 1));
+}
+
+struct together {
+    struct partitioner by;
+    struct point at;
+    size_t keys;
+    bool apart;
+};
+
+static bool note_place(void *ctx, struct bytes key, bool read)
+{
+    struct together *t = ctx;
+    struct point at;
+    place_of(t->by, key, t->keys == 0 ? &t->at : &at);
+    t->apart = t->keys++ != 0 && !point_equal(&at, &t->at);
+    return !t->apart;
+}
+
+bool command_keys_together(const struct command_op *built)
+{
+    struct together t = {.by = built->by};
+    op_keys(&(struct op){.semantics = OP_SEMANTICS, .opcode = built->opcode, .body = buf_view(built->body)}, note_place,
+            &t);
+    return !t.apart;
+}
+
+enum status command_build_inner(const struct command *command, const struct bytes *argv, size_t argc,
+                                struct command_op *out)
+{
+    if (command->flags & COMMAND_VERSION_2 && out->version_1_only)
+        return command_fail(
+            out, "ERR not executed: '%s' is not for multi-master tables, and not until all nodes are upgraded",
+            command->name);
+    out->takes_program = false;
+    enum status st = command->build(argv, argc, out);
+    if (st == ST_OK && command->flags & COMMAND_VERSION_2 && !command_keys_together(out))
+        return command_fail(out, "%s", command_cross_slot(out->by));
+    return st;
 }

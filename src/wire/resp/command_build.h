@@ -68,4 +68,35 @@ enum status command_scan_options(const struct bytes *argv, size_t argc, size_t a
                                  struct bytes *pattern, uint64_t *count, uint8_t *type);
 enum status command_cursor(struct command_op *out, struct bytes arg, uint64_t *cursor);
 
+/* Do all keys of the op lie in one place? Its body must be all that `built->body` holds. */
+bool command_keys_together(const struct command_op *built);
+/* Builds a command that stands inside another one (ONCE, IF), as one op. */
+enum status command_build_inner(const struct command *command, const struct bytes *argv, size_t argc,
+                                struct command_op *out);
+
+#define SORT_GETS_MAX 256u
+struct sort_options {
+    uint8_t how;                    /* enum kv_sort */
+    int64_t first, count;           /* a negative count: all */
+    const struct bytes *by, *store; /* NULL: none; by: one with a star */
+    struct bytes gets[SORT_GETS_MAX];
+    size_t get_count;
+};
+enum status command_sort_options(const struct bytes *argv, size_t argc, struct command_op *out, bool read_only,
+                                 struct sort_options *options);
+enum status command_sort_program(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out);
+
+/* A double that is not NaN. */
+bool command_double(struct bytes arg, double *out);
+/* The last line of a builder whose command is a program. `name` is for the error where programs can't be used. */
+enum status command_program(struct command_op *out, const char *name, command_program_run run, bool writes);
+
+/* Makes the op wait, up to that many seconds, until one of its first `keys` keys has a value of that type. */
+enum status command_pop_wait(struct command_op *out, struct bytes seconds, uint8_t type, size_t keys);
+/* The last line of a builder of KV_LPOP or KV_ZPOP. */
+enum status command_pop(struct command_op *out, uint16_t opcode, const struct bytes *keys, size_t n, uint8_t end,
+                        uint8_t form, int64_t count);
+/* Builds LMPOP, ZMPOP, BLMPOP or BZMPOP. */
+enum status command_multi_pop(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t type, bool blocks);
+
 #endif

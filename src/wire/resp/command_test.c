@@ -63,7 +63,7 @@ static void test_rows(void **state)
         assert_non_null(c->build);
         assert_true(((c->flags & COMMAND_WRITE) != 0) != ((c->flags & COMMAND_READONLY) != 0));
         if (c->scope == SCOPE_ALL) continue;
-        if (c->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_NO_KEY))
+        if (c->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_KEY))
             continue; /* its keys stand behind a word, or a number; or there are none */
         assert_true(c->key_first > 0 && c->key_first < least && c->key_step > 0);
         assert_true(c->scope != SCOPE_FANOUT || (c->merge != MERGE_NONE && c->key_last == -1));

@@ -63,15 +63,18 @@ static void test_bits(void **state) { run_file("bits"); }
 static void test_keys(void **state) { run_file("keys"); }
 static void test_hashes(void **state) { run_file("hashes"); }
 static void test_sets(void **state) { run_file("sets"); }
+static void test_lists(void **state) { run_file("lists"); }
+static void test_sorted_sets(void **state) { run_file("sorted_sets"); }
 static void test_streams(void **state) { run_file("streams"); }
 static void test_once(void **state) { run_file("once"); }
 static void test_ifeq(void **state) { run_file("ifeq"); }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_strings), cmocka_unit_test(test_bits),
-                                       cmocka_unit_test(test_keys),    cmocka_unit_test(test_hashes),
-                                       cmocka_unit_test(test_sets),    cmocka_unit_test(test_streams),
-                                       cmocka_unit_test(test_once),    cmocka_unit_test(test_ifeq)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_strings),     cmocka_unit_test(test_bits),
+                                       cmocka_unit_test(test_keys),        cmocka_unit_test(test_hashes),
+                                       cmocka_unit_test(test_sets),        cmocka_unit_test(test_lists),
+                                       cmocka_unit_test(test_sorted_sets), cmocka_unit_test(test_streams),
+                                       cmocka_unit_test(test_once),        cmocka_unit_test(test_ifeq)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

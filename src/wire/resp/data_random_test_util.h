@@ -25,6 +25,7 @@ struct data_command {
     enum data_compare compare;
     bool corrupted; /* an argument was replaced: errors may be found in another order */
     bool multi_ok;
+    bool collections;   /* lists, sorted sets and HyperLogLogs are among the commands */
     bool alone;         /* it is compared with nobody who would pop other members */
     uint64_t stream_ms; /* ids of entries rise */
 };
@@ -593,6 +594,8 @@ static inline void random_stream_group(struct data_command *c, struct rng *r)
     }
 }
 
+#include "wire/resp/data_random_collections_test_util.h"
+
 /* Makes the next command. */
 static inline void data_random(struct data_command *c, struct rng *r)
 {
@@ -600,7 +603,7 @@ static inline void data_random(struct data_command *c, struct rng *r)
     c->argc = 0;
     c->compare = COMPARE_EXACT;
     c->corrupted = false;
-    switch (rng_below(r, 14)) {
+    switch (rng_below(r, c->collections ? 24 : 14)) {
     case 12:
     case 13: random_set_members(c, r); break;
     case 8:
@@ -613,13 +616,16 @@ static inline void data_random(struct data_command *c, struct rng *r)
     case 3: random_bit(c, r); break;
     case 4:
     case 5: random_key(c, r); break;
-    default: random_hash(c, r); break;
+    case 6:
+    case 7: random_hash(c, r); break;
+    default: random_collection(c, r); break;
     }
     c->starts[c->argc] = c->text.n;
     for (size_t i = 0; i < c->argc; i++)
         c->argv[i] = bytes_of(c->text.p + c->starts[i], c->starts[i + 1] - c->starts[i]);
     const struct command *row = data_find(c->argv, c->argc);
-    if (c->argc > 2 && rng_chance(r, 25) && row->key_last == 1) { /* a broken key would be in another slot */
+    if (c->argc > 2 && rng_chance(r, 25) && row->key_last == 1 &&
+        !bytes_equal(c->argv[1], BYTES_LIT("{t}lex"))) { /* a broken key would be in another slot */
         static const char *const junk[] = {"x", "", "-1", "99999999999999999999", "1.5.5", "syntax"};
         size_t from = 2 +
                       (row->arity == -3 && row->flags & COMMAND_READONLY && c->argc > 3); /* no cursor: all are good */

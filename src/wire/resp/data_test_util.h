@@ -38,8 +38,9 @@ static inline enum status data_op(struct data *d, uint16_t opcode, uint8_t flags
 /* The data commands' own tables: the door is not linked. */
 static inline const struct command *data_row(struct bytes name)
 {
-    static const struct command *const tables[] = {commands_string, commands_bit,    commands_key, commands_hash,
-                                                   commands_set,    commands_stream, commands_lock};
+    static const struct command *const tables[] = {commands_string, commands_bit,        commands_key,  commands_hash,
+                                                   commands_set,    commands_stream,     commands_lock, commands_list,
+                                                   commands_zset,   commands_hyperloglog};
     for (size_t i = 0; i < ARRAY_COUNT(tables); i++)
         for (const struct command *c = tables[i]; c->name != NULL; c++)
             if (bytes_equal_nocase(name, c->name)) return c;

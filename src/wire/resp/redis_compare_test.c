@@ -182,23 +182,24 @@ static int64_t length_of(struct compare *t, struct bytes key)
     return v.tag == 'i' ? v.number : 0;
 }
 
-static bool is_set(struct compare *t, struct bytes key)
+static bool is_sortable(struct compare *t, struct bytes key)
 {
     struct buf result = {0};
     data_op(&t->data, KV_TYPE, OP_READ, key, &result);
-    bool set = result.n > 3 && memcmp(result.p + result.n - 3, "set", 3) == 0;
+    const uint8_t *end = result.p + result.n - 3;
+    bool sortable = memcmp(end, "set", 3) == 0 || memcmp(end, "ist", 3) == 0;
     buf_deinit(&result);
-    return set;
+    return sortable;
 }
 
-/* What both can't do alike: LCS of long strings, as the tables' limits differ; SORT of a set into a list. */
+/* What both can't do alike: LCS of long strings, as the tables' limits differ; SORT with STORE, which is no single op. */
 static bool incomparable(struct compare *t)
 {
     const struct data_command *c = &t->command;
     if (c->argc >= 3 && bytes_equal_nocase(c->argv[0], "lcs"))
         return length_of(t, c->argv[1]) > 1000 || length_of(t, c->argv[2]) > 1000;
     return c->argc >= 4 && bytes_equal_nocase(c->argv[0], "sort") &&
-           bytes_equal_nocase(c->argv[c->argc - 2], "store") && is_set(t, c->argv[1]);
+           bytes_equal_nocase(c->argv[c->argc - 2], "store") && is_sortable(t, c->argv[1]);
 }
 
 static void next_command(struct compare *t)
@@ -239,7 +240,7 @@ static void run_one(struct compare *t, uint64_t number)
         print_difference(t);
         fail_msg("command %llu differs", (unsigned long long)number);
     }
-    if (c->argc < 2) return;
+    if (c->argc < 2 || c->argv[0].p[1] == 'F') return; /* PF…: equal sketches may be encoded differently */
     /* What the key is now. */
     struct bytes get[2] = {BYTES_LIT("GET"), c->argv[c->argc > 3 && bytes_equal_nocase(c->argv[0], "bitop") ? 2 : 1]};
     struct bytes info[6] = {BYTES_LIT("XINFO"), BYTES_LIT("STREAM"), {0},
@@ -369,6 +370,7 @@ static void compare_run(int proto, uint64_t seed, uint64_t count)
     memory_view_inject(&t->data.view, 50, seed);
     rng_init(&t->rng, seed);
     t->proto = proto;
+    t->command.collections = true;
     ask_line(redis.fd, proto == 3 ? "HELLO 3" : "HELLO 2", &t->theirs);
     ask_line(redis.fd, "FLUSHALL", &t->theirs);
     /* Then MAXLEN ~ and MINID ~ take entries one by one, as here. */
@@ -503,11 +505,26 @@ static void test_scripts_cover_all(void **state)
                                              "sunion",
                                              "sunionstore",
                                              "xlen",
+                                             "llen",
+                                             "lpush",
+                                             "lpushx",
+                                             "rpush",
+                                             "rpushx",
+                                             "rpoplpush",
+                                             "pfadd",
+                                             "pfcount",
+                                             "pfmerge",
+                                             "zcard",
+                                             "zmscore",
+                                             "zrank",
+                                             "zrem",
+                                             "zrevrank",
+                                             "zscore",
                                              "keys",
                                              "dbsize",
                                              "randomkey",
                                              NULL};
-    static const char *const elsewhere[] = {"flushall",  "flushdb", "dbsize", "keys",
+    static const char *const elsewhere[] = {"flushall",  "flushdb", "dbsize", "keys",    "memory|usage",
                                             "randomkey", "scan",    "once",   "outcome", /* as above; Cairn's own */
                                             NULL};
     const struct command *c;
@@ -516,7 +533,8 @@ static void test_scripts_cover_all(void **state)
     for (size_t at = 0; command_each(&at, &c);) {
         bool own = false; /* Redis has no such command: cmd_lock_test.c */
         for (const struct command *k = commands_lock; k->name != NULL; k++) own = own || k == c;
-        if (c->build == NULL || own || any_of(c->name, elsewhere)) continue;
+        bool program = command_in(commands_geo, c) || command_in(commands_script, c); /* tests/redis compares these */
+        if (c->build == NULL || own || program || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;
         if (!any_of(c->name, every_type)) wanted |= COVERED_WRONG_TYPE;
         if (!any_of(c->name, no_options)) wanted |= COVERED_BAD_ARGUMENT;
@@ -532,7 +550,7 @@ static void test_scripts_cover_all(void **state)
 /* Every line of the scripts gets the same answer from Redis, but for those marked as different. */
 static void compare_scripts(int proto)
 {
-    static const char *const names[] = {"strings", "bits", "keys", "hashes", "sets", "streams"};
+    static const char *const names[] = {"strings", "bits", "keys", "hashes", "sets", "streams", "lists", "sorted_sets"};
     struct compare *t = mem_zalloc(sizeof *t);
     size_t differ = 0;
     data_init(&t->data, wall_ms());

@@ -181,27 +181,61 @@ static void cover(const struct bytes *argv, size_t argc, struct bytes reply)
 static void test_commands_cover_the_door(void **state)
 {
     if (redis.fd < 0) skip();
-    static const char *const none[] = {"quit",        "client",    "config",         "cluster",
-                                       "object",      "table", /* it closes; containers */
-                                       "changes",              /* cmd_changes_test.c: it needs a clock that moves */
-                                       "siblings",    "conflicts", "resolve", /* resp_multi_test.c: of multi tables */
-                                       "xgroup",      "xinfo",     "client|setinfo", "client|no-touch",
-                                       "client|capa", "config|set"}; /* later; no such settings */
+    static const char *const none[] = {"quit",
+                                       "client",
+                                       "config",
+                                       "cluster",
+                                       "object",
+                                       "table",   /* it closes; containers */
+                                       "changes", /* cmd_changes_test.c: it needs a clock that moves */
+                                       "siblings",
+                                       "conflicts",
+                                       "resolve", /* resp_multi_test.c: of multi tables */
+                                       "xgroup",
+                                       "xinfo",
+                                       "client|setinfo",
+                                       "client|no-touch",
+                                       "client|capa",
+                                       "config|set",
+                                       "monitor" /* it never ends */,
+                                       "pubsub",
+                                       "script",
+                                       "function",
+                                       "slowlog",
+                                       "memory"}; /* later; no such settings */
     size_t missing = 0;
     const struct command *c;
     for (size_t at = 0; command_each(&at, &c);) {
         bool exempt = c->scope != SCOPE_DOOR;
         for (size_t i = 0; i < ARRAY_COUNT(none); i++) exempt = exempt || strcmp(c->name, none[i]) == 0;
-        static const char *const always_refused[] = {"client|caching", "config|rewrite", "move", "cluster|links",
-                                                     "cluster|replicas" /* of a node that is not there */};
+        static const char *const always_refused[] = {
+            "client|caching", "config|rewrite", "move",
+            "cluster|links",  "script|kill",    "cluster|replicas" /* of a node that is not there */};
         bool refused = false;
         for (size_t i = 0; i < ARRAY_COUNT(always_refused); i++)
             refused = refused || strcmp(c->name, always_refused[i]) == 0;
         bool no_arguments = c->arity == 1 || (c->arity == 2 && strchr(c->name, '|') != NULL);
         uint8_t wanted = refused ? FAILURE : no_arguments ? SUCCESS : SUCCESS | FAILURE;
-        static const char *const never_refused[] = {"echo",         "ping",         "watch", "command",
-                                                    "command|info", "command|docs", "info",  "cluster|keyslot",
-                                                    "config|get"};
+        static const char *const never_refused[] = {"echo",
+                                                    "ping",
+                                                    "watch",
+                                                    "command",
+                                                    "command|info",
+                                                    "command|docs",
+                                                    "info",
+                                                    "cluster|keyslot",
+                                                    "config|get",
+                                                    "subscribe",
+                                                    "psubscribe",
+                                                    "ssubscribe",
+                                                    "unsubscribe",
+                                                    "punsubscribe",
+                                                    "sunsubscribe",
+                                                    "publish",
+                                                    "spublish",
+                                                    "pubsub|numsub",
+                                                    "pubsub|shardnumsub",
+                                                    "script|exists"};
         bool cannot_fail = false;
         for (size_t i = 0; i < ARRAY_COUNT(never_refused); i++)
             cannot_fail = cannot_fail || strcmp(c->name, never_refused[i]) == 0;

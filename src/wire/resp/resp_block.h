@@ -21,6 +21,9 @@ static inline bool resp_conn_blocked(const struct resp_conn *c) { return c->bloc
 /* A command whose builder says that it may wait. Nothing is pending on the connection. */
 void resp_block_start(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                       const struct point *at);
+/* Likewise of a command that was built with a command_wait.pop_type (resp_pop.c). */
+void resp_pop_start(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                    const struct command_op *built);
 /* Ends the waiting of a blocked connection: with nil, or with an error that stays valid. If it is just being
  * served, it gets what it waited for all the same. */
 static inline void resp_block_end(struct resp_conn *c, const char *error) { c->block->end(c->block, error); }

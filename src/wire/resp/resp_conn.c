@@ -13,6 +13,8 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
 
 static void conn_turn(struct env_task *task);
@@ -110,7 +112,7 @@ static size_t run_input(struct resp_conn *c, struct bytes in)
             c->kill = true; /* somebody makes a browser talk to us */
             return in.n;
         }
-        if (!resp_execute(c, c->parser.argv, c->parser.argc)) {
+        if (!resp_stats_execute(c, c->parser.argv, c->parser.argc)) {
             c->stalled = true;
             break;
         }
@@ -320,6 +322,7 @@ void resp_conn_close(struct resp_conn *c)
     }
     if (c->steps != NULL) resp_steps_lost(c->steps);
     env_stream_close(c->stream);
+    resp_pubsub_drop(c);
     resp_txn_drop(c);
     resp_watch_drop(c);
     mem_free(c->watches);
@@ -386,15 +389,19 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
 void resp_conn_describe(const struct resp_conn *c, struct buf *out)
 {
     uint64_t now = env_now_ns(c->door->env);
-    buf_printf(out, "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%d sub=0 psub=0 ssub=0 multi=%d ",
-               (unsigned long long)c->id, env_stream_peer(c->stream), c->door->config.laddr,
-               c->name != NULL ? c->name : "", (unsigned long long)((now - c->since_ns) / NS_PER_S),
-               (unsigned long long)((now - c->active_ns) / NS_PER_S),
-               resp_conn_blocked(c) ? "b"
-               : c->txn != NULL     ? "x"
-               : c->readonly        ? "r"
-                                    : "N",
-               c->database != TABLE_NO_DATABASE ? c->database : -1, c->txn != NULL ? (int)resp_txn_count(c) : -1);
+    buf_printf(
+        out, "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%d sub=%zu psub=%zu ssub=%zu multi=%d ",
+        (unsigned long long)c->id, env_stream_peer(c->stream), c->door->config.laddr, c->name != NULL ? c->name : "",
+        (unsigned long long)((now - c->since_ns) / NS_PER_S), (unsigned long long)((now - c->active_ns) / NS_PER_S),
+        resp_conn_blocked(c)                       ? "b"
+        : resp_pubsub_subscribed(c)                ? "P"
+        : resp_pubsub_count(c, TOPIC_MONITOR) != 0 ? "O"
+        : c->txn != NULL                           ? "x"
+        : c->readonly                              ? "r"
+                                                   : "N",
+        c->database != TABLE_NO_DATABASE ? c->database : -1, resp_pubsub_count(c, TOPIC_CHANNEL),
+        resp_pubsub_count(c, TOPIC_PATTERN), resp_pubsub_count(c, TOPIC_SHARD_CHANNEL),
+        c->txn != NULL ? (int)resp_txn_count(c) : -1);
     size_t unsent = resp_conn_unsent(c);
     buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=default redir=-1 resp=%u",
                c->watch_count, c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",

@@ -9,6 +9,9 @@
 #include "table/place.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_peers.h"
+#include "wire/resp/resp_pubsub.h"
+#include "wire/resp/resp_stats.h"
 
 void resp_door_config_init(struct resp_door_config *c)
 {
@@ -27,6 +30,8 @@ void resp_door_config_init(struct resp_door_config *c)
         .keys_reply_max = 16u << 20,
         .data_args_max = 65536,
         .txn_commands_max = 16384,
+        .subscriber_bytes_max = 32u << 20,
+        .script_ns = 5 * NS_PER_S,
         .wait_max_ms = 24ull * 3600 * 1000,
         .client_id_first = 1,
         .client_id_step = 1,
@@ -64,6 +69,8 @@ struct resp_door *resp_door_new(const struct resp_door_config *config)
         uint64_t random = env_random_u64(d->env);
         d->dealt[i] = (struct dealt_turn){(uint32_t)random, (uint32_t)(random >> 33)};
     }
+    d->counts = resp_stats_new();
+    d->last_asking = env_random_u64(d->env) >> 1; /* so that answers to an earlier start of the node match nothing */
     d->multi = multi_new(config->gate);
     list_init(&d->conns);
     list_init(&d->late);
@@ -74,6 +81,7 @@ void resp_door_close_all(struct resp_door *d)
 {
     for (struct link *k; (k = list_first(&d->conns)) != NULL;) resp_conn_close(CONTAINER_OF(k, struct resp_conn, link));
     ASSERT(d->conn_count == 0);
+    resp_peers_stop(d);
 }
 
 void resp_door_stop(struct resp_door *d)
@@ -111,6 +119,7 @@ void resp_door_tick(struct resp_door *d)
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
     resp_memory_tick(d);
+    resp_stats_tick(d);
 }
 
 void resp_door_free(struct resp_door *d)
@@ -119,6 +128,10 @@ void resp_door_free(struct resp_door *d)
     resp_door_close_all(d);
     ASSERT(resp_door_busy(d) == 0); /* the gate has no requests of this door any more */
     multi_free(d->multi);
+    resp_stats_free(d->counts);
+    resp_pubsub_free(d);
+    resp_scripts_free(d->scripts);
+    map_deinit(&d->askings);
     while (d->cmds != NULL) {
         struct resp_cmd *cmd = d->cmds;
         d->cmds = cmd->next;

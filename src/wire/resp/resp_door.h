@@ -12,6 +12,8 @@
 #include "wire/budget.h"
 #include "wire/resp/resp_parse.h"
 
+struct catalog_table;
+struct mesh_frame;
 struct resp_conn;
 struct resp_door;
 struct table_users;
@@ -24,6 +26,8 @@ struct resp_round {
 
 struct resp_door_config {
     struct gate *gate;
+    struct data *data;
+    struct mesh *mesh;           /* NULL: there are no other nodes */
     struct budget_share *budget; /* of the memory that connections hold; NULL: no bound but their own */
     uint32_t table;              /* what database 0 is */
     struct resp_limits limits;   /* of the parser */
@@ -40,11 +44,13 @@ struct resp_door_config {
     /* Arguments of a command on keys, and of all that a transaction has: each may be a row, and they are applied together, so that
      * every copy's store is held up by them. */
     size_t data_args_max;
-    size_t txn_commands_max; /* queued by MULTI; their bytes are bounded by limits.command_max */
-    uint64_t wait_max_ms;    /* what WAIT … 0 means */
-    bool redirects;          /* answer MOVED for slots led elsewhere, as Redis Cluster does */
-    uint16_t port;           /* the one listened on, for INFO */
-    char laddr[64];          /* "host:port" listened on, for CLIENT LIST */
+    size_t txn_commands_max;     /* queued by MULTI; their bytes are bounded by limits.command_max */
+    size_t subscriber_bytes_max; /* a subscriber with more unsent is disconnected */
+    uint64_t script_ns;          /* for which a script may run */
+    uint64_t wait_max_ms;        /* what WAIT … 0 means */
+    bool redirects;              /* answer MOVED for slots led elsewhere, as Redis Cluster does */
+    uint16_t port;               /* the one listened on, for INFO */
+    char laddr[64];              /* "host:port" listened on, for CLIENT LIST */
     /* Client ids are first, first + step, …: shards of a node take turns. */
     uint64_t client_id_first, client_id_step;
     /* Takes a round to all doors of the node, the one that asks included, then back. NULL: this is the only door. */
@@ -67,7 +73,8 @@ struct map;
 
 struct resp_door_stats {
     uint64_t connections, rejected, commands, errors, bytes_in, bytes_out, slow_closed, stalled_closed, killed;
-    uint64_t blocked; /* clients that wait, now */
+    uint64_t expired_keys, evicted_keys; /* by the partitions that this shard leads */
+    uint64_t blocked;                    /* clients that wait, now */
 };
 
 struct resp_door *resp_door_new(const struct resp_door_config *config);
@@ -82,6 +89,9 @@ void resp_door_close_all(struct resp_door *d);
 void resp_door_tick(struct resp_door *d);
 /* Changes what may be changed while it runs. Connections that are open, and values that are stored, stay. */
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects);
+void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f); /* MESH_REDIS */
+/* A partition of the table that this shard leads has removed a key because it expired, or evicted it. t may be NULL. */
+void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, bool evicted);
 size_t resp_door_clients(const struct resp_door *d);
 size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */

@@ -1,11 +1,13 @@
 /* resp_execute.c - a parsed command is looked up, checked against its table, and handed to what runs it.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
 #include "base/mutation.h"
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
+#include "wire/resp/resp_notify.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_multi.h"
@@ -18,12 +20,13 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
         *out_step = 1;
         return command_stream_keys(argv, argc, out_first, out_last);
     }
-    if (command->flags & COMMAND_KEY_COUNT) {
+    if (command->flags & (COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND) && command->key_first == 0) {
         uint64_t count;
-        *out_first = 2;
+        size_t first = command->flags & COMMAND_KEY_COUNT ? 2 : 3;
+        *out_first = first;
         *out_step = 1;
-        if (!bytes_to_u64(argv[1], &count) || count == 0 || count > argc - 2) return false;
-        *out_last = (size_t)count + 1;
+        if (!bytes_to_u64(argv[first - 1], &count) || count == 0 || count > argc - first) return false;
+        *out_last = first + (size_t)count - 1;
         return true;
     }
     if (command->key_first <= 0 || (size_t)command->key_first >= argc) return false;
@@ -38,7 +41,14 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
 
 static void unknown_command(const struct bytes *argv, size_t argc, struct buf *out)
 {
+    static const char *const left_out[] = {"fcall", "fcall_ro", "dump", "restore", "migrate"};
     struct buf text = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(left_out); i++) {
+        if (!bytes_equal_nocase(argv[0], left_out[i])) continue;
+        resp_put_errorf(out, "ERR unknown command '%s': Cairn has %s", left_out[i],
+                        i < 2 ? "no functions; use EVAL" : "no DUMP, RESTORE or MIGRATE");
+        return;
+    }
     buf_put_bytes(&text, BYTES_LIT("ERR unknown command '"));
     buf_put(&text, argv[0].p, MIN(argv[0].n, 128));
     buf_put_bytes(&text, BYTES_LIT("', with args beginning with: "));
@@ -56,6 +66,11 @@ static void unknown_command(const struct bytes *argv, size_t argc, struct buf *o
 static void unknown_subcommand(const struct command *command, struct bytes sub, struct buf *out)
 {
     char upper[40];
+    if (strcmp(command->name, "function") == 0) {
+        resp_put_errorf(out, "ERR unknown subcommand '%.*s': Cairn has no functions; use EVAL", (int)MIN(sub.n, 128),
+                        (const char *)sub.p);
+        return;
+    }
     size_t n = strlen(command->name);
     for (size_t i = 0; i <= n; i++) {
         char ch = command->name[i];
@@ -134,6 +149,8 @@ struct command_op resp_conn_op(const struct resp_conn *c, struct buf *body, stru
                                .by = c->by,
                                .database = c->database,
                                .first_version = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2,
+                               .version_1_only = gate_cluster_version(c->door->gate) < CLUSTER_VERSION_2 ||
+                                                 c->session.replication == REPLICATION_PAXOS,
                                .cluster = cfg->redirects};
 }
 
@@ -153,6 +170,7 @@ static bool one_slot(const struct resp_conn *c, const struct bytes *argv, size_t
 
 void resp_conn_run_door(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
+    c->last_command = command;
     resp_door_handler(command)->run(c, argv, argc);
 }
 
@@ -188,6 +206,7 @@ bool resp_conn_look(struct resp_conn *c)
     c->table_epoch = gate_epoch(g);
     c->value_max = t != NULL ? t->is.value_max : 0;
     c->full = t != NULL ? t->full : 0;
+    c->notifies = resp_notify_wanted(c->door, t);
     c->salt.any = t != NULL && t->salted_count != 0;
     if (t != NULL) c->by = definition_keys_by(&t->is);
     resp_level_refresh(c, t);
@@ -237,6 +256,20 @@ static bool refused(struct resp_conn *c, const struct command *command, const st
     return (c->full != 0 || c->value_max != 0) && beyond_limits(c, &d);
 }
 
+/* Is it a command that this cluster or this kind of table does not have? Then the error is written. */
+static bool too_new(struct resp_conn *c, const struct command *command)
+{
+    struct error err;
+    enum status st = gate_require_version(c->door->gate, CLUSTER_VERSION_2, command->name, &err);
+    if (st == ST_OK && command->scope != SCOPE_DOOR && (is_dealt(c->by) || c->session.replication == REPLICATION_PAXOS))
+        st = error_set(&err, ST_UNSUPPORTED, "round-robin, salted and multi-master tables do not have the command '%s'",
+                       command->name);
+    if (st == ST_OK) return false;
+    if (c->txn != NULL) resp_txn_spoil(c);
+    resp_put_status(resp_conn_out(c), true, st, err.text);
+    return true;
+}
+
 /* Of a table whose keys have parts. False: it comes again. */
 static bool execute_dealt(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
@@ -277,6 +310,9 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
             resp_job_parts(c, command, argv, argc, &at);
             return true;
         }
+        /* Its builder finds that it has to be a program. */
+        if (command->flags & COMMAND_VERSION_2 || (command->flags & COMMAND_WRITE && resp_notify_applies(c, command)))
+            return resp_execute_slot(c, command, argv, argc, &at);
         if (command->scope == SCOPE_SLOT) {
             resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
             return true;
@@ -307,6 +343,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         buf_put_bytes(resp_conn_out(c), buf_view(&d->scratch));
         return true;
     }
+    c->found_command = command;
+    if (c->subscriber != NULL && resp_pubsub_refuses(c, command)) return true;
     c->held = paused(c, command);
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
@@ -314,6 +352,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;
+    if (command->flags & COMMAND_VERSION_2 && too_new(c, command)) return true;
     if (c->txn != NULL && resp_txn_queues(command)) {
         resp_txn_queue(c, command, argv, argc);
         return true;

@@ -9,6 +9,7 @@
 #define CAIRN_WIRE_RESP_RESP_INTERNAL_H
 
 #include "base/list.h"
+#include "base/map.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "session/gate/gate.h"
@@ -35,6 +36,15 @@
 
 enum cmd_state { CMD_FREE, CMD_WAITING, CMD_RUNNING, CMD_DONE, CMD_AGAIN };
 
+/* What the slow log needs of a command that is not answered at once (resp_stats.c). */
+struct command_trace {
+    uint64_t began_ns;
+    size_t reply_at; /* in the connection's output, if resp_cmd_out has put the reply there; else SIZE_MAX */
+    uint32_t argc;   /* 0: it is not to be logged */
+    uint8_t n;
+    uint8_t text[99]; /* of as many arguments as fit: length u32, bytes */
+};
+
 struct resp_cmd {
     struct link link;       /* conn->pending, in order of arrival */
     struct resp_cmd *group; /* RUNNING: the next of those that its request carries, in order */
@@ -53,6 +63,7 @@ struct resp_cmd {
     bool on_parts;          /* of a salted key */
     struct demands demands; /* of the first of a group: its own, while its request has those of all */
     struct resp_receipt receipt;
+    struct command_trace trace;
     struct request request;
 };
 
@@ -87,6 +98,11 @@ struct resp_door {
     struct buf nowhere;       /* replies nobody wants (CLIENT REPLY OFF) */
     struct resp_receipt_text receipt_texts[RECEIPT_TEXTS];
     struct resp_door_stats stats;
+    struct resp_stats *counts;
+    struct resp_pubsub *pubsub;   /* NULL: nobody has subscribed yet */
+    struct resp_scripts *scripts; /* NULL: nobody has sent one yet */
+    struct map askings;           /* resp_peers.c: its questions that wait for other nodes, by number */
+    uint64_t last_asking;
     uint64_t started_ns;
     uint64_t swept_ns; /* when it last looked for commands that stay unfinished */
     bool stopping;
@@ -165,6 +181,10 @@ struct resp_conn {
     size_t barrier_bytes;     /* of the results that the barrier under way has gathered */
     struct slot_table *slots; /* NULL while nothing is pending */
     const struct command *last_command;
+    const struct command *found_command; /* the one that is being executed; NULL: its name or arity is wrong */
+    struct resp_subscriber *subscriber;  /* NULL: it has not subscribed to anything */
+    size_t subscribed_bytes;
+    bool notifies;                   /* its writes make keyspace notifications, as of table_epoch */
     struct resp_block *block;        /* NULL: it is not blocked */
     char *name, *lib_name, *lib_ver; /* NULL: none */
 
@@ -267,6 +287,10 @@ const struct command *resp_command_lookup(const struct bytes *argv, size_t argc,
 void resp_door_pause(struct resp_door *d, uint64_t until_ns, bool all);
 void resp_door_clear_scratch(struct resp_door *d); /* and gives a large one back */
 void resp_door_go_round(struct resp_door *d, struct resp_round *r);
+
+/* ---- script/ ---- */
+
+void resp_scripts_free(struct resp_scripts *all); /* NULL is fine */
 
 /* ---- cmd_door.c: the commands that have no op ---- */
 

@@ -17,7 +17,7 @@ void resp_memory_report(struct resp_conn *c);
 static inline size_t resp_memory_of_input(const struct resp_conn *c)
 {
     return c->in.cap + c->room.cap + c->parser.argv_cap * sizeof(struct bytes) + c->parser.scratch.cap +
-           c->watch_keys.cap + c->pending_bytes + c->barrier_bytes;
+           c->watch_keys.cap + c->pending_bytes + c->barrier_bytes + c->subscribed_bytes;
 }
 
 /* After anything that may have changed what the connection holds. It, or others, may be evicted: that empties their output, and sets

@@ -10,6 +10,8 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_program.h"
+#include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_salt.h"
@@ -44,6 +46,9 @@ static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *comm
     cmd->write = cmd->in_slot = cmd->alone = false;
     cmd->on_parts = c->salt.table != 0;
     cmd->receipt.number = 0;
+    cmd->trace.began_ns = c->active_ns;
+    cmd->trace.argc = 0;
+    cmd->trace.reply_at = SIZE_MAX;
     cmd->silent = c->reply_off || c->reply_skip;
     return cmd;
 }
@@ -283,6 +288,7 @@ struct buf *resp_cmd_out(struct resp_cmd *cmd)
         return &c->door->nowhere;
     }
     out_prepare(c);
+    cmd->trace.reply_at = MIN(cmd->trace.reply_at, c->out.n);
     return &c->out;
 }
 
@@ -304,6 +310,7 @@ static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct requ
         if (r->status == ST_OK) resp_receipt_add(&cmd->receipt, r);
         resp_receipt_end(c, &cmd->receipt, cmd->proto, out);
     }
+    size_t reply_at = out->n;
     if (results != NULL) {
         if (!resp_put_result_from(out, cmd->proto, results)) resp_put_errorf(out, MALFORMED);
     } else if (r->status == ST_OK) {
@@ -312,6 +319,7 @@ static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct requ
         c->door->stats.errors++;
         resp_put_status(out, cmd->write, r->status, r->err.text);
     }
+    resp_stats_ended(c, cmd, bytes_of(out->p + reply_at, out->n - reply_at));
     cmd->state = CMD_DONE;
     resp_pending_grow(c, cmd);
 }
@@ -457,6 +465,9 @@ void resp_cmd_done(struct resp_cmd *cmd)
         return;
     }
     ASSERT(c->barrier && c->pending_count == 1);
+    size_t reply_at = cmd->trace.reply_at;
+    resp_stats_ended(c, cmd,
+                     reply_at < c->out.n ? bytes_of(c->out.p + reply_at, c->out.n - reply_at) : buf_view(&cmd->reply));
     c->barrier = false;
     resp_salt_leave(c);
     buf_clear(&c->salt.blocked);
@@ -485,10 +496,18 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
     struct command_op op = resp_conn_op(c, &cmd->request.body, &cmd->reply);
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
     op.slot = at->slot;
+    op.takes_program = d->config.data != NULL && !op.version_1_only && !is_dealt(c->by);
     if (command->build(argv, argc, &op) != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&cmd->reply));
         resp_cmd_give(cmd);
         return true;
+    }
+    if (op.wait.pop_type != 0 || (!op.wait.asked && op.takes_program && resp_program_needed(c, command, &op))) {
+        bool quiet = resp_conn_quiet(c);
+        if (quiet && op.wait.pop_type != 0) resp_pop_start(c, command, argv, argc, &op);
+        else if (quiet) resp_program_start(c, command, argv, argc, !(op.flags & OP_READ));
+        resp_cmd_give(cmd);
+        return quiet;
     }
     if (op.wait.asked) {
         resp_cmd_give(cmd);

@@ -9,6 +9,7 @@
 #include "table/place.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_job.h"
+#include "wire/resp/resp_notify.h"
 
 #define WATCHES_MAX 4096u
 
@@ -36,6 +37,7 @@ struct resp_txn {
     struct buf bytes;
     struct buf key;  /* of the last data command; not its point, for the table may be repartitioned before the next */
     bool cross_slot; /* they lie in several places */
+    bool programs;   /* its data commands run one by one, as a program (resp_program.h) */
     bool spoiled;
     uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
 };
@@ -107,6 +109,7 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     if (!resp_command_keys(command, argv, argc, &first, &last, &step)) return true;
     for (size_t i = first + step; i <= last; i += step) {
         if (place_together(c->by, argv[first], argv[i])) continue;
+        if (command->flags & COMMAND_VERSION_2 && t->once_ms == 0 && t->ifs == 0) break; /* it will be a program */
         refuse(c, command_cross_slot(c->by));
         return false;
     }
@@ -162,6 +165,14 @@ static const char *no_transactions(const struct resp_conn *c)
            "independently. A table with conflicts paxos has them";
 }
 
+/* The op's body is what its buffer holds from `at` on. */
+static bool needs_program(const struct resp_conn *c, const struct command *command, struct command_op op, size_t at)
+{
+    struct buf body = {.p = op.body->n != at ? op.body->p + at : NULL, .n = op.body->n - at};
+    op.body = &body;
+    return resp_program_needed(c, command, &op);
+}
+
 void resp_txn_queue(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct resp_txn *t = c->txn;
@@ -188,6 +199,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         struct buf error = {0};
         struct command_op op = resp_conn_op(c, &t->bytes, &error);
         op.queued = true;
+        op.takes_program = cfg->data != NULL && !op.version_1_only && t->once_ms == 0 && t->ifs == 0;
         if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(c->door->env);
         if (!join_slot(c, command, argv, argc)) return;
         if (command->build(argv, argc, &op) != ST_OK) {
@@ -209,6 +221,11 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
             q.opcode = op.opcode;
             q.flags = op.flags;
             t->ops++;
+            t->programs = t->programs ||
+                          (op.takes_program && op.opcode != KV_IF && needs_program(c, command, op, q.at));
+            t->writes = t->writes || !(op.flags & OP_READ);
+            q.argc = op.program != NULL ? argc : 0;
+            for (size_t i = 0; i < q.argc; i++) buf_put_lp(&t->bytes, argv[i]);
         }
         buf_deinit(&error);
     } else {
@@ -294,11 +311,25 @@ static void exec_result(struct resp_job *j, size_t number, struct bytes encoded)
     }
 }
 
+/* For mem_free. */
+static struct bytes *arguments_of(const struct resp_txn *t, const struct queued *q)
+{
+    struct reader args = reader_of(bytes_of(t->bytes.p + q->at, q->n));
+    struct bytes *argv = mem_alloc(q->argc * sizeof *argv);
+    for (size_t k = 0; k < q->argc; k++) argv[k] = reader_lp(&args);
+    ASSERT(reader_done(&args));
+    return argv;
+}
+
 /* One queued command's reply; `results` stands at its result if it is a data command. */
 static void exec_one(struct resp_conn *c, const struct resp_txn *t, size_t i, struct reader *results, struct buf *out)
 {
     const struct queued *q = &t->queue[i];
     struct bytes bytes = bytes_of(t->bytes.p + q->at, q->n);
+    if (q->op && t->programs) {
+        buf_put_bytes(out, reader_lp(results));
+        return;
+    }
     if (q->op) {
         if (!resp_put_result_from(out, c->proto, results)) resp_put_errorf(out, "ERR internal error: malformed result");
         return;
@@ -311,10 +342,7 @@ static void exec_one(struct resp_conn *c, const struct resp_txn *t, size_t i, st
         resp_put_error(out, bytes);
         return;
     }
-    struct reader args = reader_of(bytes);
-    struct bytes *argv = mem_alloc(q->argc * sizeof *argv);
-    for (size_t k = 0; k < q->argc; k++) argv[k] = reader_lp(&args);
-    ASSERT(reader_done(&args));
+    struct bytes *argv = arguments_of(t, q);
     c->out_elsewhere = out;
     if (q->command->scope == SCOPE_ALL) resp_job_all(c, q->command, argv, q->argc);
     else resp_conn_run_door(c, q->command, argv, q->argc);
@@ -361,9 +389,9 @@ static void exec_build(struct resp_conn *c, struct exec *e)
         const struct resp_watch *w = &c->watches[i];
         watches[i] = (struct kv_watch){bytes_of(c->watch_keys.p + w->key_at, w->key_n), w->version};
     }
-    kv_build_multi(&e->body, watches, c->watch_count, e->txn.ops);
+    kv_build_multi(&e->body, watches, c->watch_count, e->txn.programs ? 0 : e->txn.ops);
     mem_free(watches);
-    for (size_t i = 0; i < e->txn.count; i++) {
+    for (size_t i = 0; i < e->txn.count && !e->txn.programs; i++) {
         const struct queued *q = &e->txn.queue[i];
         if (!q->op) continue;
         kv_build_multi_op(&e->body, q->opcode, q->flags, bytes_of(e->txn.bytes.p + q->at, q->n));
@@ -389,6 +417,81 @@ static struct exec *exec_new(struct resp_conn *c)
     e->job.reply = exec_reply;
     e->job.free = exec_free;
     return e;
+}
+
+/* ---- EXEC as a program: exec.body has the watches alone, and exec.results gets the replies, lp each ---- */
+
+static bool add_key(void *keys, struct bytes key, bool read)
+{
+    buf_put(keys, &key, sizeof key);
+    return true;
+}
+
+/* Locks all keys that are known beforehand, together, so that transactions queue up and do not deadlock. */
+static enum status lock_keys(struct resp_program *p, const struct exec *e)
+{
+    struct buf keys = {0};
+    op_keys(&(struct op){.opcode = KV_MULTI, .body = buf_view(&e->body)}, add_key, &keys);
+    for (const struct queued *q = e->txn.queue; q < e->txn.queue + e->txn.count; q++) {
+        size_t first, last, step;
+        if (!q->op) continue;
+        if (q->argc == 0) {
+            op_keys(&(struct op){.opcode = q->opcode, .body = bytes_of(e->txn.bytes.p + q->at, q->n)}, add_key, &keys);
+            continue;
+        }
+        struct bytes *argv = arguments_of(&e->txn, q);
+        if (resp_command_keys(q->command, argv, q->argc, &first, &last, &step))
+            buf_put(&keys, argv + first, (last - first + 1) * sizeof *argv);
+        mem_free(argv);
+    }
+    enum status st = data_run_lock(p->session, p->table, (const void *)keys.p, keys.n / sizeof(struct bytes), &p->err);
+    buf_deinit(&keys);
+    return st;
+}
+
+static enum status exec_program(struct resp_program *p, void *ctx, struct buf *out)
+{
+    struct exec *e = ctx;
+    struct reader watched = {0};
+    struct buf reply = {0};
+    enum status st = lock_keys(p, e);
+    if (st == ST_OK) st = resp_program_op(p, KV_MULTI, 0, buf_view(&e->body), &watched);
+    e->aborted = st == ST_OK && reader_u8(&watched) == 'N';
+    for (const struct queued *q = e->txn.queue; q < e->txn.queue + e->txn.count && st == ST_OK && !e->aborted; q++) {
+        if (!q->op) continue;
+        struct buf body = {.p = e->txn.bytes.p + q->at, .n = q->n};
+        struct bytes *argv = q->argc != 0 ? arguments_of(&e->txn, q) : NULL;
+        buf_clear(&reply);
+        if (argv != NULL) st = resp_program_command(p, q->command, argv, q->argc, &reply);
+        else
+            st = resp_program_built(
+                p, q->command, &(struct command_op){.opcode = q->opcode, .flags = q->flags, .body = &body}, &reply);
+        buf_put_lp(out, buf_view(&reply));
+        mem_free(argv);
+        if (st == ST_OK && out->n > p->door->config.reply_max)
+            st = error_set(&p->err, ST_TOO_LARGE, "the reply is too large");
+        if (st == ST_OK) st = data_yield(p->session, &p->err);
+    }
+    buf_deinit(&reply);
+    return st;
+}
+
+static void exec_program_done(void *ctx, const struct buf *out)
+{
+    struct exec *e = ctx;
+    struct resp_cmd *cmd = e->job.cmd;
+    e->aborted = e->aborted && out != NULL;
+    if (out != NULL) buf_put_bytes(&e->results, buf_view(out));
+    if (out != NULL && cmd->conn != NULL) e->job.reply(&e->job, &cmd->reply, cmd->proto);
+    e->job.free(&e->job);
+    resp_cmd_done(cmd);
+}
+
+static void exec_start(struct exec *e, struct resp_cmd *cmd)
+{
+    e->job.cmd = cmd;
+    if (e->txn.programs) resp_program_spawn(cmd, exec_program, exec_program_done, e);
+    else resp_job_start(&e->job, cmd, 1);
 }
 
 /* ---- EXEC in steps ----
@@ -442,7 +545,7 @@ static void steps_run_operation(struct steps *s, struct resp_conn *c)
     c->out_elsewhere = &s->error; /* in case there is no room for it */
     struct resp_cmd *step = resp_conn_barrier(c, command_find(BYTES_LIT("exec")), true);
     c->out_elsewhere = NULL;
-    if (step != NULL) resp_job_start(&s->exec->job, step, 1);
+    if (step != NULL) exec_start(s->exec, step);
     else s->in_operation = false;
 }
 
@@ -541,7 +644,7 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_nil_array(out, c->proto);
     } else if (watched && t->ops != 0 && c->watch_table != c->table) {
         resp_put_errorf(out, "ERR not executed: what is watched is in another table");
-    } else if (t->cross_slot || (watched && !point_equal(&c->watch_at, &at))) {
+    } else if (!t->programs && (t->cross_slot || (watched && !point_equal(&c->watch_at, &at)))) {
         resp_put_errorf(out, "%s", command_cross_slot(c->by));
     } else if (t->once_ms != 0 && (t->ops == 0 || t->flushed)) {
         resp_put_errorf(out, "ERR not executed: a transaction with an id needs a command on keys, and can't flush");
@@ -572,7 +675,7 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         struct resp_cmd *cmd = resp_conn_barrier(c, command_find(BYTES_LIT("exec")), true);
         if (cmd != NULL) {
             struct exec *e = exec_new(c);
-            resp_job_start(&e->job, cmd, 1);
+            exec_start(e, cmd);
             return;
         }
     }

@@ -91,7 +91,9 @@ enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf 
     if (*out_refusal != NULL) return ST_OK;
     if (kv_is_string(k)) return string_to(run, k, &dot, out);
     if (type == KV_HASH || type == KV_TYPE_SET) return elements_to(run, k, &dot, out, out_refusal);
-    *out_refusal = type == KV_STREAM ? "it is a stream" : "it is a lock";
+    *out_refusal = type == KV_STREAM      ? "it is a stream"
+                   : type == KV_TYPE_LOCK ? "it is a lock"
+                                          : "it is a list or a sorted set";
     return ST_OK;
 }
 

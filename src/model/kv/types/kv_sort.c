@@ -1,4 +1,4 @@
-/* kv_sort.c - SORT: the members of a set in order.
+/* kv_sort.c - SORT: the members of a set, list or sorted set in order.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Numbers are doubles, read by strtod as Redis does. That rounds in one way only, so every replica finds the same order. */
@@ -6,14 +6,14 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_type.h"
 
 struct sorted {
     double number; /* 0 where the order is that of the bytes */
     struct bytes member;
 };
 
-/* Members differ, so two are never equal, and the order backwards is the order turned round. */
+/* Members that compare equal are the same bytes, so the order backwards is the order turned round. */
 static int compare(const void *a, const void *b)
 {
     const struct sorted *x = a, *y = b;
@@ -32,7 +32,7 @@ static bool read_number(struct bytes text, struct buf *copy, double *out)
     return *end == 0 && errno != ERANGE && !isnan(*out);
 }
 
-/* SORT, SORT_PART. Of the types that Redis sorts there are only sets here. */
+/* SORT, SORT_PART. */
 enum status kv_op_sort(struct kv_run *run)
 {
     struct kv_key k;
@@ -44,12 +44,12 @@ enum status kv_op_sort(struct kv_run *run)
         return kv_malformed(run);
     enum status st = kv_open(run, &k, key);
     if (st != ST_OK) return st;
-    if (!kv_may_be(&k, KV_TYPE_SET)) return kv_wrong_type(run);
+    if (k.head.type != KV_NONE && kv_type_of(k.head.type)->members == NULL) return kv_wrong_type(run);
     uint64_t n = k.head.count;
     first = MIN(first, n);
     count = MIN(count, n - first);
     struct buf *members = kv_temp(run), *list = kv_temp(run), *copy = kv_temp(run);
-    if (n != 0) st = kv_elements_put(run, &k, KV_HASH_FIELDS, members);
+    if (n != 0) st = kv_type_of(k.head.type)->members(run, &k, members);
     if (st == ST_OK) st = kv_answers(run, n * sizeof(struct sorted)); /* it is memory just as well */
     if (st != ST_OK) return st;
     struct sorted *all = (void *)buf_extend(list, n * sizeof *all);
@@ -67,7 +67,7 @@ enum status kv_op_sort(struct kv_run *run)
     return ST_OK;
 }
 
-/* It would store a list, and there are none here. What is empty is stored as Redis does: the destination goes. */
+/* SORT with STORE as cluster version 1 has it, without lists. What is empty is stored as Redis does: the destination goes. */
 enum status kv_op_sort_store(struct kv_run *run)
 {
     struct kv_key k;

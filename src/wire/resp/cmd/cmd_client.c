@@ -8,6 +8,7 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_conn.h"
+#include "wire/resp/resp_pubsub.h"
 
 #define SYNTAX "ERR syntax error"
 
@@ -24,14 +25,26 @@ void cmd_client_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
     buf_deinit(&text);
 }
 
-/* 0: no such type; 1: normal clients, which all are; 2: a type there are none of. */
-static int client_type(struct bytes name)
+enum client_type {
+    CLIENTS_ALL,
+    CLIENTS_NORMAL,
+    CLIENTS_PUBSUB,
+    CLIENTS_NONE /* a type that there are none of */,
+    CLIENTS_UNKNOWN
+};
+
+static enum client_type client_type(struct bytes name)
 {
-    if (bytes_equal_nocase(name, "normal")) return 1;
-    return bytes_equal_nocase(name, "master") || bytes_equal_nocase(name, "replica") ||
-                   bytes_equal_nocase(name, "slave") || bytes_equal_nocase(name, "pubsub")
-               ? 2
-               : 0;
+    if (bytes_equal_nocase(name, "normal")) return CLIENTS_NORMAL;
+    if (bytes_equal_nocase(name, "pubsub")) return CLIENTS_PUBSUB;
+    bool known = bytes_equal_nocase(name, "master") || bytes_equal_nocase(name, "replica") ||
+                 bytes_equal_nocase(name, "slave");
+    return known ? CLIENTS_NONE : CLIENTS_UNKNOWN;
+}
+
+static bool is_of_type(const struct resp_conn *c, enum client_type type)
+{
+    return type == CLIENTS_ALL || type == (resp_pubsub_subscribed(c) ? CLIENTS_PUBSUB : CLIENTS_NORMAL);
 }
 
 static void unknown_type(struct buf *out, struct bytes name)
@@ -53,7 +66,8 @@ struct client_round {
     uint64_t *ids; /* NULL: any */
     size_t id_count;
     struct buf addr, laddr;
-    bool has_addr, has_laddr, old_form, skip_me, none; /* none: of a type that there are none of */
+    bool has_addr, has_laddr, old_form, skip_me;
+    enum client_type type;
     /* what came of it */
     struct buf text;
     int64_t killed; /* or unblocked */
@@ -116,7 +130,7 @@ static bool id_wanted(const struct client_round *r, uint64_t id)
 
 static void list_each(struct client_round *r, struct resp_conn *c)
 {
-    if (!r->none && id_wanted(r, c->id)) resp_conn_describe(c, &r->text);
+    if (is_of_type(c, r->type) && id_wanted(r, c->id)) resp_conn_describe(c, &r->text);
 }
 
 static void list_reply(struct client_round *r, struct buf *out, int proto)
@@ -129,10 +143,9 @@ static bool list_parse(struct client_round *r, const struct bytes *argv, size_t 
 {
     if (argc == 2) return true;
     if (argc == 4 && bytes_equal_nocase(argv[2], "type")) {
-        int type = client_type(argv[3]);
-        r->none = type == 2;
-        if (type == 0) unknown_type(out, argv[3]);
-        return type != 0;
+        r->type = client_type(argv[3]);
+        if (r->type == CLIENTS_UNKNOWN) unknown_type(out, argv[3]);
+        return r->type != CLIENTS_UNKNOWN;
     }
     if (argc < 4 || !bytes_equal_nocase(argv[2], "id")) {
         resp_put_errorf(out, SYNTAX);
@@ -165,7 +178,7 @@ static void kill_each(struct client_round *r, struct resp_conn *c)
     bool me = c->id == r->me;
     if (r->has_addr && !bytes_equal(buf_view(&r->addr), bytes_str(env_stream_peer(c->stream)))) return;
     if (r->has_laddr && !bytes_equal(buf_view(&r->laddr), bytes_str(c->door->config.laddr))) return;
-    if (!id_wanted(r, c->id) || r->none || (me && r->skip_me) || c->kill) return;
+    if (!id_wanted(r, c->id) || !is_of_type(c, r->type) || (me && r->skip_me) || c->kill) return;
     r->killed++;
     r->enough = r->old_form;
     c->door->stats.killed++;
@@ -207,9 +220,8 @@ static bool kill_parse(struct client_round *r, const struct bytes *argv, size_t 
             r->ids[0] = id;
             r->id_count = 1;
         } else if (bytes_equal_nocase(argv[i], "type")) {
-            int type = client_type(value);
-            r->none = type == 2;
-            if (type != 0) continue;
+            r->type = client_type(value);
+            if (r->type != CLIENTS_UNKNOWN) continue;
             unknown_type(out, value);
             return false;
         } else if (bytes_equal_nocase(argv[i], "addr")) {

@@ -15,6 +15,12 @@ static const char *group_of(const struct command *command)
     if (command_in(commands_stream, command) || strncmp(command->name, "xgroup", 6) == 0 ||
         strncmp(command->name, "xinfo", 5) == 0)
         return "stream";
+    if (command_in(commands_list, command)) return "list";
+    if (command_in(commands_zset, command)) return "sorted-set";
+    if (command_in(commands_hyperloglog, command)) return "hyperloglog";
+    if (command_in(commands_geo, command)) return "geo";
+    if (command_in(commands_script, command) || strncmp(command->name, "script", 6) == 0) return "scripting";
+    if (strstr(command->name, "subscribe") != NULL || strstr(command->name, "pub") != NULL) return "pubsub";
     if (command_in(commands_lock, command)) return "lock";
     if (command_in(commands_key, command)) return "generic";
     static const char *const transactions[] = {"multi", "exec", "discard", "watch", "unwatch"};
@@ -192,6 +198,11 @@ static void put_key_specs(struct buf *out, int proto, const struct command *cmd)
     } else if (cmd->flags & COMMAND_KEY_COUNT) {
         resp_put_set(out, proto, 1);
         put_key_spec(out, proto, use.first, use.notes, (struct key_place){.first = 1, .counted = true});
+    } else if (cmd->flags & COMMAND_KEY_COUNT_SECOND) {
+        resp_put_set(out, proto, first != 0 ? 2 : 1);
+        if (first != 0) put_key_spec(out, proto, OW | UPDATE, NULL, (struct key_place){NULL, first, 0, 1, 0});
+        put_key_spec(out, proto, first != 0 ? RO | ACCESS : use.first, use.notes,
+                     (struct key_place){.first = 2, .counted = true});
     } else if (first <= 0) {
         resp_put_set(out, proto, 0);
     } else if (use.others == 0) {
@@ -209,10 +220,20 @@ static void put_key_specs(struct buf *out, int proto, const struct command *cmd)
 /* Redis's category beside "write", "fast" and such; NULL: none. */
 static const char *category_of(const struct command *cmd)
 {
-    static const char *const named[][2] = {{"bitmap", "@bitmap"},    {"connection", "@connection"},
-                                           {"generic", "@keyspace"}, {"hash", "@hash"},
-                                           {"set", "@set"},          {"stream", "@stream"},
-                                           {"string", "@string"},    {"transactions", "@transaction"}};
+    static const char *const named[][2] = {{"bitmap", "@bitmap"},
+                                           {"connection", "@connection"},
+                                           {"generic", "@keyspace"},
+                                           {"hash", "@hash"},
+                                           {"set", "@set"},
+                                           {"stream", "@stream"},
+                                           {"string", "@string"},
+                                           {"transactions", "@transaction"},
+                                           {"list", "@list"},
+                                           {"sorted-set", "@sortedset"},
+                                           {"hyperloglog", "@hyperloglog"},
+                                           {"geo", "@geo"},
+                                           {"pubsub", "@pubsub"},
+                                           {"scripting", "@scripting"}};
     const char *group = group_of(cmd);
     for (size_t i = 0; i < ARRAY_COUNT(named); i++)
         if (strcmp(group, named[i][0]) == 0) return named[i][1];
@@ -230,7 +251,8 @@ static void put_info(struct buf *out, int proto, const struct command *cmd)
     if (cmd->flags & COMMAND_FAST) flags.word[flags.n++] = "fast";
     if (cmd->flags & COMMAND_NO_MULTI) flags.word[flags.n++] = "no_multi";
     if (cmd->flags & COMMAND_BLOCKING) flags.word[flags.n++] = "blocking";
-    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT)) flags.word[flags.n++] = "movablekeys";
+    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND))
+        flags.word[flags.n++] = "movablekeys";
     if (cmd->flags & COMMAND_WRITE) categories.word[categories.n++] = "@write";
     if (cmd->flags & COMMAND_READONLY) categories.word[categories.n++] = "@read";
     if (cmd->flags & COMMAND_ADMIN) categories.word[categories.n++] = "@admin";
@@ -421,9 +443,13 @@ static void get_keys(struct resp_conn *c, const struct bytes *argv, size_t argc,
         resp_put_errorf(out, "ERR The command has no key arguments");
     } else {
         const struct bytes *store = sort_store_key(cmd, argv, argc);
-        resp_put_array(out, (last - first) / step + 1 + (store != NULL));
+        uint64_t sources = 0; /* of ZUNIONSTORE and its kin, whose key specification has the destination only */
+        if (cmd->flags & COMMAND_KEY_COUNT_SECOND && cmd->key_first != 0 && bytes_to_u64(argv[2], &sources))
+            sources = MIN(sources, argc - 3);
+        resp_put_array(out, (last - first) / step + 1 + (store != NULL) + sources);
         for (size_t i = first; i <= last; i += step)
             put_key(out, c->proto, with_flags, argv[i], key_flags_of(cmd, argv, argc, (i - first) / step));
+        for (size_t i = 0; i < sources; i++) put_key(out, c->proto, with_flags, argv[3 + i], RO | ACCESS);
         if (store != NULL) put_key(out, c->proto, with_flags, *store, OW | UPDATE);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "wire/resp/resp_conn.h"
 #include "wire/resp/resp_job.h"
+#include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_txn.h"
 
 #define ROW_COMMAND(name, arity, flags, first, last, run, barrier) \
@@ -22,6 +23,13 @@ const struct door_handler *resp_door_handler(const struct command *command)
 
 void cmd_ping(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
+    if (argc <= 2 && c->proto == 2 && resp_pubsub_subscribed(c)) { /* in the form of a message */
+        struct buf *out = resp_conn_out(c);
+        resp_put_array(out, 2);
+        resp_put_bulk_str(out, "pong");
+        resp_put_bulk(out, argc == 2 ? argv[1] : BYTES_LIT(""));
+        return;
+    }
     if (argc > 2) resp_put_errorf(resp_conn_out(c), "ERR wrong number of arguments for 'ping' command");
     else if (argc == 2) resp_put_bulk(resp_conn_out(c), argv[1]);
     else buf_put(resp_conn_out(c), "+PONG\r\n", 7);
@@ -119,6 +127,7 @@ void cmd_reset(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     resp_txn_drop(c);
     resp_watch_drop(c);
+    resp_pubsub_drop(c);
     resp_conn_set_text(&c->name, bytes_of(NULL, 0));
     resp_conn_use_default(c);
     c->session = (struct resp_session){0};

@@ -10,6 +10,8 @@
 #define CLIENT_ROUND (COMMAND_ADMIN | COMMAND_APART) /* it asks the other shards */
 
 #define TABLE_CHANGE (COMMAND_ADMIN | COMMAND_NO_MULTI)
+#define SUBSCRIBES   (COMMAND_VERSION_2 | COMMAND_NO_MULTI)
+#define ASKS_PEERS   (COMMAND_VERSION_2 | COMMAND_APART)
 #define FOLLOWS      (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_NO_MULTI)
 
 /* One row per command: name, arity, flags, first key, last key, handler, barrier. A container (its sub-commands are
@@ -28,7 +30,7 @@
     X("readwrite", 1, COMMAND_FAST, 0, 0, cmd_readwrite, false)                        \
     X("asking", 1, COMMAND_FAST, 0, 0, cmd_asking, false)                              \
     X("time", 1, COMMAND_FAST, 0, 0, cmd_time, false)                                  \
-    X("info", -1, 0, 0, 0, cmd_info, true)                                             \
+    X("info", -1, COMMAND_APART, 0, 0, cmd_info, true)                                 \
     X("wait", 3, COMMAND_APART, 0, 0, cmd_wait, true)                                  \
     X("multi", 1, COMMAND_FAST, 0, 0, resp_txn_begin, false)                           \
     X("exec", 1, 0, 0, 0, resp_txn_exec, true)                                         \
@@ -65,8 +67,8 @@
     X("command|help", 2, 0, 0, 0, cmd_help, false)                                     \
     X("config", -2, 0, 0, 0, NULL, false)                                              \
     X("config|get", -3, COMMAND_ADMIN, 0, 0, cmd_config_get, false)                    \
-    X("config|set", -4, COMMAND_ADMIN, 0, 0, cmd_config_set, false)                    \
-    X("config|resetstat", 2, COMMAND_ADMIN, 0, 0, cmd_config_resetstat, false)         \
+    X("config|set", -4, CLIENT_ROUND, 0, 0, cmd_config_set, true)                      \
+    X("config|resetstat", 2, CLIENT_ROUND, 0, 0, cmd_config_resetstat, true)           \
     X("config|rewrite", 2, COMMAND_ADMIN, 0, 0, cmd_config_rewrite, false)             \
     X("config|help", 2, 0, 0, 0, cmd_help, false)                                      \
     X("cluster", -2, 0, 0, 0, NULL, false)                                             \
@@ -109,6 +111,37 @@
     X("receipt", -1, COMMAND_FAST | COMMAND_NO_MULTI, 0, 0, cmd_receipt, true)         \
     X("at", -3, COMMAND_NO_MULTI, 3, 3, cmd_at, false)                                 \
     X("changes", -2, FOLLOWS, 0, 0, cmd_changes, true)                                 \
+    X("subscribe", -2, SUBSCRIBES, 0, 0, cmd_subscribe, true)                          \
+    X("psubscribe", -2, SUBSCRIBES, 0, 0, cmd_subscribe, true)                         \
+    X("ssubscribe", -2, SUBSCRIBES, 0, 0, cmd_subscribe, true)                         \
+    X("unsubscribe", -1, SUBSCRIBES, 0, 0, cmd_unsubscribe, true)                      \
+    X("punsubscribe", -1, SUBSCRIBES, 0, 0, cmd_unsubscribe, true)                     \
+    X("sunsubscribe", -1, SUBSCRIBES, 0, 0, cmd_unsubscribe, true)                     \
+    X("publish", 3, ASKS_PEERS | COMMAND_FAST, 0, 0, cmd_publish, true)                \
+    X("spublish", 3, ASKS_PEERS | COMMAND_FAST, 0, 0, cmd_publish, true)               \
+    X("pubsub", -2, 0, 0, 0, NULL, false)                                              \
+    X("pubsub|channels", -2, ASKS_PEERS, 0, 0, cmd_pubsub_topics, true)                \
+    X("pubsub|shardchannels", -2, ASKS_PEERS, 0, 0, cmd_pubsub_topics, true)           \
+    X("pubsub|numpat", 2, ASKS_PEERS, 0, 0, cmd_pubsub_topics, true)                   \
+    X("pubsub|numsub", -2, ASKS_PEERS, 0, 0, cmd_pubsub_subscribers, true)             \
+    X("pubsub|shardnumsub", -2, ASKS_PEERS, 0, 0, cmd_pubsub_subscribers, true)        \
+    X("pubsub|help", 2, 0, 0, 0, cmd_help, false)                                      \
+    X("script", -2, 0, 0, 0, NULL, false)                                              \
+    X("script|load", 3, ASKS_PEERS, 0, 0, cmd_script_load, true)                       \
+    X("script|exists", -3, ASKS_PEERS, 0, 0, cmd_script_exists, true)                  \
+    X("script|flush", -2, ASKS_PEERS, 0, 0, cmd_script_flush, true)                    \
+    X("script|kill", 2, ASKS_PEERS, 0, 0, cmd_script_kill, true)                       \
+    X("script|help", 2, 0, 0, 0, cmd_help, false)                                      \
+    X("function", -2, 0, 0, 0, NULL, false)                                            \
+    X("function|flush", -2, 0, 0, 0, cmd_function_flush, false)                        \
+    X("monitor", 1, SUBSCRIBES | COMMAND_ADMIN, 0, 0, cmd_monitor, true)               \
+    X("slowlog", -2, 0, 0, 0, NULL, false)                                             \
+    X("slowlog|get", -2, CLIENT_ROUND, 0, 0, cmd_slowlog, true)                        \
+    X("slowlog|len", 2, CLIENT_ROUND, 0, 0, cmd_slowlog, true)                         \
+    X("slowlog|reset", 2, CLIENT_ROUND, 0, 0, cmd_slowlog, true)                       \
+    X("slowlog|help", 2, 0, 0, 0, cmd_help, false)                                     \
+    X("memory", -2, 0, 0, 0, NULL, false)                                              \
+    X("memory|help", 2, 0, 0, 0, cmd_help, false)                                      \
     X("object", -2, 0, 0, 0, NULL, false)                                              \
     X("object|help", 2, 0, 0, 0, cmd_help, false)
 
@@ -196,6 +229,21 @@ DOOR_HANDLER(cmd_session);
 DOOR_HANDLER(cmd_receipt);
 /* resp_execute.c */
 DOOR_HANDLER(cmd_at);
+/* resp_pubsub.c */
+DOOR_HANDLER(cmd_subscribe);
+DOOR_HANDLER(cmd_unsubscribe);
+DOOR_HANDLER(cmd_publish);
+DOOR_HANDLER(cmd_pubsub_topics);
+DOOR_HANDLER(cmd_pubsub_subscribers);
+DOOR_HANDLER(cmd_monitor);
+/* resp_stats.c */
+DOOR_HANDLER(cmd_slowlog);
+/* script/script_command.c */
+DOOR_HANDLER(cmd_script_load);
+DOOR_HANDLER(cmd_script_exists);
+DOOR_HANDLER(cmd_script_flush);
+DOOR_HANDLER(cmd_script_kill);
+DOOR_HANDLER(cmd_function_flush);
 #undef DOOR_HANDLER
 
 /* A name without blanks and control characters, as CLIENT SETNAME demands. */

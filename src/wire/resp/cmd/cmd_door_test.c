@@ -26,7 +26,7 @@ static void test_replies(void **state)
         {"foo a b c\r\n", "-ERR unknown command 'foo', with args beginning with: 'a' 'b' 'c' \r\n"},
         {"foo \"\\r\\nx\"\r\n", "-ERR unknown command 'foo', with args beginning with: '  x' \r\n"},
         {"*1\r\n$0\r\n\r\n", "-ERR unknown command '', with args beginning with: \r\n"},
-        {"subscribe x\r\n", "-ERR unknown command 'subscribe', with args beginning with: 'x' \r\n"},
+        {"latency x\r\n", "-ERR unknown command 'latency', with args beginning with: 'x' \r\n"},
         {"client|id\r\n", "-ERR unknown command 'client|id', with args beginning with: \r\n"},
         {"client\r\n", "-ERR wrong number of arguments for 'client' command\r\n"},
         {"client foo bar\r\n", "-ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n"},

@@ -197,14 +197,61 @@ static const char *const table_help[] = {
     "    Prints this help.",
     NULL,
 };
+static const char *const pubsub_help[] = {
+    "CHANNELS [<pattern>]",
+    "    List the channels that have subscribers on any node.",
+    "NUMPAT",
+    "    Count the patterns that have subscribers.",
+    "NUMSUB [<channel> ...]",
+    "    Count the subscribers of each channel, not those of patterns.",
+    "SHARDCHANNELS [<pattern>]",
+    "    As CHANNELS, of shard channels.",
+    "SHARDNUMSUB [<channel> ...]",
+    "    As NUMSUB, of shard channels.",
+    "HELP",
+    "    Prints this help.",
+    NULL,
+};
+static const char *const script_help[] = {
+    "EXISTS <sha1> [<sha1> ...]",
+    "    Say of each script whether any node has it.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Make all nodes forget all scripts.",
+    "KILL",
+    "    Stop the scripts that have run for a second or more. They have no effect.",
+    "LOAD <script>",
+    "    Give a script to all nodes without running it.",
+    "HELP",
+    "    Prints this help.",
+    NULL,
+};
+static const char *const slowlog_help[] = {
+    "GET [<count>]",
+    "    Show the newest slow commands of this node: 10 by default, all for -1.",
+    "LEN",
+    "    Count them.",
+    "RESET",
+    "    Forget them.",
+    "HELP",
+    "    Prints this help.",
+    NULL,
+};
+static const char *const memory_help[] = {
+    "USAGE <key> [SAMPLES <count>]",
+    "    Estimate the bytes of a key's rows, before compression.",
+    "HELP",
+    "    Prints this help.",
+    NULL,
+};
 
 static const struct {
     const char *name, *upper;
     const char *const *lines;
-} containers[] = {{"client", "CLIENT", client_help}, {"command", "COMMAND", command_help},
-                  {"config", "CONFIG", config_help}, {"cluster", "CLUSTER", cluster_help},
-                  {"object", "OBJECT", object_help}, {"table", "TABLE", table_help},
-                  {"xgroup", "XGROUP", xgroup_help}, {"xinfo", "XINFO", xinfo_help}};
+} containers[] = {
+    {"client", "CLIENT", client_help},    {"command", "COMMAND", command_help}, {"config", "CONFIG", config_help},
+    {"cluster", "CLUSTER", cluster_help}, {"object", "OBJECT", object_help},    {"table", "TABLE", table_help},
+    {"xgroup", "XGROUP", xgroup_help},    {"xinfo", "XINFO", xinfo_help},       {"pubsub", "PUBSUB", pubsub_help},
+    {"script", "SCRIPT", script_help},    {"slowlog", "SLOWLOG", slowlog_help}, {"memory", "MEMORY", memory_help}};
 
 void cmd_help(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/units.h"
+#include "model/kv/kv_build_types.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_cursor.h"
@@ -124,48 +125,63 @@ BUILD(build_object_refcount) { return build_object_as(argv, out, KV_OBJECT_REFCO
 BUILD(build_object_idletime) { return build_object_as(argv, out, KV_OBJECT_IDLETIME); }
 BUILD(build_object_freq) { return build_object_as(argv, out, KV_OBJECT_FREQ); }
 
-static enum status build_sort_as(const struct bytes *argv, size_t argc, struct command_op *out, bool read_only)
+enum status command_sort_options(const struct bytes *argv, size_t argc, struct command_op *out, bool read_only,
+                                 struct sort_options *options)
 {
-    struct bytes to = {0};
-    bool store = false;
-    uint8_t how = 0;
-    int64_t first = 0, count = -1; /* negative: all */
+    *options = (struct sort_options){.count = -1};
     for (size_t i = 2; i < argc; i++) {
         size_t left = argc - i - 1;
         if (command_word(argv[i], "asc")) {
-            how &= (uint8_t)~KV_SORT_DOWN;
+            options->how &= (uint8_t)~KV_SORT_DOWN;
         } else if (command_word(argv[i], "desc")) {
-            how |= KV_SORT_DOWN;
+            options->how |= KV_SORT_DOWN;
         } else if (command_word(argv[i], "alpha")) {
-            how |= KV_SORT_BYTES;
+            options->how |= KV_SORT_BYTES;
         } else if (command_word(argv[i], "limit") && left >= 2) {
-            if (command_i64(out, argv[i + 1], &first) != ST_OK || command_i64(out, argv[i + 2], &count) != ST_OK)
+            if (command_i64(out, argv[i + 1], &options->first) != ST_OK ||
+                command_i64(out, argv[i + 2], &options->count) != ST_OK)
                 return ST_INVALID;
             i += 2;
         } else if (!read_only && command_word(argv[i], "store") && left >= 1) {
-            to = argv[++i];
-            store = true;
+            options->store = &argv[++i];
         } else if (command_word(argv[i], "by") && left >= 1) {
-            struct bytes pattern = argv[++i];
-            if (pattern.n != 0 && memchr(pattern.p, '*', pattern.n) != NULL)
-                return command_fail(out, "ERR BY option of SORT denied in Cluster mode.");
-            how |= KV_SORT_ANY;
+            const struct bytes *pattern = &argv[++i];
+            if (pattern->n != 0 && memchr(pattern->p, '*', pattern->n) != NULL) options->by = pattern;
+            else options->how |= KV_SORT_ANY;
         } else if (command_word(argv[i], "get") && left >= 1) {
-            return command_fail(out, "ERR GET option of SORT denied in Cluster mode.");
+            if (options->get_count == SORT_GETS_MAX)
+                return command_fail(out, "ERR SORT takes at most %u GET patterns", SORT_GETS_MAX);
+            options->gets[options->get_count++] = argv[++i];
         } else {
             return command_fail(out, ERROR_SYNTAX);
         }
     }
-    if (!store && how == 0 && first <= 0 && count < 0) {
+    return ST_OK;
+}
+
+static enum status build_sort_as(const struct bytes *argv, size_t argc, struct command_op *out, bool read_only)
+{
+    struct sort_options o;
+    if (command_sort_options(argv, argc, out, read_only, &o) != ST_OK) return ST_INVALID;
+    bool any_order = out->queued && o.how & KV_SORT_ANY; /* a script expects a set in the order of its bytes */
+    bool patterns = o.by != NULL || o.get_count != 0;
+    /* Redis Cluster's clients expect all keys of a command to lie in its slot. */
+    bool denied = out->cluster && (patterns || (o.store != NULL && !place_together(out->by, argv[1], *o.store)));
+    if (out->takes_program && !denied && (any_order || patterns || o.store != NULL))
+        return command_program(out, "SORT", command_sort_program, o.store != NULL);
+    if (patterns)
+        return command_fail(out, "ERR %s option of SORT denied in Cluster mode.", o.by != NULL ? "BY" : "GET");
+    if (o.store == NULL && o.how == 0 && o.first <= 0 && o.count < 0) {
         kv_build_key(out->body, argv[1]);
         return command_is(out, KV_SORT, OP_READ);
     }
-    if (!store) {
-        kv_build_sort(out->body, argv[1], how, (uint64_t)MAX(first, 0), count < 0 ? UINT64_MAX : (uint64_t)count);
+    if (o.store == NULL) {
+        kv_build_sort(out->body, argv[1], o.how, (uint64_t)MAX(o.first, 0),
+                      o.count < 0 ? UINT64_MAX : (uint64_t)o.count);
         return command_is(out, KV_SORT_PART, OP_READ);
     }
-    if (!place_together(out->by, argv[1], to)) return command_fail(out, "%s", command_cross_slot(out->by));
-    kv_build_two(out->body, argv[1], to);
+    if (!place_together(out->by, argv[1], *o.store)) return command_fail(out, "%s", command_cross_slot(out->by));
+    kv_build_two(out->body, argv[1], *o.store);
     return command_is(out, KV_SORT_STORE, 0);
 }
 
@@ -181,6 +197,15 @@ BUILD(build_scan)
     if (command_scan_options(argv, argc, 2, out, &pattern, &count, &type) != ST_OK) return ST_INVALID;
     kv_build_scan(out->body, cursor_position(cursor), count, type, pattern);
     return command_is(out, KV_SCAN, OP_READ);
+}
+
+BUILD(build_memory_usage)
+{
+    int64_t samples = 0; /* how many elements are looked at is fixed */
+    if (argc != 3 && (argc != 5 || !command_word(argv[3], "samples"))) return command_fail(out, ERROR_SYNTAX);
+    if (argc == 5 && command_i64(out, argv[4], &samples) != ST_OK) return ST_INVALID;
+    kv_build_key(out->body, argv[2]);
+    return samples < 0 ? command_fail(out, ERROR_SYNTAX) : command_is(out, KV_USAGE, OP_READ);
 }
 
 BUILD(build_dbsize) { return command_is(out, KV_DBSIZE, OP_READ); }
@@ -269,7 +294,7 @@ BUILD(build_once)
         return command_fail_arity(out, command->name);
     struct command_op op = *out;
     op.body = &body;
-    enum status st = command->build(argv + 3, n, &op);
+    enum status st = command_build_inner(command, argv + 3, n, &op);
     if (st == ST_OK && op.flags & OP_READ)
         st = command_fail(out, "ERR '%s' can't have an id: it changes nothing", command->name);
     if (st == ST_OK) st = command_once_fits(&op, argv[1], buf_view(&body));
@@ -307,6 +332,7 @@ const struct command commands_key[] = {
     {"flushall", -1, SCOPE_ALL, MERGE_OK, WRITE | APART, 0, 0, 0, build_flush},
     {"flushdb", -1, SCOPE_ALL, MERGE_OK, WRITE | APART, 0, 0, 0, build_flush},
     {"keys", 2, SCOPE_ALL, MERGE_NONE, READ | APART, 0, 0, 0, build_keys},
+    {"memory|usage", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_VERSION_2, 2, 2, 1, build_memory_usage},
     {"object|encoding", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_encoding},
     {"object|freq", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_freq},
     {"object|idletime", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_idletime},

@@ -4,9 +4,14 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "table/notify.h"
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/resp_peers.h"
+#include "wire/resp/resp_stats.h"
 
 /* ---- INFO ---- */
+
+#define INFO_SECTIONS_MAX 64u /* several times as many as there are */
 
 /* Of the door: the sections that only it knows. The rest is the gate's. */
 static void info_server(const struct resp_door *d, struct buf *out)
@@ -21,8 +26,7 @@ static void info_server(const struct resp_door *d, struct buf *out)
 
 static void info_clients(const struct resp_door *d, struct buf *out)
 {
-    buf_printf(out, "# Clients\r\nconnected_clients:%zu\r\nmaxclients:%zu\r\nblocked_clients:%llu\r\n", d->conn_count,
-               d->config.clients_max, (unsigned long long)d->stats.blocked);
+    buf_printf(out, "# Clients\r\nconnected_clients:%zu\r\nmaxclients:%zu\r\n", d->conn_count, d->config.clients_max);
 }
 
 static void info_persistence(const struct resp_door *d, struct buf *out)
@@ -77,68 +81,77 @@ static void info_section(const struct resp_door *d, const char *name, struct buf
     buf_deinit(&own);
 }
 
-/* An INFO that waits until every shard has counted its keys. */
-struct info_round {
-    struct resp_round round;
-    struct resp_cmd *cmd;
-    struct buf sections;
-};
-
-/* sections: their names, each with a zero byte behind it. The empty name stands for all. */
-static void info_reply(const struct resp_door *d, const struct buf *sections_wanted, struct buf *out, int proto)
+static const char *eviction_name(const struct catalog_table *t, char *text, size_t max)
 {
-    struct buf text = {0};
-    for (size_t at = 0; at < sections_wanted->n;) {
-        const char *name = (const char *)sections_wanted->p + at;
-        info_section(d, name, &text);
-        at += strlen(name) + 1;
+    if (t == NULL || t->is.extra[TABLE_EXTRA_EVICTION] == EVICTION_NONE) return "noeviction";
+    definition_show(&t->is, TABLE_OPTION_EVICTION, text, max);
+    return text;
+}
+
+/* Adds lines at the end of the section with that head, if the text has it. */
+static void extend_section(struct buf *text, const char *head, struct bytes lines)
+{
+    const uint8_t *begin = text->n != 0 ? memmem(text->p, text->n, head, strlen(head)) : NULL;
+    if (begin == NULL || lines.n == 0) return;
+    const uint8_t *gap = memmem(begin, text->n - (size_t)(begin - text->p), "\r\n\r\n", 4);
+    size_t at = gap != NULL ? (size_t)(gap - text->p) + 2 : text->n, behind = text->n - at;
+    buf_extend(text, lines.n);
+    memmove(text->p + at + lines.n, text->p + at, behind);
+    memcpy(text->p + at, lines.p, lines.n);
+}
+
+static bool names_section(struct bytes names, const char *name)
+{
+    for (struct reader r = reader_of(names); reader_left(&r) != 0;)
+        if (bytes_equal_nocase(reader_lp(&r), name)) return true;
+    return false;
+}
+
+/* names: the sections that were asked for, lp each. */
+static void reply_info(struct resp_conn *c, struct bytes names, struct bytes stats, struct buf *out)
+{
+    struct buf text = {0}, lines = {0};
+    bool all = names_section(names, "all") || names_section(names, "everything");
+    bool usual = all || names.n == 0 || names_section(names, "default");
+    if (usual) info_section(c->door, "", &text);
+    for (struct reader r = reader_of(names); !usual && reader_left(&r) != 0;) {
+        struct bytes given = reader_lp(&r);
+        char name[32];
+        if (given.n == 0 || given.n >= sizeof name) continue;
+        for (size_t k = 0; k < given.n; k++) name[k] = (char)tolower(given.p[k]);
+        name[given.n] = 0;
+        if (!names_section(bytes_of(r.p, reader_left(&r)), name)) info_section(c->door, name, &text);
     }
-    resp_put_verbatim(out, proto, buf_view(&text));
+    resp_stats_info(stats, "clients", &lines);
+    extend_section(&text, "# Clients\r\n", buf_view(&lines));
+    buf_clear(&lines);
+    resp_stats_info(stats, "stats", &lines);
+    extend_section(&text, "# Stats\r\n", buf_view(&lines));
+    const struct catalog_table *t = gate_table(c->door->gate, c->table);
+    char policy[32];
+    buf_clear(&lines);
+    buf_printf(&lines, "maxmemory:%llu\r\nmaxmemory_policy:%s\r\n", t != NULL ? (unsigned long long)t->is.bytes_max : 0,
+               eviction_name(t, policy, sizeof policy));
+    extend_section(&text, "# Memory\r\n", buf_view(&lines));
+    if (all || names_section(names, "commandstats")) {
+        buf_printf(&text, "%s# Commandstats\r\n", text.n != 0 ? "\r\n" : "");
+        resp_stats_info(stats, "commandstats", &text);
+    }
+    if (usual || names_section(names, "errorstats")) {
+        buf_printf(&text, "%s# Errorstats\r\n", text.n != 0 ? "\r\n" : "");
+        resp_stats_info(stats, "errorstats", &text);
+    }
+    resp_put_verbatim(out, c->proto, buf_view(&text));
     buf_deinit(&text);
-}
-
-static void info_visit(struct resp_round *round, struct resp_door *d) { d->config.count_keys(d->config.ctx); }
-
-static void info_done(struct resp_round *round)
-{
-    struct info_round *r = CONTAINER_OF(round, struct info_round, round);
-    struct resp_cmd *cmd = r->cmd;
-    if (cmd->conn != NULL) info_reply(cmd->door, &r->sections, &cmd->reply, cmd->proto);
-    buf_deinit(&r->sections);
-    mem_free(r);
-    resp_cmd_done(cmd);
-}
-
-/* Returns whether the keyspace is among the sections. */
-static bool info_parse(const struct bytes *argv, size_t argc, struct buf *out_sections)
-{
-    bool all = argc == 1, keyspace = false;
-    for (size_t i = 1; i < argc; i++)
-        all = all || bytes_equal_nocase(argv[i], "all") || bytes_equal_nocase(argv[i], "everything") ||
-              bytes_equal_nocase(argv[i], "default");
-    if (all) buf_put_u8(out_sections, 0);
-    for (size_t i = 1; i < argc && !all; i++) {
-        if (argv[i].n == 0 || argv[i].n >= 32 || memchr(argv[i].p, 0, argv[i].n) != NULL) continue;
-        for (size_t k = 0; k < argv[i].n; k++) buf_put_u8(out_sections, (uint8_t)tolower(argv[i].p[k]));
-        buf_put_u8(out_sections, 0);
-        keyspace = keyspace || bytes_equal_nocase(argv[i], "keyspace");
-    }
-    return all || keyspace;
+    buf_deinit(&lines);
 }
 
 void cmd_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct buf wanted = {0};
-    bool counts = info_parse(argv, argc, &wanted) && c->door->config.count_keys != NULL && c->steps == NULL;
-    struct resp_cmd *cmd = counts ? resp_conn_barrier(c, command_find(BYTES_LIT("info")), false) : NULL;
-    if (cmd == NULL) {
-        if (!counts) info_reply(c->door, &wanted, resp_conn_out(c), c->proto);
-        buf_deinit(&wanted);
-        return;
-    }
-    struct info_round *r = mem_zalloc(sizeof *r);
-    *r = (struct info_round){.round = {info_visit, info_done}, .cmd = cmd, .sections = wanted};
-    resp_door_go_round(c->door, &r->round);
+    struct buf names = {0};
+    for (size_t i = 1; i < MIN(argc, INFO_SECTIONS_MAX); i++) buf_put_lp(&names, argv[i]);
+    resp_peers_command(c, PEERS_STATS, buf_view(&names), reply_info);
+    buf_deinit(&names);
 }
 
 /* ---- CONFIG ---- */
@@ -198,7 +211,38 @@ bool resp_glob(struct bytes pattern, struct bytes text)
 /* What Redis clients ask for, and what is true here whatever the settings are. */
 static const struct {
     const char *name, *value;
-} fixed[] = {{"appendonly", "yes"}, {"appendfsync", "always"}, {"save", ""}, {"databases", "16"}};
+} fixed[] = {
+    {"appendonly", "yes"},      {"appendfsync", "always"},       {"save", ""}, {"databases", "16"}, {"timeout", "0"},
+    {"lua-time-limit", "5000"}, {"busy-reply-threshold", "5000"}};
+
+/* Redis's names for what is a table's option or belongs to the front end. */
+enum own_setting { MAXMEMORY, MAXMEMORY_POLICY, NOTIFY_EVENTS, SLOWLOG_THRESHOLD, SLOWLOG_LENGTH, OWN_SETTINGS };
+static const char *const own_names[OWN_SETTINGS] = {"maxmemory", "maxmemory-policy", "notify-keyspace-events",
+                                                    "slowlog-log-slower-than", "slowlog-max-len"};
+
+static enum own_setting own_setting_named(struct bytes name)
+{
+    enum own_setting which = 0;
+    while (which < OWN_SETTINGS && !bytes_equal_nocase(name, own_names[which])) which++;
+    return which;
+}
+
+/* Notifications are set for all databases; a size and a policy for the connection's. */
+static const struct catalog_table *table_of_setting(const struct resp_conn *c, enum own_setting which)
+{
+    return gate_table(c->door->gate, which == NOTIFY_EVENTS ? c->door->config.table : c->table);
+}
+
+static void own_setting_show(const struct resp_conn *c, enum own_setting which, char *out, size_t max)
+{
+    const struct catalog_table *t = table_of_setting(c, which);
+    struct slowlog_settings slowlog = resp_stats_slowlog_settings(c->door);
+    char policy[32];
+    if (which == MAXMEMORY) snprintf(out, max, "%llu", t != NULL ? (unsigned long long)t->is.bytes_max : 0);
+    else if (which == MAXMEMORY_POLICY) snprintf(out, max, "%s", eviction_name(t, policy, sizeof policy));
+    else if (which == NOTIFY_EVENTS) notify_show(t != NULL ? t->is.extra[TABLE_EXTRA_NOTIFY] : 0, out);
+    else snprintf(out, max, "%lld", (long long)(which == SLOWLOG_LENGTH ? slowlog.length_max : slowlog.slower_than_us));
+}
 
 static bool is_fixed(struct bytes name)
 {
@@ -218,7 +262,10 @@ void cmd_config_get(struct resp_conn *c, const struct bytes *argv, size_t argc)
         if (at < ARRAY_COUNT(fixed)) {
             name = fixed[at].name;
             snprintf(value, sizeof value, "%s", fixed[at].value);
-        } else if (!gate_config_get(c->door->gate, own, &name, value, sizeof value)) {
+        } else if (own < OWN_SETTINGS) {
+            name = own_names[own];
+            own_setting_show(c, (enum own_setting)own, value, sizeof value);
+        } else if (!gate_config_get(c->door->gate, own - OWN_SETTINGS, &name, value, sizeof value)) {
             break;
         }
         for (size_t i = 2; i < argc; i++) {
@@ -241,6 +288,57 @@ static void text_of(struct bytes in, char *out, size_t max)
     out[n] = 0;
 }
 
+/* The options of one table that a CONFIG SET changes, as the arguments of TABLE ALTER. */
+struct alteration {
+    const struct catalog_table *table;
+    struct bytes argv[3 + 2 * OWN_SETTINGS];
+    size_t argc;
+    char size[24];
+};
+
+/* A number with one of Redis's units: k is 1000 and kb 1024, and so on. */
+static bool parse_memory(struct bytes text, uint64_t *out)
+{
+    static const char *const units[] = {"", "b", "k", "kb", "m", "mb", "g", "gb"};
+    size_t digits = 0, unit = 0;
+    while (digits < text.n && isdigit(text.p[digits])) digits++;
+    while (unit < ARRAY_COUNT(units) && !bytes_equal_nocase(bytes_of(text.p + digits, text.n - digits), units[unit]))
+        unit++;
+    bool valid = unit < ARRAY_COUNT(units) && bytes_to_u64(bytes_of(text.p, digits), out);
+    for (size_t i = 0; valid && i < unit / 2; i++)
+        valid = !__builtin_mul_overflow(*out, unit % 2 != 0 ? 1024u : 1000u, out);
+    return valid;
+}
+
+static enum status own_setting_change(struct resp_conn *c, enum own_setting which, struct bytes value,
+                                      struct alteration *a, struct error *err)
+{
+    static const char *const options[] = {
+        [MAXMEMORY] = "bytes-max", [MAXMEMORY_POLICY] = "eviction", [NOTIFY_EVENTS] = "notify"};
+    struct slowlog_settings slowlog = resp_stats_slowlog_settings(c->door);
+    uint64_t bytes = 1;
+    if (which == SLOWLOG_THRESHOLD || which == SLOWLOG_LENGTH) {
+        if (!bytes_to_i64(value, which == SLOWLOG_LENGTH ? &slowlog.length_max : &slowlog.slower_than_us))
+            return error_set(err, ST_INVALID, "argument couldn't be parsed into an integer");
+        if (slowlog.length_max < 0 || slowlog.length_max > SLOWLOG_LENGTH_MAX)
+            return error_set(err, ST_INVALID, "argument must be between 0 and %d inclusive", SLOWLOG_LENGTH_MAX);
+        resp_stats_set_slowlog(c->door, slowlog);
+        return ST_OK;
+    }
+    const struct catalog_table *t = table_of_setting(c, which);
+    if (t == NULL || (a->table != NULL && a->table != t))
+        return error_set(err, ST_INVALID, "set it in a command of its own");
+    if (which == MAXMEMORY && !parse_memory(value, &bytes))
+        return error_set(err, ST_INVALID, "argument must be a memory value");
+    if (which == MAXMEMORY) value = bytes_of(a->size, u64_to_text(bytes, a->size));
+    bool none = bytes == 0 || value.n == 0 || bytes_equal_nocase(value, "noeviction");
+    a->table = t;
+    a->argv[2] = bytes_str(t->is.name);
+    a->argv[a->argc++] = bytes_str(options[which]);
+    a->argv[a->argc++] = none ? BYTES_LIT("none") : value;
+    return ST_OK;
+}
+
 void cmd_config_set(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);
@@ -251,10 +349,11 @@ void cmd_config_set(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return;
     }
     for (size_t i = 2; i < argc; i += 2) { /* all names are checked before any is set */
-        bool found = false;
+        bool found = own_setting_named(argv[i]) != OWN_SETTINGS;
         for (size_t at = 0; !found && gate_config_get(c->door->gate, at, &known, known_value, sizeof known_value); at++)
             found = bytes_equal_nocase(argv[i], known);
         text_of(argv[i], name, sizeof name);
+        for (char *s = name; found && *s != 0; s++) *s = (char)lower((uint8_t)*s);
         if (is_fixed(argv[i])) {
             resp_put_errorf(
                 out, "ERR CONFIG SET failed (possibly related to argument '%s') - can't set immutable config", name);
@@ -265,18 +364,21 @@ void cmd_config_set(struct resp_conn *c, const struct bytes *argv, size_t argc)
             return;
         }
         for (size_t k = 2; k < i; k += 2) {
-            if (!bytes_equal(argv[i], argv[k])) continue;
+            if (!bytes_equal_nocase(argv[k], name)) continue;
             resp_put_errorf(out, "ERR CONFIG SET failed (possibly related to argument '%s') - duplicate parameter",
                             name);
             return;
         }
     }
+    struct alteration alteration = {.argc = 3};
     for (size_t i = 2; i < argc; i += 2) {
         struct error err = {0};
         text_of(argv[i], name, sizeof name);
         for (char *s = name; *s != 0; s++) *s = (char)lower((uint8_t)*s);
         enum status st = ST_INVALID;
-        if (argv[i + 1].n < sizeof value && memchr(argv[i + 1].p, 0, argv[i + 1].n) == NULL) {
+        if (own_setting_named(argv[i]) != OWN_SETTINGS) {
+            st = own_setting_change(c, own_setting_named(argv[i]), argv[i + 1], &alteration, &err);
+        } else if (argv[i + 1].n < sizeof value && memchr(argv[i + 1].p, 0, argv[i + 1].n) == NULL) {
             text_of(argv[i + 1], value, sizeof value);
             st = gate_config_set(c->door->gate, name, value, &err);
         } else {
@@ -287,13 +389,13 @@ void cmd_config_set(struct resp_conn *c, const struct bytes *argv, size_t argc)
                         err.text[0] != 0 ? err.text : status_name(st));
         return;
     }
-    resp_put_ok(out);
+    if (alteration.table != NULL) cmd_table_alter(c, alteration.argv, alteration.argc);
+    else resp_put_ok(out);
 }
 
 void cmd_config_resetstat(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    c->door->stats = (struct resp_door_stats){0};
-    resp_put_ok(resp_conn_out(c));
+    resp_peers_command(c, PEERS_STATS_RESET, BYTES_LIT(""), peers_reply_ok);
 }
 
 void cmd_config_rewrite(struct resp_conn *c, const struct bytes *argv, size_t argc)

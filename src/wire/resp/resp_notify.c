@@ -1,0 +1,192 @@
+/* resp_notify.c - keyspace notifications: which events a command makes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/resp/resp_notify.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "model/kv/kv_build_types.h"
+#include "wire/resp/command_build.h"
+
+static uint32_t asked_for(const struct resp_door *d, const struct catalog_table *t)
+{
+    if (t == NULL || t->is.database == TABLE_NO_DATABASE || is_dealt(t->is.by)) return 0;
+    if (t->is.extra[TABLE_EXTRA_NOTIFY] == 0) t = gate_table(d->gate, d->config.table);
+    uint32_t classes = t != NULL ? (uint32_t)t->is.extra[TABLE_EXTRA_NOTIFY] : 0;
+    return classes & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT) ? classes : 0;
+}
+
+bool resp_notify_wanted(const struct resp_door *d, const struct catalog_table *t)
+{
+    return (asked_for(d, t) & NOTIFY_OF_COMMANDS) != 0;
+}
+
+bool resp_notify_applies(const struct resp_conn *c, const struct command *command)
+{
+    return c->notifies && !is_dealt(c->by) && command->scope != SCOPE_ALL && !command_in(commands_lock, command) &&
+           strcmp(command->name, "once") != 0 && strcmp(command->name, "outcome") != 0;
+}
+
+/* Queues the messages in the program, or publishes them if it is NULL. */
+static void tell(struct resp_door *d, struct resp_program *p, const struct catalog_table *t, enum notify_class class,
+                 const char *event, struct bytes key)
+{
+    uint32_t asked = asked_for(d, t);
+    if (!(asked & class)) return;
+    struct buf channel = {0};
+    for (uint32_t form = NOTIFY_KEYSPACE; form <= NOTIFY_KEYEVENT; form <<= 1) {
+        bool by_key = form == NOTIFY_KEYSPACE;
+        if (!(asked & form)) continue;
+        buf_clear(&channel);
+        buf_printf(&channel, "__%s@%u__:", by_key ? "keyspace" : "keyevent", t->is.database);
+        buf_put_bytes(&channel, by_key ? key : bytes_str(event));
+        if (p != NULL) resp_program_publish(p, TOPIC_CHANNEL, buf_view(&channel), by_key ? bytes_str(event) : key);
+        else resp_pubsub_post(d, TOPIC_CHANNEL, buf_view(&channel), by_key ? bytes_str(event) : key);
+    }
+    buf_deinit(&channel);
+}
+
+void resp_notify(struct resp_program *p, enum notify_class class, const char *event, struct bytes key)
+{
+    tell(p->door, p, gate_table(p->door->gate, p->table), class, event, key);
+}
+
+void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, bool evicted)
+{
+    *(evicted ? &d->stats.evicted_keys : &d->stats.expired_keys) += 1;
+    tell(d, NULL, t, evicted ? NOTIFY_EVICTED : NOTIFY_EXPIRED, evicted ? "evicted" : "expired", key);
+}
+
+/* ---- the events of commands ---- */
+
+/* Where an event is not named as its command. */
+static const struct {
+    const char *command, *event;
+} renamed[] = {
+    {"setex", "set"},       {"psetex", "set"},       {"setnx", "set"},       {"getset", "set"},
+    {"mset", "set"},        {"msetnx", "set"},       {"bitop", "set"},       {"incr", "incrby"},
+    {"decr", "incrby"},     {"decrby", "incrby"},    {"bitfield", "setbit"}, {"pexpire", "expire"},
+    {"expireat", "expire"}, {"pexpireat", "expire"}, {"hmset", "hset"},      {"hsetnx", "hset"},
+    {"lpushx", "lpush"},    {"rpushx", "rpush"},     {"zincrby", "zincr"},   {"geoadd", "zadd"},
+    {"pfmerge", "pfadd"},   {"copy", "copy_to"},
+};
+
+struct key_state {
+    struct bytes name;
+    int64_t before, after; /* versions; of an absent key 0 */
+};
+
+struct write {
+    const struct command *command;
+    const struct command_op *op;
+    struct key_state *keys;
+    size_t key_count;
+};
+
+static enum notify_class class_of(const struct command *command)
+{
+    if (command_in(commands_key, command) || strcmp(command->name, "getex") == 0) return NOTIFY_GENERIC;
+    if (command_in(commands_hash, command)) return NOTIFY_HASH;
+    if (command_in(commands_set, command)) return NOTIFY_SET;
+    if (command_in(commands_list, command)) return NOTIFY_LIST;
+    if (command_in(commands_stream, command)) return NOTIFY_STREAM;
+    return command_in(commands_zset, command) || command_in(commands_geo, command) ? NOTIFY_ZSET : NOTIFY_STRING;
+}
+
+/* The event of the command's key number i, in `name` if it has to be put together. */
+static const char *event_of(const struct write *w, size_t i, char name[32])
+{
+    const struct buf *body = w->op->body;
+    struct reader r = reader_of(buf_view(body));
+    switch (w->op->opcode) {
+    case KV_LPOP: return body->p[body->n - 10] == KV_END_FIRST ? "lpop" : "rpop";
+    case KV_ZPOP: return body->p[body->n - 10] == KV_END_FIRST ? "zpopmin" : "zpopmax";
+    case KV_LMOVE:
+        if (i == 0) return body->p[body->n - 2] == KV_END_FIRST ? "lpop" : "rpop";
+        return body->p[body->n - 1] == KV_END_FIRST ? "lpush" : "rpush";
+    case KV_SMOVE: return i == 0 ? "srem" : "sadd";
+    case KV_RENAME:
+    case KV_RENAMENX: return i == 0 ? "rename_from" : "rename_to";
+    case KV_GETEX: reader_lp(&r); return reader_u8(&r) == KV_WHEN_PERSIST ? "persist" : "expire";
+    case KV_ZADD: reader_lp(&r); return reader_u8(&r) & KV_ZADD_INCR ? "zincr" : "zadd";
+    default: break;
+    }
+    for (size_t k = 0; k < ARRAY_COUNT(renamed); k++)
+        if (strcmp(w->command->name, renamed[k].command) == 0) return renamed[k].event;
+    snprintf(name, 32, "%s", w->command->name);
+    char *bar = strchr(name, '|');
+    if (bar != NULL) *bar = '-';
+    return name;
+}
+
+/* If the key is gone afterwards, is "del" the only event? */
+static bool only_deletes(uint16_t opcode)
+{
+    return opcode == KV_DEL || opcode == KV_GETDEL || opcode == KV_EXPIRE || opcode == KV_GETEX || opcode == KV_SET ||
+           opcode == KV_BITOP || opcode == KV_SSTORE || opcode == KV_ZSTORE || opcode == KV_ZRANGESTORE;
+}
+
+static bool sets_expiry(const struct command_op *op)
+{
+    struct reader r = reader_of(buf_view(op->body));
+    reader_lp(&r);
+    reader_u8(&r);
+    uint8_t when = reader_u8(&r);
+    return op->opcode == KV_SET && (when == KV_WHEN_RELATIVE || when == KV_WHEN_ABSOLUTE);
+}
+
+static void tell_key(struct resp_program *p, const struct write *w, size_t i)
+{
+    const struct key_state *k = &w->keys[i];
+    uint16_t opcode = w->op->opcode;
+    char name[32];
+    bool changed = k->before != k->after;
+    bool gone = k->after == 0, renames = opcode == KV_RENAME || opcode == KV_RENAMENX;
+    if (!changed || opcode == KV_XREADGROUP || opcode == KV_XACK || opcode == KV_XCLAIM || opcode == KV_XAUTOCLAIM)
+        return;
+    if (!gone || !only_deletes(opcode)) resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
+    if (gone && !renames) resp_notify(p, NOTIFY_GENERIC, "del", k->name);
+    if (!gone && sets_expiry(w->op)) resp_notify(p, NOTIFY_GENERIC, "expire", k->name);
+}
+
+static bool add_key(void *ctx, struct bytes key, bool read)
+{
+    buf_put(ctx, &(struct key_state){.name = key}, sizeof(struct key_state));
+    return true;
+}
+
+static enum status read_versions(struct resp_program *p, const struct write *w, bool after)
+{
+    for (struct key_state *k = w->keys; k < w->keys + w->key_count; k++) {
+        struct reader r;
+        struct result version = {0};
+        enum status st = resp_program_op(p, KV_VERSION, OP_READ, k->name, &r);
+        if (st != ST_OK) return st;
+        result_next(&r, &version);
+        *(after ? &k->after : &k->before) = MAX(version.number, 0);
+    }
+    return ST_OK;
+}
+
+enum status resp_notify_run(struct resp_program *p, const struct command *command, const struct command_op *op,
+                            struct buf *out)
+{
+    struct buf keys = {0};
+    struct reader r;
+    struct result result = {0};
+    op_keys(&(struct op){.semantics = OP_SEMANTICS, .opcode = op->opcode, .body = buf_view(op->body)}, add_key, &keys);
+    struct write w = {command, op, (void *)keys.p, keys.n / sizeof *w.keys};
+    enum status st = read_versions(p, &w, false);
+    if (st == ST_OK) st = resp_program_op(p, op->opcode, op->flags, buf_view(op->body), &r);
+    if (st == ST_OK) {
+        resp_put_result(out, p->proto, buf_view(&p->result));
+        result_next(&r, &result);
+        st = read_versions(p, &w, true);
+    }
+    for (size_t i = 0; st == ST_OK && i < w.key_count; i++)
+        if (w.keys[i].before == 0 && w.keys[i].after != 0) resp_notify(p, NOTIFY_NEW, "new", w.keys[i].name);
+    for (size_t i = 0; st == ST_OK && result.tag != 'e' && i < w.key_count; i++)
+        tell_key(p, &w, op->opcode == KV_LMOVE ? 1 - i : i); /* Redis tells of the push first */
+    buf_deinit(&keys);
+    return st;
+}

@@ -1,0 +1,230 @@
+/* resp_program.c - commands that run on a fiber, in a transaction.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/resp/resp_program.h"
+
+#include "base/mem.h"
+#include "wire/resp/command_build.h"
+#include "wire/resp/resp_notify.h"
+#include "wire/resp/resp_peers.h"
+
+#define LOOP_ITEMS_MAX     4096u
+#define MESSAGES_BYTES_MAX (32u << 20) /* of one transaction */
+
+bool resp_program_publish(struct resp_program *p, enum topic_kind kind, struct bytes channel, struct bytes message)
+{
+    struct buf body = {0};
+    if (p->messages.n + channel.n + message.n > MESSAGES_BYTES_MAX) return false;
+    resp_pubsub_message(&body, kind, channel, message);
+    buf_put_lp(&p->messages, buf_view(&body));
+    buf_deinit(&body);
+    return true;
+}
+
+/* Messages of one shard reach each subscriber in their order, so it is enough to wait for the last. */
+static void publish_queued(struct resp_program *p)
+{
+    for (struct reader r = reader_of(buf_view(&p->messages)); reader_left(&r) != 0;) {
+        struct bytes message = reader_lp(&r);
+        if (reader_left(&r) != 0) resp_peers_ask(p->door, PEERS_PUBLISH, message, NULL, NULL);
+        else resp_peers_ask_waiting(p->door, PEERS_PUBLISH, message, &p->result);
+        fiber_yield();
+    }
+    buf_clear(&p->messages);
+}
+
+enum status resp_program_op(struct resp_program *p, uint16_t opcode, uint8_t flags, struct bytes body,
+                            struct reader *out)
+{
+    buf_clear(&p->result);
+    p->wrote = p->wrote || !(flags & OP_READ);
+    enum status st = data_run(p->session, p->table, opcode, flags, body, &p->result, &p->err);
+    *out = reader_of(buf_view(&p->result));
+    return st;
+}
+
+enum status resp_program_compute(struct resp_program *p, size_t items, void (*run)(void *ctx), void *ctx)
+{
+    if (items > LOOP_ITEMS_MAX) return data_offload(p->session, run, ctx, &p->err);
+    run(ctx);
+    return ST_OK;
+}
+
+bool resp_program_failed(struct reader r, struct buf *out)
+{
+    struct result first;
+    if (!result_next(&r, &first) || first.tag != 'e') return false;
+    resp_put_error(out, first.bytes);
+    return true;
+}
+
+/* Does the table refuse the command, being full or its arguments too large? Then the error is the reply. */
+static bool beyond_limits(struct resp_program *p, const struct command *command, const struct bytes *argv, size_t argc,
+                          struct buf *out)
+{
+    struct error err;
+    struct demands demands = {.epoch = 1, .grows = command->flags & COMMAND_GROWS};
+    for (size_t i = 1; i < argc; i++) demands.argument_bytes = MAX(demands.argument_bytes, argv[i].n);
+    const struct catalog_table *table = gate_table(p->door->gate, p->table);
+    enum status st = table != NULL ? demands_check(&demands, table, &err) : ST_OK;
+    if (st == ST_OK && demands.argument_bytes > p->door->config.limits.bulk_max)
+        st = error_set(&err, ST_TOO_LARGE, "an argument is longer than %zu bytes", p->door->config.limits.bulk_max);
+    if (st != ST_OK) resp_put_status(out, true, st, err.text);
+    return st != ST_OK;
+}
+
+enum status resp_program_built(struct resp_program *p, const struct command *command, const struct command_op *op,
+                               struct buf *out)
+{
+    struct reader result;
+    if (!(op->flags & OP_READ) && resp_notify_wanted(p->door, gate_table(p->door->gate, p->table)))
+        return resp_notify_run(p, command, op, out);
+    enum status st = resp_program_op(p, op->opcode, op->flags, buf_view(op->body), &result);
+    if (st == ST_OK) resp_put_result(out, p->proto, buf_view(&p->result));
+    return st;
+}
+
+enum status resp_program_command(struct resp_program *p, const struct command *command, const struct bytes *argv,
+                                 size_t argc, struct buf *out)
+{
+    struct buf body = {0}, error = {0};
+    struct command_op op = p->context;
+    enum status st = ST_OK;
+    if (beyond_limits(p, command, argv, argc, out)) return ST_OK;
+    op.body = &body;
+    op.error = &error;
+    if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(p->door->env);
+    if (command->build(argv, argc, &op) != ST_OK) resp_put_error(out, buf_view(&error));
+    else if (op.program != NULL) st = op.program(p, argv, argc, out);
+    else st = resp_program_built(p, command, &op, out);
+    buf_deinit(&body);
+    buf_deinit(&error);
+    return st;
+}
+
+bool resp_program_needed(const struct resp_conn *c, const struct command *command, const struct command_op *built)
+{
+    if (built->program != NULL) return true;
+    bool one_key = command->key_last == 1 && !(command->flags & COMMAND_KEY_COUNT_SECOND);
+    if (command->flags & COMMAND_VERSION_2 && !one_key && !command_keys_together(built)) return true;
+    return !(built->flags & OP_READ) && resp_notify_applies(c, command);
+}
+
+/* ---- transactions ---- */
+
+struct spawned {
+    struct resp_program program;
+    struct resp_cmd *cmd;
+    struct buf out;
+    enum status (*body)(struct resp_program *p, void *ctx, struct buf *out);
+    void (*done)(void *ctx, const struct buf *out);
+    void *ctx;
+};
+
+static enum status attempt(struct data_session *session, void *ctx, struct error *err)
+{
+    struct spawned *s = ctx;
+    buf_clear(&s->out);
+    buf_clear(&s->program.messages);
+    enum status st = s->body(&s->program, s->ctx, &s->out);
+    if (st != ST_OK) *err = s->program.err;
+    return st;
+}
+
+static void run_spawned(void *ctx)
+{
+    struct spawned *s = ctx;
+    struct resp_program *p = &s->program;
+    struct resp_cmd *cmd = s->cmd;
+    struct error err = {0};
+    enum status st = txn_run(p->session, TXN_READ_COMMITTED, attempt, s, &err);
+    if (st == ST_OK) {
+        publish_queued(p);
+    } else { /* the data API says so if a commit's outcome is unknown; after any other error nothing has happened */
+        p->door->stats.errors++;
+        if (st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_LOCKED) st = ST_OVERLOADED;
+        resp_put_status(&cmd->reply, cmd->write, st == ST_CANCELLED || st == ST_TOO_OLD ? ST_UNAVAILABLE : st,
+                        err.text);
+    }
+    if (cmd->conn != NULL) {
+        hlc_t *seen = p->wrote ? &cmd->conn->session.wrote_to : &cmd->conn->session.read_to;
+        *seen = MAX(*seen, data_token(p->session));
+        if (p->wrote) resp_conn_wrote_table(cmd->conn, p->table);
+    }
+    data_session_close(p->session);
+    s->done(s->ctx, st == ST_OK ? &s->out : NULL);
+    buf_deinit(&p->messages);
+    buf_deinit(&p->result);
+    buf_deinit(&s->out);
+    mem_free(s);
+}
+
+void resp_program_spawn(struct resp_cmd *cmd, enum status (*body)(struct resp_program *p, void *ctx, struct buf *out),
+                        void (*done)(void *ctx, const struct buf *out), void *ctx)
+{
+    const struct resp_conn *c = cmd->conn;
+    struct data *data = c->door->config.data;
+    struct spawned *s = mem_alloc(sizeof *s);
+    *s = (struct spawned){.cmd = cmd, .body = body, .done = done, .ctx = ctx};
+    s->program = (struct resp_program){.door = c->door,
+                                       .session = data_session_open(data),
+                                       .table = c->table,
+                                       .context = resp_conn_op(c, NULL, NULL),
+                                       .proto = c->proto};
+    s->program.context.takes_program = s->program.context.queued = true;
+    data_see(s->program.session, MAX(c->session.read_to, c->session.wrote_to));
+    data_spawn(data, run_spawned, s);
+}
+
+/* ---- a command in a transaction of its own ---- */
+
+struct submitted {
+    struct resp_cmd *cmd;
+    struct bytes *argv;
+    size_t argc;
+    void (*done)(void *ctx);
+    void *ctx;
+};
+
+struct bytes *resp_arguments_copy(const struct bytes *argv, size_t argc)
+{
+    size_t size = argc * sizeof *argv;
+    for (size_t i = 0; i < argc; i++) size += argv[i].n;
+    struct bytes *copy = mem_alloc(size);
+    uint8_t *text = (uint8_t *)(copy + argc);
+    for (size_t i = 0; i < argc; text += argv[i++].n) {
+        if (argv[i].n != 0) memcpy(text, argv[i].p, argv[i].n);
+        copy[i] = bytes_of(text, argv[i].n);
+    }
+    return copy;
+}
+
+static enum status run_submitted(struct resp_program *p, void *ctx, struct buf *out)
+{
+    struct submitted *s = ctx;
+    return resp_program_command(p, s->cmd->command, s->argv, s->argc, out);
+}
+
+static void end_submitted(void *ctx, const struct buf *out)
+{
+    struct submitted *s = ctx;
+    if (out != NULL) buf_put_bytes(&s->cmd->reply, buf_view(out));
+    if (s->done != NULL) s->done(s->ctx);
+    else resp_cmd_done(s->cmd);
+    mem_free(s->argv);
+    mem_free(s);
+}
+
+void resp_program_submit(struct resp_cmd *cmd, const struct bytes *argv, size_t argc, void (*done)(void *ctx),
+                         void *ctx)
+{
+    struct submitted *s = mem_alloc(sizeof *s);
+    *s = (struct submitted){cmd, resp_arguments_copy(argv, argc), argc, done, ctx};
+    resp_program_spawn(cmd, run_submitted, end_submitted, s);
+}
+
+void resp_program_start(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                        bool write)
+{
+    struct resp_cmd *cmd = resp_conn_barrier(c, command, write);
+    if (cmd != NULL) resp_program_submit(cmd, argv, argc, NULL, NULL);
+}

@@ -1,0 +1,65 @@
+/* resp_program.h - commands that run on a fiber, in a transaction.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    scripts, SORT with BY, GET or STORE, and geo searches are programs: functions that run several ops through the data
+ *             API. A plain op takes the same path if its keys lie in several slots, or if keyspace notifications are on.
+ * Retries:    a program runs again if its transaction conflicts, so it has no effect but its ops and what resp_program_publish
+ *             queues. Messages go out after the commit, before the reply.
+ * Ownership:  a program outlives its connection.
+ * Threading:  the front end's shard. Functions that take a program block its fiber. */
+#ifndef CAIRN_WIRE_RESP_RESP_PROGRAM_H
+#define CAIRN_WIRE_RESP_RESP_PROGRAM_H
+
+#include "data/data.h"
+#include "model/result.h"
+#include "wire/resp/resp_internal.h"
+#include "wire/resp/resp_pubsub.h"
+
+struct resp_program {
+    struct resp_door *door;
+    struct data_session *session;
+    uint32_t table;
+    struct command_op context; /* what builders are told */
+    uint8_t proto;             /* of the replies that it writes */
+    bool wrote;
+    struct buf messages; /* to be published, lp each */
+    struct buf result;   /* of the last resp_program_op */
+    struct error err;
+};
+
+/* Builds and runs a data command whose arity is right, and appends its reply, which may be an error. It never blocks for data as
+ * BLPOP does. Any other status than ST_OK ends the transaction; p->err has the text. */
+enum status resp_program_command(struct resp_program *p, const struct command *command, const struct bytes *argv,
+                                 size_t argc, struct buf *out);
+/* The same for a command whose op has been built. */
+enum status resp_program_built(struct resp_program *p, const struct command *command, const struct command_op *op,
+                               struct buf *out);
+/* Runs one op. *out stands at its result, which is valid until the next op. */
+enum status resp_program_op(struct resp_program *p, uint16_t opcode, uint8_t flags, struct bytes body,
+                            struct reader *out);
+/* Runs a function that sorts so many items: on a worker, unless they are few. */
+enum status resp_program_compute(struct resp_program *p, size_t items, void (*run)(void *ctx), void *ctx);
+/* If the result at which r stands is an error, appends it as the reply and returns true. */
+bool resp_program_failed(struct reader r, struct buf *out);
+/* Queues a message. False: the queue is full. */
+bool resp_program_publish(struct resp_program *p, enum topic_kind kind, struct bytes channel, struct bytes message);
+
+/* Runs `body` in a transaction for the connection whose barrier is cmd, and again with `out` emptied after a conflict. Then `done` gets
+ * what it wrote if the transaction has committed; else NULL, and the error is in cmd->reply. */
+void resp_program_spawn(struct resp_cmd *cmd, enum status (*body)(struct resp_program *p, void *ctx, struct buf *out),
+                        void (*done)(void *ctx, const struct buf *out), void *ctx);
+/* Runs a command of the connection in a transaction of its own, and appends the reply to cmd->reply. Then `done` runs; if it is NULL,
+ * the command ends. cmd is the connection's barrier. */
+void resp_program_submit(struct resp_cmd *cmd, const struct bytes *argv, size_t argc, void (*done)(void *ctx),
+                         void *ctx);
+/* The same for the command that is being executed. Nothing is pending on the connection. */
+void resp_program_start(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                        bool write);
+
+/* Must a command that was built so run as a program? */
+bool resp_program_needed(const struct resp_conn *c, const struct command *command, const struct command_op *built);
+
+/* A copy of the arguments in one block, for mem_free. */
+struct bytes *resp_arguments_copy(const struct bytes *argv, size_t argc);
+
+#endif

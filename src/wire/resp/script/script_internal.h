@@ -1,0 +1,117 @@
+/* script_internal.h - what the files of this folder share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_WIRE_RESP_SCRIPT_INTERNAL_H
+#define CAIRN_WIRE_RESP_SCRIPT_INTERNAL_H
+
+#include <lauxlib.h>
+#include <lua.h>
+
+#include "base/hash.h"
+#include "model/view/row_tree.h"
+#include "wire/resp/resp_program.h"
+
+#define SCRIPT_SHA_TEXT         40u
+#define SCRIPT_TEXT_MAX         (1u << 20)
+#define SCRIPT_MEMORY_MAX       (128u << 20) /* of one script, garbage included */
+#define SCRIPT_SHARD_MEMORY_MAX (512u << 20) /* of all interpreters of a shard */
+#define SCRIPT_DEPTH_MAX        1000         /* of tables within tables, where they are converted */
+
+/* The scripts of one shard. */
+struct resp_scripts {
+    struct row_tree texts; /* by SHA-1 in hexadecimal; `number` says when each was last used */
+    size_t text_bytes;
+    uint64_t uses;
+    struct list idle, running; /* struct script */
+    size_t idle_count;
+    size_t memory; /* of all interpreters */
+};
+
+enum script_flags {
+    SCRIPT_READ_ONLY = 1,
+    SCRIPT_NO_CLUSTER = 2,
+};
+
+/* An interpreter, and the run that it is doing. */
+struct script {
+    struct link link;
+    struct resp_scripts *all;
+    lua_State *lua;
+    size_t memory;
+    size_t allocated; /* since the last look at the budgets */
+    bool limited;     /* a script is running, and allocations may fail */
+
+    struct resp_program *program; /* NULL: it only compiles */
+    unsigned flags;
+    uint8_t proto; /* redis.setresp */
+    struct rng rng;
+    uint64_t began_ns, waited_ns; /* waited: what does not count against its time */
+    uint64_t ticks;
+    const char *ended_by; /* not NULL: why the script is being stopped */
+    enum status failure;  /* not ST_OK: of its transaction */
+    int error_line;
+    struct buf arguments, reply, scratch;
+};
+
+static inline struct script *script_of(lua_State *lua)
+{
+    void *s;
+    lua_getallocf(lua, &s);
+    return s;
+}
+
+static inline struct bytes script_check_bytes(lua_State *lua, int index)
+{
+    size_t n;
+    const char *p = luaL_checklstring(lua, index, &n);
+    return bytes_of(p, n);
+}
+
+static inline void script_push_bytes(lua_State *lua, struct bytes text)
+{
+    lua_pushlstring(lua, text.n != 0 ? (const char *)text.p : "", text.n);
+}
+
+/* As a C cast, but defined for every number. */
+static inline int64_t script_integer(lua_Number n) { return n >= -0x1p63 && n < 0x1p63 ? (int64_t)n : INT64_MIN; }
+
+/* script_command.c */
+struct resp_scripts *script_all(struct resp_door *d);
+void script_sha(struct bytes text, char out[SCRIPT_SHA_TEXT + 1]);
+
+/* script_run.c */
+struct script_call {
+    struct bytes sha, text;
+    const struct bytes *keys; /* the other arguments follow them */
+    size_t key_count, argument_count;
+    bool read_only;
+};
+/* Appends the reply. Returns the status of the transaction. */
+enum status script_run(struct resp_program *p, const struct script_call *call, struct buf *out);
+/* Returns false, and appends the error as a reply, if the text is no script. */
+bool script_compiles(struct resp_door *d, struct bytes sha, struct bytes text, struct buf *out);
+void script_free(struct script *s);
+/* Gives the loop its turn, and raises an error if the script has to end. */
+void script_tick(lua_State *lua);
+/* Ends the script and its transaction, for that reason. Does not return. */
+int script_end(lua_State *lua, const char *why);
+/* Ends the script if a buffer of its own has grown beyond its memory. */
+void script_check_size(lua_State *lua, size_t bytes);
+
+/* script_sandbox.c: makes the globals. script_set_global changes one from outside, to the value on top of the stack. */
+int script_open_sandbox(lua_State *lua);
+void script_set_global(lua_State *lua, const char *name);
+
+/* Each of these leaves its library's table on the stack. */
+void script_open_redis(lua_State *lua);
+void script_open_msgpack(lua_State *lua);
+void script_open_struct(lua_State *lua);
+/* Replaces find, match, gmatch and gsub in the table on top of the stack. */
+void script_open_patterns(lua_State *lua);
+
+/* script_reply.c */
+void script_push_reply(lua_State *lua, struct reader *resp);
+void script_push_error(lua_State *lua, struct bytes text); /* {err = text} */
+/* Appends the value on top of the stack, and pops it. */
+void script_put_value(lua_State *lua, int proto, struct buf *out);
+
+#endif

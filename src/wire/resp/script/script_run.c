@@ -1,0 +1,316 @@
+/* script_run.c - one run of a script: interpreters, their budgets, and errors.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A script waits for its calls inside its interpreter, so a shard has as many interpreters as it has scripts under way. Idle ones are
+ * kept with the functions that they have compiled. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "wire/resp/script/script_internal.h"
+
+#define IDLE_MAX          64u
+#define IDLE_MEMORY_MAX   (4u << 20) /* an interpreter that holds more after a run is not kept */
+#define TICK_INSTRUCTIONS 200
+#define TICK_ALLOCATED    (1u << 20)
+#define INSTRUCTION_NS    2 /* the least that one counts for: the simulator's clock stands still while code runs */
+
+#define OUT_OF_TIME       "the script ran for longer than it may"
+#define OUT_OF_MEMORY     "the script needs more memory than it may have"
+
+/* ---- budgets ---- */
+
+static void on_count(lua_State *lua, lua_Debug *unused) { script_tick(lua); }
+
+static void tick_every(struct script *s, int instructions)
+{
+    lua_sethook(s->lua, on_count, LUA_MASKCOUNT, instructions);
+}
+
+int script_end(lua_State *lua, const char *why)
+{
+    struct script *s = script_of(lua);
+    if (s->ended_by == NULL) s->ended_by = why;
+    tick_every(s, 1); /* whatever catches this error raises it again */
+    lua_pushnil(lua);
+    return lua_error(lua);
+}
+
+void script_check_size(lua_State *lua, size_t bytes)
+{
+    if (bytes > SCRIPT_MEMORY_MAX) script_end(lua, OUT_OF_MEMORY);
+}
+
+void script_tick(lua_State *lua)
+{
+    struct script *s = script_of(lua);
+    struct resp_program *p = s->program;
+    if (!s->limited) return;
+    if (s->ended_by != NULL) script_end(lua, s->ended_by);
+    if (s->allocated > TICK_ALLOCATED) tick_every(s, TICK_INSTRUCTIONS);
+    s->allocated = 0;
+    uint64_t used_ns = MAX(env_now_ns(p->door->env) - s->began_ns - s->waited_ns,
+                           ++s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
+    if (used_ns > p->door->config.script_ns) script_end(lua, OUT_OF_TIME);
+    s->failure = data_yield(p->session, &p->err);
+    if (s->failure != ST_OK) script_end(lua, "");
+}
+
+static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
+{
+    struct script *s = ctx;
+    if (size > old_size && s->limited) {
+        size_t more = size - old_size;
+        bool fits = more <= SCRIPT_MEMORY_MAX && s->memory + more <= SCRIPT_MEMORY_MAX &&
+                    s->all->memory + more <= SCRIPT_SHARD_MEMORY_MAX;
+        if (!fits && s->ended_by == NULL) s->ended_by = OUT_OF_MEMORY;
+        s->allocated += more;
+        if (!fits || s->allocated > TICK_ALLOCATED) tick_every(s, 1); /* few instructions can allocate much */
+        if (!fits) return NULL;
+    }
+    s->memory += size - old_size;
+    s->all->memory += size - old_size;
+    if (size != 0) return mem_realloc(block, size);
+    mem_free(block);
+    return NULL;
+}
+
+/* ---- interpreters ---- */
+
+void script_free(struct script *s)
+{
+    lua_close(s->lua);
+    buf_deinit(&s->arguments);
+    buf_deinit(&s->reply);
+    buf_deinit(&s->scratch);
+    mem_free(s);
+}
+
+static struct script *script_take(struct resp_door *d)
+{
+    struct resp_scripts *all = script_all(d);
+    struct link *idle = list_pop_front(&all->idle);
+    if (idle != NULL) {
+        all->idle_count--;
+        return CONTAINER_OF(idle, struct script, link);
+    }
+    struct script *s = mem_zalloc(sizeof *s);
+    s->all = all;
+    s->lua = lua_newstate(allocate, s);
+    int failed = lua_cpcall(s->lua, script_open_sandbox, NULL);
+    ASSERT(failed == 0);
+    return s;
+}
+
+static void script_give(struct script *s)
+{
+    size_t held = s->memory + s->arguments.cap + s->reply.cap + s->scratch.cap;
+    if (s->ended_by != NULL || held > IDLE_MEMORY_MAX || s->all->idle_count == IDLE_MAX) {
+        script_free(s);
+        return;
+    }
+    lua_settop(s->lua, 0);
+    list_push_front(&s->all->idle, &s->link);
+    s->all->idle_count++;
+}
+
+/* ---- compiling ---- */
+
+static struct bytes next_word(struct bytes *text, uint8_t separator)
+{
+    const uint8_t *end = text->n != 0 ? memchr(text->p, separator, text->n) : NULL;
+    struct bytes word = bytes_of(text->p, end != NULL ? (size_t)(end - text->p) : text->n);
+    *text = bytes_of(text->p + word.n + (end != NULL), text->n - word.n - (end != NULL));
+    return word;
+}
+
+static bool parse_flags(struct bytes list, unsigned *flags, struct buf *out)
+{
+    while (list.n != 0) {
+        struct bytes flag = next_word(&list, ',');
+        if (bytes_equal(flag, BYTES_LIT("no-writes"))) {
+            *flags |= SCRIPT_READ_ONLY;
+        } else if (bytes_equal(flag, BYTES_LIT("no-cluster"))) {
+            *flags |= SCRIPT_NO_CLUSTER;
+        } else if (!bytes_equal(flag, BYTES_LIT("allow-oom")) && !bytes_equal(flag, BYTES_LIT("allow-stale")) &&
+                   !bytes_equal(flag, BYTES_LIT("allow-cross-slot-keys"))) {
+            resp_put_errorf(out, "ERR Unexpected flag in script shebang: %.*s", (int)MIN(flag.n, 128),
+                            (const char *)flag.p);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Takes a first line such as "#!lua flags=no-writes" off the text, all but its newline. False: the error is in out. */
+static bool parse_shebang(struct bytes *text, unsigned *flags, struct buf *out)
+{
+    if (text->n < 2 || memcmp(text->p, "#!", 2) != 0) return true;
+    struct bytes rest = *text, line = next_word(&rest, '\n');
+    if (line.n == text->n) {
+        resp_put_errorf(out, "ERR Invalid script shebang");
+        return false;
+    }
+    *text = bytes_of(text->p + line.n, text->n - line.n);
+    struct bytes engine = next_word(&line, ' ');
+    if (!bytes_equal(engine, BYTES_LIT("#!lua"))) {
+        resp_put_errorf(out, "ERR Unexpected engine in script shebang: %.*s", (int)MIN(engine.n, 128),
+                        (const char *)engine.p);
+        return false;
+    }
+    while (line.n != 0) {
+        struct bytes option = next_word(&line, ' '), value = option;
+        if (option.n == 0) continue;
+        if (!bytes_equal(next_word(&value, '='), BYTES_LIT("flags"))) {
+            resp_put_errorf(out, "ERR Unknown lua shebang option: %.*s", (int)MIN(option.n, 128),
+                            (const char *)option.p);
+            return false;
+        }
+        if (!parse_flags(value, flags, out)) return false;
+    }
+    return true;
+}
+
+/* Leaves the script's function on the stack, and sets s->flags. False: the error is in out. */
+static bool push_function(struct script *s, struct bytes sha, struct bytes text, struct buf *out)
+{
+    lua_State *lua = s->lua;
+    s->flags = 0;
+    if (text.n > SCRIPT_TEXT_MAX) {
+        resp_put_errorf(out, "ERR a script may have at most %u bytes", SCRIPT_TEXT_MAX);
+        return false;
+    }
+    if (!parse_shebang(&text, &s->flags, out)) return false;
+    script_push_bytes(lua, sha);
+    lua_rawget(lua, LUA_REGISTRYINDEX);
+    if (lua_isfunction(lua, -1)) return true;
+    lua_pop(lua, 1);
+    bool bytecode = text.n != 0 && text.p[0] == LUA_SIGNATURE[0];
+    if (bytecode || luaL_loadbuffer(lua, (const char *)text.p, text.n, "@user_script") != 0) {
+        resp_put_errorf(out, "ERR Error compiling script (new function): %s",
+                        bytecode ? "bytecode is not allowed" : lua_tostring(lua, -1));
+        return false;
+    }
+    script_push_bytes(lua, sha);
+    lua_pushvalue(lua, -2);
+    lua_rawset(lua, LUA_REGISTRYINDEX);
+    return true;
+}
+
+bool script_compiles(struct resp_door *d, struct bytes sha, struct bytes text, struct buf *out)
+{
+    struct script *s = script_take(d);
+    bool compiles = push_function(s, sha, text, out);
+    script_give(s);
+    return compiles;
+}
+
+/* ---- running ---- */
+
+static void set_array(lua_State *lua, const char *name, const struct bytes *values, size_t count)
+{
+    lua_createtable(lua, (int)count, 0);
+    for (size_t i = 0; i < count; i++) {
+        script_push_bytes(lua, values[i]);
+        lua_rawseti(lua, -2, (int)i + 1);
+    }
+    script_set_global(lua, name);
+}
+
+/* Runs where an error was raised: notes the script's line. */
+static int note_error(lua_State *lua)
+{
+    lua_Debug frame;
+    for (int level = 1; level < 4 && lua_getstack(lua, level, &frame) && lua_getinfo(lua, "l", &frame); level++) {
+        script_of(lua)->error_line = frame.currentline;
+        if (frame.currentline > 0) break;
+    }
+    return 1;
+}
+
+/* Arguments: the script's function, the call, where the reply goes. */
+static int run_protected(lua_State *lua)
+{
+    const struct script_call *call = lua_touserdata(lua, 2);
+    struct buf *out = lua_touserdata(lua, 3);
+    set_array(lua, "KEYS", call->keys, call->key_count);
+    set_array(lua, "ARGV", call->keys + call->key_count, call->argument_count);
+    lua_settop(lua, 1);
+    lua_call(lua, 0, 1);
+    script_put_value(lua, script_of(lua)->program->proto, out);
+    return 0;
+}
+
+/* The error is on top of the stack. */
+static void put_error(struct script *s, struct bytes sha, struct buf *out)
+{
+    lua_State *lua = s->lua;
+    bool table = lua_istable(lua, -1);
+    if (table) {
+        lua_pushliteral(lua, "err");
+        lua_rawget(lua, -2);
+    }
+    const char *text = lua_tostring(lua, -1);
+    if (!table && text != NULL && strstr(text, "stack overflow") != NULL) {
+        s->ended_by = "stack overflow: the script's calls are nested too deeply";
+        return;
+    }
+    buf_clear(&s->scratch);
+    buf_printf(&s->scratch, "%s%s script: %.*s, on @user_script:%d.", table && text != NULL ? "" : "ERR ",
+               text != NULL ? text : "unknown error", (int)sha.n, (const char *)sha.p, s->error_line);
+    resp_put_error(out, buf_view(&s->scratch));
+}
+
+static void begin(struct script *s, struct resp_program *p, const struct script_call *call)
+{
+    s->program = p;
+    s->flags |= call->read_only ? SCRIPT_READ_ONLY : 0;
+    s->proto = 2;
+    s->began_ns = env_now_ns(p->door->env);
+    s->waited_ns = s->ticks = s->allocated = 0;
+    s->error_line = 0;
+    rng_init(&s->rng, env_random_u64(p->door->env));
+    list_push_back(&s->all->running, &s->link);
+    tick_every(s, TICK_INSTRUCTIONS);
+}
+
+/* The function is on the stack. As in Redis, what a script wrote before it raised an error stays. One that is stopped ends its
+ * transaction. */
+static enum status execute(struct script *s, struct resp_program *p, const struct script_call *call, struct buf *out)
+{
+    lua_State *lua = s->lua;
+    const struct resp_program before = *p;
+    size_t reply_at = out->n;
+    begin(s, p, call);
+    lua_pushcfunction(lua, note_error);
+    lua_pushcfunction(lua, run_protected);
+    lua_pushvalue(lua, 1);
+    lua_pushlightuserdata(lua, (void *)call);
+    lua_pushlightuserdata(lua, out);
+    s->limited = true;
+    int failed = lua_pcall(lua, 3, 0, 2);
+    s->limited = false;
+    link_remove(&s->link);
+    p->table = before.table; /* SELECT holds for the script alone */
+    p->context = before.context;
+    if (failed != 0) out->n = reply_at;
+    if (failed != 0 && s->ended_by == NULL) put_error(s, call->sha, out);
+    if (s->ended_by == NULL || s->failure != ST_OK) return s->failure;
+    if (!MUTATION("stopped_script_has_effects")) return error_set(&p->err, ST_DENIED, "%s", s->ended_by);
+    resp_put_status(out, true, ST_DENIED, s->ended_by);
+    return ST_OK;
+}
+
+enum status script_run(struct resp_program *p, const struct script_call *call, struct buf *out)
+{
+    /* Scripts on a hot key queue up here, before they hold an interpreter. */
+    enum status st = call->key_count != 0 ? data_run_lock(p->session, p->table, call->keys, call->key_count, &p->err)
+                                          : ST_OK;
+    if (st != ST_OK) return st;
+    struct script *s = script_take(p->door);
+    if (push_function(s, call->sha, call->text, out)) {
+        if (s->flags & SCRIPT_NO_CLUSTER && p->context.cluster)
+            resp_put_errorf(out, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
+        else st = execute(s, p, call, out);
+    }
+    script_give(s);
+    return st;
+}

@@ -1,0 +1,346 @@
+/* script_sandbox.c - the globals that a script sees.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The global table and each library are empty tables that pass reads on to a hidden one, and refuse writes. Functions that would
+ * write past that, load code, reach the operating system, or work for long without a look at the budgets are left out or wrapped. */
+#include "wire/resp/script/script_internal.h"
+
+#include <lua-bitop.h>
+#include <lua-cjson.h>
+#include <lualib.h>
+#include <math.h>
+
+#define GLOBALS        "globals" /* in the registry: the hidden table */
+#define READ_ONLY      "Attempt to modify a readonly table"
+#define SORT_TICK_MIN  4096 /* elements */
+#define JSON_BYTES_MAX (64u << 20)
+
+static int refuse_write(lua_State *lua) { return luaL_error(lua, READ_ONLY); }
+
+static int refuse_read(lua_State *lua)
+{
+    return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(lua, 2));
+}
+
+/* Makes the table at `index` a read-only view of the one on top of the stack, which is popped. */
+static void protect(lua_State *lua, int index)
+{
+    lua_newtable(lua);
+    lua_insert(lua, -2);
+    lua_setfield(lua, -2, "__index");
+    lua_pushcfunction(lua, refuse_write);
+    lua_setfield(lua, -2, "__newindex");
+    lua_pushvalue(lua, index); /* what getmetatable returns */
+    lua_setfield(lua, -2, "__metatable");
+    lua_setmetatable(lua, index);
+}
+
+/* Calls the wrapped function, the closure's upvalue, with the same arguments. */
+static int call_wrapped(lua_State *lua)
+{
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_insert(lua, 1);
+    lua_call(lua, lua_gettop(lua) - 1, LUA_MULTRET);
+    return lua_gettop(lua);
+}
+
+/* Wraps a function of the table on top of the stack. */
+static void wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
+{
+    lua_getfield(lua, -1, name);
+    lua_pushcclosure(lua, wrapper, 1);
+    lua_setfield(lua, -2, name);
+}
+
+static void set_function(lua_State *lua, const char *name, lua_CFunction function)
+{
+    lua_pushcfunction(lua, function);
+    lua_setfield(lua, -2, name);
+}
+
+/* ---- wrappers ---- */
+
+/* rawset, setmetatable. */
+static int write_unless_protected(lua_State *lua)
+{
+    if (lua_istable(lua, 1) && luaL_getmetafield(lua, 1, "__newindex")) {
+        if (lua_tocfunction(lua, -1) == refuse_write) {
+            lua_pushliteral(lua, READ_ONLY);
+            return lua_error(lua);
+        }
+        lua_pop(lua, 1);
+    }
+    return call_wrapped(lua);
+}
+
+/* Lua moves every index between the position and the end, however few of them are in use. */
+static int table_insert(lua_State *lua)
+{
+    if (lua_gettop(lua) == 3) luaL_argcheck(lua, luaL_checkint(lua, 2) >= -SORT_TICK_MIN, 2, "position out of bounds");
+    return write_unless_protected(lua);
+}
+
+static int compare_and_tick(lua_State *lua)
+{
+    if (rng_chance(&script_of(lua)->rng, 64)) script_tick(lua);
+    lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
+    return 1;
+}
+
+static int table_sort(lua_State *lua)
+{
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    if (lua_objlen(lua, 1) >= SORT_TICK_MIN && lua_isnoneornil(lua, 2)) {
+        lua_settop(lua, 1);
+        lua_pushcfunction(lua, compare_and_tick);
+    }
+    return call_wrapped(lua);
+}
+
+static int string_rep(lua_State *lua)
+{
+    struct bytes text = script_check_bytes(lua, 1);
+    double count = luaL_checknumber(lua, 2);
+    if (text.n == 0 || !(count >= 1)) {
+        lua_pushliteral(lua, "");
+        return 1;
+    }
+    script_check_size(lua, (size_t)MIN((double)text.n * count, 2.0 * SCRIPT_MEMORY_MAX));
+    size_t size = text.n * (size_t)count;
+    char *all = memcpy(lua_newuserdata(lua, size), text.p, text.n);
+    for (size_t have = text.n; have < size; have *= 2) memcpy(all + have, all, MIN(have, size - have));
+    lua_pushlstring(lua, all, size);
+    return 1;
+}
+
+static int load_string(lua_State *lua)
+{
+    struct bytes text = script_check_bytes(lua, 1);
+    script_tick(lua);
+    if (text.n <= SCRIPT_TEXT_MAX && text.p[0] != LUA_SIGNATURE[0]) return call_wrapped(lua);
+    lua_pushnil(lua);
+    lua_pushstring(lua, text.n > SCRIPT_TEXT_MAX ? "the text is too long" : "bytecode is not allowed");
+    return 2;
+}
+
+/* The collector's settings would outlast the script. */
+static int collect_garbage(lua_State *lua)
+{
+    static const char *const allowed[] = {"collect", "count", "step", NULL};
+    luaL_checkoption(lua, 1, "collect", allowed);
+    script_tick(lua);
+    return call_wrapped(lua);
+}
+
+/* As Lua's pcall, but the error of a failed redis.call is its text, not a table. */
+static int protected_call(lua_State *lua)
+{
+    luaL_checkany(lua, 1);
+    int failed = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
+    if (failed != 0 && lua_istable(lua, -1)) {
+        lua_getfield(lua, -1, "err");
+        if (lua_isstring(lua, -1)) lua_replace(lua, -2);
+        else lua_pop(lua, 1);
+    }
+    lua_pushboolean(lua, failed == 0);
+    lua_insert(lua, 1);
+    return lua_gettop(lua);
+}
+
+static int math_random(lua_State *lua)
+{
+    double fraction = (double)(rng_next(&script_of(lua)->rng) >> 11) * 0x1p-53;
+    int count = lua_gettop(lua);
+    if (count > 2) return luaL_error(lua, "wrong number of arguments");
+    double low = count == 2 ? luaL_checkint(lua, 1) : 1, high = count != 0 ? luaL_checkint(lua, count) : 1;
+    luaL_argcheck(lua, low <= high, count, "interval is empty");
+    lua_pushnumber(lua, count != 0 ? floor(fraction * (high - low + 1)) + low : fraction);
+    return 1;
+}
+
+static int math_randomseed(lua_State *lua)
+{
+    rng_init(&script_of(lua)->rng, (uint64_t)script_integer(luaL_checknumber(lua, 1)));
+    return 0;
+}
+
+/* Adds about the length of the value on top of the stack as JSON, and pops it. Tables may share their parts, so the text can be
+ * far larger than the value. */
+static void measure_json(lua_State *lua, int depth, size_t *bytes)
+{
+    *bytes += lua_type(lua, -1) == LUA_TSTRING ? lua_objlen(lua, -1) + 3 : 8;
+    if (*bytes > JSON_BYTES_MAX) script_check_size(lua, SIZE_MAX);
+    if (lua_istable(lua, -1)) {
+        double last_index = 0;
+        if (depth == SCRIPT_DEPTH_MAX) luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth + 1);
+        luaL_checkstack(lua, 4, "too many nested tables");
+        for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
+            if (lua_type(lua, -2) == LUA_TNUMBER) last_index = MAX(last_index, lua_tonumber(lua, -2));
+            else *bytes += lua_objlen(lua, -2);
+            measure_json(lua, depth + 1, bytes);
+        }
+        if (last_index > 16) script_tick(lua);
+    }
+    lua_pop(lua, 1);
+}
+
+/* cjson has buffers of its own, outside the interpreter's memory. */
+static int json_encode(lua_State *lua)
+{
+    size_t bytes = 0;
+    luaL_checkany(lua, 1);
+    lua_pushvalue(lua, 1);
+    measure_json(lua, 0, &bytes);
+    return call_wrapped(lua);
+}
+
+/* Without a ratio, one large index would be written as an array of that many nulls. */
+static int json_sparse_array(lua_State *lua)
+{
+    for (int i = 2; i <= 3; i++) {
+        int setting = luaL_optint(lua, i, 1);
+        luaL_argcheck(lua, setting >= 1 && setting <= 16, i, "expected integer between 1 and 16");
+    }
+    return call_wrapped(lua);
+}
+
+/* Its buffer must not outlast the script. */
+static int json_keep_buffer(lua_State *lua)
+{
+    lua_pushboolean(lua, 0);
+    return 1;
+}
+
+/* Its parser recurses on the fiber's stack. */
+static int json_decode_depth(lua_State *lua)
+{
+    luaL_argcheck(lua, luaL_optint(lua, 1, 1) <= SCRIPT_DEPTH_MAX, 1, "expected integer between 1 and 1000");
+    return call_wrapped(lua);
+}
+
+/* LuaBitOp 1.0.2 overflows when it negates the lowest number of digits. */
+static int bit_tohex(lua_State *lua)
+{
+    if (lua_isnumber(lua, 2)) {
+        double digits = lua_tonumber(lua, 2);
+        lua_pushnumber(lua, digits >= -8 ? MIN(digits, 8) : -8);
+        lua_replace(lua, 2);
+    }
+    return call_wrapped(lua);
+}
+
+/* ---- putting it together ---- */
+
+/* Leaves the library's table on the stack. */
+static void open_library(lua_State *lua, lua_CFunction open, const char *name)
+{
+    lua_pushcfunction(lua, open);
+    lua_pushstring(lua, name);
+    lua_call(lua, 1, 1);
+}
+
+/* Pops a library, and makes a read-only view of it a global. The hidden table of globals is at index 1. */
+static void add_library(lua_State *lua, const char *name)
+{
+    lua_newtable(lua);
+    lua_insert(lua, -2);
+    protect(lua, lua_gettop(lua) - 1);
+    lua_setfield(lua, 1, name);
+}
+
+static void add_base(lua_State *lua)
+{
+    static const char *const kept[] = {"assert",     "collectgarbage", "error",        "getmetatable", "ipairs",
+                                       "loadstring", "next",           "pairs",        "rawequal",     "rawget",
+                                       "rawset",     "select",         "setmetatable", "tonumber",     "tostring",
+                                       "type",       "unpack",         "xpcall",       "_G",           "_VERSION"};
+    open_library(lua, luaopen_base, "");
+    lua_settop(lua, 1);
+    for (size_t i = 0; i < ARRAY_COUNT(kept); i++) {
+        lua_getglobal(lua, kept[i]);
+        lua_setfield(lua, 1, kept[i]);
+    }
+    wrap(lua, "rawset", write_unless_protected);
+    wrap(lua, "setmetatable", write_unless_protected);
+    wrap(lua, "loadstring", load_string);
+    wrap(lua, "collectgarbage", collect_garbage);
+    set_function(lua, "pcall", protected_call);
+}
+
+static void add_standard_libraries(lua_State *lua)
+{
+    open_library(lua, luaopen_table, "table");
+    wrap(lua, "insert", table_insert);
+    wrap(lua, "sort", table_sort);
+    add_library(lua, "table");
+
+    open_library(lua, luaopen_string, "string");
+    set_function(lua, "rep", string_rep);
+    script_open_patterns(lua);
+    add_library(lua, "string");
+    lua_pushliteral(lua, "");
+    lua_getmetatable(lua, -1);
+    lua_pushboolean(lua, 0);
+    lua_setfield(lua, -2, "__metatable");
+    lua_pop(lua, 2);
+
+    open_library(lua, luaopen_math, "math");
+    set_function(lua, "random", math_random);
+    set_function(lua, "randomseed", math_randomseed);
+    add_library(lua, "math");
+}
+
+static void add_redis_libraries(lua_State *lua)
+{
+    open_library(lua, luaopen_cjson, "cjson");
+    lua_getfield(lua, -1, "encode_keep_buffer");
+    lua_pushboolean(lua, 0);
+    lua_call(lua, 1, 0);
+    wrap(lua, "encode", json_encode);
+    wrap(lua, "encode_sparse_array", json_sparse_array);
+    wrap(lua, "decode_max_depth", json_decode_depth);
+    set_function(lua, "encode_keep_buffer", json_keep_buffer);
+    lua_pushnil(lua);
+    lua_setfield(lua, -2, "new"); /* it would hand out the functions without their wrappers */
+    add_library(lua, "cjson");
+
+    open_library(lua, luaopen_bit, "bit");
+    wrap(lua, "tohex", bit_tohex);
+    add_library(lua, "bit");
+    script_open_msgpack(lua);
+    add_library(lua, "cmsgpack");
+    script_open_struct(lua);
+    add_library(lua, "struct");
+    script_open_redis(lua);
+    add_library(lua, "redis");
+}
+
+int script_open_sandbox(lua_State *lua)
+{
+    lua_settop(lua, 0);
+    lua_newtable(lua);
+    add_base(lua);
+    add_standard_libraries(lua);
+    add_redis_libraries(lua);
+    for (lua_pushnil(lua); lua_next(lua, LUA_GLOBALSINDEX) != 0;) { /* what the libraries have put there */
+        lua_pop(lua, 1);
+        lua_pushvalue(lua, -1);
+        lua_pushnil(lua);
+        lua_rawset(lua, LUA_GLOBALSINDEX);
+    }
+    lua_newtable(lua);
+    set_function(lua, "__index", refuse_read);
+    lua_setmetatable(lua, 1);
+    lua_pushvalue(lua, 1);
+    lua_setfield(lua, LUA_REGISTRYINDEX, GLOBALS);
+    protect(lua, LUA_GLOBALSINDEX);
+    return 0;
+}
+
+void script_set_global(lua_State *lua, const char *name)
+{
+    lua_getfield(lua, LUA_REGISTRYINDEX, GLOBALS);
+    lua_insert(lua, -2);
+    lua_setfield(lua, -2, name);
+    lua_pop(lua, 1);
+}

@@ -1,0 +1,159 @@
+#!/usr/bin/python3
+"""Blocking pops, scripts, pub/sub, caches and statistics on three nodes."""
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import redis
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
+
+
+def connect(node, **options):
+    return redis.Redis(port=cluster.nodes[node % 3].port, host="127.0.0.1", decode_responses=True,
+                       socket_timeout=PATIENCE_SECONDS, **options)
+
+
+def next_message(listener):
+    return wait_until(lambda: listener.get_message(ignore_subscribe_messages=True, timeout=1), "a message comes")
+
+
+class ThreeNodes(unittest.TestCase):
+    def setUp(self):
+        self.at = [connect(node) for node in range(3)]
+        self.at[0].flushall()
+        self.threads = ThreadPoolExecutor(12)
+        self.addCleanup(self.threads.shutdown)
+
+    def subscribe(self, node, *channels):
+        listener = self.at[node].pubsub()
+        self.addCleanup(listener.close)
+        listener.psubscribe(*channels)
+        for _ in channels:
+            self.assertEqual(listener.get_message(timeout=PATIENCE_SECONDS)["type"], "psubscribe")
+        return listener
+
+    def wait_blocked(self, count):
+        wait_until(lambda: sum(c["flags"] == "b" for node in self.at for c in node.client_list()) == count,
+                   f"{count} clients are blocked")
+
+    def test_a_pop_waits_for_keys_in_several_slots(self):
+        waiting = self.threads.submit(self.at[0].blpop, ["a", "b", "c"])
+        self.wait_blocked(1)
+        self.at[1].rpush("c", "x" * 1000)
+        self.assertEqual(waiting.result(), ("c", "x" * 1000))
+        waiting = self.threads.submit(self.at[1].brpoplpush, "a", "b")
+        self.wait_blocked(1)
+        self.at[2].rpush("a", "moved")
+        self.assertEqual((waiting.result(), self.at[0].lrange("b", 0, -1)), ("moved", ["moved"]))
+        self.assertIsNone(self.at[0].bzpopmin(["y", "z"], 0.01))
+
+    def test_scripts_on_one_key_never_conflict(self):
+        sha = self.at[0].script_load("local n = (redis.call('get', KEYS[1]) or 0) + 1 redis.call('set', KEYS[1], n) "
+                                     "redis.call('rpush', 'undeclared', n) return n")
+        results = self.threads.map(lambda i: self.at[i % 3].evalsha(sha, 1, "hot"), range(120))
+        self.assertEqual(sorted(results), list(range(1, 121)))
+        self.assertEqual(self.at[1].lrange("undeclared", 0, -1), [str(n) for n in range(1, 121)])
+
+    def test_a_script_is_known_to_all_nodes(self):
+        sha = self.at[0].eval("return redis.sha1hex(ARGV[1])", 0, "return 7")
+        self.at[0].eval("return 7", 0)
+        self.assertEqual((self.at[1].script_exists(sha), self.at[2].evalsha(sha, 0)), ([True], 7))
+        self.at[1].script_flush()
+        self.assertRaises(redis.exceptions.NoScriptError, self.at[2].evalsha, sha, 0)
+
+    def test_a_script_in_a_transaction(self):
+        replies = self.at[0].pipeline().set("a", 1).eval("return redis.call('incr', 'a')", 0).lpush("b", 1).execute()
+        self.assertEqual(replies, [True, 2, 1])
+
+    def test_a_runaway_script_has_no_effect(self):
+        runaways = {
+            "while true do pcall(function() while true do end end) end": "longer than",
+            "string.find(string.rep('a', 5000), string.rep('a*', 50) .. 'b')": "longer than",
+            "local s = 'x' while true do s = s .. s end": "more memory",
+            "local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)": "more memory|longer than",
+            "local function f() return 1 + f() end f()": "stack overflow",
+            "local function f() string.gsub('a', '.', f) end f()": "stack overflow",
+        }
+
+        def run(node, script, error):
+            with self.assertRaisesRegex(redis.ResponseError, error):
+                self.at[node % 3].eval(f"redis.call('set', 'effect{node}', 1) {script}", 0)
+
+        list(self.threads.map(run, range(len(runaways)), runaways, runaways.values()))
+        self.assertEqual(self.at[0].keys(), [])
+        self.assertRaisesRegex(redis.ResponseError, "bytecode", self.at[0].eval, b"\x1bLua", 0)
+        self.assertIn("bytecode", self.at[0].eval("return select(2, loadstring(string.dump(function() end)))", 0))
+
+    def test_messages_cross_nodes_in_order(self):
+        listeners = [self.subscribe(node, "news.*") for node in range(3)]
+        self.assertEqual([self.at[1].publish("news.today", n) for n in range(20)], [3] * 20)
+        self.assertEqual(self.at[2].eval("return redis.call('publish', 'news.late', 20)", 0), 3)
+        for listener in listeners:
+            self.assertEqual([int(next_message(listener)["data"]) for _ in range(21)], list(range(21)))
+
+    def test_a_subscriber_that_never_reads_is_disconnected(self):
+        with socket.create_connection(("127.0.0.1", cluster.port)) as idle:
+            idle.sendall(b"SUBSCRIBE flood\r\n")
+            wait_until(lambda: self.at[1].pubsub_numsub("flood") == [("flood", 1)], "it has subscribed")
+            wait_until(lambda: self.at[0].publish("flood", "x" * (4 << 20)) == 0, "it is disconnected")
+
+    def test_expiry_is_notified(self):
+        self.at[0].config_set("notify-keyspace-events", "Ex")
+        self.addCleanup(self.at[0].config_set, "notify-keyspace-events", "")
+        wait_until(lambda: all(n.config_get("notify*")["notify-keyspace-events"] for n in self.at), "all nodes know")
+        listener = self.subscribe(1, "__keyevent@0__:expired")
+        self.at[2].set("brief", 1, px=1)
+        self.assertEqual(next_message(listener)["data"], "brief")
+
+    def test_a_cache_evicts(self):
+        cache = connect(0, db=1)
+        cache.execute_command("TABLE", "ALTER", "db1", "KEYS-MAX", 1000, "EVICTION", "volatile-ttl")
+        filling = cache.pipeline(transaction=False).set("kept", 1)
+        for n in range(1500):
+            filling.set(f"key{n}", n, ex=1000 if n < 750 else 100000)
+        filling.execute()
+        wait_until(lambda: cache.dbsize() <= 1010, "the cache is within its limit")
+        self.assertGreater(cache.dbsize(), 900)
+        self.assertGreater(cache.exists(*[f"key{n}" for n in range(750, 1500)]), 700)
+        self.assertTrue(cache.exists("kept"))
+
+        cache.config_set("maxmemory-policy", "allkeys-lru")
+        cache.config_set("maxmemory", "1mb")
+        for n in range(40):
+            cache.set(f"large{n}", "x" * 60000)
+        wait_until(lambda: cache.dbsize() < 800, "the cache gives up keys for their size")
+
+    def test_statistics(self):
+        node = self.at[1]
+        node.config_resetstat()
+        node.set("a", "text")
+        node.mget("a", "b", "c")
+        self.assertRaises(redis.ResponseError, node.lpush, "a", 1)
+        info = node.info("all")
+        self.assertEqual((info["keyspace_hits"], info["keyspace_misses"]), (1, 2))
+        self.assertEqual((info["cmdstat_set"]["calls"], info["cmdstat_lpush"]["failed_calls"]), (1, 1))
+        self.assertEqual(info["errorstat_WRONGTYPE"], "count=1")
+        node.config_set("slowlog-log-slower-than", 0)
+        node.set("slow", "x" * 500)
+        node.config_set("slowlog-log-slower-than", 10000)
+        self.assertIn("SET slow xxx", str(node.slowlog_get()))
+        self.assertGreater(node.memory_usage("slow"), 500)
+        with self.at[0].monitor() as monitor:
+            self.at[2].get("watched")
+            self.assertEqual(monitor.next_command()["command"], "GET watched")
+
+    def test_the_lock_of_redis_py(self):
+        lock = self.at[0].lock("resource", timeout=1000)
+        self.assertTrue(lock.acquire())
+        self.assertFalse(self.at[1].lock("resource").acquire(blocking=False))
+        self.assertTrue(lock.extend(10))
+        lock.release()
+        self.assertTrue(self.at[2].lock("resource").acquire(blocking=False))
+
+
+with Cluster(sys.argv[1], nodes=3, options=("--shards", "2", "--partitions", "4")) as cluster:
+    assert unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
+    for stopping in cluster.nodes:
+        stopping.stop()

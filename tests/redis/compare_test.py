@@ -1,0 +1,217 @@
+#!/usr/bin/python3
+"""Scripts, SORT, geo and keyspace notifications answer as a real redis-server does."""
+# SPDX-License-Identifier: Apache-2.0
+import random
+import shlex
+import socket
+import subprocess
+import sys
+import unittest
+
+from cluster import Cluster, free_port, wait_until
+
+SCRIPTS = r"""
+return {1, 2.9, 'a', true, false, 'after'}
+return {1, nil, 3}
+return {ok = 'fine'}
+return {err = 'MINE broken'}
+return redis.error_reply('plain')
+return redis.status_reply('so')
+return {{double = 1.5}, {big_number = '123'}, {map = {a = 1}}, {set = {a = true}}}
+return {KEYS[1], ARGV[1], #KEYS, #ARGV}
+redis.call('set', KEYS[1], 2^53) return redis.call('get', KEYS[1])
+redis.call('set', KEYS[1], 0.1) return redis.call('get', KEYS[1])
+return redis.call('incr', KEYS[1])
+return redis.pcall('incr', KEYS[1])
+return {pcall(redis.call, 'incr', KEYS[1])}
+redis.call('set', 'before', 1) error('on purpose')
+return redis.call('get', 'before')
+return redis.call('get')
+return redis.call('nothing')
+return redis.call('get', {})
+return redis.call('multi')
+return {redis.call('get', 'absent') == false, redis.call('lpop', 'absent', 2) == false}
+redis.call('hset', 'h', 'a', 1) redis.setresp(3) return {redis.call('hgetall', 'h').map.a, redis.call('get', 'absent')}
+redis.call('zadd', 'z', 1.5, 'a') redis.setresp(3) return tostring(redis.call('zscore', 'z', 'a').double)
+return redis.call('keys', 'befo*')
+return redis.sha1hex('')
+return undefined
+leak = 1
+redis.call = nil
+rawset(_G, 'leak', 1)
+return cjson.encode({1, 'two', {three = 3.5}})
+return cjson.decode('{"a":[1,2,{"b":"\\u00e9"}]}').a[3].b
+return {bit.band(12, 10), bit.tohex(255), bit.lshift(1, 31)}
+return cmsgpack.pack(1, -1, 200, -200, 70000, -2^31, 2^40, 0.5, 0.1, 'x', string.rep('y', 40), {1, 2}, {a = true}, {})
+return {cmsgpack.unpack(cmsgpack.pack(-129, 2^32, 'text', {1, {2}}))}
+return {cmsgpack.unpack_one(cmsgpack.pack(1, 2, 3), 1)}
+return struct.pack('>HIb<i3dc2s!4bi', 1, 2, -3, -4, 0.5, 'abc', 'de', 1, 2)
+return {struct.unpack('>Hbc0s', '\0\5\2abcd\0')}
+return {struct.size('!bhd'), struct.size('i3x')}
+return {string.gsub('one two', '(%w+) (%w+)', '%2 %1 %0 %%')}
+return {string.gsub('abc', '%w', {a = 'x', b = false}), string.gsub('abc', '', '-', 2)}
+return {string.find('f(a(b)c)d', '%b()'), string.find('THE (quick) fox', '%f[%a]%a+%f[%A]', 2)}
+local t = {} for k, v in string.gmatch('a=1, b=2', '(%w+)=(%w+)') do t[#t + 1] = k .. v end return t
+"""
+
+SORTS = """
+RPUSH l 3 1 2 10
+MSET w_1 30 w_2 20 w_3 10 name_1 one name_3 three
+HSET h_1 f b
+HSET h_2 f a
+SORT l BY w_*
+SORT l BY w_* DESC LIMIT 1 2 GET # GET name_* GET h_*->f
+SORT l BY name_*
+SORT l BY nosort DESC GET #
+SORT l ALPHA STORE out
+LRANGE out 0 -1
+SORT l GET name_* STORE out
+LRANGE out 0 -1
+SORT nothing STORE out
+EXISTS out
+SORT w_1 BY w_*
+"""
+
+PLACES = """
+GEOADD sicily 13.361389 38.115556 Palermo 15.087269 37.502669 Catania
+GEOADD sicily 200 0 nowhere
+GEOPOS sicily Palermo nowhere
+GEOHASH sicily Palermo Catania nowhere
+GEODIST sicily Palermo Catania km
+GEODIST sicily Palermo nowhere
+GEORADIUS sicily 15 37 200 km WITHDIST WITHHASH WITHCOORD ASC
+GEORADIUSBYMEMBER sicily Palermo 200 km COUNT 1 DESC
+GEOSEARCH sicily FROMMEMBER nowhere BYRADIUS 1 m
+GEOSEARCH sicily FROMLONLAT 15 37 BYBOX 400 400 parsec
+GEOSEARCHSTORE near sicily FROMLONLAT 15 37 BYBOX 200 200 km
+ZRANGE near 0 -1 WITHSCORES
+"""
+
+WRITES = """
+SET k 1 EX 100
+INCR k
+PERSIST k
+RENAME k r
+DEL r absent
+MSET a 1
+RPUSH q x y
+LMOVE q p LEFT RIGHT
+LPOP q
+SADD s a
+SADD s a
+ZADD z 1 a
+ZADD z 2 a
+HSET h f v
+HDEL h f
+EVAL "redis.call('append', 'e', 'x') redis.call('append', 'e', 'y')" 0
+MULTI
+SET m 1
+LPUSH n 1
+EXEC
+PUBLISH __keyevent@0__:end end
+"""
+
+
+class Connection:
+    """Returns each reply as its bytes."""
+
+    def __init__(self, port):
+        with socket.create_connection(("127.0.0.1", port), timeout=180) as connected:
+            self.stream = connected.makefile("rwb")  # which keeps it open
+
+    def read(self):
+        reply = self.stream.readline()
+        if reply[:1] in b"$=" and reply[1:2] != b"-":
+            return reply + self.stream.read(int(reply[1:]) + 2)
+        count = int(reply[1:]) * (2 if reply[:1] == b"%" else 1) if reply[:1] in b"*~%>" else 0
+        return reply + b"".join(self.read() for _ in range(count))
+
+    def ask(self, *words):
+        encoded = [str(word).encode() for word in words]
+        self.stream.write(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in encoded))
+        self.stream.flush()
+        return self.read()
+
+
+class Compare(unittest.TestCase):
+    def setUp(self):
+        self.redis, self.cairn = self.connect()
+        self.same("FLUSHALL")
+
+    def connect(self):
+        pair = Connection(redis_port), Connection(cluster.port)
+        for connection in pair:
+            self.addCleanup(connection.stream.close)
+        return pair
+
+    def same(self, *words):
+        with self.subTest(words):
+            self.assertEqual(self.redis.ask(*words), self.cairn.ask(*words))
+
+    def same_lines(self, lines):
+        for line in lines.strip().splitlines():
+            self.same(*shlex.split(line))
+
+    def test_scripts(self):
+        for protocol in 2, 3:
+            self.redis.ask("HELLO", protocol)
+            self.cairn.ask("HELLO", protocol)
+            for script in SCRIPTS.strip().splitlines():
+                self.same("EVAL", script, 1, "key", "argument")
+        self.same("EVAL", "return +", 0)
+        self.same("EVAL_RO", "return redis.call('del', 'a')", 0)
+        self.same("EVAL", "#!lua flags=no-writes\nreturn redis.call('del', 'a')", 0)
+
+    def test_random_patterns(self):
+        chance = random.Random(1)
+        items = "a b . %a %d [ab] [^a] [a-c1] []] %% ( ) () * + - ? ^ $ %1 %bab %f[a] [ %".split()
+        script = ("local function try(...) local r = {pcall(...)} return r[1] and r or 'error' end "
+                  "return {try(string.find, ARGV[1], ARGV[2], ARGV[3]), try(string.gsub, ARGV[1], ARGV[2], '<%1>')}")
+        for _ in range(1500):
+            text = "".join(chance.choices("aab1c]", k=chance.randrange(8)))
+            pattern = "".join(chance.choices(items, k=chance.randrange(6)))
+            self.same("EVAL", script, 0, text, pattern, chance.randrange(-3, 9))
+
+    def test_sort(self):
+        self.same_lines(SORTS)
+
+    def test_geo(self):
+        self.same_lines(PLACES)
+        chance = random.Random(2)
+
+        def point():
+            return chance.uniform(-180, 180), chance.uniform(-70, 70)
+
+        self.same("GEOADD", "world", *[word for name in range(2000) for word in (*point(), name)])
+        for _ in range(60):
+            sizes = [10 ** chance.uniform(2, 3.3) for _ in range(2)]
+            shape = chance.choice([("BYRADIUS", sizes[0]), ("BYBOX", *sizes)])
+            self.same("GEOSEARCH", "world", "FROMLONLAT", *point(), *shape, "km", "ASC", "WITHDIST")
+
+    def test_keyspace_notifications(self):
+        self.same("CONFIG", "SET", "notify-keyspace-events", "EAn")
+        self.addCleanup(self.same, "CONFIG", "SET", "notify-keyspace-events", "")
+        listeners = self.connect()
+        for listener in listeners:
+            listener.ask("PSUBSCRIBE", "__keyevent@0__:*")
+        self.same_lines(WRITES)
+        heard = [list(iter(lambda: (m := listener.read()) and b":end" not in m and m, False)) for listener in listeners]
+        self.assertEqual(*heard)
+
+
+def accepts(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+with Cluster(sys.argv[1]) as cluster:
+    redis_port = free_port()
+    options = ["--bind", "127.0.0.1", "--port", str(redis_port), "--save", "", "--dir", cluster.directory]
+    with subprocess.Popen(["redis-server", *options], stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_until(lambda: accepts(redis_port), "redis-server listens")
+            passed = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
+        finally:
+            server.kill()
+    cluster.nodes[0].stop()
+sys.exit(not passed)
