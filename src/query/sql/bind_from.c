@@ -240,7 +240,10 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
             return bind_unsupported(binder, -1, "a column definition list for a function");
         if (i == 0) item->name = arena_strdup(binder->arena, bind_result_name(function->items[0]));
         const char *scalar_name = syntax->n_functions == 1 && syntax->alias != NULL ? syntax->alias->aliasname : NULL;
+        size_t sets_before = scope->sets.count;
         if (!bind_from_function(binder, function->items[0], scalar_name, &item->columns)) return NULL;
+        if (syntax->n_functions > 1 && scope->sets.count == sets_before)
+            return bind_unsupported(binder, -1, "a function that returns no set beside others in ROWS FROM");
     }
     for (size_t i = 0; i < scope->sets.count; i++)
         if (scope->sets.items[i].level != 0)

@@ -61,8 +61,11 @@ static void on_word(struct scan *scan, struct bytes word)
         open_level(scan, true);
     } else if (level->is_case && bytes_equal_nocase(word, "end")) {
         close_level(scan);
-    } else if (bytes_equal_nocase(word, "join") || bytes_equal_nocase(word, "union") ||
-               bytes_equal_nocase(word, "intersect") || bytes_equal_nocase(word, "except")) {
+    } else if (bytes_equal_nocase(word, "join")) { /* it may also name a function, so the item goes on */
+        level->chained++;
+    } else if (bytes_equal_nocase(word, "union") || bytes_equal_nocase(word, "intersect") ||
+               bytes_equal_nocase(word, "except")) {
+        end_item(level);
         level->chained++;
     } else {
         level->open_between += bytes_equal_nocase(word, "between");

@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+"""Statements that meet other transactions' locks, and statements beyond the limits."""
+# SPDX-License-Identifier: Apache-2.0
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from oracle import ask, connect
+
+# Reading it takes an advisory lock, so that another connection can tell that the statement has its snapshot.
+SIGNAL = "(SELECT pg_advisory_lock(1) IS NOT NULL FROM job WHERE id = 3)"
+
+
+def rows(connection, sql):
+    answer = ask(connection, sql)
+    assert answer.sqlstate is None, f"{sql[:200]}: {answer}"
+    return answer.rows
+
+
+def behind_a_change(port, change, statement):
+    """The rows of a statement that began before `change` was committed."""
+    first, second = connect(port), connect(port)
+    rows(first, "DELETE FROM job; INSERT INTO job VALUES (1, 10), (2, 20), (3, 30)")
+    rows(first, f"BEGIN; {change}")
+    with ThreadPoolExecutor(1) as pool:
+        waiting = pool.submit(rows, second, statement)
+        probe = "SELECT CASE WHEN pg_try_advisory_lock(1) THEN NOT pg_advisory_unlock(1) ELSE true END"
+        wait_until(lambda: waiting.done() or rows(first, probe) == [("t",)], "the statement has begun")
+        rows(first, "COMMIT")
+        result = sorted(waiting.result())
+    rows(second, "SELECT pg_advisory_unlock_all()")
+    return result
+
+
+def check_newest_row_counts(port):
+    change = "UPDATE job SET n = n + 10 WHERE id < 3"
+    update = f"UPDATE job SET n = n + 1 WHERE {SIGNAL} AND n <= 20 RETURNING id, n"
+    assert behind_a_change(port, change, update) == [("1", "21")]
+    assert behind_a_change(port, "DELETE FROM job WHERE id = 1", update) == [("2", "21")]
+    select = f"SELECT id, n * 2 FROM job WHERE {SIGNAL} AND n <= 20 ORDER BY 2 FOR UPDATE"
+    assert behind_a_change(port, change, select) == [("1", "40")]
+    joined = f"DELETE FROM job USING (VALUES (1, 10), (2, 20)) v (id, n) WHERE {SIGNAL} AND job.n = v.n RETURNING v.id"
+    assert behind_a_change(port, "UPDATE job SET n = 20 WHERE id = 1", joined) == [("2",)]
+
+
+def check_workers_take_different_jobs(port):
+    workers = [connect(port) for _ in range(4)]
+    rows(workers[0], "DELETE FROM job; INSERT INTO job VALUES (1, 0), (2, 0), (3, 0)")
+    take = ("UPDATE job SET n = 1 WHERE id IN "
+            "(SELECT id FROM job WHERE n = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id")
+    assert [rows(worker, f"BEGIN; {take}") for worker in workers] == [[("1",)], [("2",)], [("3",)], []]
+    assert ask(workers[3], "SELECT FROM job FOR SHARE NOWAIT").sqlstate == "55P03"
+    for worker in workers:
+        rows(worker, "ROLLBACK")
+
+
+def check_limits(port):
+    cairn = connect(port)
+    assert rows(cairn, "SELECT n" + " + 1" * 1000 + " FROM (VALUES (0)) v (n)") == [("1000",)]
+    assert len(rows(cairn, " UNION ".join(f"SELECT {n}" for n in range(2000)))) == 2000
+    assert rows(cairn, f"SELECT count(*) FROM job WHERE id IN ({', '.join(map(str, range(20000)))})") == [("3",)]
+    assert ask(cairn, "SELECT 1" + " + 1" * 100000).sqlstate == "54001"
+    chain = ", ".join(f"w{n + 1} AS MATERIALIZED (TABLE w{n})" for n in range(5000))
+    assert ask(cairn, f"WITH w0 AS (SELECT 1), {chain} TABLE w5000").sqlstate == "54001"
+
+    endless = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r"
+    rows(cairn, "SET cairn.statement_memory = '4MB'")
+    for sql in (endless, "SELECT * FROM generate_series(1, 1000000) g ORDER BY -g",
+                "SELECT count(DISTINCT g) FROM generate_series(1, 1000000) g"):
+        assert ask(cairn, sql).sqlstate == "53200", sql
+    assert rows(cairn, "SELECT * FROM generate_series(1, 300000) g ORDER BY -g LIMIT 1") == [("300000",)]
+
+    rows(cairn, "SET statement_timeout = 200")
+    for sql in ("SELECT count(*) FROM generate_series(1, 1e15::bigint)",
+                "SELECT FROM generate_series(1, 1e15::bigint) a, generate_series(1, 1000) b WHERE a + b < 0"):
+        assert ask(cairn, sql).sqlstate in ("57014", "53200"), sql
+
+
+def main():
+    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+        rows(connect(cluster.port), "CREATE TABLE job (id int PRIMARY KEY, n int)")
+        check_newest_row_counts(cluster.port)
+        check_workers_take_different_jobs(cluster.port)
+        check_limits(cluster.port)
+
+
+if __name__ == "__main__":
+    main()

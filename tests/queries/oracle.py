@@ -1,0 +1,46 @@
+"""Asks PostgreSQL or Cairn, in a form in which their answers can be compared."""
+# SPDX-License-Identifier: Apache-2.0
+from dataclasses import dataclass, field
+from typing import Any
+
+import psycopg2  # type: ignore
+
+FLOAT_TYPES = (700, 701)
+
+
+def connect(port: int) -> Any:
+    """A connection that commits each statement, and gives every value as the server's own text."""
+    connection = psycopg2.connect(host="127.0.0.1", port=port, dbname="cairn", user="cairn")
+    connection.autocommit = True
+    text = psycopg2.extensions.new_type(tuple(psycopg2.extensions.string_types), "TEXT", lambda value, _: value)
+    psycopg2.extensions.register_type(text, connection)
+    return connection
+
+
+@dataclass
+class Answer:
+    sqlstate: str | None = None
+    tag: str | None = None
+    columns: list[tuple[str, int]] = field(default_factory=list)
+    rows: list[tuple[str | None, ...]] = field(default_factory=list)
+    message: str = field(default="", compare=False)
+
+
+def ask(connection: Any, sql: str, ordered: bool = True) -> Answer:
+    """Floats are cut to 12 digits: a sum depends on the order of its terms."""
+    with connection.cursor() as cursor:
+        try:
+            cursor.execute(sql)
+        except psycopg2.Error as error:
+            if error.pgcode is None:
+                raise AssertionError(f"the connection was lost in: {sql}") from error
+            return Answer(sqlstate=error.pgcode, message=error.diag.message_primary)
+        columns = [(column.name, column.type_code) for column in cursor.description or []]
+        rows = [tuple(f"{float(value) + 0:.12g}" if value is not None and type_oid in FLOAT_TYPES else value
+                      for value, (_, type_oid) in zip(row, columns))
+                for row in (cursor.fetchall() if columns else [])]
+        return Answer(None, cursor.statusmessage, columns, rows if ordered else sorted(rows, key=repr))
+
+
+def report(sql: str, expected: Answer, got: Answer) -> None:
+    print(f"{sql}\n  PostgreSQL: {str(expected)[:700]}\n  Cairn:      {str(got)[:700]}")
