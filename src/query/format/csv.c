@@ -124,7 +124,7 @@ void csv_row_deinit(struct csv_row *row)
 size_t csv_row_extent(const struct csv_row *row)
 {
     size_t extent = row->count;
-    while (extent != 0 && text_trim(row->fields[extent - 1].value).n == 0) extent--;
+    while (extent != 0 && text_trim_blanks(row->fields[extent - 1].value).n == 0) extent--;
     return extent;
 }
 
@@ -202,7 +202,7 @@ static void name_columns(struct csv_reader *csv)
     csv->unnamed = mem_zalloc(csv->columns * sizeof *csv->unnamed);
     for (size_t i = 0; i < csv->columns; i++) {
         size_t start = csv->name_bytes.n;
-        struct bytes name = text_trim(csv->row.fields[i].value);
+        struct bytes name = text_trim_blanks(csv->row.fields[i].value);
         csv->unnamed[i] = name.n == 0;
         if (name.n == 0) buf_printf(&csv->name_bytes, "column%zu", i + 1);
         else buf_put_bytes(&csv->name_bytes, name);
@@ -261,7 +261,7 @@ static bool repeats_header(const struct csv_reader *csv)
 {
     if (!csv->has_header || csv->required < 2 || csv->row.count < csv->required) return false;
     for (size_t i = 0; i < csv->required; i++) {
-        struct bytes value = text_trim(csv->row.fields[i].value);
+        struct bytes value = text_trim_blanks(csv->row.fields[i].value);
         if (i == 0 && value.n >= 3 && memcmp(value.p, "\xef\xbb\xbf", 3) == 0)
             value = bytes_of(value.p + 3, value.n - 3);
         if (csv->unnamed[i] ? value.n != 0 : !bytes_equal(value, csv->fields[i].name)) return false;
@@ -293,10 +293,10 @@ enum status csv_reader_next(struct csv_reader *csv, struct text *text, struct re
         struct record_field *field = &csv->fields[i];
         field->value = i < csv->row.count ? csv->row.fields[i].value : BYTES_LIT("");
         field->kind = i < csv->row.count ? csv->row.fields[i].kind : FIELD_NULL;
-        if (csv->padded && field->kind == FIELD_BARE) field->value = text_trim(field->value);
+        if (csv->padded && field->kind == FIELD_BARE) field->value = text_trim_blanks(field->value);
         if (csv->unnamed[i] && field->value.n == 0) field->kind = FIELD_NULL;
     }
-    struct bytes label = text_trim(csv->fields[0].value);
+    struct bytes label = text_trim_blanks(csv->fields[0].value);
     csv->last_is_total = bytes_equal_nocase(label, "total") || bytes_equal_nocase(label, "grand total");
     *out = (struct record){.fields = csv->fields, .count = csv->columns, .line = line};
     return ST_OK;

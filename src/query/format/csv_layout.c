@@ -48,7 +48,7 @@ static void measure_row(const struct csv_row *row, struct row_shape *shape)
     shape->extent = csv_row_extent(row);
     shape->all_words = true;
     for (size_t i = 0; i < shape->extent; i++) {
-        struct bytes value = text_trim(row->fields[i].value);
+        struct bytes value = text_trim_blanks(row->fields[i].value);
         shape->has_gap |= value.n == 0 && filled != 0;
         shape->all_words &= value.n != 0 && !csv_looks_like_number(value);
         filled += value.n != 0;

@@ -22,7 +22,7 @@ bool deb822_recognise(struct bytes sample)
         const uint8_t *end = memchr(sample.p, '\n', sample.n);
         struct bytes line = bytes_of(sample.p, end != NULL ? (size_t)(end - sample.p) + 1 : sample.n);
         sample = bytes_of(sample.p + line.n, sample.n - line.n);
-        if (text_trim(line).n == 0 || line.p[0] == '#' || (fields != 0 && continues_field(line))) continue;
+        if (text_trim_blanks(line).n == 0 || line.p[0] == '#' || (fields != 0 && continues_field(line))) continue;
         if (is_typical_field(line)) fields++;
         else if (fields == 0) return false;
         else others++;
@@ -65,7 +65,7 @@ static enum status add_line(struct record_builder *builder, struct bytes line, u
                          text_excerpt(line, excerpt));
     size_t name_size = (size_t)(colon - line.p);
     if (builder->count == 0) builder->line = number;
-    record_builder_add(builder, text_trim(bytes_of(line.p, name_size)));
+    record_builder_add(builder, text_trim_blanks(bytes_of(line.p, name_size)));
     buf_put(&builder->bytes, colon + 1, line.n - name_size - 1);
     return record_builder_check(builder, err);
 }
@@ -77,12 +77,12 @@ enum status deb822_next(struct record_builder *builder, struct text *text, struc
         struct bytes line = {0};
         uint64_t number = text->line;
         enum status st = next_line(text, &line, err);
-        bool separator = st == ST_NOT_FOUND || (st == ST_OK && text_trim(line).n == 0);
+        bool separator = st == ST_NOT_FOUND || (st == ST_OK && text_trim_blanks(line).n == 0);
         if (separator && builder->count != 0) break;
         if (st == ST_OK && !separator && line.p[0] != '#') st = add_line(builder, line, number, err);
         if (st != ST_OK) return st;
     }
     *out = record_builder_finish(builder);
-    for (size_t i = 0; i < builder->count; i++) builder->fields[i].value = text_trim(builder->fields[i].value);
+    for (size_t i = 0; i < builder->count; i++) builder->fields[i].value = text_trim_blanks(builder->fields[i].value);
     return ST_OK;
 }

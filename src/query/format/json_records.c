@@ -254,7 +254,7 @@ static void note_syntax_error(struct json_reader *json)
     char record[64] = "";
     unsigned char *message = yajl_get_error(json->parser, 0, NULL, 0);
     const char *colon = strchr((const char *)message, ':'); /* after "lexical error" or "parse error" */
-    struct bytes cause = text_trim(bytes_str(colon != NULL ? colon + 1 : (const char *)message));
+    struct bytes cause = text_trim_blanks(bytes_str(colon != NULL ? colon + 1 : (const char *)message));
     unsigned long long line = current_line(json);
     if (json->record_depth != 0 && current(json)->line != line)
         snprintf(record, sizeof record, " in the record that begins on line %llu",

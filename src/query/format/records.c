@@ -91,7 +91,7 @@ static bool begins_like_json(struct bytes start) { return start.n != 0 && (start
 static bool is_surely_json(struct bytes start)
 {
     if (!begins_like_json(start)) return false;
-    struct bytes rest = text_trim(bytes_of(start.p + 1, start.n - 1));
+    struct bytes rest = text_trim_blanks(bytes_of(start.p + 1, start.n - 1));
     return rest.n != 0 && rest.p[0] == (start.p[0] == '{' ? '"' : '{');
 }
 
@@ -104,7 +104,7 @@ static bool has_table_options(const struct record_options *options)
 static enum record_format choose_format(struct bytes sample, const struct record_options *options)
 {
     enum record_format named = format_of_file(options->file_name);
-    struct bytes start = text_trim(sample);
+    struct bytes start = text_trim_blanks(sample);
     if (options->format != FORMAT_DETECT) return options->format;
     if (is_surely_json(start) && !has_table_options(options)) return named == FORMAT_JSONL ? named : FORMAT_JSON;
     if (named != FORMAT_DETECT) return named;
@@ -116,7 +116,7 @@ static enum record_format choose_format(struct bytes sample, const struct record
 static enum status check_content(const struct record_reader *reader, struct bytes sample,
                                  const struct record_options *options, struct error *err)
 {
-    struct bytes start = text_trim(sample);
+    struct bytes start = text_trim_blanks(sample);
     bool table = reader->format == FORMAT_CSV || reader->format == FORMAT_TSV;
     bool json = reader->format == FORMAT_JSON || reader->format == FORMAT_JSONL;
     const uint8_t *zero = memchr(sample.p, 0, MIN(sample.n, 1024u));

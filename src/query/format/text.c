@@ -32,7 +32,7 @@ uint64_t text_count_lines(struct bytes text)
 
 static bool is_space(uint8_t byte) { return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n'; }
 
-struct bytes text_trim(struct bytes text)
+struct bytes text_trim_blanks(struct bytes text)
 {
     while (text.n != 0 && is_space(text.p[0])) text = bytes_of(text.p + 1, text.n - 1);
     while (text.n != 0 && is_space(text.p[text.n - 1])) text.n--;

@@ -49,7 +49,7 @@ enum status text_more(struct text *t, struct error *err);
 struct bytes text_sample(struct text *t, bool *out_whole);
 
 uint64_t text_count_lines(struct bytes text);
-struct bytes text_trim(struct bytes text); /* without spaces, tabs and line ends around it */
+struct bytes text_trim_blanks(struct bytes text); /* without spaces, tabs and line ends around it */
 /* The start of a value for an error message, without control characters. */
 const char *text_excerpt(struct bytes text, char out[48]);
 
