@@ -53,6 +53,7 @@ struct shard {
     struct data *data;
     struct port *port;
     struct resp_door *resp;
+    struct pg_server *postgres;
     struct http_door *http;
     struct blob_service *blobs;
     struct salvage *salvage;

@@ -12,6 +12,7 @@
 #include "node/recover/salvage.h"
 #include "session/admin/repartition.h"
 #include "table/place.h"
+#include "wire/pg/pg_server.h"
 
 #define TICK_NS              (50 * NS_PER_MS)
 #define QUIET_NS             NS_PER_S /* between ticks while there is nothing to do */
@@ -106,6 +107,11 @@ static void on_http(void *ctx, struct env_stream *stream, struct bytes first)
     http_door_accept(((struct shard *)ctx)->http, stream, first);
 }
 
+static void on_postgres(void *ctx, struct env_stream *stream, struct bytes first)
+{
+    pg_server_accept(((struct shard *)ctx)->postgres, stream, first);
+}
+
 static void on_mesh(void *ctx, struct env_stream *stream, struct bytes first)
 {
     struct shard *s = ctx;
@@ -144,6 +150,20 @@ static void go_round(void *ctx, struct resp_round *round)
         return;
     }
     node_on_shard(s->node, 0, round_here, mem_copy(&t, sizeof t));
+}
+
+static void signal_sql_here(struct shard *s, void *signal)
+{
+    sql_engine_signal(pg_server_engine(s->postgres), signal);
+    mem_free(signal);
+    node_leave(s->node);
+}
+
+static void signal_sql(void *ctx, const struct sql_signal *signal)
+{
+    struct node *n = ((struct shard *)ctx)->node;
+    for (uint16_t i = 0; i < n->shard_count && node_enter(n); i++)
+        node_on_shard(n, i, signal_sql_here, mem_copy(signal, sizeof *signal));
 }
 
 static void resp_left(void *ctx) { left(ctx, PORT_RESP); }
@@ -630,6 +650,13 @@ void shard_open_doors(struct shard *s)
                                      .left = http_left,
                                      .ctx = s};
     s->http = http_door_new(&http);
+    struct sql_engine_options sql = {.loop = s->loop,
+                                     .data = s->data,
+                                     .shard = s->index,
+                                     .shard_count = n->shard_count,
+                                     .broadcast = signal_sql,
+                                     .ctx = s};
+    s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
 }
 
 static void data_stopped(void *ctx) { node_leave(((struct shard *)ctx)->node); }
@@ -710,6 +737,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .resp = on_resp,
                                 .http = on_http,
                                 .mesh = on_mesh,
+                                .postgres = on_postgres,
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
@@ -729,6 +757,7 @@ void shard_close(struct shard *s)
     http_door_stop_transfers(s->http);
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
+    if (s->postgres != NULL) pg_server_close_all(s->postgres);
     s->opened = false; /* a catalog that is still on its way here opens no replicas */
     for (size_t i = 0; i < s->host_count; i++) host_stop(s->hosts[i]);
     gate_stop(s->gate);
@@ -740,6 +769,7 @@ void shard_free(struct shard *s)
     if (s->resp != NULL) resp_door_free(s->resp);
     http_door_free(s->http);
     blob_service_free(s->blobs);
+    pg_server_free(s->postgres);
     data_free(s->data);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);

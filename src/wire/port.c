@@ -160,6 +160,22 @@ static void hand_over(struct port *p, struct env_stream *s, struct bytes first, 
     doors[class](p->o.ctx, s, first);
 }
 
+/* SQL clients share their limit with Redis clients. */
+static void hand_over_postgres(struct port *p, struct env_stream *s, struct bytes first)
+{
+    if (p->o.postgres == NULL) {
+        say(p, s, "the PostgreSQL protocol is not offered");
+        refuse(s, first.p[4] == 4 ? BYTES_LIT("N") : BYTES_LIT("")); /* no encryption */
+    } else if (!room_for_client(p)) {
+        p->stats.refused[PORT_RESP]++;
+        refuse(s, BYTES_LIT("E\0\0\0\x34"
+                            "SFATAL\0C53300\0Msorry, too many clients already\0\0"));
+    } else {
+        p->stats.open[PORT_RESP]++;
+        p->o.postgres(p->o.ctx, s, first);
+    }
+}
+
 static void decide(struct port *p, struct env_stream *s, struct bytes first, enum port_verdict verdict)
 {
     /* SETTINGS, then GOAWAY with HTTP_1_1_REQUIRED (RFC 9113, 6.5 and 6.8). */
@@ -177,10 +193,7 @@ static void decide(struct port *p, struct env_stream *s, struct bytes first, enu
         say(p, s, "TLS is not offered");
         refuse(s, bytes_of(tls, sizeof tls));
         break;
-    case DETECT_POSTGRES:
-        say(p, s, "the PostgreSQL protocol is not offered");
-        refuse(s, first.p[4] == 4 ? BYTES_LIT("N") : BYTES_LIT("")); /* no encryption */
-        break;
+    case DETECT_POSTGRES: hand_over_postgres(p, s, first); break;
     case DETECT_LONG_HTTP:
         refuse(s, HTTP_REFUSAL("414 URI Too Long", "the request line is longer than 8192 bytes"));
         break;

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    MESH_MAGIC → mesh; a first line (at most 8 KiB, within 5 s) that ends in " HTTP/1.x" → http;
- *             'P','R','I',' ' → an HTTP/2 refusal; 0x16 0x03 → a TLS alert and close, with a diag; PostgreSQL's SSLRequest →
- *             'N' and close; anything else → RESP ('*' at once, inline commands at their first line).
+ *             'P','R','I',' ' → an HTTP/2 refusal; 0x16 0x03 → a TLS alert and close, with a diag; PostgreSQL's first
+ *             message → postgres; anything else → RESP ('*' at once, inline commands at their first line).
  * TLS:        with a context, every connection begins with a handshake, directly or after PostgreSQL's SSLRequest, and the
  *             protocol is told from the decrypted bytes. Only a node's certificate admits to the mesh.
  * Silence:    a connection that has not said a byte in time is kept: a pool of clients may have made it for later. It has a
@@ -29,6 +29,7 @@ struct port_options {
     void (*resp)(void *ctx, struct env_stream *s, struct bytes first);
     void (*http)(void *ctx, struct env_stream *s, struct bytes first);
     void (*mesh)(void *ctx, struct env_stream *s, struct bytes first);
+    void (*postgres)(void *ctx, struct env_stream *s, struct bytes first); /* counted as PORT_RESP; NULL: refused */
     void *ctx;
 };
 enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };

@@ -158,7 +158,7 @@ void catalog_end_statement(struct sql_session *session) { release_retired(&sessi
 void catalog_guard(struct sql_session *session, const struct relation *object)
 {
     struct catalog_session *catalog = &session->catalog;
-    if (object->version == DATA_OWN_VERSION || MUTATION("sql_schema_not_guarded")) return;
+    if (object->version == DATA_OWN_VERSION || !txn_active(session->data) || MUTATION("sql_schema_not_guarded")) return;
     for (size_t i = 0; i < BUF_COUNT(catalog->guarded, uint32_t); i++)
         if (BUF_ITEMS(catalog->guarded, uint32_t)[i] == object->oid) return;
     buf_put(&catalog->guarded, &object->oid, sizeof object->oid);

@@ -215,7 +215,7 @@ bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, s
 
 static uint64_t own_shard(const struct sql_session *session)
 {
-    return (uint64_t)session->engine->options.node_id << 16 | session->engine->options.shard;
+    return engine_node_id(session->engine) << 16 | session->engine->options.shard;
 }
 
 static bool has_session(struct sql_engine *engine, const struct sql_database *database, uint32_t namespace_oid)

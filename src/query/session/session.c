@@ -6,6 +6,7 @@
 #include "query/ddl/ddl.h"
 #include "query/session/session_internal.h"
 #include "query/system/system.h"
+#include "session/gate/gate.h"
 
 #define CLEAN_UP_TIMEOUT_NS (10 * NS_PER_S)
 
@@ -18,6 +19,8 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->env = env_loop_env(options->loop);
     return engine;
 }
+
+uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
 
 void sql_engine_free(struct sql_engine *engine)
 {
@@ -208,7 +211,7 @@ static uint32_t new_process_id(struct sql_engine *engine)
     const struct sql_engine_options *options = &engine->options;
     for (;;) {
         uint32_t turn = engine->sessions_opened++ % ((1u << 24) / options->shard_count - 1) + 1;
-        uint32_t id = (options->node_id & 0x7f) << 24 | (turn * options->shard_count + options->shard);
+        uint32_t id = (uint32_t)(engine_node_id(engine) & 0x7f) << 24 | (turn * options->shard_count + options->shard);
         if (map_get(&engine->sessions, id) == NULL) return id;
     }
 }

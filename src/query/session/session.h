@@ -32,7 +32,6 @@ struct sql_signal {
 struct sql_engine_options {
     struct env_loop *loop;
     struct data *data;
-    uint32_t node_id;
     uint16_t shard, shard_count;
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;

@@ -168,6 +168,7 @@ struct sql_session {
 
 /* ---- session.c ---- */
 
+uint64_t engine_node_id(const struct sql_engine *engine);
 /* True for ST_OK. Otherwise turns the status and session->data_error into a SQL error. */
 bool session_data_ok(struct sql_session *session, enum status st, struct sql_error *err);
 bool session_stale(struct sql_session *session, struct sql_error *err); /* fails, asking for another attempt */
