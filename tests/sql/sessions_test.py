@@ -1,0 +1,276 @@
+#!/usr/bin/python3
+"""Several sessions on three nodes: isolation, locks, cancel, COPY, the extended protocol, and bad input."""
+# SPDX-License-Identifier: Apache-2.0
+import io
+import socket
+import struct
+import subprocess
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import psycopg2
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
+
+
+class Session:
+    def __init__(self, node, database="cairn"):
+        self.connection = psycopg2.connect(host="127.0.0.1", port=cluster.nodes[node].port, user="u", dbname=database)
+        self.connection.autocommit = True
+        self.cursor = self.connection.cursor()
+
+    def __call__(self, statement):
+        """The first value of the result, if there is one."""
+        self.cursor.execute(statement)
+        row = self.cursor.fetchone() if self.cursor.description else None
+        return row[0] if row else None
+
+
+class Wire:
+    """A client that sends the messages that it is told to."""
+
+    def __init__(self):
+        self.socket = socket.create_connection(("127.0.0.1", cluster.port), PATIENCE_SECONDS)
+        self.input = self.socket.makefile("rb")
+        body = struct.pack("!I", 3 << 16) + b"user\0u\0database\0cairn\0\0"
+        self.socket.sendall(struct.pack("!I", len(body) + 4) + body)
+        self.answers()
+
+    def send(self, *messages):
+        self.socket.sendall(b"".join(text[:1] + struct.pack("!I", len(text) + 3) + text[1:] for text in messages))
+
+    def answers(self, last="Z"):
+        """The types of the messages up to `last`, each error followed by its SQLSTATE."""
+        types = ""
+        while head := self.input.read(5):
+            body = self.input.read(struct.unpack("!I", head[1:])[0] - 4)
+            types += chr(head[0]) + (f"({body.split(bytes(1))[2][1:].decode()})" if head[:1] == b"E" else "")
+            if chr(head[0]) == last:
+                break
+        return types
+
+    def close(self):
+        self.input.close()
+        self.socket.close()
+
+
+def parse(name, text):
+    return b"P" + name + b"\0" + text + b"\0\0\0"
+
+
+def bind(portal, name):
+    return b"B" + portal + b"\0" + name + b"\0" + bytes(6)
+
+
+def execute(portal, rows=0):
+    return b"E" + portal + b"\0" + struct.pack("!I", rows)
+
+
+class Sessions(unittest.TestCase):
+    def setUp(self):
+        self.a, self.b, self.c = Session(0), Session(1), Session(2)
+        self.pool = ThreadPoolExecutor(2)
+        self.a("DROP TABLE IF EXISTS t, child; CREATE TABLE t (id int PRIMARY KEY, v int);"
+               "INSERT INTO t VALUES (1, 0), (2, 0)")
+
+    def tearDown(self):
+        for session in (self.a, self.b, self.c):
+            session.connection.close()
+        self.pool.shutdown()
+
+    @contextmanager
+    def fails(self, sqlstate):
+        with self.assertRaises(psycopg2.Error) as caught:
+            yield
+        self.assertEqual(caught.exception.pgcode, sqlstate, caught.exception)
+
+    def blocked(self, session, statement):
+        """Starts the statement, and returns its future once it waits for a lock."""
+        future = self.pool.submit(session, statement)
+        wait_until(lambda: future.done() or self.c("SELECT count(*) FROM cairn.locks WHERE NOT granted"), "it waits")
+        self.assertFalse(future.done() and (future.result(), True))
+        return future
+
+    def test_read_committed_waits_and_checks_the_row_again(self):
+        self.a("BEGIN; UPDATE t SET v = 5 WHERE id = 1")
+        update = self.blocked(self.b, "UPDATE t SET v = v + 1 WHERE v = 0 RETURNING id")
+        self.a("COMMIT")
+        self.assertEqual(update.result(), 2)
+        self.assertEqual(self.c("SELECT sum(v) FROM t"), 6)
+
+    def test_repeatable_read_keeps_its_snapshot(self):
+        self.a("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+        self.b("UPDATE t SET v = 1")
+        self.assertEqual(self.a("SELECT v FROM t WHERE id = 1"), 0)
+        with self.fails("40001"):
+            self.a("UPDATE t SET v = 2 WHERE id = 1")
+
+    def test_serializable_refuses_write_skew(self):
+        for session in (self.a, self.b):
+            self.assertEqual(session("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT sum(v) FROM t"), 0)
+        self.a("UPDATE t SET v = 1 WHERE id = 1")
+        with self.fails("40001"):
+            self.b("UPDATE t SET v = 1 WHERE id = 2")
+            self.a("COMMIT")
+            self.b("COMMIT")
+
+    def test_nowait_skip_locked_and_lock_timeout(self):
+        self.a("BEGIN; SELECT * FROM t WHERE id = 1 FOR UPDATE")
+        self.assertEqual(self.b("SELECT id FROM t ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"), 2)
+        with self.fails("55P03"):
+            self.b("SELECT * FROM t FOR SHARE NOWAIT")
+        with self.fails("55P03"):
+            self.b("SET lock_timeout = 20; DELETE FROM t")
+
+    def test_a_deadlock_has_one_victim(self):
+        self.a("BEGIN; UPDATE t SET v = 1 WHERE id = 1")
+        self.b("BEGIN; UPDATE t SET v = 1 WHERE id = 2")
+        waits = [self.pool.submit(session, "UPDATE t SET v = 2") for session in (self.a, self.b)]
+        self.assertEqual([wait.exception().pgcode for wait in waits if wait.exception()], ["40P01"])
+
+    def test_a_duplicate_waits_for_the_first_insert(self):
+        self.a("BEGIN; INSERT INTO t VALUES (3, 1)")
+        upsert = self.blocked(self.b, "INSERT INTO t VALUES (3, 1) ON CONFLICT (id) DO UPDATE SET v = 2 RETURNING v")
+        self.a("COMMIT")
+        self.assertEqual(upsert.result(), 2)
+
+    def test_a_parent_is_kept_for_an_uncommitted_child(self):
+        self.a("CREATE TABLE child (id int REFERENCES t)")
+        self.a("BEGIN; INSERT INTO child VALUES (1)")
+        self.c("UPDATE t SET v = 1 WHERE id = 1")
+        delete = self.blocked(self.b, "DELETE FROM t WHERE id = 1")
+        self.a("COMMIT")
+        self.assertEqual(delete.exception().pgcode, "23503")
+
+    def test_an_index_build_waits_for_writers(self):
+        self.a("BEGIN; UPDATE t SET v = 9 WHERE id = 1")
+        build = self.blocked(self.b, "CREATE INDEX ON t (v)")
+        self.a("COMMIT")
+        build.result()
+        self.assertEqual(self.c("SET enable_seqscan = off; SELECT id FROM t WHERE v = 9"), 1)
+
+    def test_advisory_locks_and_temporary_tables_end_with_their_session(self):
+        self.a("SELECT pg_advisory_lock(7); CREATE TEMP TABLE mine (a int)")
+        self.assertFalse(self.b("SELECT pg_try_advisory_xact_lock(7)"))
+        with self.fails("42P01"):
+            self.b("SELECT * FROM mine")
+        self.a.connection.close()
+        self.b("SELECT pg_advisory_lock(7)")
+        wait_until(lambda: self.b("SELECT count(*) FROM pg_class WHERE relname = 'mine'") == 0, "the table is gone")
+
+    def test_cancel(self):
+        sleep = self.pool.submit(self.a, "SELECT pg_sleep(1000)")
+        wait_until(lambda: self.a.connection.cancel() or sleep.done(), "the statement is cancelled")
+        self.assertEqual(sleep.exception().pgcode, "57014")
+
+    def test_reads_of_the_past_and_from_followers(self):
+        self.a("SELECT pg_sleep(0.01)")
+        before = self.a("SELECT clock_timestamp()::text")
+        self.a("SELECT pg_sleep(0.01); UPDATE t SET v = 1")
+        self.b(f"SET cairn.as_of = '{before}'")
+        self.assertEqual(self.b("SELECT sum(v) FROM t"), 0)
+        with self.fails("25006"):
+            self.b("DELETE FROM t")
+        self.c("SET cairn.consistency = 'eventual'")
+        wait_until(lambda: self.c("SELECT sum(v) FROM t") == 2, "the replica has the update")
+
+    def test_databases_are_apart(self):
+        self.a("CREATE DATABASE second")
+        second = Session(1, "second")
+        with self.fails("42P01"):
+            second("SELECT * FROM t")
+        second.connection.close()
+        self.c("DROP DATABASE second")
+        self.assertRaisesRegex(psycopg2.OperationalError, "does not exist", Session, 1, "second")
+
+    def test_copy_goes_out_as_it_came_in(self):
+        self.a("CREATE TABLE child (id serial, a text, b text)")
+        rows = 'a,b\n"x,""y""\nz",\n"",\\tab\t\n'
+        self.a.cursor.copy_expert("COPY child (a, b) FROM STDIN (FORMAT csv, HEADER)", io.StringIO(rows), size=3)
+        for options in ("text", "binary"):
+            dump = io.BytesIO()
+            self.b.cursor.copy_expert(f"COPY child TO STDOUT (FORMAT {options})", dump)
+            self.c("TRUNCATE child")
+            self.a.cursor.copy_expert(f"COPY child FROM STDIN (FORMAT {options})", io.BytesIO(dump.getvalue()), size=5)
+        out = io.StringIO()
+        self.b.cursor.copy_expert("COPY (SELECT a, b FROM child ORDER BY id) TO STDOUT CSV HEADER", out)
+        self.assertEqual(out.getvalue(), rows)
+
+    def test_a_copy_that_fails_at_its_last_row_leaves_nothing(self):
+        rows = "".join(f"{i}\t0\n" for i in range(10, 20000))
+        for last, sqlstate in (("x\t0\n", "22P02"), ("5\n", "22P04"), ("1\t0\n", "23505"), ("10\t0\n", "23505")):
+            with self.fails(sqlstate):
+                self.a.cursor.copy_expert("COPY t FROM STDIN", io.StringIO(rows + last))
+        self.assertEqual(self.b("SELECT count(*) FROM t"), 2)
+
+    def test_a_client_that_vanishes_leaves_nothing(self):
+        for statement, last in ((b"SELECT 1", "Z"), (b"COPY t FROM STDIN", "G"), (b"SELECT pg_sleep(1000)", None)):
+            wire = Wire()
+            wire.send(b"QBEGIN; UPDATE t SET v = 100\0")
+            wire.answers()
+            wire.send(b"Q" + statement + b"\0")
+            if last:
+                wire.answers(last)
+            wire.close()
+            self.assertEqual(self.b("UPDATE t SET v = v WHERE id = 1 RETURNING v"), 0)
+
+    def test_an_idle_transaction_is_ended(self):
+        self.a("SET idle_in_transaction_session_timeout = 20; BEGIN; DELETE FROM t")
+        self.assertEqual(self.b("UPDATE t SET v = 1 WHERE id = 1 RETURNING v"), 1)
+
+    def test_portals_and_pipelines(self):
+        wire = Wire()
+        wire.send(parse(b"s", b"SELECT id FROM t"), b"DSs\0", bind(b"p", b"s"), bind(b"q", b"s"), execute(b"p", 1),
+                  execute(b"q", 1), b"H")
+        self.assertEqual(wire.answers("s") + wire.answers("s"), "1tT22DsDs")
+        wire.send(parse(b"", b"DELETE FROM t"), bind(b"", b""), execute(b""), execute(b"p"), execute(b"q"),
+                  execute(b"missing"), execute(b"p"), b"S")
+        self.assertEqual(wire.answers(), "12CDCDCE(34000)Z")
+        self.assertEqual(self.a("SELECT count(*) FROM t"), 2)
+        wire.send(parse(b"", b""), bind(b"", b""), b"DP\0", execute(b""), b"S")
+        self.assertEqual(wire.answers(), "12nIZ")
+        wire.close()
+
+    def test_malformed_messages(self):
+        wire = Wire()
+        for message, answer in ((b"Bno end", "08P01"), (b"P\0SELECT 1\0\xff\xff", "08P01"), (b"DX\0", "08P01"),
+                                (parse(b"", b"SELECT '\xff'"), "22021"), (parse(b"", b"SELECT 1; SELECT 2"), "42601")):
+            wire.send(message, b"S")
+            self.assertEqual(wire.answers(), f"E({answer})Z")
+        wire.socket.sendall(b"Q\x7f\xff\xff\xff")
+        self.assertEqual(wire.answers(), "E(08P01)")
+        wire.close()
+
+    def test_statements_beyond_the_limits(self):
+        self.a("SET cairn.statement_memory = '8MB'")
+        for statement in ("SELECT 1" + "+1" * 200000,
+                          "SELECT " + "(SELECT " * 2500 + "1" + ")" * 2500,
+                          "WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT n + 1 FROM r) SELECT count(*) FROM r",
+                          "SELECT repeat('a', 50) || '!' ~ '^(a+)+\\1$'"):
+            try:
+                self.a(statement)
+            except psycopg2.Error as error:
+                self.assertIn(error.pgcode, ("54001", "53200", "2201B", "54000"), error)
+        self.assertEqual(self.a("SELECT count(*) FROM t"), 2)
+
+    def test_cairn_sql(self):
+        def run(*arguments, text=""):
+            command = [sys.argv[1], "sql", "--address", cluster.nodes[1].address, *arguments]
+            return subprocess.run(command, input=text, text=True, capture_output=True)
+        self.assertEqual(run("COPY t FROM STDIN", text="3\t40\n").stdout, "COPY 1\n")
+        self.assertEqual(run("SELECT v, e'a\\x1b' AS text FROM t WHERE id = 3").stdout,
+                         "  v | text\n----+-------\n 40 | a\\x1B\n(1 row)\n")
+        self.assertEqual(run("--csv", text="SELECT 'a,b' AS x, NULL AS y").stdout, 'x,y\n"a,b",\n')
+        failed = run("SELECT * FROM missing")
+        self.assertEqual((failed.returncode, "42P01" in failed.stderr), (1, True))
+
+
+with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    result = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result
+    for node in cluster.nodes:
+        node.stop()
+sys.exit(not result.wasSuccessful())
