@@ -1,0 +1,314 @@
+/* sql_test.c - SQL under faults: transfers keep their total, indexes equal their tables, and unique and foreign keys hold,
+ * also while indexes are built and tables are altered. With CAIRN_MUTATIONS, each planted bug must be found.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sim/scenario/rig_test_util.h"
+#include "wire/pg/pg_message.h"
+
+#include "model/catalog/catalog.h"
+
+enum { CLIENTS = 7, ACCOUNTS = 12, PARENTS = 4, SEEDS = 2, HUNT_SEEDS = 30 };
+#define PATIENCE_NS (15 * NS_PER_S)
+
+static const char schema[] =
+    "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL);"
+    "CREATE INDEX IF NOT EXISTS by_balance ON account (balance);"
+    "CREATE TABLE IF NOT EXISTS parent (id int PRIMARY KEY, name int UNIQUE);"
+    "CREATE TABLE IF NOT EXISTS child (id int PRIMARY KEY, parent int NOT NULL REFERENCES parent);"
+    "CREATE INDEX IF NOT EXISTS by_parent ON child (parent);"
+    "INSERT INTO account SELECT generate_series(0, 11), 100, 0 ON CONFLICT DO NOTHING";
+
+/* Returns a row for each rule that is broken. Adding 0 to a column keeps its index from being used. */
+static const char audit[] =
+    "SET enable_seqscan = off;"
+    "SELECT 'the total is wrong' WHERE (SELECT sum(balance) FROM account) <> 1200 UNION ALL "
+    "SELECT 'by_balance differs from its table' WHERE (SELECT sum(id + 1) FROM account WHERE balance > -1000000) <> 78 UNION ALL "
+    "SELECT 'by_tag differs from its table' "
+    "  WHERE ARRAY(SELECT id FROM account WHERE tag < 5 ORDER BY 1) <> ARRAY(SELECT id FROM account WHERE tag + 0 < 5 ORDER BY 1) UNION ALL "
+    "SELECT 'a name is there twice' FROM parent GROUP BY name + 0 HAVING count(*) > 1 UNION ALL "
+    "SELECT 'a child has no parent' FROM child WHERE parent + 0 NOT IN (SELECT id + 0 FROM parent)";
+
+static const char *const schema_changes[] = {
+    "CREATE INDEX CONCURRENTLY IF NOT EXISTS by_tag ON account (tag)",
+    "ALTER TABLE account ADD IF NOT EXISTS note int DEFAULT 7",
+    "DROP INDEX IF EXISTS by_tag",
+    "ALTER TABLE account ALTER balance TYPE bigint",
+    "CREATE INDEX IF NOT EXISTS by_tag ON account (tag)",
+    "ALTER TABLE account DROP IF EXISTS note, ALTER balance TYPE int",
+    "DROP INDEX IF EXISTS by_tag",
+};
+
+enum role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
+
+struct workload;
+
+struct client {
+    struct workload *workload;
+    enum role role;
+    struct env_loop *loop;
+    struct env_stream *stream;
+    struct env_timer timer; /* for the next request, or for the answer to this one */
+    uint8_t input[4096];
+    size_t input_bytes;
+    bool waiting, asked, failed;
+    char request[1024];
+};
+
+struct workload {
+    struct sim_cluster *cluster;
+    struct rng rng;
+    struct client clients[CLIENTS];
+    bool schema_made, stopping;
+    uint64_t succeeded[ROLE_WRITER + 1];
+    char finding[1500];
+};
+
+static void find(struct client *client, const char *what, int length)
+{
+    struct workload *workload = client->workload;
+    if (workload->finding[0] == 0)
+        snprintf(workload->finding, sizeof workload->finding, "%.*s, after: %s", length, what, client->request);
+}
+
+static void choose_write(struct client *client)
+{
+    static const char *const levels[] = {"READ COMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"};
+    struct rng *rng = &client->workload->rng;
+    int from = (int)rng_below(rng, ACCOUNTS), to = (int)rng_below(rng, ACCOUNTS), amount = (int)rng_below(rng, 10);
+    int parent = (int)rng_below(rng, PARENTS), other = (int)rng_below(rng, PARENTS);
+    char *text = client->request;
+    size_t size = sizeof client->request;
+    switch (rng_below(rng, 9)) {
+    case 0: snprintf(text, size, "INSERT INTO parent VALUES (%d, %d)", parent, other); break;
+    case 1: snprintf(text, size, "UPDATE parent SET name = %d WHERE id = %d", other, parent); break;
+    case 2: snprintf(text, size, "DELETE FROM parent WHERE id = %d", parent); break;
+    case 3:
+        snprintf(text, size,
+                 "INSERT INTO child VALUES (%d, %d) ON CONFLICT (id) DO UPDATE SET parent = excluded.parent", other,
+                 parent);
+        break;
+    case 4:
+        snprintf(text, size, "BEGIN; INSERT INTO child VALUES (%d, %d); SELECT pg_sleep(0.1); COMMIT", other, parent);
+        break;
+    case 5: snprintf(text, size, "DELETE FROM child WHERE parent = %d", parent); break;
+    default:
+        snprintf(text, size,
+                 "BEGIN ISOLATION LEVEL %s; UPDATE account SET balance = balance - %d, tag = %d WHERE id = %d;"
+                 "UPDATE account SET balance = balance + %d WHERE id = %d; COMMIT",
+                 levels[rng_below(rng, ARRAY_COUNT(levels))], amount, amount, MIN(from, to), amount, MAX(from, to));
+    }
+}
+
+static void send_request(struct client *client, struct buf *bytes)
+{
+    env_stream_write(client->stream, buf_view(bytes));
+    buf_deinit(bytes);
+    client->waiting = true;
+    client->failed = false;
+    env_timer_start(&client->timer, PATIENCE_NS);
+}
+
+static void rest(struct client *client)
+{
+    uint64_t longest_ms = client->role == ROLE_SCHEMA ? 1000 : client->role == ROLE_AUDITOR ? 200 : 60;
+    client->waiting = client->asked = false;
+    env_timer_start(&client->timer, rng_between(&client->workload->rng, 1, longest_ms) * NS_PER_MS);
+}
+
+static void disconnect(struct client *client)
+{
+    env_stream_close(client->stream);
+    client->stream = NULL;
+    client->input_bytes = 0;
+    rest(client);
+}
+
+/* Conflicts, broken constraints, and a cluster that can't answer are expected. */
+static bool is_expected(const char *sqlstate)
+{
+    static const char *const expected[] = {"40", "23505", "23503", "57P", "53", "72000"};
+    for (size_t i = 0; i < ARRAY_COUNT(expected); i++)
+        if (strncmp(sqlstate, expected[i], strlen(expected[i])) == 0) return true;
+    return false;
+}
+
+/* Returns false if the connection is to be dropped, which also ends a failed transaction. */
+static bool take_message(struct client *client, const struct pg_message *message)
+{
+    struct workload *workload = client->workload;
+    if (message->type == 'D' && client->role == ROLE_AUDITOR)
+        find(client, (const char *)message->body.p + 6, (int)message->body.n - 6);
+    if (message->type == 'E') {
+        client->failed = true;
+        if (!is_expected(pg_error_field(message->body, 'C'))) find(client, pg_error_field(message->body, 'M'), 400);
+    }
+    if (message->type != 'Z') return true;
+    if (client->asked && !client->failed) {
+        workload->succeeded[client->role] += workload->schema_made;
+        workload->schema_made = true;
+    }
+    rest(client);
+    return message->body.p[0] == 'I';
+}
+
+static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
+{
+    struct client *client = ctx;
+    ASSERT(client->input_bytes + data.n <= sizeof client->input);
+    memcpy(client->input + client->input_bytes, data.p, data.n);
+    client->input_bytes += data.n;
+    struct pg_message message;
+    while (pg_message_parse(bytes_of(client->input, client->input_bytes), true, &message) == PG_FRAME_WHOLE) {
+        if (!take_message(client, &message)) {
+            disconnect(client);
+            return;
+        }
+        client->input_bytes -= message.size;
+        memmove(client->input, client->input + message.size, client->input_bytes);
+    }
+}
+
+static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text) { disconnect(ctx); }
+
+static void on_connected(struct env_stream *stream, void *ctx, enum status st)
+{
+    if (st != ST_OK) disconnect(ctx);
+}
+
+static void connect_to_a_node(struct client *client)
+{
+    static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
+    struct workload *workload = client->workload;
+    uint64_t node = rng_below(&workload->rng, *sim_cluster_address_count(workload->cluster));
+    client->stream = env_connect(client->loop, sim_cluster_addresses(workload->cluster)[node], &events, client,
+                                 on_connected);
+    struct buf startup = {0};
+    pg_message_put(&startup, 0, BYTES_LIT("\0\3\0\0user\0cairn\0\0"));
+    send_request(client, &startup);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    struct client *client = CONTAINER_OF(timer, struct client, timer);
+    struct workload *workload = client->workload;
+    if (client->waiting) {
+        disconnect(client);
+    } else if (client->role != ROLE_AUDITOR && (!workload->schema_made || workload->stopping)) {
+        rest(client);
+    } else if (client->stream == NULL) {
+        connect_to_a_node(client);
+    } else {
+        const char *change = schema_changes[workload->succeeded[ROLE_SCHEMA] % ARRAY_COUNT(schema_changes)];
+        snprintf(client->request, sizeof client->request, "%s",
+                 client->role == ROLE_SCHEMA ? change
+                 : workload->schema_made     ? audit
+                                             : schema);
+        if (client->role == ROLE_WRITER) choose_write(client);
+        struct buf query = {0};
+        pg_message_put(&query, 'Q', bytes_of(client->request, strlen(client->request) + 1));
+        client->asked = true;
+        send_request(client, &query);
+    }
+}
+
+static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
+{
+    struct workload *workload = ctx;
+    for (size_t i = 0; i < CLIENTS; i++) {
+        struct client *client = &workload->clients[i];
+        *client = (struct client){
+            .workload = workload, .role = (enum role)MIN(i, (size_t)ROLE_WRITER), .loop = loops[0]};
+        env_timer_init(client->loop, &client->timer, on_timer);
+        rest(client);
+    }
+}
+
+/* So that rows, index entries and definitions lie in different partitions. */
+static void split_database(struct world *world, struct sim_cluster *cluster)
+{
+    for (int round = 0; round < 3; round++) {
+        const struct catalog *catalog = cluster_catalog(cluster);
+        struct catalog_partition partition;
+        uint64_t ids[8];
+        size_t count = 0;
+        for (struct catalog_at at = {0};
+             count < ARRAY_COUNT(ids) &&
+             catalog_each_of(catalog, catalog->tables[catalog->table_count - 1].id, &at, &partition);)
+            ids[count++] = partition.id;
+        admin_split_middle(cluster, ids[(size_t)round % count]);
+        world_run(world, NS_PER_S);
+    }
+}
+
+static void run_seed(uint64_t seed, struct workload *workload)
+{
+    const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
+                            1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP |
+                            1u << FAULT_DISK_STALL | 1u << FAULT_STOP | 1u << FAULT_FRAME_DROP |
+                            1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE;
+    struct world *world = world_new(seed);
+    struct sim_cluster_options options = {
+        .nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
+    *workload = (struct workload){.cluster = sim_cluster_new(world, &options)};
+    rng_init(&workload->rng, seed);
+    world_run(world, 5 * NS_PER_S);
+    world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, workload);
+    for (int i = 0; i < 60 && !workload->schema_made; i++) world_run(world, NS_PER_S);
+    split_database(world, workload->cluster);
+    sim_cluster_disturb(workload->cluster, true);
+    for (int i = 0; i < 20 && workload->finding[0] == 0; i++) world_run(world, NS_PER_S);
+    sim_cluster_heal(workload->cluster);
+    workload->stopping = true;
+    uint64_t audits = workload->succeeded[ROLE_AUDITOR];
+    for (int i = 0; i < 90 && workload->succeeded[ROLE_AUDITOR] < audits + 10; i++) world_run(world, NS_PER_S);
+    if (workload->succeeded[ROLE_AUDITOR] < audits + 10) find(&workload->clients[0], "no answer after the faults", 100);
+    if (sim_cluster_finding(workload->cluster) != NULL)
+        find(&workload->clients[0], sim_cluster_finding(workload->cluster), 400);
+    printf("seed %d: %d writes, %d schema changes, %d audits. %.300s\n", (int)seed,
+           (int)workload->succeeded[ROLE_WRITER], (int)workload->succeeded[ROLE_SCHEMA],
+           (int)workload->succeeded[ROLE_AUDITOR], workload->finding);
+    fflush(stdout);
+    sim_cluster_free(workload->cluster);
+    world_free(world);
+}
+
+static uint64_t seed_count = SEEDS;
+
+static void test_the_rules_hold_under_faults(void **state)
+{
+    static struct workload workload;
+    for (uint64_t seed = 1; seed <= seed_count; seed++) {
+        run_seed(seed, &workload);
+        assert_string_equal(workload.finding, "");
+        assert_true(workload.succeeded[ROLE_WRITER] > 20 && workload.succeeded[ROLE_SCHEMA] > 0);
+    }
+}
+
+#ifdef CAIRN_MUTATIONS
+static void test_planted_bugs_are_found(void **state)
+{
+    static const char *const bugs[] = {"sql_index_entry_left", "sql_unique_not_checked", "sql_parent_not_locked",
+                                       "sql_schema_not_guarded"};
+    static struct workload workload;
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        printf("planted: %s\n", bugs[i]);
+        mutation_set(bugs[i]);
+        workload.finding[0] = 0;
+        for (uint64_t seed = 1; seed <= HUNT_SEEDS && workload.finding[0] == 0; seed++) run_seed(seed, &workload);
+        mutation_set(NULL);
+        assert_string_not_equal(workload.finding, "");
+    }
+}
+#endif
+
+/* The optional argument is the number of seeds. */
+int main(int argc, char **argv)
+{
+    if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_rules_hold_under_faults),
+#ifdef CAIRN_MUTATIONS
+        cmocka_unit_test(test_planted_bugs_are_found),
+#endif
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
