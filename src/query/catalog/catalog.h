@@ -150,6 +150,7 @@ bool sequence_last_value(struct sql_session *session, const struct relation *seq
 bool sequence_current(struct sql_session *session, const struct relation *sequence, int64_t *out,
                       struct sql_error *err);
 void sequence_end_statement(struct sql_session *session); /* may block: gives back values that were not used */
+void sequence_repeat_statement(struct sql_session *session); /* its attempt was undone: the next may reuse values */
 void sequence_forget(struct sql_session *session);
 
 #endif

@@ -18,6 +18,7 @@ struct sequence_use {
     int64_t next_sum, end_sum; /* the block that this session holds */
     bool keeps_block;          /* CACHE: the block outlives the statement */
     int64_t taken;             /* in this statement */
+    int64_t first_sum; /* of the first value that this statement took from the block */
     bool has_current;
     int64_t current;
 };
@@ -37,7 +38,7 @@ static struct sequence_use *use_of(struct sql_session *session, const struct rel
         use = (struct sequence_use *)(void *)buf_extend(&session->sequences, sizeof *use);
         *use = (struct sequence_use){.oid = sequence->oid};
     }
-    if (use->storage_id != sequence->storage_id) use->next_sum = use->end_sum = 0;
+    if (use->storage_id != sequence->storage_id) use->first_sum = use->next_sum = use->end_sum = 0;
     use->storage_id = sequence->storage_id;
     use->increment = sequence->sequence.increment;
     use->keeps_block = sequence->sequence.cache > 1;
@@ -89,11 +90,12 @@ bool sequence_next(struct sql_session *session, const struct relation *sequence,
                 delta;
         if (__builtin_mul_overflow(count, use->increment, &delta)) delta = use->increment;
         enum status st = add(session, use->storage_id, delta, &use->end_sum);
-        if (st != ST_OK) use->end_sum = use->next_sum;
+        if (st != ST_OK) use->first_sum = use->end_sum = use->next_sum;
         if (st == ST_INVALID) return exhausted(sequence, err);
         if (!session_data_ok(session, st, err)) return false;
-        use->next_sum = use->end_sum - delta;
+        use->first_sum = use->next_sum = use->end_sum - delta;
     }
+    if (use->taken == 0) use->first_sum = use->next_sum;
     if (!value_at(&sequence->sequence, use->next_sum, out)) return exhausted(sequence, err);
     use->next_sum += use->increment;
     use->taken++;
@@ -118,7 +120,7 @@ bool sequence_set(struct sql_session *session, const struct relation *sequence, 
                          err))
         return false;
     struct sequence_use *use = use_of(session, sequence);
-    use->next_sum = use->end_sum = 0;
+    use->first_sum = use->next_sum = use->end_sum = 0;
     use->has_current = use->has_current || called;
     if (called) use->current = value;
     return true;
@@ -169,6 +171,15 @@ static void give_back(struct sql_session *session, const struct sequence_use *us
         put(session, counter, use->next_sum) == ST_OK)
         txn_commit(session->side, &session->data_error);
     txn_abort(session->side);
+}
+
+void sequence_repeat_statement(struct sql_session *session)
+{
+    struct sequence_use *uses = BUF_ITEMS(session->sequences, struct sequence_use);
+    for (size_t i = 0; i < BUF_COUNT(session->sequences, struct sequence_use); i++) {
+        if (uses[i].taken > 0) uses[i].next_sum = uses[i].first_sum;
+        uses[i].taken = 0;
+    }
 }
 
 void sequence_end_statement(struct sql_session *session)

@@ -38,7 +38,6 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, stru
         ok = utility_run(session, portal, err) && storage_finish_statement(session, err);
         portal->state = PORTAL_STORED;
     }
-    sequence_end_statement(session);
     if (!ok || !session->run.alone || session->transaction.block != BLOCK_NONE || only_reads(portal)) return ok;
     return transaction_commit(session, err);
 }
@@ -72,6 +71,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         transaction_roll_back(session, out_mark);
         if (attempt == ATTEMPTS_MAX || !may_try_again(session, view_version, err)) return false;
         portal->state = PORTAL_READY;
+        sequence_repeat_statement(session);
         if (session->run.alone) txn_abort(session->data);
         uint64_t pause_ns = session->run.conflicted
                                 ? env_random_u64(session->engine->env) % ((uint64_t)attempt * 2 * NS_PER_MS)
@@ -115,7 +115,9 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
                          (execute->then_sync || utility_must_run_alone(node));
     if (!starting && !portal->shape.returns_rows)
         return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
-    if (starting && !start(session, portal, &mark, err)) return false;
+    bool started = !starting || start(session, portal, &mark, err);
+    sequence_end_statement(session);
+    if (!started) return false;
     if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);
     uint64_t sent;
     if (!send_rows(session, portal, execute->rows_max, &sent, &ended, err)) return false;
