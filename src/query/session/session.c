@@ -160,6 +160,7 @@ static const char *sqlstate_of(enum status st)
 
 bool session_data_ok(struct sql_session *session, enum status st, struct sql_error *err)
 {
+    if (st == ST_TOO_OLD && !session->transaction.historic) session->run.conflicted = true; /* a new snapshot helps */
     switch (st) {
     case ST_OK: return true;
     case ST_STALE: return session_stale(session, err);
