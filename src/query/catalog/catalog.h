@@ -149,7 +149,7 @@ bool sequence_last_value(struct sql_session *session, const struct relation *seq
 /* What sequence_next last gave this session: for one sequence, or for any if it is NULL. */
 bool sequence_current(struct sql_session *session, const struct relation *sequence, int64_t *out,
                       struct sql_error *err);
-void sequence_end_statement(struct sql_session *session); /* may block: gives back values that were not used */
+void sequence_end_statement(struct sql_session *session);    /* may block: gives back values that were not used */
 void sequence_repeat_statement(struct sql_session *session); /* its attempt was undone: the next may reuse values */
 void sequence_forget(struct sql_session *session);
 

@@ -18,7 +18,7 @@ struct sequence_use {
     int64_t next_sum, end_sum; /* the block that this session holds */
     bool keeps_block;          /* CACHE: the block outlives the statement */
     int64_t taken;             /* in this statement */
-    int64_t first_sum; /* of the first value that this statement took from the block */
+    int64_t first_sum;         /* of the first value that this statement took from the block */
     bool has_current;
     int64_t current;
 };

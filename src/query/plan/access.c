@@ -114,7 +114,8 @@ static bool match_prefix(const struct request *request, const struct expr *condi
     uint8_t *after = arena_copy(builder->arena, pattern.p, length);
     after[length - 1]++; /* UTF-8 has no byte 0xff */
     scan->low = expr_constant(builder, TYPE_TEXT, value_bytes(bytes_of(pattern.p, length)));
-    scan->high = expr_constant(builder, after[length - 1] < 0x80 ? TYPE_TEXT : TYPE_BYTEA, value_bytes(bytes_of(after, length)));
+    scan->high = expr_constant(builder, after[length - 1] < 0x80 ? TYPE_TEXT : TYPE_BYTEA,
+                               value_bytes(bytes_of(after, length)));
     scan->low_inclusive = true;
     return true;
 }

@@ -7,8 +7,32 @@
 #include "base/mem.h"
 #include "query/session/session_internal.h"
 
-enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000 };
+enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
 #define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
+
+struct parse_job {
+    struct source *source;
+    struct sql_error *err;
+    bool ok;
+};
+
+static void run_parser(void *ctx)
+{
+    struct parse_job *job = ctx;
+    struct source *source = job->source;
+    job->ok = sql_check_utf8(source->text, job->err) &&
+              sql_parse(source->text, &source->arena, &source->tree, job->err);
+}
+
+/* The parser does not yield, so a long text is parsed on a worker. */
+static bool parse(struct sql_session *session, struct source *source, struct sql_error *err)
+{
+    struct parse_job job = {.source = source, .err = err};
+    enum status st = ST_OK;
+    if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);
+    else st = data_offload(session->data, run_parser, &job, &session->data_error);
+    return session_data_ok(session, st, err) && job.ok;
+}
 
 bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
 {
@@ -16,7 +40,7 @@ bool source_parse(struct sql_session *session, struct bytes text, struct source 
     source->references = 1;
     source->text = bytes_of(arena_string(&source->arena, text), text.n);
     source_blame(session, source);
-    if (!sql_check_utf8(text, err) || !sql_parse(source->text, &source->arena, &source->tree, err)) {
+    if (!parse(session, source, err)) {
         source_unref(source);
         return false;
     }

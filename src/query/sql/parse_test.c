@@ -31,7 +31,8 @@ static bool parse_repeated(const struct form *form, size_t count, struct sql_err
     const char *again;
     struct sql_error ignored;
     bool ok = sql_parse(buf_view(&text), &arena, &parsed, err);
-    if (ok) sql_deparse_statement(parsed->stmts[0]->stmt, &arena, &again, &ignored); /* may refuse, but must not crash */
+    if (ok)
+        sql_deparse_statement(parsed->stmts[0]->stmt, &arena, &again, &ignored); /* may refuse, but must not crash */
     arena_deinit(&arena);
     buf_deinit(&text);
     return ok;
@@ -41,7 +42,8 @@ static void *deepen_until_refused(void *argument)
 {
     struct form *form = argument;
     struct sql_error err = {0};
-    for (size_t count = 100; count < 6000 && parse_repeated(form, count, &err); count += count / 8) form->deepest_parsed = count;
+    for (size_t count = 100; count < 6000 && parse_repeated(form, count, &err); count += count / 8)
+        form->deepest_parsed = count;
     memcpy(form->refusal, err.sqlstate, sizeof form->refusal);
     return NULL;
 }

@@ -100,6 +100,7 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     buf_put_be32(out, key.secret);
     pg_message_end(out, begun);
     pg_put_ready(connection);
+    pg_flush(connection);
     env_timer_stop(&connection->startup_timer);
     return true;
 }
