@@ -1,0 +1,102 @@
+#!/usr/bin/python3
+"""pgbench, COPY and idle connections: three Cairn nodes beside PostgreSQL with two standbys, of which one confirms.
+
+    bench/sql.py [--scale 20] [--seconds 30] [--rows 2000000] [--clients 16 256] [--idle 1000] [CAIRN]
+
+Both systems sync every commit to two disks. They run one after the other, and Cairn's clients all use its first node.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import argparse
+import re
+import resource
+import socket
+import struct
+import subprocess
+import sys
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "lib"))
+from cluster import Cluster, Node, wait_until  # noqa: E402
+from postgres import BIN, Postgres  # noqa: E402
+
+POSTGRES_SETTINGS = ("max_connections=400", "shared_buffers=512MB", "max_wal_size=4GB")
+
+
+def run(tool: str, port: int, *arguments: str, text: str = "") -> str:
+    command = [str(BIN / tool), "-h", "127.0.0.1", "-p", str(port), "-U", "cairn", *arguments, "cairn"]
+    done = subprocess.run(command, input=text, text=True, capture_output=True)
+    if done.returncode != 0:
+        sys.exit(f"{' '.join(command)} failed: {done.stderr}")
+    return done.stdout
+
+
+def measure(port: int, options: argparse.Namespace) -> dict[str, float]:
+    rates = {}
+    run("pgbench", port, "-i", "-q", "-s", str(options.scale))
+    for clients in options.clients:
+        for script in ("tpcb-like", "select-only"):
+            report = run("pgbench", port, "-n", "-M", "prepared", "-b", script, "-c", str(clients), "-j", "2",
+                         "-T", str(options.seconds))
+            rate = re.search(r"tps = ([\d.]+)", report)
+            if rate is None or "failed transactions: 0 " not in report:
+                sys.exit(f"transactions failed:\n{report}")
+            rates[f"{script}, {clients} clients, transactions/s"] = float(rate[1])
+    run("psql", port, "-Xc", "CREATE TABLE loaded (id int PRIMARY KEY, amount int, note text)")
+    rows = "".join(f"{i}\t{i % 1000}\tthe note of row {i}\n" for i in range(options.rows))
+    began = time.monotonic()
+    run("psql", port, "-Xc", "COPY loaded FROM STDIN", text=rows)
+    rates[f"COPY of {options.rows:,} rows, rows/s"] = options.rows / (time.monotonic() - began)
+    return rates
+
+
+def resident_mib(node: Node) -> float:
+    assert node.process is not None
+    return int(Path(f"/proc/{node.process.pid}/statm").read_text().split()[1]) * resource.getpagesize() / 2**20
+
+
+def idle_memory(node: Node, count: int) -> float:
+    """What so many connections, each after one query, add to the node's resident memory."""
+    startup, query = struct.pack("!I", 3 << 16) + b"user\0cairn\0\0", b"SELECT 1\0"
+    request = struct.pack("!I", len(startup) + 4) + startup + b"Q" + struct.pack("!I", len(query) + 4) + query
+    run("psql", node.port, "-Xc", "SELECT 1")
+    before = resident_mib(node)
+    with ExitStack() as connections:
+        for _ in range(count):
+            connection = connections.enter_context(socket.create_connection((node.host, node.port)))
+            connection.sendall(request)
+            answer = b""
+            while answer.count(b"Z\0\0\0\5I") < 2:
+                answer += connection.recv(4096) or sys.exit("the node closed a connection")
+        return resident_mib(node) - before
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    for name, default in (("scale", 20), ("seconds", 30), ("rows", 2_000_000), ("idle", 1000)):
+        parser.add_argument(f"--{name}", type=int, default=default)
+    parser.add_argument("--clients", type=int, nargs="+", default=[16, 256])
+    parser.add_argument("cairn", nargs="?", default="build/cairn")
+    options = parser.parse_args()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+    with Cluster(options.cairn, 3, ("--shards", "1")) as cluster:
+        idle = idle_memory(cluster.nodes[0], options.idle)
+        ours = measure(cluster.port, options)
+    with Postgres(POSTGRES_SETTINGS) as primary, Postgres(POSTGRES_SETTINGS, primary), \
+            Postgres(POSTGRES_SETTINGS, primary):
+        run("psql", primary.port, "-Xc", "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'",
+            "-c", "SELECT pg_reload_conf()")
+        in_quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
+        wait_until(lambda: run("psql", primary.port, "-XAtc", in_quorum) == "2\n", "both standbys confirm commits")
+        theirs = measure(primary.port, options)
+
+    print("| Work | Cairn | PostgreSQL | Ratio |\n| --- | --- | --- | --- |")
+    for work, rate in ours.items():
+        print(f"| {work} | {rate:,.0f} | {theirs[work]:,.0f} | {rate / theirs[work]:.2f} |")
+    print(f"| Memory of {options.idle:,} idle connections | {idle:.0f} MiB | | |")
+
+
+if __name__ == "__main__":
+    main()
