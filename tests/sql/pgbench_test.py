@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""pgbench on three nodes, in its three query modes; then its balances, after each node in turn was killed under load."""
+"""pgbench on three nodes in its three query modes, and its balances after each node was killed under load."""
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys

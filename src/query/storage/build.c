@@ -50,11 +50,8 @@ static bool index_not_created(struct sql_error *err)
 static bool copy_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
 {
     struct value *values = ARENA_ARRAY(&pass->scratch, struct value, pass->table->column_count);
-    if (!pass->convert(pass->ctx, row->values, values, &pass->scratch, err)) return false;
-    if (table_insert(pass->writer, values, err)) return true;
-    if (strcmp(err->sqlstate, "23502") == 0)
-        row_check(pass->session, pass->table, values, true, &pass->scratch, err); /* rewords it */
-    return false;
+    return pass->convert(pass->ctx, row->values, values, &pass->scratch, err) &&
+           table_insert(pass->writer, values, err);
 }
 
 bool storage_rewrite(struct sql_session *session, const struct relation *from, const struct relation *to,
@@ -62,7 +59,7 @@ bool storage_rewrite(struct sql_session *session, const struct relation *from, c
 {
     struct pass pass = {.session = session, .table = to, .convert = convert, .ctx = ctx};
     if (!table_writer_open(session, to, &pass.writer, err)) return false;
-    writer_skip_foreign_keys(pass.writer);
+    writer_set_rewriting(pass.writer);
     bool ok = each_row(&pass, from, copy_row, err) && table_writer_finish(pass.writer, err);
     table_writer_close(pass.writer);
     return ok || index_not_created(err);

@@ -93,7 +93,8 @@ void pending_clear(struct storage_session *storage);
 
 /* ---- writer.c, foreign.c, statistics.c ---- */
 
-void writer_skip_foreign_keys(struct table_writer *writer);
+/* The rows were in the table before: foreign keys, and checks that are NOT VALID, are not applied to them. */
+void writer_set_rewriting(struct table_writer *writer);
 /* One of the rows is NULL for an insert or a delete. */
 bool foreign_note_change(struct sql_session *session, const struct relation *table, const struct value *old_values,
                          const struct value *new_values, struct sql_error *err);

@@ -8,7 +8,8 @@ struct table_writer {
     struct sql_session *session;
     const struct relation *table;
     const struct table_expressions *expressions;
-    bool foreign_keys;    /* are to be checked */
+    bool foreign_keys; /* are to be checked */
+    bool rewriting;
     struct arena scratch; /* for one row */
     struct buf row_key, row, old_entry, new_entry;
     int64_t net_rows;
@@ -31,7 +32,11 @@ bool table_writer_open(struct sql_session *session, const struct relation *relat
     return true;
 }
 
-void writer_skip_foreign_keys(struct table_writer *writer) { writer->foreign_keys = false; }
+void writer_set_rewriting(struct table_writer *writer)
+{
+    writer->rewriting = true;
+    writer->foreign_keys = false;
+}
 
 bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 {
@@ -59,7 +64,7 @@ static bool complete_row(struct table_writer *writer, struct value *values, stru
         if (!row_expression_eval(writer->session, generated, values, &writer->scratch, &result, err)) return false;
         values[i] = result;
     }
-    return row_check(writer->session, writer->table, values, false, &writer->scratch, err);
+    return row_check(writer->session, writer->table, values, writer->rewriting, &writer->scratch, err);
 }
 
 /* The key of a row of a table without a primary key rises with time, so that a scan gives rows about as they came. */
