@@ -13,6 +13,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from cluster import PATIENCE_SECONDS, Cluster
+
 SEPARATOR = "--- next example ---"
 # `cairn` finds this test's cluster, and redis-cli prints as it does on a terminal.
 PRELUDE = """
@@ -47,8 +49,6 @@ def matches(expected, printed):
 
 
 def check(page, binary):
-    from cluster import PATIENCE_SECONDS, Cluster  # not on the path when the runner asks for the cases
-
     with Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s")) as cluster:
         def with_ports(text):
             return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
