@@ -184,6 +184,11 @@ struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct dat
 enum status data_next(struct data_cursor *c, const struct data_row **out_rows, size_t *out_count, struct error *err);
 void data_cursor_close(struct data_cursor *c); /* does not block; NULL is fine */
 
+/* Lists the keys of any table that match a pattern of Redis's KEYS, with one request to each partition. It is no part of a
+ * transaction: each partition is seen at its own moment. ST_TOO_LARGE if one partition's keys do not fit a reply. */
+enum status data_each_key(struct data_session *s, uint32_t table, struct bytes pattern,
+                          void (*each)(void *ctx, struct bytes key), void *ctx, struct error *err);
+
 /* Locks a range of an ordered table against other transactions' locks and commits, until this transaction ends. Readers are
  * not held up. For DDL; scan the range with DATA_LATEST | DATA_VALIDATE if correctness depends on it. flags: DATA_NOWAIT. */
 enum status data_lock_range(struct data_session *s, uint32_t table, struct data_range range, unsigned flags,

@@ -325,7 +325,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
 {
     const char *name = node_string(syntax->funcname[syntax->n_funcname - 1]);
     const char *schema = syntax->n_funcname > 1 ? node_string(syntax->funcname[syntax->n_funcname - 2]) : "pg_catalog";
-    if (strcmp(schema, "pg_catalog") != 0 && strcmp(schema, "information_schema") != 0)
+    if (strcmp(schema, "cairn") == 0) name = arena_printf(binder->arena, "cairn.%s", name);
+    else if (strcmp(schema, "pg_catalog") != 0 && strcmp(schema, "information_schema") != 0)
         return bind_fail(binder, syntax->location, "42883", "function %s.%s does not exist", schema, name);
     const size_t *references = count_references(binder);
     struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);

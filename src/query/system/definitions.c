@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Expressions are stored as the user wrote them, so they lack the casts and parentheses that PostgreSQL adds. */
+#include "query/sql/parse.h"
 #include "query/system/system_internal.h"
 
 static const char *finish(struct sql_context *context, struct buf *text)
@@ -93,10 +94,10 @@ const char *default_definition(struct sql_context *context, const struct column 
     return expression_definition(context, sql);
 }
 
-static bool is_function_call(const char *sql)
+bool is_one_group(const char *sql)
 {
-    const char *p = skip_name(sql);
-    if (p == sql || *p != '(') return false;
+    const char *p = sql;
+    if (*p != '(') return false;
     int depth = 0;
     do {
         depth += (*p == '(') - (*p == ')');
@@ -109,7 +110,7 @@ const char *index_key_definition(struct sql_context *context, const struct relat
 {
     if (key->column >= 0) return quoted_name(context, table->columns[key->column].name);
     const char *sql = expression_definition(context, key->expression_sql);
-    return is_function_call(sql) ? sql : arena_printf(context->arena, "(%s)", sql);
+    return skip_name(sql) != sql && is_one_group(skip_name(sql)) ? sql : arena_printf(context->arena, "(%s)", sql);
 }
 
 static void put_columns(const char *before, const struct relation *table, const int *positions, size_t count,
@@ -199,9 +200,47 @@ const char *constraint_definition(struct sql_context *context, const struct rela
     return finish(context, &text);
 }
 
+static bool has_name(const PgQuery__ResTarget *target, const char *name)
+{
+    if (target->name[0] != '\0' || target->val->node_case != PG_QUERY__NODE__NODE_COLUMN_REF)
+        return strcmp(target->name, name) == 0;
+    const PgQuery__Node *last = target->val->column_ref->fields[target->val->column_ref->n_fields - 1];
+    return last->node_case == PG_QUERY__NODE__NODE_STRING && strcmp(last->string->sval, name) == 0;
+}
+
+/* A view's columns may be named apart from its SELECT, but pg_dump restores the SELECT alone. NULL if it is no plain list. */
+static const char *select_with_names(struct sql_context *context, const struct relation *view)
+{
+    struct sql_error ignored;
+    PgQuery__ParseResult *parsed;
+    if (!sql_parse(bytes_str(view->view_sql), context->arena, &parsed, &ignored)) return NULL;
+    PgQuery__SelectStmt *select = parsed->stmts[0]->stmt->select_stmt;
+    bool ordered = select->n_sort_clause != 0 || select->n_group_clause != 0 || select->n_distinct_clause != 0;
+    while (select->larg != NULL) select = select->larg;
+    if (select->n_target_list != view->column_count) return NULL;
+    for (size_t i = 0; i < view->column_count; i++) {
+        PgQuery__ResTarget *target = select->target_list[i]->res_target;
+        if (has_name(target, view->columns[i].name)) continue;
+        if (ordered && (target->name[0] != '\0' || target->val->node_case == PG_QUERY__NODE__NODE_COLUMN_REF))
+            return NULL; /* a clause may use the old name */
+        target->name = arena_strdup(context->arena, view->columns[i].name);
+    }
+    const char *sql;
+    return sql_deparse_statement(parsed->stmts[0]->stmt, context->arena, &sql, &ignored) ? sql : NULL;
+}
+
 const char *view_definition(struct sql_context *context, const struct relation *view)
 {
-    return arena_printf(context->arena, " %s;", expression_definition(context, view->view_sql));
+    const char *sql = select_with_names(context, view);
+    if (sql == NULL) {
+        struct buf text = {0};
+        int *positions = ARENA_ARRAY(context->arena, int, view->column_count);
+        for (size_t i = 0; i < view->column_count; i++) positions[i] = (int)i;
+        buf_printf(&text, "SELECT * FROM (%s) %s", view->view_sql, quoted_name(context, view->name));
+        put_columns("", view, positions, view->column_count, &text);
+        sql = finish(context, &text);
+    }
+    return arena_printf(context->arena, " %s;", expression_definition(context, sql));
 }
 
 const char *object_comment(const struct relation *object)

@@ -28,10 +28,12 @@ static bool format_type(struct call *call, const struct value *args, struct valu
                                             : type_format(call->context, type, args[1].null ? -1 : (int32_t)args[1].i));
 }
 
-/* A pg_node_tree already holds SQL text. */
+/* A pg_node_tree already holds SQL text. The pretty form has no parentheses around the whole. */
 static bool get_expression(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, args[0]);
+    const char *sql = arena_string(call->context->arena, value_view(args[0]));
+    bool enclosed = wants_pretty(call, args) && is_one_group(sql);
+    return give(out, enclosed ? value_bytes(bytes_of(args[0].p + 1, args[0].n - 2)) : args[0]);
 }
 
 static bool get_index(struct call *call, const struct value *args, struct value *out)
@@ -134,6 +136,12 @@ static bool table_is_visible(struct call *call, const struct value *args, struct
     return give(out, value_bool(find_class(call->context->session, NULL, name) == oid_of(args[0])));
 }
 
+static bool function_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    const struct function *function = function_of(args[0]);
+    return give(out, function != NULL ? value_bool(strchr(function->name, '.') == NULL) : value_null());
+}
+
 static bool type_is_visible(struct call *call, const struct value *args, struct value *out)
 {
     uint32_t type = oid_of(args[0]);
@@ -202,7 +210,7 @@ static bool default_privileges(struct call *call, const struct value *args, stru
     return array_make(call->context, TYPE_ACLITEM, &item, !none, out);
 }
 
-/* The variant is the answer. There are no privileges to lack, every function is visible, and no node is in recovery. */
+/* The variant is the answer. There are no privileges to lack, every operator is visible, and no node is in recovery. */
 static bool constant_answer(struct call *call, const struct value *args, struct value *out)
 {
     return give(out, value_int(call->function->variant));
@@ -297,10 +305,13 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_type_is_visible", type_is_visible, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_function_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
-                 .variant = true),
+    SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_operator_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
                  .variant = true),
+    SQL_FUNCTION("pg_opclass_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_opfamily_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_statistics_obj_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_collation_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
                  .variant = true),
     SQL_FUNCTION("to_regclass", to_object, TYPE_REGCLASS, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
@@ -350,6 +361,10 @@ const struct function system_functions[] = {
     PRIVILEGE("pg_has_role"),
     PRIVILEGE_CHECK("has_column_privilege", TYPE_OID, TYPE_INT2, TYPE_TEXT),
     PRIVILEGE_CHECK("has_column_privilege", TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),
+    SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
+            .columns = entry_columns),
+    SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = entry_columns),
     SQL_SET("pg_partition_ancestors", no_rows, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
             .columns = ancestor_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),

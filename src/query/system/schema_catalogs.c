@@ -1,6 +1,7 @@
 /* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
+#include "query/func/func_internal.h"
 #include "query/session/session.h"
 #include "query/system/system_internal.h"
 
@@ -13,6 +14,10 @@ static void add_namespace(struct system_scan *scan, uint32_t oid)
     row_int(scan, "oid", oid);
     row_text(scan, "nspname", schema_namespace_name(scan->session, oid));
     row_int(scan, "nspowner", oid == OID_NAMESPACE_PUBLIC ? OID_DATABASE_OWNER : OID_USER);
+    /* What a new PostgreSQL database grants, so that a dump changes nothing. */
+    struct value grants[] = {value_string("pg_database_owner=UC/pg_database_owner"),
+                             value_string("=U/pg_database_owner")};
+    if (oid == OID_NAMESPACE_PUBLIC) row_array(scan, "nspacl", grants, 2);
     row_end(scan);
 }
 
@@ -334,8 +339,16 @@ static void add_column_dependencies(struct system_scan *scan, const struct relat
 bool pg_depend_rows(struct system_scan *scan)
 {
     uint32_t next_default = OID_FIRST_DEFAULT;
+    struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
+    add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
+    struct function_cursor cursor = {0};
+    for (const struct function *f; (f = function_next_named(&cursor, "cairn.entries")) != NULL;)
+        add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
+                       extension, 'e');
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
+        if (object->namespace_oid == OID_NAMESPACE_CAIRN)
+            add_dependency(scan, (struct address){OID_PG_CLASS, object->oid, 0}, extension, 'e');
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE) continue;
         struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
         const struct sequence *sequence = &object->sequence;

@@ -61,8 +61,9 @@ bool pg_proc_rows(struct system_scan *scan)
         for (size_t i = 0; i < count; i++) parameters[i] = value_int(function->parameters[i]);
         row_begin(scan);
         row_int(scan, "oid", OID_FIRST_FUNCTION + (int64_t)number);
-        row_text(scan, "proname", function->name);
-        row_int(scan, "pronamespace", OID_NAMESPACE_CATALOG);
+        const char *dot = strchr(function->name, '.'); /* only the names in the schema cairn are qualified */
+        row_text(scan, "proname", dot != NULL ? dot + 1 : function->name);
+        row_int(scan, "pronamespace", dot != NULL ? OID_NAMESPACE_CAIRN : OID_NAMESPACE_CATALOG);
         row_int(scan, "proowner", OID_USER);
         row_int(scan, "provariadic", (flags & FUNCTION_VARIADIC) != 0 ? function->parameters[count - 1] : 0);
         row_char(scan, "prokind",
@@ -190,6 +191,18 @@ bool pg_tablespace_rows(struct system_scan *scan)
     row_int(scan, "oid", OID_DEFAULT_TABLESPACE);
     row_text(scan, "spcname", "pg_default");
     row_int(scan, "spcowner", OID_USER);
+    row_end(scan);
+    return !scan->failed;
+}
+
+bool pg_extension_rows(struct system_scan *scan)
+{
+    row_begin(scan);
+    row_int(scan, "oid", OID_CAIRN_EXTENSION);
+    row_text(scan, "extname", "cairn");
+    row_int(scan, "extowner", OID_USER);
+    row_int(scan, "extnamespace", OID_NAMESPACE_CATALOG);
+    row_text(scan, "extversion", CAIRN_VERSION);
     row_end(scan);
     return !scan->failed;
 }

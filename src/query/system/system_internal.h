@@ -18,10 +18,13 @@ enum {
     OID_C_COLLATION = 950,
     OID_DEFAULT_TABLESPACE = 1663,
     OID_PG_TYPE = 1247,
+    OID_PG_PROC = 1255,
     OID_PG_CLASS = 1259,
     OID_PG_ATTRDEF = 2604,
     OID_PG_CONSTRAINT = 2606,
     OID_PG_NAMESPACE = 2615,
+    OID_PG_EXTENSION = 3079,
+    OID_CAIRN_EXTENSION = 13002, /* the schema cairn is shown as a built-in extension, so that pg_dump leaves it out */
     OID_ARRAY_IN = 750,
     OID_ENUM_IN = 3506,
     OID_FIRST_FUNCTION = 7000, /* plus the function's number; operators too */
@@ -75,6 +78,7 @@ const struct relation *default_sequence(struct sql_context *context, const struc
 uint32_t type_collation(uint32_t type);
 
 const char *default_definition(struct sql_context *context, const struct column *column); /* NULL if it has none */
+bool is_one_group(const char *sql); /* it starts with a parenthesis that its last character closes */
 const char *expression_definition(struct sql_context *context, const char *sql);
 const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
                              bool pretty);
@@ -87,10 +91,15 @@ const char *foreign_action_name(enum foreign_action action);
 const char *object_comment(const struct relation *object);
 const char *cluster_table_name(struct system_scan *scan, uint32_t id); /* borrowed; NULL if there is none */
 
+/* cairn.entries (entries.c) */
+bool entries_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column entry_columns[];
+
 /* ---- the relations, each as X(oid, name), and the functions that make their rows ---- */
 
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
+    X(3079, pg_extension) \
     X(2615, pg_namespace) X(1259, pg_class) X(1249, pg_attribute) X(2604, pg_attrdef) X(2610, pg_index) \
     X(2606, pg_constraint) X(2224, pg_sequence) X(3501, pg_enum) X(2608, pg_depend) X(2609, pg_description) \
     X(1247, pg_type) X(1255, pg_proc) X(2617, pg_operator) X(2605, pg_cast) X(2601, pg_am) X(3456, pg_collation) \
@@ -99,7 +108,7 @@ const char *cluster_table_name(struct system_scan *scan, uint32_t id); /* borrow
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
     X(2602, pg_amop) X(2603, pg_amproc) X(1261, pg_auth_members) X(2607, pg_conversion) X(2964, pg_db_role_setting) \
-    X(826, pg_default_acl) X(3466, pg_event_trigger) X(3079, pg_extension) X(2328, pg_foreign_data_wrapper) \
+    X(826, pg_default_acl) X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(2611, pg_inherits) X(3394, pg_init_privs) \
     X(2612, pg_language) X(2995, pg_largeobject_metadata) X(12009, pg_matviews) X(2616, pg_opclass) \
     X(2753, pg_opfamily) X(3350, pg_partitioned_table) X(3256, pg_policy) X(6104, pg_publication) \
