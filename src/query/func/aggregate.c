@@ -281,6 +281,7 @@ static const struct aggregate most_common = {COLLECTED_STATE_COUNT, collect_step
 const struct function aggregate_functions[] = {
     SQL_AGGREGATE("count", counter, TYPE_INT8, (TYPE_NONE)),
     SQL_AGGREGATE("count", counter, TYPE_INT8, (TYPE_ANY)),
+    SQL_AGGREGATE("regr_count", counter, TYPE_INT8, (TYPE_FLOAT8, TYPE_FLOAT8)),
     SQL_AGGREGATE("sum", exact_sum, TYPE_INT8, (TYPE_INT2), .variant = FOLD_SUM),
     SQL_AGGREGATE("sum", exact_sum, TYPE_INT8, (TYPE_INT4), .variant = FOLD_SUM),
     SQL_AGGREGATE("sum", exact_sum, TYPE_NUMERIC, (TYPE_INT8), .variant = FOLD_SUM),

@@ -170,7 +170,8 @@ static bool array_fill(struct call *call, const struct value *args, struct value
     struct value lengths = args[1], bounds = args[call->argument_count - 1];
     if (lengths.null || bounds.null)
         return sql_fail(call->context->error, "22004", "dimension array or low bound array cannot be null");
-    if (array_count(lengths) != array_count(bounds) || array_count(lengths) > ARRAY_DIMENSIONS_MAX)
+    if (array_count(lengths) != array_count(bounds) || array_count(lengths) > ARRAY_DIMENSIONS_MAX ||
+        array_shape(lengths).dimensions > 1 || array_shape(bounds).dimensions > 1)
         return sql_fail(call->context->error, "2202E", "wrong number of array subscripts");
     struct array_shape shape = {.element_type = call->argument_types[0], .dimensions = (int32_t)array_count(lengths)};
     size_t count = 1;
@@ -206,6 +207,9 @@ static bool array_to_string(struct call *call, const struct value *args, struct 
 static bool width_bucket(struct call *call, const struct value *args, struct value *out)
 {
     if (!check_searchable(call, args[1])) return false;
+    for (size_t i = 0; i < array_count(args[1]); i++)
+        if (array_at(args[1], i).null)
+            return sql_fail(call->context->error, "22004", "thresholds array must not contain NULLs");
     size_t passed = 0;
     while (passed < array_count(args[1]) &&
            value_compare(call->argument_types[0], array_at(args[1], passed), args[0]) <= 0)

@@ -117,9 +117,7 @@ static bool make_array(struct call *call, struct items items, struct value *out)
 static bool put_key(struct call *call, uint32_t type, struct value key, struct buf *out)
 {
     if (key.null)
-        return sql_fail(call->context->error,
-                        call->function->kind == FUNCTION_AGGREGATE || call->result_type == TYPE_JSONB ? "22023"
-                                                                                                      : "22004",
+        return sql_fail(call->context->error, call->argument_types[0] == TYPE_TEXT_ARRAY ? "22004" : "22023",
                         "an object's key must not be null");
     if (type == TYPE_JSON || type == TYPE_JSONB || type == TYPE_RECORD || type_is_array(type))
         return sql_fail(call->context->error, "22023", "key value must be scalar, not array, composite, or json");

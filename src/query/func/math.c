@@ -24,7 +24,10 @@ static double tangent_degrees(double x)
 {
     return (double)(long_sine_degrees(x) / long_sine_degrees(90.0L + fmod(x, 360))) + 0.0;
 }
-static double cotangent_degrees(double x) { return tangent_degrees(90 - x); }
+static double cotangent_degrees(double x)
+{
+    return (double)(long_sine_degrees(90.0L + fmod(x, 360)) / long_sine_degrees(x)) + 0.0;
+}
 static double arcsine_degrees(double x) { return (double)(asinl(x) * 180 / PI_LONG); }
 static double arccosine_degrees(double x) { return (double)(acosl(x) * 180 / PI_LONG); }
 static double arctangent_degrees(double x) { return (double)(atanl(x) * 180 / PI_LONG); }

@@ -18,6 +18,7 @@ enum token {
     CURRENCY,
     ORDINAL,
     FILL_MODE,
+    NOTHING, /* PostgreSQL knows these letters, and prints nothing for them */
     UNSUPPORTED,
     LITERAL,
     END
@@ -35,11 +36,10 @@ static enum token next_token(struct template *template)
     static const struct {
         const char *text;
         enum token token;
-    } keywords[] = {{"9", DIGIT},      {"0", ZERO},       {".", POINT},        {"D", POINT},
-                    {",", COMMA},      {"G", COMMA},      {"SG", SIGN},        {"S", ANCHORED_SIGN},
-                    {"MI", MINUS},     {"PL", PLUS},      {"PR", BRACKETS},    {"L", CURRENCY},
-                    {"TH", ORDINAL},   {"FM", FILL_MODE}, {"RN", UNSUPPORTED}, {"EEEE", UNSUPPORTED},
-                    {"V", UNSUPPORTED}};
+    } keywords[] = {{"9", DIGIT},     {"0", ZERO},         {".", POINT},          {"D", POINT},      {",", COMMA},
+                    {"G", COMMA},     {"SG", SIGN},        {"S", ANCHORED_SIGN},  {"MI", MINUS},     {"PL", PLUS},
+                    {"PR", BRACKETS}, {"L", CURRENCY},     {"TH", ORDINAL},       {"FM", FILL_MODE}, {"B", NOTHING},
+                    {"C", NOTHING},   {"RN", UNSUPPORTED}, {"EEEE", UNSUPPORTED}, {"V", UNSUPPORTED}};
     for (; *template->at == '"'; template->at++) template->quoted = !template->quoted;
     template->spelling = template->at;
     if (*template->at == '\0') return END;
@@ -191,7 +191,8 @@ static bool to_number(struct call *call, const struct value *args, struct value 
         bool numeral = token == DIGIT || token == ZERO || token == POINT;
         if (numeral && *at == ' ') at++;
         if (numeral && next == digits && (*at == '-' || *at == '+' || *at == '<')) negative = *at++ != '+';
-        if (*at == '\0' || token == FILL_MODE || (!numeral && token != LITERAL && (ascii_is_digit(*at) || *at == '.')))
+        if (*at == '\0' || token == FILL_MODE || token == NOTHING ||
+            (!numeral && token != LITERAL && (ascii_is_digit(*at) || *at == '.')))
             continue;
         if (*at == '-') negative = true;
         if (numeral && *at == '.' && layout.has[POINT] && !in_decimals) {

@@ -172,6 +172,8 @@ static bool skip_to_start(struct matches *matches, const struct value *args, siz
     int64_t start = 1;
     if (!optional_number(matches->call, args, position, 1, "start", &start)) return false;
     matches->next = utf8_offset(matches->text, (size_t)start - 1);
+    if (start > 1 && utf8_offset(matches->text, (size_t)start - 2) == matches->text.n)
+        matches->next++; /* past the end */
     return true;
 }
 
@@ -275,6 +277,8 @@ static bool regexp_find(struct call *call, const struct value *args, struct valu
         !optional_number(call, args, 3, 1, "n", &wanted) || !optional_number(call, args, 4, 0, "endoption", &at_end) ||
         !optional_number(call, args, wants_position ? 6 : 5, 0, "subexpr", &number))
         return false;
+    if (at_end > 1)
+        return sql_fail(call->context->error, "22023", "invalid value for parameter \"endoption\": %d", (int)at_end);
     while (matches.count < (size_t)wanted && next_match(&matches)) {
     }
     struct bytes found = matches.count == (size_t)wanted ? group(&matches, (size_t)number) : (struct bytes){0};

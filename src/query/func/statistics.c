@@ -55,9 +55,15 @@ static bool moments_step(struct call *call, struct value *state, const struct va
     state[SUM_Y].f += y;
     double dx = x * count - state[SUM_X].f, dy = y * count - state[SUM_Y].f,
            pairs = count > 1 ? count * (count - 1) : 1;
-    state[DEVIATION_XX].f += dx * dx / pairs;
-    state[DEVIATION_YY].f += dy * dy / pairs;
-    state[DEVIATION_XY].f += dx * dy / pairs;
+    bool finite[] = {isfinite(x), isfinite(y), isfinite(x) && isfinite(y)};
+    double products[] = {dx * dx, dy * dy, dx * dy};
+    for (size_t i = 0; i < 3; i++) {
+        /* The two orders of rounding are PostgreSQL's, for one argument and for two. */
+        state[DEVIATION_XX + i].f += call->argument_count == 1 ? products[i] / pairs : products[i] * (1 / pairs);
+        if (!isinf(state[DEVIATION_XX + i].f)) continue;
+        if (finite[i]) return sql_fail(call->context->error, "22003", "value out of range: overflow");
+        state[DEVIATION_XX + i].f = NAN;
+    }
     return true;
 }
 
@@ -90,7 +96,6 @@ static bool regression_finish(struct call *call, const struct value *state, stru
 {
     double count = state[COUNT].f, xx = state[DEVIATION_XX].f, yy = state[DEVIATION_YY].f, xy = state[DEVIATION_XY].f;
     int wanted = call->function->variant;
-    if (wanted == COUNT) return give(out, value_int((int64_t)count));
     if (count == 0 || (wanted >= SLOPE && xx == 0) || (wanted == CORRELATION && yy == 0))
         return give(out, value_null());
     switch (wanted) {
@@ -127,7 +132,6 @@ const struct function statistics_functions[] = {
     SQL_AGGREGATE("covar_pop", float_spread, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8)),
     SQL_AGGREGATE("covar_samp", float_spread, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = OF_SAMPLE),
     SQL_AGGREGATE("corr", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = CORRELATION),
-    SQL_AGGREGATE("regr_count", regression, TYPE_INT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = COUNT),
     SQL_AGGREGATE("regr_avgx", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = AVERAGE_X),
     SQL_AGGREGATE("regr_avgy", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = AVERAGE_Y),
     SQL_AGGREGATE("regr_sxx", regression, TYPE_FLOAT8, (TYPE_FLOAT8, TYPE_FLOAT8), .variant = DEVIATION_XX),

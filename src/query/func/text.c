@@ -110,6 +110,7 @@ static bool overlay(struct call *call, const struct value *args, struct value *o
     struct bytes text = value_view(args[0]), insert = value_view(args[1]);
     if (args[2].i <= 0) return sql_fail(call->context->error, "22011", "negative substring length not allowed");
     int64_t start = args[2].i - 1, count = call->argument_count > 3 ? args[3].i : (int64_t)length_of(call, insert);
+    if (start + count >= INT32_MAX) return fail_integer_range(call->context, TYPE_INT4);
     struct bytes parts[] = {bytes_of(text.p, offset_of(call, text, start)), insert,
                             text_from(text, offset_of(call, text, start + count))};
     return join(call, parts, 3, out);

@@ -190,14 +190,17 @@ static bool convert_jsonb(struct sql_context *context, uint32_t to, struct bytes
 static bool convert_through_text(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier,
                                  struct value value, struct value *out)
 {
-    if (from == TYPE_BPCHAR) {
+    /* Three types have a cast to the string types that differs from their output. */
+    bool own_cast = is_string(to) && to != TYPE_NAME;
+    if (from == TYPE_BPCHAR && is_string(to)) {
         value = value_bytes(text_without_padding(value_view(value)));
-    } else if (from == TYPE_BOOL) {
+    } else if (from == TYPE_BOOL && own_cast) {
         value = value_string(value.i != 0 ? "true" : "false");
     } else if (!is_string(from) && from != TYPE_UNKNOWN) {
         struct buf text = {0};
-        if (from == TYPE_INET) inet_format(inet_of(value), true, &text);
-        if (!value_from_buf(context, from == TYPE_INET || value_to_text(context, from, value, &text), &text, &value))
+        bool with_bits = from == TYPE_INET && own_cast;
+        if (with_bits) inet_format(inet_of(value), true, &text);
+        if (!value_from_buf(context, with_bits || value_to_text(context, from, value, &text), &text, &value))
             return false;
     }
     *out = value;

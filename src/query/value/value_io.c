@@ -211,6 +211,11 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
     }
     case TYPE_NUMERIC: return numeric_receive(context, in, out);
     case TYPE_BYTEA: *out = value_bytes(reader_bytes(in, reader_left(in))); return true;
+    case TYPE_CHAR: {
+        struct bytes byte = reader_bytes(in, 1);
+        *out = value_bytes(bytes_of(byte.p, byte.n != 0 && byte.p[0] != 0));
+        return sql_check_utf8(value_view(*out), context->error);
+    }
     case TYPE_UUID: *out = value_bytes(reader_bytes(in, 16)); return true;
     case TYPE_INET:
     case TYPE_CIDR: return receive_inet(context, type, in, out);
