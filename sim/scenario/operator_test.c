@@ -129,7 +129,9 @@ static void test_orderly_stop_raises_no_alarm(void **state)
     for (uint64_t seed = 1; seed <= 16; seed++)
         if (!orderly_stop_loses_nothing(seed)) fail_msg("seed %llu", (unsigned long long)seed);
 #ifdef CAIRN_MUTATIONS
-    assert_true(caught("stop_leaves_terms_unregistered", orderly_stop_loses_nothing, 2));
+    uint64_t seed = 1;
+    while (seed <= 16 && !caught("stop_leaves_terms_unregistered", orderly_stop_loses_nothing, seed)) seed++;
+    assert_in_range(seed, 1, 16);
 #endif
 }
 

@@ -119,7 +119,8 @@ class OperatorTest(unittest.TestCase):
     def test_users_text_is_escaped(self) -> None:
         with Cluster(CAIRN, options=["--shards", "1", "--partitions", "1", "--zone", "a\x1b[2J\nb"]) as cluster:
             node = cluster.nodes[0]
-            self.assertEqual(ask(node, "TABLE", "CREATE", "t", "partitioning", "directory", "tenant", "until:\x1b"), b"+OK")
+            options = ["partitioning", "directory", "tenant", "until:\x1b"]
+            self.assertEqual(ask(node, "TABLE", "CREATE", "t", *options), b"+OK")
             self.assertEqual(ask(node, "TABLE", "CREATE", "h", "hash-of", "until:\x1b"), b"+OK")
             self.assertEqual(ask(node, "TABLE", "ASSIGN", "t", b"\x07\xff", b"\x07\xfe"), b"+OK")
             for command in (["status"], ["node", "list"], ["table", "list"], ["table", "show", "h"],

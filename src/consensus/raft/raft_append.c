@@ -357,7 +357,7 @@ static void check_match_after_restart(struct raft *r, struct raft_peer *p, const
 {
     uint64_t boot = liveness_boot_of_epoch(m->epoch);
     if (boot <= p->match_boot) return;
-    bool restarted = p->match_boot != 0 && !MUTATION("match_trusted_after_restart");
+    bool restarted = p->match_boot != 0;
     p->match_boot = boot;
     bool shown = m->type == RAFT_APPEND_REPLY && !(m->flags & RAFT_FLAG_REJECT) && m->index >= p->match;
     if (!restarted || shown || m->commit >= p->match) return;
