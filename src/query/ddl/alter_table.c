@@ -78,7 +78,8 @@ static bool add_column(struct ddl *ddl, struct relation *table, const PgQuery__A
                        definition->colname, table->name);
         return true;
     }
-    return column_add(ddl, table, definition) && column_set_generated(ddl, table, definition) &&
+    return texts_alias_column(ddl, table, table->column_count, definition->colname) &&
+           column_add(ddl, table, definition) && column_set_generated(ddl, table, definition) &&
            fill_new_column(ddl, table, &table->columns[table->column_count - 1]) &&
            constraints_add(ddl, table->oid, &command->def, 1);
 }
@@ -149,6 +150,19 @@ static bool retype_identity(struct ddl *ddl, const struct relation *table, const
            alter_sequence(ddl, owned_sequence(ddl, table->oid, column->number)->oid, options, 1);
 }
 
+/* In PostgreSQL every USING of a statement sees the old row; here the changes are made one after the other. */
+static bool note_retyped(struct ddl *ddl, const struct relation *table, int position,
+                         const struct row_expression *conversion)
+{
+    for (size_t i = 0; i < BUF_COUNT(ddl->retyped, int16_t); i++) {
+        int earlier = relation_column_by_number(table, BUF_ITEMS(ddl->retyped, int16_t)[i]);
+        if (earlier >= 0 && row_expression_describe(conversion)->used_columns[earlier])
+            return sql_unsupported(ddl->err, "USING with a column whose type the same statement changes");
+    }
+    buf_put(&ddl->retyped, &table->columns[position].number, sizeof(int16_t));
+    return true;
+}
+
 static bool alter_type(struct ddl *ddl, struct relation *table, int position, const PgQuery__ColumnDef *definition)
 {
     const struct relation *old = ddl_object(ddl, table->oid);
@@ -179,7 +193,9 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
         !row_expression_parse(ddl->session, column->default_sql, &options, ddl->arena, &checked, ddl->err))
         return sql_fail(ddl->err, "42804", "default for column \"%s\" cannot be cast automatically to its new type",
                         column->name);
-    if (!retype_index_keys(ddl, table) || !retype_identity(ddl, table, column, definition->type_name)) return false;
+    if (!note_retyped(ddl, old, position, conversion) || !retype_index_keys(ddl, table) ||
+        !retype_identity(ddl, table, column, definition->type_name))
+        return false;
     bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
                      (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
     bool wider = both_text && (column->typmod < 0 || (was->typmod >= 0 && column->typmod >= was->typmod));

@@ -201,6 +201,11 @@ static void add_child(struct ddl *ddl, struct relation *parent, uint32_t child_o
     *added = child_oid;
 }
 
+static bool sets_columns(enum foreign_action action)
+{
+    return action == FOREIGN_SET_NULL || action == FOREIGN_SET_DEFAULT;
+}
+
 static bool add_foreign(struct ddl *ddl, struct relation *table, struct constraint *constraint,
                         const PgQuery__Constraint *node, const char *column)
 {
@@ -210,6 +215,9 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
     if (!ddl_find(ddl, node->pktable, OBJECT_TABLE, false, &found)) return false;
     if (found->temporary != table->temporary)
         return sql_fail(ddl->err, "42P16", "a foreign key can't connect a temporary and a permanent table");
+    if (found->on_commit == 'd' && table->on_commit == 0)
+        return sql_unsupported(ddl->err,
+                               "a foreign key to an ON COMMIT DELETE ROWS table from one that keeps its rows");
     struct relation *parent = found->oid == table->oid ? table : ddl_edit(ddl, found->oid);
     if (parent == NULL) return false;
     constraint->kind = CONSTRAINT_FOREIGN;
@@ -224,6 +232,10 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
         const char *name = column != NULL ? column : string_of(node->fk_attrs[i]);
         int position;
         if (!find_key_column(ddl, table, name, &position)) return false;
+        bool set_by_action = sets_columns(constraint->on_delete) || sets_columns(constraint->on_update) ||
+                             constraint->on_update == FOREIGN_CASCADE;
+        if (set_by_action && table->columns[position].generated_sql != NULL)
+            return sql_fail(ddl->err, "42601", "invalid action for foreign key constraint containing generated column");
         add_column(table, constraint, position);
         names = i == 0 ? name : arena_printf(ddl->arena, "%s_%s", names, name);
     }

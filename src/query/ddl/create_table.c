@@ -323,12 +323,12 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         if (NODE_IS(node->table_elts[i], COLUMN_DEF) &&
             !column_set_generated(ddl, table, node->table_elts[i]->column_def))
             return false;
-    if (!ddl_store(ddl, table) || !constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts)) return false;
+    if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)
         if (NODE_IS(node->table_elts[i], TABLE_LIKE_CLAUSE) &&
             !copy_constraints(ddl, table->oid, node->table_elts[i]->table_like_clause))
             return false;
-    return true;
+    return constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts);
 }
 
 static bool fill_table(struct ddl *ddl, const struct relation *table, struct portal *query, uint64_t *out_rows)

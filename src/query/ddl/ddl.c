@@ -20,6 +20,7 @@ static void ddl_end(struct ddl *ddl)
         object_unref(BUF_ITEMS(ddl->copies, object_pointer)[i]);
     buf_deinit(&ddl->copies);
     buf_deinit(&ddl->dropping);
+    buf_deinit(&ddl->retyped);
 }
 
 static struct relation *hold(struct ddl *ddl, struct relation *object)

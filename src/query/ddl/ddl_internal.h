@@ -18,6 +18,7 @@ struct ddl {
     struct buf dropping;  /* of uint32_t: objects that the statement drops, which therefore depend on nothing */
     uint32_t empty_table; /* the table that the statement creates, whose rows need no pass */
     bool cascade;
+    struct buf retyped; /* of int16_t: the numbers of the columns whose type the statement has changed */
 };
 
 #define NODE_IS(node, kind) ((node) != NULL && (node)->node_case == PG_QUERY__NODE__NODE_##kind)
@@ -69,6 +70,10 @@ const char *sequence_literal(struct ddl *ddl, const struct relation *sequence); 
 bool texts_check_label_unused(struct ddl *ddl, const struct relation *enumeration, const char *label);
 /* Rewrites the stored texts of a table that is being edited. */
 bool texts_rename_column(struct ddl *ddl, struct relation *table, const char *from, const char *to);
+/* Views name columns by text. This makes those on the table call a column `name` from now on, by a list of aliases, so
+ * that a renamed column keeps its name there and a new one (at position column_count) can't be taken for another.
+ * With a NULL name it takes a dropped column out of those lists. `table` is the definition before the change. */
+bool texts_alias_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name);
 /* Rewrites every stored text that names this object. NULL names: any object of the schema. */
 bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
                          const char *to_name);
@@ -124,6 +129,7 @@ bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name);
 bool drop_constraint(struct ddl *ddl, uint32_t table_oid, uint32_t constraint_oid);
 bool drop_index(struct ddl *ddl, uint32_t index_oid);
 bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node);
+bool view_names(const struct relation *view, uint32_t oid);
 /* The first view that names this column, or NULL. */
 bool view_using_column(struct ddl *ddl, const struct relation *table, int column, const struct relation **out);
 /* The first sequence that this column owns (number 0: any column), or NULL. */

@@ -36,7 +36,7 @@ static bool lock_for_drop(struct ddl *ddl, const struct relation *object)
            (catalog_lock(ddl->session, object, DATA_EXCLUSIVE, ddl->err) && catalog_refresh(ddl->session, ddl->err));
 }
 
-static bool view_names(const struct relation *view, uint32_t oid)
+bool view_names(const struct relation *view, uint32_t oid)
 {
     for (size_t i = 0; i < view->depends_on_count; i++)
         if (view->depends_on[i] == oid) return true;
@@ -197,6 +197,7 @@ bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name)
     if (table == NULL) return false;
     int column = relation_find_column(table, name);
     int16_t number = table->columns[column].number;
+    if (!texts_alias_column(ddl, table, (size_t)column, NULL)) return false;
     OBJECT_REMOVE(table->columns, table->column_count, column);
     for (size_t i = 0; i < table->constraint_count; i++)
         close_gap(table->constraints[i].columns, table->constraints[i].column_count, column);

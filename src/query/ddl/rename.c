@@ -39,16 +39,13 @@ static bool rename_schema(struct ddl *ddl, const char *from, const char *to)
 static bool rename_column(struct ddl *ddl, const struct relation *found, const char *from, const char *to)
 {
     struct relation *table = ddl_edit(ddl, found->oid);
-    const struct relation *view;
     if (table == NULL || !catalog_refresh(ddl->session, ddl->err)) return false;
     int column = relation_find_column(table, from);
     if (column < 0 || table->kind == OBJECT_SEQUENCE)
         return sql_fail(ddl->err, "42703", "column \"%s\" does not exist", from);
     if (relation_find_column(table, to) >= 0)
         return sql_fail(ddl->err, "42701", "column \"%s\" of relation \"%s\" already exists", to, table->name);
-    if (!view_using_column(ddl, found, column, &view)) return false;
-    if (view != NULL)
-        return sql_fail(ddl->err, "0A000", "renaming a column that view \"%s\" uses is not supported", view->name);
+    if (!texts_alias_column(ddl, found, (size_t)column, from)) return false;
     table->columns[column].name = object_text(table, to);
     return texts_rename_column(ddl, table, from, to) && ddl_store(ddl, table);
 }

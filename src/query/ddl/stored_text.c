@@ -13,6 +13,8 @@ struct rewrite {
     void (*visit)(struct rewrite *rewrite, ProtobufCMessage *message);
     const char *from_schema, *from_name, *to_schema, *to_name;
     bool changed;
+    const struct relation *table; /* with `position`, of texts_alias_column */
+    size_t position;
 };
 
 static bool walk(struct rewrite *rewrite, ProtobufCMessage *message)
@@ -217,16 +219,21 @@ static bool is_renamed(struct rewrite *rewrite, const char *schema, const char *
     return same;
 }
 
+static PgQuery__Alias *alias_of(struct arena *arena, PgQuery__RangeVar *relation)
+{
+    if (relation->alias != NULL) return relation->alias;
+    relation->alias = ARENA_NEW(arena, PgQuery__Alias);
+    pg_query__alias__init(relation->alias);
+    relation->alias->aliasname = relation->relname;
+    return relation->alias;
+}
+
 static void rename_relation(struct rewrite *rewrite, PgQuery__RangeVar *relation)
 {
     if (!is_renamed(rewrite, relation->schemaname, relation->relname)) return;
     relation->schemaname = (char *)rewrite->to_schema;
     if (rewrite->to_name == NULL || strcmp(rewrite->to_name, relation->relname) == 0) return;
-    if (relation->alias == NULL) { /* the query's columns go on using the old name */
-        relation->alias = ARENA_NEW(rewrite->ddl->arena, PgQuery__Alias);
-        pg_query__alias__init(relation->alias);
-        relation->alias->aliasname = relation->relname;
-    }
+    alias_of(rewrite->ddl->arena, relation); /* the query's columns go on using the old name */
     relation->relname = (char *)rewrite->to_name;
 }
 
@@ -295,6 +302,53 @@ bool texts_check_label_unused(struct ddl *ddl, const struct relation *enumeratio
         if (has_type && may_name(ddl, objects[i], label))
             return sql_fail(ddl->err, "0A000", "renaming a label that the definition of \"%s\" uses is not supported",
                             objects[i]->name);
+    }
+    return true;
+}
+
+/* ---- the columns of views' tables ---- */
+
+static void alias_column(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    typedef PgQuery__Node *node_pointer;
+    PgQuery__RangeVar *relation = (PgQuery__RangeVar *)message;
+    struct arena *arena = rewrite->ddl->arena;
+    size_t position = rewrite->position;
+    if (message->descriptor != &pg_query__range_var__descriptor) return;
+    bool listed = relation->alias != NULL && position < relation->alias->n_colnames;
+    if (listed != (rewrite->to_name == NULL) || !is_renamed(rewrite, relation->schemaname, relation->relname)) return;
+    PgQuery__Alias *alias = alias_of(arena, relation);
+    if (listed) {
+        for (alias->n_colnames--; position < alias->n_colnames; position++)
+            alias->colnames[position] = alias->colnames[position + 1];
+        return;
+    }
+    node_pointer *names = ARENA_ARRAY(arena, node_pointer, position + 1);
+    for (size_t i = 0; i < position; i++)
+        names[i] = i < alias->n_colnames ? alias->colnames[i] : string_node(arena, rewrite->table->columns[i].name);
+    names[position] = string_node(arena, rewrite->to_name);
+    alias->colnames = names;
+    alias->n_colnames = position + 1;
+}
+
+bool texts_alias_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name)
+{
+    size_t count;
+    const struct relation *const *objects = schema_objects(ddl->session, &count);
+    bool added = position == table->column_count;
+    for (size_t i = 0; i < count; i++) {
+        if (!view_names(objects[i], table->oid)) continue;
+        if (added && !may_name(ddl, objects[i], name) && !may_name(ddl, objects[i], "NATURAL")) continue;
+        struct rewrite rewrite = {
+            ddl,
+            alias_column,
+            schema_namespace_name(ddl->session, table->namespace_oid),
+            table->name,
+            .to_name = added ? arena_printf(ddl->arena, "added_%u_%d", table->oid, table->last_number + 1) : name,
+            .table = table,
+            .position = position};
+        struct relation *view = ddl_edit(ddl, objects[i]->oid);
+        if (view == NULL || !rewrite_object(&rewrite, view) || (rewrite.changed && !ddl_store(ddl, view))) return false;
     }
     return true;
 }

@@ -186,8 +186,12 @@ static bool bind_expressions(struct copy_in *in, struct sql_error *err)
             return false;
     }
     struct row_expression_options options = {copy->table, "COPY FROM WHERE conditions", TYPE_BOOL, -1, NULL};
-    return copy->node->where_clause == NULL ||
-           row_expression_bind(copy->session, copy->node->where_clause, &options, arena, &in->filter, err);
+    if (copy->node->where_clause == NULL) return true;
+    if (!row_expression_bind(copy->session, copy->node->where_clause, &options, arena, &in->filter, err)) return false;
+    for (size_t i = 0; i < copy->table->column_count; i++)
+        if (row_expression_describe(in->filter)->used_columns[i] && copy->table->columns[i].generated_sql != NULL)
+            return sql_fail(err, "42P10", "generated columns are not supported in COPY FROM WHERE conditions");
+    return true;
 }
 
 static bool check_header(const struct copy *copy, const struct copy_field *fields, size_t count, struct sql_error *err)

@@ -171,7 +171,8 @@ bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *
         PgQuery__TransactionStmtKind kind = node->transaction_stmt->kind;
         if (kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT ||
             kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK ||
-            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO)
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_PREPARE)
             return true;
     }
     return sql_fail(err, "25P02", "current transaction is aborted, commands ignored until end of transaction block");
@@ -264,6 +265,9 @@ bool transaction_control(struct sql_session *session, const PgQuery__Transaction
     case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO:
         snprintf(tag, TAG_BYTES, "ROLLBACK");
         return leave_savepoint(session, node->savepoint_name, true, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_PREPARE:
+        transaction_abort(session); /* a PREPARE that fails ends its transaction */
+        return sql_unsupported(err, "PREPARE TRANSACTION");
     default: return sql_unsupported(err, "two-phase commit (PREPARE TRANSACTION)");
     }
 }
