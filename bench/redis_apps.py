@@ -3,8 +3,8 @@
 
     bench/redis_apps.py CAIRN [--valkey PATH] [--requests N] [--jobs N]
 
-Valkey runs with `appendfsync always`. For the SET row its clients send `WAIT 1` after each batch of 16; redis-benchmark and
-BullMQ can't, so in their rows Valkey does not wait for a replica. BullMQ needs `./dev deps redis`.
+Valkey runs with `appendfsync always`. For the SET row its clients send `WAIT 1` after each batch of 16; redis-benchmark
+and BullMQ can't, so in their rows Valkey does not wait for a replica. BullMQ needs `./dev deps redis`.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -39,12 +39,12 @@ def valkey(binary: str, directory: Path) -> Iterator[int]:
 
 
 def measure(arguments: argparse.Namespace, port: int, waits: bool) -> dict[str, float]:
-    rates = {}
+    rates: dict[str, float] = {}
     for depth in 1, 16:
         options = f"-p {port} -c 64 -P {depth} -n {arguments.requests} -r 100000 -t {FAMILIES} --csv".split()
         output = subprocess.check_output(["redis-benchmark", *options], text=True)
         rates |= {f"{row['test']}, {depth} deep": float(row["rps"]) for row in csv.DictReader(output.splitlines())}
-    bullmq = ["node", ROOT / "tests" / "redis" / "workers" / "bullmq_rate.mjs", str(port), str(arguments.jobs)]
+    bullmq = ["node", str(ROOT / "tests/redis/workers/bullmq_rate.mjs"), str(port), str(arguments.jobs)]
     rates["BullMQ jobs"] = float(subprocess.check_output(bullmq))
     load = f"bench --address 127.0.0.1:{port} --clients 64 --pipeline 16 --read-percent 0 --json --quiet"
     load += f" --duration {arguments.seconds}s"

@@ -8,7 +8,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import redis
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 JOBS = 30
@@ -23,8 +22,13 @@ QUEUES = {
 }
 
 
+def connect(port):
+    import redis  # not at the top: --cases is asked before the packages are installed
+    return redis.Redis(host="127.0.0.1", port=port)
+
+
 def leader_of(cluster, key):
-    client = redis.Redis(host="127.0.0.1", port=cluster.port)
+    client = connect(cluster.port)
     slot = client.execute_command("CLUSTER", "KEYSLOT", key)
     port = next(master[1] for first, last, master, *_ in client.execute_command("CLUSTER", "SLOTS")
                 if first <= slot <= last)
@@ -34,9 +38,9 @@ def leader_of(cluster, key):
 def run_queue(cluster, worker_command, producer_command, key):
     """Each job notes its number and then waits for a permit, so that the leader dies with jobs under way."""
     node = next(node for node in cluster.nodes if node is not leader_of(cluster, key))
-    client = redis.Redis(host="127.0.0.1", port=node.port)
+    client = connect(node.port)
     url = f"redis://{node.address}/0"
-    environment = os.environ | {"REDIS_URL": url, "RQ_REDIS_URL": url, "JOBS": str(JOBS), "PYTHONDONTWRITEBYTECODE": "1"}
+    environment = os.environ | {"REDIS_URL": url, "RQ_REDIS_URL": url, "JOBS": str(JOBS)}
     worker, producer = [subprocess.Popen(command, cwd=WORKERS, env=environment, start_new_session=True)
                         for command in (worker_command, producer_command)]
     try:
@@ -60,10 +64,12 @@ def main(binary, case):
         if case in QUEUES:
             run_queue(cluster, *QUEUES[case])
         elif case == "redis-benchmark":
-            subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(cluster.port), "-n", "500", "-q"], check=True)
+            subprocess.run(["redis-benchmark", "-h", "127.0.0.1", "-p", str(cluster.port), "-n", "500", "-q"],
+                           check=True)
         else:
             ports = " ".join(str(node.port) for node in cluster.nodes)
-            subprocess.run(["node", "--test", "others.mjs"], cwd=WORKERS, env=os.environ | {"CAIRN_PORTS": ports}, check=True)
+            subprocess.run(["node", "--test", "others.mjs"], cwd=WORKERS, env=os.environ | {"CAIRN_PORTS": ports},
+                           check=True)
 
 
 if "--cases" in sys.argv:
