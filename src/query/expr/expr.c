@@ -154,6 +154,15 @@ static bool same_value(struct value a, struct value b)
     return a.i == b.i && a.scale == b.scale;
 }
 
+static bool same_subquery(const struct subquery *a, const struct subquery *b)
+{
+    if (a == b) return true;
+    if (a->text == NULL || b->text == NULL || a->kind != b->kind || a->operand_count != b->operand_count) return false;
+    for (size_t i = 0; i < a->operand_count; i++)
+        if (a->operators[i].function != b->operators[i].function) return false;
+    return strcmp(a->text, b->text) == 0;
+}
+
 bool expr_equal(struct builder *builder, const struct expr *a, const struct expr *b)
 {
     if (a == b) return true;
@@ -168,7 +177,7 @@ bool expr_equal(struct builder *builder, const struct expr *a, const struct expr
                           a->value.n == 0 && b->value.n == 0;
         return both_empty || same_value(a->value, b->value);
     }
-    if (a->subquery != b->subquery) return false;
+    if (a->kind == EXPR_SUBQUERY && !same_subquery(a->subquery, b->subquery)) return false;
     if (a->arg_count != 0 && !builder_step(builder)) return false;
     for (size_t i = 0; i < a->arg_count; i++)
         if (!expr_equal(builder, a->args[i], b->args[i])) return false;

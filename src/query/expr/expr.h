@@ -63,6 +63,7 @@ struct subquery {
      * must hold, or all are `<>` and one must. */
     struct resolved_call *operators;
     size_t operand_count;
+    const char *text;      /* where it may be repeated in GROUP BY or ORDER BY: its normalised SQL; else NULL */
     struct plan *finished; /* set by the planner, with the number */
     int *result_slots;     /* in what `finished` gives */
     size_t number;

@@ -26,9 +26,36 @@ static struct expr *as_value_list(struct builder *builder, struct expr *either)
     return expr_make(builder, &model, args, 2);
 }
 
+/* (a = 1 AND b = 2) OR (a = 3 AND b = 4) implies a IN (1, 3) and b IN (2, 4), from which an index can start. */
+static void add_implied_lists(struct builder *builder, const struct expr_list *arms, size_t arm_count,
+                              struct expr_list common, struct expr_list *out)
+{
+    for (size_t c = 0; c < arms[0].count; c++) {
+        const struct expr *first = arms[0].items[c];
+        if (expr_comparison(first) != COMPARE_EQ || expr_list_has(builder, common, first)) continue;
+        struct expr_list equalities = {0};
+        for (size_t i = 0; i < arm_count && equalities.count == i; i++) {
+            for (size_t e = 0; e < arms[i].count && equalities.count == i; e++) {
+                struct expr *other = arms[i].items[e];
+                if (expr_comparison(other) == COMPARE_EQ && expr_equal(builder, other->args[0], first->args[0]))
+                    expr_list_add(builder, &equalities, other);
+            }
+        }
+        /* Only what can't fail is taken out from behind the other conditions of its arm. */
+        bool safe = expr_strip_casts(first->args[0])->kind == EXPR_COLUMN;
+        for (size_t i = 0; i < equalities.count; i++)
+            safe &= expr_strip_casts(equalities.items[i]->args[1])->arg_count == 0;
+        struct expr *list = safe && equalities.count == arm_count
+                                ? as_value_list(builder, expr_combine(builder, EXPR_OR, equalities))
+                                : NULL;
+        if (list != NULL) expr_list_add(builder, out, list);
+    }
+}
+
 /* (a AND b) OR (a AND c) is a AND (b OR c). */
 static void split_alternatives(struct builder *builder, struct expr *either, struct expr_list *out)
 {
+    size_t arm_count = either->arg_count;
     struct expr_list *arms = ARENA_ARRAY(builder->arena, struct expr_list, either->arg_count), common = {0},
                      rests = {0};
     for (size_t i = 0; i < either->arg_count; i++) expr_split(builder, EXPR_AND, either->args[i], &arms[i]);
@@ -48,6 +75,7 @@ static void split_alternatives(struct builder *builder, struct expr *either, str
     }
     if (common.count != 0) either = expr_combine(builder, EXPR_OR, rests);
     struct expr *list = as_value_list(builder, either);
+    if (list == NULL && arms[0].count > 1) add_implied_lists(builder, arms, arm_count, common, out);
     expr_list_add(builder, out, list != NULL ? list : either);
 }
 

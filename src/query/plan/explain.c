@@ -90,6 +90,8 @@ static void print_calls(struct printer *printer, const struct plan *plan)
         const struct plan_call *call = &plan->calls[c];
         add_item(printer, ", ", NULL);
         buf_printf(&printer->text, "%s(%s", call->resolved.function->name, call->distinct ? "DISTINCT " : "");
+        if (call->argument_count == 0 && call->resolved.function->kind == FUNCTION_AGGREGATE)
+            buf_put_u8(&printer->text, '*');
         for (size_t i = 0; i < call->argument_count; i++) {
             if (i != 0) buf_printf(&printer->text, ", ");
             expr_print(printer->builder, call->args.items[i], &printer->text);

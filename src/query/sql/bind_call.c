@@ -105,7 +105,7 @@ bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, s
     return bind_check_ordered(binder, out->column, "an ordering operator");
 }
 
-static bool same_aggregate(struct builder *builder, const struct plan_call *a, const struct plan_call *b)
+static bool same_call(struct builder *builder, const struct plan_call *a, const struct plan_call *b)
 {
     if (a->resolved.function != b->resolved.function || a->distinct != b->distinct || a->args.count != b->args.count ||
         a->argument_count != b->argument_count || (a->filter == NULL) != (b->filter == NULL))
@@ -116,6 +116,13 @@ static bool same_aggregate(struct builder *builder, const struct plan_call *a, c
         if (a->order[i].descending != b->order[i].descending || a->order[i].nulls_first != b->order[i].nulls_first)
             return false;
     return a->filter == NULL || expr_equal(builder, a->filter, b->filter);
+}
+
+static bool same_frame(struct builder *builder, const struct frame *a, const struct frame *b)
+{
+    return a->unit == b->unit && a->start == b->start && a->end == b->end && a->exclusion == b->exclusion &&
+           (a->start_offset == NULL || expr_equal(builder, a->start_offset, b->start_offset)) &&
+           (a->end_offset == NULL || expr_equal(builder, a->end_offset, b->end_offset));
 }
 
 /* What stands for a call's result: its column, or a record of its columns. */
@@ -199,7 +206,7 @@ static struct expr *add_aggregate(struct binder *binder, struct scope *owner, st
         return bind_fail(binder, location, "0A000",
                          "aggregate function calls cannot contain set-returning function calls");
     for (size_t i = 0; i < owner->aggregates.count && pending->grouping.count == 0; i++)
-        if (same_aggregate(binder->builder, &owner->aggregates.items[i].call, &pending->call))
+        if (same_call(binder->builder, &owner->aggregates.items[i].call, &pending->call))
             return pending_result(binder, &owner->aggregates.items[i], location);
     return bind_pending(binder, &owner->aggregates, pending);
 }
@@ -264,7 +271,15 @@ static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncC
     if (mentions_any(&pending->call, scope->sets))
         return bind_fail(binder, location, "0A000",
                          "window function calls cannot contain set-returning function calls");
-    return bind_window(binder, syntax->over, pending) ? bind_pending(binder, &scope->windows, pending) : NULL;
+    if (!bind_window(binder, syntax->over, pending)) return NULL;
+    for (size_t i = 0; i < scope->windows.count; i++) {
+        const struct pending_call *other = &scope->windows.items[i];
+        if (same_call(binder->builder, &other->call, &pending->call) &&
+            bind_same_window(binder->builder, other, pending) &&
+            same_frame(binder->builder, &other->call.frame, &pending->call.frame))
+            return pending_result(binder, other, location);
+    }
+    return bind_pending(binder, &scope->windows, pending);
 }
 
 static struct expr *bind_set_call(struct binder *binder, struct pending_call *pending)
@@ -275,6 +290,8 @@ static struct expr *bind_set_call(struct binder *binder, struct pending_call *pe
                          scope->clause.name);
     for (size_t i = 0; i < scope->sets.count; i++) {
         const struct pending_call *other = &scope->sets.items[i];
+        if (scope->clause.repeats_sets && same_call(binder->builder, &other->call, &pending->call))
+            return pending_result(binder, other, pending->location);
         for (size_t a = 0; a < pending->call.args.count; a++)
             for (size_t r = 0; r < other->call.result_count; r++)
                 if (column_set_has(pending->call.args.items[a]->columns, other->column + (int)r))

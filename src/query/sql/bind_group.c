@@ -45,7 +45,8 @@ static bool bind_keys(struct grouper *grouper, const PgQuery__Node *node, struct
         return true;
     }
     struct expr *key;
-    if (!bind_target_reference(binder, grouper->select, node, (struct clause){"GROUP BY", .sets = true}, &key))
+    if (!bind_target_reference(binder, grouper->select, node,
+                               (struct clause){"GROUP BY", .sets = true, .repeats_sets = true}, &key))
         return false;
     if (!bind_check_ordered(binder, key, "an equality operator")) return false;
     const struct scope *scope = binder->scope;

@@ -101,7 +101,11 @@ static struct expr *whole_row(struct binder *binder, const struct from_item *ite
     struct expr *row = bind_row(binder, fields);
     if (row == NULL || !item->nullable) return row;
     struct expr_list missing = {0};
-    for (size_t i = 0; i < fields.count; i++)
+    if (item->scan != NULL) { /* a stored row has a key even if all its columns are NULL */
+        struct expr *key = expr_column(builder, item->scan->produces.ids[fields.count]);
+        expr_list_add(builder, &missing, expr_test(builder, EXPR_IS_NULL, key));
+    }
+    for (size_t i = 0; i < fields.count && item->scan == NULL; i++)
         expr_list_add(builder, &missing, expr_test(builder, EXPR_IS_NULL, fields.items[i].value));
     struct expr *args[] = {expr_combine(builder, EXPR_AND, missing), expr_constant(builder, TYPE_RECORD, value_null()),
                            row};

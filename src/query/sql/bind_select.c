@@ -8,7 +8,8 @@ struct ordering {
     struct column_list targets;
 };
 
-static const struct clause select_list = {"SELECT", .aggregates = true, .windows = true, .sets = true};
+static const struct clause select_list = {"SELECT", .aggregates = true, .windows = true, .sets = true,
+                                          .repeats_sets = true};
 
 struct column_list bind_result_ids(struct binder *binder, struct named_columns results)
 {

@@ -96,7 +96,7 @@ static struct expr *quantified_subquery(struct binder *binder, const PgQuery__Su
                          (struct expr){.type = TYPE_BOOL, .typmod = -1, .location = location});
 }
 
-struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax)
+static struct expr *bind_any_sublink(struct binder *binder, const PgQuery__SubLink *syntax)
 {
     struct bound_query query;
     if (!bind_inner_query(binder, syntax, &query)) return NULL;
@@ -114,4 +114,16 @@ struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax)
     enum subquery_kind kind = syntax->sub_link_type == PG_QUERY__SUB_LINK_TYPE__ARRAY_SUBLINK ? SUBQUERY_ARRAY
                                                                                               : SUBQUERY_SCALAR;
     return value_subquery(binder, kind, query.plan, query.results.items[0].value, syntax->location);
+}
+
+struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax)
+{
+    struct expr *expr = bind_any_sublink(binder, syntax);
+    const PgQuery__SelectStmt *select = binder->scope->select;
+    bool is_compared = select != NULL && (select->n_group_clause != 0 || select->n_distinct_clause != 0) &&
+                       (binder->scope->clause.sets || binder->scope->clause.aggregates);
+    struct sql_error ignored; /* without its text, a subquery equals only itself */
+    if (expr != NULL && is_compared)
+        sql_deparse_statement(syntax->subselect, binder->arena, &expr->subquery->text, &ignored);
+    return expr;
 }

@@ -147,7 +147,7 @@ bool bind_window(struct binder *binder, const PgQuery__WindowDef *over, struct p
     return bind_frame(binder, &window, call);
 }
 
-static bool same_window(struct builder *builder, const struct pending_call *a, const struct pending_call *b)
+bool bind_same_window(struct builder *builder, const struct pending_call *a, const struct pending_call *b)
 {
     if (a->partition_count != b->partition_count || a->window.count != b->window.count) return false;
     for (size_t i = 0; i < a->window.count; i++) {
@@ -180,7 +180,7 @@ struct plan *bind_plan_windows(struct binder *binder, struct plan *input)
                               .keys = calls.items[first].window,
                               .partition_count = calls.items[first].partition_count};
         for (size_t i = first; i < calls.count; i++) {
-            if (planned[i] || !same_window(builder, &calls.items[first], &calls.items[i])) continue;
+            if (planned[i] || !bind_same_window(builder, &calls.items[first], &calls.items[i])) continue;
             planned[i] = true;
             add_call(binder, &window, &calls.items[i]);
         }

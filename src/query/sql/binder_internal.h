@@ -67,6 +67,7 @@ struct pending_calls {
 struct clause {
     const char *name; /* for errors: "WHERE" */
     bool aggregates, windows, sets, no_subqueries;
+    bool repeats_sets; /* a set-returning call that is written again means the same rows */
 };
 
 /* One level of a query. */
@@ -190,6 +191,7 @@ struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *sy
 /* ---- bind_window.c, bind_group.c ---- */
 
 bool bind_window(struct binder *binder, const PgQuery__WindowDef *over, struct pending_call *call);
+bool bind_same_window(struct builder *builder, const struct pending_call *a, const struct pending_call *b);
 struct plan *bind_plan_windows(struct binder *binder, struct plan *input);
 struct plan *bind_plan_sets(struct binder *binder, struct plan *input, struct pending_calls sets, bool ordinality);
 

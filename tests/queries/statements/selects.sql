@@ -159,3 +159,13 @@ WITH RECURSIVE n AS (SELECT * FROM n) SELECT 1;
 WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i + 0.5 FROM n) SELECT 1;
 WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT a.i FROM n a, n b) SELECT 1;
 SELECT FROM WHERE;
+
+-- Expressions that are written twice
+SELECT (SELECT name FROM dept WHERE id = e.dept), count(*) FROM emp e GROUP BY (SELECT name FROM dept WHERE id = e.dept);
+SELECT DISTINCT EXISTS (SELECT FROM dept WHERE id = e.dept) FROM emp e ORDER BY EXISTS (SELECT FROM dept WHERE id = e.dept);
+SELECT DISTINCT rank() OVER (ORDER BY pay) FROM emp ORDER BY rank() OVER (ORDER BY pay);
+SELECT unnest(tags), count(*) FROM emp GROUP BY unnest(tags) ORDER BY unnest(tags);
+SELECT id FROM emp WHERE (dept, pay) IN ((1, 200), (2, 200), (2, 300));
+CREATE TABLE blank (a int);
+INSERT INTO blank VALUES (NULL);
+SELECT count(b), count(b.*), count(n) FROM dept LEFT JOIN blank b ON true LEFT JOIN blank n ON false;
