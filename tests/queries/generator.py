@@ -177,7 +177,8 @@ class Generator:
             query += f" {operation} {self.select(kinds, depth - 1, outer, small)}"
         if self.chance(0.3):
             order = [f"{i + 1}{self.pick('', '', ' DESC', ' NULLS FIRST')}" for i in range(len(kinds))]
-            query += f" ORDER BY {', '.join(order)} OFFSET {self.pick('0', '0', '2')} LIMIT {self.pick('1', '7', 'ALL')}"
+            offset, limit = self.pick("0", "0", "2"), self.pick("1", "7", "ALL")
+            query += f" ORDER BY {', '.join(order)} OFFSET {offset} LIMIT {limit}"
         return query
 
     def change(self) -> str:

@@ -32,7 +32,7 @@ def compare_file(path, postgres, cairn):
 
 
 def main():
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Postgres() as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         paths = sorted(Path(__file__).with_name("statements").glob("*.sql"))
         differences = sum(compare_file(path, postgres, cairn) for path in paths)
