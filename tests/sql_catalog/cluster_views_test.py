@@ -40,6 +40,18 @@ def check_locks(cluster, cursor):
     holder.execute("COMMIT")
 
 
+def check_sizes_and_temporary_schemas(cluster, cursor):
+    cursor.execute("CREATE TABLE sized AS SELECT i FROM generate_series(1, 1000) i; CREATE INDEX ON sized (i)")
+    cursor.execute("ANALYZE sized")
+    expect(cursor, "SELECT pg_table_size('sized') > 4000, pg_indexes_size('sized') > 4000, "
+                   "pg_database_size('cairn') >= pg_total_relation_size('sized')", [(True, True, True)])
+    other = connect(cluster.port)
+    for session in (cursor, other):
+        session.execute("CREATE TEMPORARY TABLE scratch (i int)")
+    expect(other, "SELECT relnamespace = pg_my_temp_schema(), pg_is_other_temp_schema(relnamespace) FROM pg_class "
+                  "WHERE relname = 'scratch' ORDER BY 1", [(False, True), (True, False)])
+
+
 def check_entries(cluster, cursor):
     commands = ["MSET " + " ".join(f"n:{i} {i}" for i in range(1000)), "HSET user:1 name Ada", "SADD tags a",
                 'SET empty ""', r'SET binary "\xff"']
@@ -60,7 +72,7 @@ def check_entries(cluster, cursor):
 def main():
     with Cluster(sys.argv[1], nodes=3) as cluster:
         cursor = connect(cluster.port)
-        for check in (check_map, check_locks, check_entries):
+        for check in (check_map, check_locks, check_sizes_and_temporary_schemas, check_entries):
             check(cluster, cursor)
 
 

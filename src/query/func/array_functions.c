@@ -62,8 +62,9 @@ static bool concatenate(struct call *call, const struct value *args, struct valu
     struct array_shape shape = first.dimensions >= second.dimensions ? first : second,
                        other = first.dimensions >= second.dimensions ? second : first;
     int same = shape.dimensions == other.dimensions;
-    if (shape.dimensions - other.dimensions > 1 ||
-        memcmp(shape.length + 1, other.length + same, (size_t)(shape.dimensions - 1) * sizeof(int32_t)) != 0)
+    size_t inner_size = (size_t)(shape.dimensions - 1) * sizeof(int32_t);
+    if (shape.dimensions - other.dimensions > 1 || memcmp(shape.length + 1, other.length + same, inner_size) != 0 ||
+        memcmp(shape.lower + 1, other.lower + same, inner_size) != 0)
         return sql_fail(call->context->error, "2202E", "cannot concatenate incompatible arrays");
     shape.length[0] += same ? other.length[0] : 1;
     struct value *elements = array_elements(call->context->arena, args[0], array_count(args[1]));

@@ -241,6 +241,12 @@ static void put_word(const struct token *token, const struct moment *moment, str
         out->p[i] = token->spelling[i > start] >= 'a' ? ascii_lower(out->p[i]) : ascii_upper(out->p[i]);
 }
 
+static bool needs_calendar(enum field field)
+{
+    bool is_time = (field >= HOUR && field <= FRACTION) || field == MERIDIEM;
+    return !is_time && field != YEAR && field != MONTH && field != DAY && field != DAY_OF_YEAR;
+}
+
 static bool to_char(struct call *call, const struct value *args, struct value *out)
 {
     struct moment moment = {.is_interval = call->argument_types[0] == TYPE_INTERVAL};
@@ -266,9 +272,10 @@ static bool to_char(struct call *call, const struct value *args, struct value *o
     bool ok = true;
     for (struct token token; ok && text.n <= VALUE_BYTES_MAX && next_token(&template, &token);) {
         if (token.keyword == NULL) buf_put_u8(&text, (uint8_t)*token.spelling);
+        else if (moment.is_interval && needs_calendar(token.keyword->field))
+            ok = sql_fail(call->context->error, "22007", "invalid format specification for an interval value");
         else if (token.keyword->field < MONTH_NAME) put_number(&token, &moment, &text);
-        else if (!moment.is_interval || token.keyword->field == MERIDIEM) put_word(&token, &moment, &text);
-        else ok = sql_fail(call->context->error, "22007", "invalid format specification for an interval value");
+        else put_word(&token, &moment, &text);
     }
     return value_from_buf(call->context, ok, &text, out);
 }

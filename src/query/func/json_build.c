@@ -313,6 +313,7 @@ static bool edit_path(struct call *call, const struct value *args, struct value 
     if (edit.kind != EDIT_DELETE) edit.replacement = value_view(args[2]);
     if (call->argument_count > 3 && edit.kind == EDIT_SET && args[3].i == 0) edit.kind = EDIT_REPLACE;
     if (call->argument_count > 3 && edit.kind == EDIT_INSERT_BEFORE && args[3].i != 0) edit.kind = EDIT_INSERT_AFTER;
+    if (edit.kind < EDIT_SET && jsonb_count(value_view(args[0])) == 0) return give(out, args[0]);
     return jsonb_finish(call->context, edit_node(&edit, value_view(args[0]), 0), &edit.writer, out);
 }
 

@@ -159,6 +159,9 @@ static bool to_char(struct call *call, const struct value *args, struct value *o
                     &printer.number) ||
         !numeric_round(call->context, printer.number, layout->decimals, ROUND_NEAREST, &printer.number))
         return false;
+    if (numeric_is_nan(printer.number) && layout->whole_digits >= 3)
+        return give(out, value_string(arena_printf(call->context->arena, "%*s",
+                                                   layout->has[FILL_MODE] ? 0 : layout->whole_digits + 1, "NaN")));
     bool finite = numeric_is_finite(printer.number), zero = numeric_sign(printer.number) == 0 || !finite;
     printer.negative = numeric_sign(printer.number) < 0;
     printer.power = layout->whole_digits - 1;
@@ -184,6 +187,8 @@ static bool to_number(struct call *call, const struct value *args, struct value 
     struct layout layout;
     if (args[1].n == 0) return give(out, value_null());
     if (!read_layout(call, template, &layout)) return false;
+    if (layout.whole_digits + layout.decimals == 0)
+        return fail_input_syntax(call->context, TYPE_NUMERIC, value_view(args[0]));
     char *digits = arena_zalloc(call->context->arena, args[0].n + 1), *next = digits;
     bool negative = false, in_decimals = false;
     int decimals = 0;

@@ -163,6 +163,7 @@ static bool logarithm(struct call *call, const struct value *args, struct value 
 {
     struct sql_context *context = call->context;
     struct value base = call->argument_count == 2 ? args[0] : value_int(10), x = args[call->argument_count - 1];
+    if (numeric_is_nan(base) || numeric_is_nan(x)) return give(out, numeric_special(NUMERIC_NAN));
     if (!check_logarithm(call, base) || !check_logarithm(call, x)) return false;
     if (!numeric_is_finite(base) || !numeric_is_finite(x)) return numeric_divide(context, x, base, out);
     int base_power = logarithm_power(context, base), power = logarithm_power(context, x) - base_power;

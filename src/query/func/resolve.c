@@ -26,10 +26,9 @@ static bool is_preferred(uint32_t type)
 static bool widen(uint32_t *common, uint32_t type)
 {
     if (type == TYPE_UNKNOWN || type == *common) return true;
-    if (*common == TYPE_NONE) *common = type;
-    else if (type_category(type) != type_category(*common)) return false;
-    else if (!is_preferred(*common) && cast_allowed(*common, type, CAST_IMPLICIT) &&
-             !cast_allowed(type, *common, CAST_IMPLICIT))
+    if (*common != TYPE_NONE && type_category(type) != type_category(*common)) return false;
+    if (*common == TYPE_NONE || (!is_preferred(*common) && cast_allowed(*common, type, CAST_IMPLICIT) &&
+                                 !cast_allowed(type, *common, CAST_IMPLICIT)))
         *common = type;
     return true;
 }

@@ -248,19 +248,63 @@ static bool expand_array(struct call *call, const struct value *args, struct set
     return true;
 }
 
-/* An estimate, from the planner's count of rows and a usual width for each type. */
+/* Sizes are estimates, from the planner's count of rows and a usual width for each type. */
+enum { SIZE_OF_ROWS = 1, SIZE_OF_INDEXES = 2, ENTRY_OVERHEAD_BYTES = 16, USUAL_VALUE_BYTES = 32 };
+
+static int64_t usual_width(uint32_t type) { return type_length(type) > 0 ? type_length(type) : USUAL_VALUE_BYTES; }
+
+/* `only`, if not NULL, is the one index that counts. The primary key has no entries of its own. */
+static int64_t estimated_size(struct sql_session *session, const struct relation *table, int parts,
+                              const struct index *only)
+{
+    if (table->kind != OBJECT_TABLE) return 0;
+    int64_t width = (parts & SIZE_OF_ROWS) != 0 ? ENTRY_OVERHEAD_BYTES : 0;
+    for (size_t i = 0; i < table->column_count && (parts & SIZE_OF_ROWS) != 0; i++)
+        width += usual_width(table->columns[i].type);
+    for (size_t i = 0; i < table->index_count && (parts & SIZE_OF_INDEXES) != 0; i++) {
+        const struct index *index = &table->indexes[i];
+        if (index->storage_id == 0 || (only != NULL && index != only)) continue;
+        width += ENTRY_OVERHEAD_BYTES;
+        for (size_t k = 0; k < index->key_count; k++) width += usual_width(index->keys[k].type);
+    }
+    return (int64_t)table_statistics(session, table).rows * width;
+}
+
 static bool relation_size(struct call *call, const struct value *args, struct value *out)
 {
+    struct sql_session *session = call->context->session;
     const struct relation *table = NULL;
-    const struct index *index = schema_index(call->context->session, oid_of(args[0]), &table);
-    if (index == NULL) table = schema_object(call->context->session, oid_of(args[0]));
-    if (table == NULL || table->kind != OBJECT_TABLE) return give(out, table == NULL ? value_null() : value_int(0));
-    int64_t width = 16;
-    for (size_t i = 0; i < (index != NULL ? index->key_count : table->column_count); i++) {
-        int length = type_length(index != NULL ? index->keys[i].type : table->columns[i].type);
-        width += length > 0 ? length : 32;
-    }
-    return give(out, value_int((int64_t)table_statistics(call->context->session, table).rows * width));
+    const struct index *index = schema_index(session, oid_of(args[0]), &table);
+    if (index == NULL) table = schema_object(session, oid_of(args[0]));
+    if (table == NULL) return give(out, value_null());
+    return give(out, value_int(estimated_size(session, table, index != NULL ? SIZE_OF_INDEXES : call->function->variant,
+                                              index)));
+}
+
+/* A session sees the schema of its own database only, so the size of another is NULL. */
+static bool database_size(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_session *session = call->context->session;
+    if (!bytes_equal(value_view(args[0]), bytes_str(sql_session_database(session)))) return give(out, value_null());
+    size_t count;
+    const struct relation *const *objects = schema_objects(session, &count);
+    *out = value_int(0);
+    for (size_t i = 0; i < count; i++)
+        out->i += estimated_size(session, objects[i], SIZE_OF_ROWS | SIZE_OF_INDEXES, NULL);
+    return true;
+}
+
+static bool own_temporary_schema(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(schema_find_namespace(call->context->session, "pg_temp")));
+}
+
+static bool is_other_temporary_schema(struct call *call, const struct value *args, struct value *out)
+{
+    const char *name = schema_namespace_name(call->context->session, oid_of(args[0]));
+    bool temporary = name != NULL && strncmp(name, "pg_temp_", strlen("pg_temp_")) == 0;
+    return give(out,
+                value_bool(temporary && oid_of(args[0]) != schema_find_namespace(call->context->session, "pg_temp")));
 }
 
 static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
@@ -346,11 +390,21 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_relation_is_publishable", constant_answer, TYPE_BOOL, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
                  .variant = false),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
     SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
-                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+    SQL_FUNCTION("pg_indexes_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_INDEXES),
     SQL_FUNCTION("pg_total_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS | SIZE_OF_INDEXES),
+    SQL_FUNCTION("pg_database_size", database_size, TYPE_INT8, (TYPE_NAME),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_my_temp_schema", own_temporary_schema, TYPE_OID, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_function_sqlbody", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_ts_config_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     PRIVILEGE("has_table_privilege"),
     PRIVILEGE("has_schema_privilege"),
     PRIVILEGE("has_database_privilege"),

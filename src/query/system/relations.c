@@ -624,6 +624,107 @@ static struct column standard_check_constraints_columns[] = {
     NULLABLE(1, constraint_catalog, NAME), NULLABLE(2, constraint_schema, NAME), NULLABLE(3, constraint_name, NAME),
     NULLABLE(4, check_clause, VARCHAR)};
 
+static struct column standard_routines_columns[] = {NULLABLE(1, specific_catalog, NAME),
+                                                    NULLABLE(2, specific_schema, NAME),
+                                                    NULLABLE(3, specific_name, NAME),
+                                                    NULLABLE(4, routine_catalog, NAME),
+                                                    NULLABLE(5, routine_schema, NAME),
+                                                    NULLABLE(6, routine_name, NAME),
+                                                    NULLABLE(7, routine_type, VARCHAR),
+                                                    NULLABLE(8, module_catalog, NAME),
+                                                    NULLABLE(9, module_schema, NAME),
+                                                    NULLABLE(10, module_name, NAME),
+                                                    NULLABLE(11, udt_catalog, NAME),
+                                                    NULLABLE(12, udt_schema, NAME),
+                                                    NULLABLE(13, udt_name, NAME),
+                                                    NULLABLE(14, data_type, VARCHAR),
+                                                    NULLABLE(15, character_maximum_length, INT4),
+                                                    NULLABLE(16, character_octet_length, INT4),
+                                                    NULLABLE(17, character_set_catalog, NAME),
+                                                    NULLABLE(18, character_set_schema, NAME),
+                                                    NULLABLE(19, character_set_name, NAME),
+                                                    NULLABLE(20, collation_catalog, NAME),
+                                                    NULLABLE(21, collation_schema, NAME),
+                                                    NULLABLE(22, collation_name, NAME),
+                                                    NULLABLE(23, numeric_precision, INT4),
+                                                    NULLABLE(24, numeric_precision_radix, INT4),
+                                                    NULLABLE(25, numeric_scale, INT4),
+                                                    NULLABLE(26, datetime_precision, INT4),
+                                                    NULLABLE(27, interval_type, VARCHAR),
+                                                    NULLABLE(28, interval_precision, INT4),
+                                                    NULLABLE(29, type_udt_catalog, NAME),
+                                                    NULLABLE(30, type_udt_schema, NAME),
+                                                    NULLABLE(31, type_udt_name, NAME),
+                                                    NULLABLE(32, scope_catalog, NAME),
+                                                    NULLABLE(33, scope_schema, NAME),
+                                                    NULLABLE(34, scope_name, NAME),
+                                                    NULLABLE(35, maximum_cardinality, INT4),
+                                                    NULLABLE(36, dtd_identifier, NAME),
+                                                    NULLABLE(37, routine_body, VARCHAR),
+                                                    NULLABLE(38, routine_definition, VARCHAR),
+                                                    NULLABLE(39, external_name, VARCHAR),
+                                                    NULLABLE(40, external_language, VARCHAR),
+                                                    NULLABLE(41, parameter_style, VARCHAR),
+                                                    NULLABLE(42, is_deterministic, VARCHAR),
+                                                    NULLABLE(43, sql_data_access, VARCHAR),
+                                                    NULLABLE(44, is_null_call, VARCHAR),
+                                                    NULLABLE(45, sql_path, VARCHAR),
+                                                    NULLABLE(46, schema_level_routine, VARCHAR),
+                                                    NULLABLE(47, max_dynamic_result_sets, INT4),
+                                                    NULLABLE(48, is_user_defined_cast, VARCHAR),
+                                                    NULLABLE(49, is_implicitly_invocable, VARCHAR),
+                                                    NULLABLE(50, security_type, VARCHAR),
+                                                    NULLABLE(51, to_sql_specific_catalog, NAME),
+                                                    NULLABLE(52, to_sql_specific_schema, NAME),
+                                                    NULLABLE(53, to_sql_specific_name, NAME),
+                                                    NULLABLE(54, as_locator, VARCHAR),
+                                                    NULLABLE(55, created, TIMESTAMPTZ),
+                                                    NULLABLE(56, last_altered, TIMESTAMPTZ),
+                                                    NULLABLE(57, new_savepoint_level, VARCHAR),
+                                                    NULLABLE(58, is_udt_dependent, VARCHAR),
+                                                    NULLABLE(59, result_cast_from_data_type, VARCHAR),
+                                                    NULLABLE(60, result_cast_as_locator, VARCHAR),
+                                                    NULLABLE(61, result_cast_char_max_length, INT4),
+                                                    NULLABLE(62, result_cast_char_octet_length, INT4),
+                                                    NULLABLE(63, result_cast_char_set_catalog, NAME),
+                                                    NULLABLE(64, result_cast_char_set_schema, NAME),
+                                                    NULLABLE(65, result_cast_char_set_name, NAME),
+                                                    NULLABLE(66, result_cast_collation_catalog, NAME),
+                                                    NULLABLE(67, result_cast_collation_schema, NAME),
+                                                    NULLABLE(68, result_cast_collation_name, NAME),
+                                                    NULLABLE(69, result_cast_numeric_precision, INT4),
+                                                    NULLABLE(70, result_cast_numeric_precision_radix, INT4),
+                                                    NULLABLE(71, result_cast_numeric_scale, INT4),
+                                                    NULLABLE(72, result_cast_datetime_precision, INT4),
+                                                    NULLABLE(73, result_cast_interval_type, VARCHAR),
+                                                    NULLABLE(74, result_cast_interval_precision, INT4),
+                                                    NULLABLE(75, result_cast_type_udt_catalog, NAME),
+                                                    NULLABLE(76, result_cast_type_udt_schema, NAME),
+                                                    NULLABLE(77, result_cast_type_udt_name, NAME),
+                                                    NULLABLE(78, result_cast_scope_catalog, NAME),
+                                                    NULLABLE(79, result_cast_scope_schema, NAME),
+                                                    NULLABLE(80, result_cast_scope_name, NAME),
+                                                    NULLABLE(81, result_cast_maximum_cardinality, INT4),
+                                                    NULLABLE(82, result_cast_dtd_identifier, NAME)};
+
+static struct column standard_triggers_columns[] = {NULLABLE(1, trigger_catalog, NAME),
+                                                    NULLABLE(2, trigger_schema, NAME),
+                                                    NULLABLE(3, trigger_name, NAME),
+                                                    NULLABLE(4, event_manipulation, VARCHAR),
+                                                    NULLABLE(5, event_object_catalog, NAME),
+                                                    NULLABLE(6, event_object_schema, NAME),
+                                                    NULLABLE(7, event_object_table, NAME),
+                                                    NULLABLE(8, action_order, INT4),
+                                                    NULLABLE(9, action_condition, VARCHAR),
+                                                    NULLABLE(10, action_statement, VARCHAR),
+                                                    NULLABLE(11, action_orientation, VARCHAR),
+                                                    NULLABLE(12, action_timing, VARCHAR),
+                                                    NULLABLE(13, action_reference_old_table, NAME),
+                                                    NULLABLE(14, action_reference_new_table, NAME),
+                                                    NULLABLE(15, action_reference_old_row, NAME),
+                                                    NULLABLE(16, action_reference_new_row, NAME),
+                                                    NULLABLE(17, created, TIMESTAMPTZ)};
+
 static struct column cluster_nodes_columns[] = {NULLABLE(1, id, INT8),         NULLABLE(2, address, TEXT),
                                                 NULLABLE(3, membership, TEXT), NULLABLE(4, zone, TEXT),
                                                 NULLABLE(5, region, TEXT),     NULLABLE(6, is_local, BOOL)};
@@ -680,11 +781,13 @@ static bool produce_nothing(struct sql_session *session, struct arena *arena, st
 #define EMPTY(number, name)  RELATION(number, OID_NAMESPACE_CATALOG, #name, name##_columns, produce_nothing)
 #define STANDARD(number, name) \
     RELATION(number, OID_NAMESPACE_INFORMATION, #name, standard_##name##_columns, produce_standard_##name)
+#define EMPTY_STANDARD(number, name) \
+    RELATION(number, OID_NAMESPACE_INFORMATION, #name, standard_##name##_columns, produce_nothing)
 #define CLUSTER(number, name) \
     RELATION(number, OID_NAMESPACE_CAIRN, #name, cluster_##name##_columns, produce_cluster_##name)
 
-static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY)
-                                                       STANDARD_VIEWS(STANDARD) CLUSTER_VIEWS(CLUSTER)};
+static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY) STANDARD_VIEWS(
+    STANDARD) EMPTY_STANDARD_VIEWS(EMPTY_STANDARD) CLUSTER_VIEWS(CLUSTER)};
 
 const struct relation *const *system_relations(size_t *out_count)
 {

@@ -120,6 +120,8 @@ extern const struct function_column entry_columns[];
     X(12011, schemata) X(12012, tables) X(12013, columns) X(12014, views) X(12015, sequences) \
     X(12016, table_constraints) X(12017, key_column_usage) X(12018, referential_constraints) \
     X(12019, constraint_column_usage) X(12020, check_constraints)
+#define EMPTY_STANDARD_VIEWS(X) \
+    X(12051, routines) X(12052, triggers)
 #define CLUSTER_VIEWS(X) \
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks)
 /* clang-format on */

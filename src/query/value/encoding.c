@@ -160,7 +160,10 @@ static struct value take_key_bytes(struct key_reader key, struct arena *arena)
     take_byte(key);
     const uint8_t *start = key.in->p;
     size_t size = 0;
-    while (!key.in->failed && (take_byte(key) != 0 || take_byte(key) == 0xff)) size++;
+    for (; !key.in->failed; size++) {
+        if (take_byte(key) != 0) continue;
+        if (take_byte(key) != 0xff) break;
+    }
     if (key.in->failed || arena == NULL) return value_null();
     if (key.mask == 0 && (size_t)(key.in->p - start) == size + 2) return value_bytes(bytes_of(start, size));
     uint8_t *bytes = arena_alloc(arena, size);

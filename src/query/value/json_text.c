@@ -49,6 +49,7 @@ static bool read_hex4(struct bytes text, size_t at, uint32_t *out)
 static bool scan_string(struct parser *parser, struct bytes *out)
 {
     size_t start = parser->at;
+    *out = BYTES_LIT("\"\"");
     if (!take(parser, '"')) return fail_syntax(parser);
     for (; !take(parser, '"'); parser->at++) {
         uint32_t unused;

@@ -487,8 +487,8 @@ bool numeric_parse(struct sql_context *context, struct bytes text, struct value 
     struct wide w = wide_new(context->arena, (int)digits / LIMB_DIGITS + 1, (int)scale, negative);
     for (size_t at = start; at < end; at++) {
         if (number.p[at] == '.') continue;
-        digits--;
-        w.limbs[digits / LIMB_DIGITS] += (uint32_t)((number.p[at] - '0') * powers_of_ten[digits % LIMB_DIGITS]);
+        size_t index = (size_t)--digits;
+        w.limbs[index / LIMB_DIGITS] += (uint32_t)((number.p[at] - '0') * powers_of_ten[index % LIMB_DIGITS]);
     }
     return wide_result(context, wide_rescaled(context->arena, wide_trimmed(w), 0), out);
 }

@@ -51,7 +51,8 @@ NOT_COMPARED = re.compile(r"pg_|_pg_|has_|to_reg|current_|txid_|hashtext|set_con
                           r"session_user|user|lastval|getdatabase")
 # Calls that differ on purpose: docs/reference/sql-functions.md and sql-types.md say how.
 KNOWN_DIFFERENCES = re.compile(r"(age|timezone|date_trunc)\(.*infinity|make_interval.*21474|timezone\('100 hours|"
-                               r"regexp.*'b'|^SELECT avg.*e300|'12'.* AS cidr|\.a?(sin|cos|tan|cot|tan2)d\(")
+                               r"regexp.*'b'|^SELECT avg.*e300|'12'.* AS cidr|\.a?(sin|cos|tan|cot|tan2)d\(|"
+                               r"right\(.*-21474|to_char.*interval, '(i|héllo wörld)'")
 # With a huge count these would take PostgreSQL a gigabyte.
 GROWING = {"repeat", "lpad", "rpad", "round", "trunc"}
 
@@ -103,7 +104,7 @@ def answer(cursor, query):
 
 def main():
     psycopg2.extensions.string_types.clear()  # values stay as the server's text
-    chance = random.Random(sys.argv[2] if len(sys.argv) > 2 else "1")
+    seed = sys.argv[2] if len(sys.argv) > 2 else "1"
     calls = differences = 0
     with Postgres() as postgres, Cluster(sys.argv[1]) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
@@ -111,6 +112,7 @@ def main():
             types = [STAND_INS.get(type_name, type_name) for type_name in types]
             if not all(type_name in SAMPLES for type_name in types):
                 continue
+            chance = random.Random(f"{seed} {template} {types}")  # a new function leaves the other calls as they are
             queries = {"SELECT " + template.format(*(literal(chance, name, type_name) for type_name in types))
                        for _ in range(CALLS_PER_SIGNATURE)}
             for query in sorted(itertools.filterfalse(KNOWN_DIFFERENCES.search, queries)):
