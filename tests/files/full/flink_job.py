@@ -10,7 +10,9 @@ base = sys.argv[1]
 
 
 def tables(options):
-    configuration = Configuration.from_dict({"rest.bind-address": "127.0.0.1", "parallelism.default": "1", **options})
+    configuration = Configuration()
+    for name, value in {"rest.bind-address": "127.0.0.1", "parallelism.default": "1", **options}.items():
+        configuration.set_string(name, value)
     environment = TableEnvironment.create(EnvironmentSettings.new_instance().with_configuration(configuration).build())
     environment.execute_sql(f"""CREATE TABLE numbers (id BIGINT)
         WITH ('connector' = 'filesystem', 'path' = '{base}/numbers', 'format' = 'csv')""")

@@ -66,11 +66,11 @@ with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after",
 
     for volume in replacements[0].directory.glob("volumes/*.volume"):
         with volume.open("r+b") as file:
-            for offset in range(5000, volume.stat().st_size - 8, 300000):
+            for offset in range(5000, volume.stat().st_size - 8, 10000):
                 file.seek(offset)
                 file.write(b"rottenxx")
     check(replacements[0], "coded", CODED)
-    wait_until(lambda: first.status()["files"]["damaged"] >= 10, "the scrub has found the damage")
+    wait_until(lambda: first.status()["files"]["damaged"] >= CODED_FRAGMENTS / 6, "all the damage is found")
     wait_for_chunks(first, "the damage is repaired", fragments=CODED_FRAGMENTS)
 
     cairn(first, "bucket", "create", "single", "--replicas", "1")
