@@ -15,14 +15,13 @@ import hashlib
 import hmac
 import http.client
 import json
-import multiprocessing
 import os
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Iterator, NamedTuple, Sequence
 
@@ -82,10 +81,12 @@ def run_clients(target: Target, method: str, size: int, numbers: range, clients:
 def load(target: Target, method: str, size: int, numbers: range, clients: int) -> float:
     """Returns the requests per second."""
     processes = min(clients, os.cpu_count() or 1)
-    with multiprocessing.Pool(processes) as pool:
+    with ProcessPoolExecutor(processes) as pool:
+        pool.submit(int).result()  # starts the processes before the clock
         began = time.monotonic()
-        pool.starmap(run_clients, [(target, method, size, numbers, clients, range(first, clients, processes))
-                                   for first in range(processes)])
+        for share in [pool.submit(run_clients, target, method, size, numbers, clients, range(first, clients, processes))
+                      for first in range(processes)]:
+            share.result()
         return len(numbers) / (time.monotonic() - began)
 
 

@@ -34,12 +34,11 @@ def add_node(cluster):
     return node
 
 
-def wait_for_rows(node):
-    """The namespace must survive two lost nodes, too: the table of files gets five replicas."""
+def wait_for_five_replicas(node, partitions):
     def has_five(partition):
         return sum(replica["role"] == "voter" for replica in partition["replicas"]) >= 5
 
-    wait_until(lambda: sum(map(has_five, node.status().get("partitions", []))) >= 2, "rows have five replicas")
+    wait_until(lambda: sum(map(has_five, node.status().get("partitions", []))) >= partitions, "five replicas exist")
 
 
 with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after", "15s"]) as cluster:
@@ -47,7 +46,9 @@ with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after",
     cairn(first, "bucket", "create", "coded", "--erasure", "4+2")
     write(first, "coded", CODED)
     wait_for_chunks(first, "all fragments are stored", fragments=CODED_FRAGMENTS)
-    wait_for_rows(first)
+    wait_for_five_replicas(first, 2)  # the catalog has them, and the bucket has asked for them for the table of files
+    cairn(first, "table", "alter", "default", "--replicas", "5")  # or new nodes might never become ready
+    wait_for_five_replicas(first, len(first.status()["partitions"]))
     cluster.wait_healthy()
     size = sum(map(len, CODED.values()))
     assert 1.5 * size <= sum(map(volume_bytes, cluster.nodes)) < 1.6 * size
@@ -70,7 +71,8 @@ with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after",
                 file.seek(offset)
                 file.write(b"rottenxx")
     check(replacements[0], "coded", CODED)
-    wait_until(lambda: first.status()["files"]["damaged"] >= CODED_FRAGMENTS / 6, "all the damage is found")
+    # Every fragment of that node was hit, but for the one of the chunk that has a single byte.
+    wait_until(lambda: first.status()["files"]["damaged"] >= CODED_FRAGMENTS / 6 - 1, "all the damage is found")
     wait_for_chunks(first, "the damage is repaired", fragments=CODED_FRAGMENTS)
 
     cairn(first, "bucket", "create", "single", "--replicas", "1")
