@@ -195,6 +195,8 @@ static bool make_timestamp(struct call *call, const struct value *args, struct v
     if (call->result_type == TYPE_TIMESTAMP) return true;
     if (call->argument_count == 6) return timestamp_to_utc(call->context, call->context->time_zone, out->i, out);
     if (!find_zone(call, args[6], &zone)) return false;
+    if (ascii_is_digit(args[6].p[0]))
+        return sql_fail(call->context->error, "22023", "a numeric time zone must start with - or +");
     if (args[6].p[0] == '+' || args[6].p[0] == '-')
         zone.offset_s = -zone.offset_s; /* here an offset is ISO's, not POSIX's */
     return timestamp_to_utc(call->context, &zone, out->i, out);
