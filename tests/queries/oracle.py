@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-import psycopg2  # type: ignore
+import psycopg2
 
 FLOAT_TYPES = (700, 701)
 

@@ -2,13 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/exec/exec_internal.h"
 
-/* An aggregate whose frame only grows takes each row in once. When the frame's start moves, it begins again. */
+#define BLOCK_ROWS 128
+
+/* An aggregate whose frame only grows takes each row in once. When the frame's start moves, it begins again, and takes
+ * in whole blocks of rows from states that are computed once for the partition. */
 struct running_window {
     const struct plan_call *plan;
     struct call call;
     struct row_table *memory; /* only for its arena, which holds the state */
     struct value *state;
-    size_t from, to; /* the rows that the state has taken in */
+    struct value **blocks; /* in the partition's arena; each is NULL until it is needed */
+    size_t from, to;       /* the rows that the state has taken in */
 };
 
 struct window_state {
@@ -91,7 +95,10 @@ static bool read_partition(struct window_state *state)
     state->group_starts = ARENA_ARRAY(&rows->arena, size_t, state->group_count + 1);
     for (size_t r = rows->count; r-- > 0;) state->group_starts[group_of(state, r)] = r;
     state->group_starts[state->group_count] = rows->count;
-    for (size_t i = 0; i < plan->call_count; i++) state->calls[i].state = NULL;
+    for (size_t i = 0; i < plan->call_count; i++) {
+        state->calls[i].state = NULL;
+        state->calls[i].blocks = ARENA_ARRAY(&rows->arena, struct value *, rows->count / BLOCK_ROWS);
+    }
     return row_table_check_memory(rows);
 }
 
@@ -163,31 +170,55 @@ static bool is_excluded(const struct window_state *state, const struct frame *fr
 
 /* ---- functions ---- */
 
+static bool take_row(struct window_state *state, const struct plan_call *plan, struct call *call, struct value *into,
+                     size_t row)
+{
+    struct value arguments[FUNCTION_PARAMETERS_MAX];
+    ASSERT(plan->args.count <= FUNCTION_PARAMETERS_MAX);
+    bool skipped = plan->filter != NULL && !value_is_true(cell(state, row, plan->filter));
+    for (size_t a = 0; a < plan->args.count; a++) {
+        arguments[a] = cell(state, row, plan->args.items[a]);
+        skipped |= arguments[a].null && (call->function->flags & FUNCTION_TAKES_NULL) == 0;
+    }
+    return skipped || call->function->aggregate->step(call, into, arguments);
+}
+
+static bool take_block(struct window_state *state, struct running_window *running, size_t block)
+{
+    const struct aggregate *aggregate = running->call.function->aggregate;
+    if (running->blocks[block] == NULL) {
+        struct call call = running->call;
+        call.state_arena = &state->partition->arena;
+        running->blocks[block] = ARENA_ARRAY(call.state_arena, struct value, aggregate->state_count);
+        for (size_t row = block * BLOCK_ROWS; row < (block + 1) * BLOCK_ROWS; row++)
+            if (!take_row(state, running->plan, &call, running->blocks[block], row)) return false;
+        if (!row_table_check_memory(state->partition)) return false;
+    }
+    return aggregate->combine(&running->call, running->state, running->blocks[block]);
+}
+
 static bool compute_aggregate(struct window_state *state, struct running_window *running, size_t row, struct value *out)
 {
     const struct plan_call *call = running->plan;
     const struct function *function = call->resolved.function;
-    struct value arguments[FUNCTION_PARAMETERS_MAX];
+    bool excludes = call->frame.exclusion != EXCLUDE_NOTHING;
     struct span frame;
-    ASSERT(call->args.count <= FUNCTION_PARAMETERS_MAX);
     if (!find_frame(state, &call->frame, row, &frame)) return false;
-    if (running->state == NULL || frame.from != running->from || frame.to < running->to ||
-        call->frame.exclusion != EXCLUDE_NOTHING) {
+    if (running->state == NULL || frame.from != running->from || frame.to < running->to || excludes) {
         arena_reset(&running->memory->arena);
         running->state = ARENA_ARRAY(&running->memory->arena, struct value, function->aggregate->state_count);
         running->from = running->to = frame.from;
     }
+    bool by_blocks = function->aggregate->combine != NULL && !excludes && call->frame.start != FRAME_UNBOUNDED;
     struct arena_mark mark = arena_mark(state->context.arena);
-    for (; running->to < frame.to; running->to++) {
-        bool skipped = is_excluded(state, &call->frame, row, running->to) ||
-                       (call->filter != NULL && !value_is_true(cell(state, running->to, call->filter)));
-        for (size_t a = 0; a < call->args.count; a++) {
-            arguments[a] = cell(state, running->to, call->args.items[a]);
-            skipped |= arguments[a].null && (function->flags & FUNCTION_TAKES_NULL) == 0;
-        }
-        if ((!skipped && !function->aggregate->step(&running->call, running->state, arguments)) ||
-            !evaluator_work(exec_evaluator(&state->base), 1))
-            return false;
+    while (running->to < frame.to) {
+        size_t at = running->to;
+        bool whole_block = by_blocks && at % BLOCK_ROWS == 0 && at + BLOCK_ROWS <= frame.to;
+        running->to += whole_block ? BLOCK_ROWS : 1;
+        bool ok = whole_block ? take_block(state, running, at / BLOCK_ROWS)
+                              : is_excluded(state, &call->frame, row, at) ||
+                                    take_row(state, call, &running->call, running->state, at);
+        if (!ok || !evaluator_work(exec_evaluator(&state->base), 1)) return false;
     }
     arena_release(state->context.arena, mark);
     if (!function->aggregate->finish(&running->call, running->state, out)) return false;

@@ -240,7 +240,9 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     *plan->scan = path->scan;
     plan->scan->keys = arena_copy(builder->arena, path->keys, path->scan.key_count * sizeof *path->keys);
     plan->scan->point = reads_one_row(path) && path->scan.index->primary && !path->uses_join;
-    plan->scan->exact = path->used.count == request->conditions.count;
+    plan->scan->exact = request->conditions.count <= path->used.count;
+    for (size_t i = 0; i < request->conditions.count && plan->scan->exact; i++)
+        plan->scan->exact = expr_list_has(builder, path->used, request->conditions.items[i]);
     plan->filter = join_conditions(builder, request->conditions);
     plan->ordered = path->ordered;
     plan->rows = rows;

@@ -6,6 +6,7 @@
 
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
+#define ALTERNATIVES_MAX     8      /* of an OR that is read through several indexes */
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
 #define ROWS_OF_A_ROUND      10.0
@@ -87,10 +88,47 @@ static bool uses_outer_key(const struct scan *scan)
            (scan->high != NULL && scan->high->columns.count != 0);
 }
 
+/* a = 1 OR b = 2 as one scan for each alternative, which leaves out the rows of those before it. The scans give the
+ * same columns in the same order, so they keep their ids. NULL if it costs more than `cost_max`. */
+static struct plan *scan_alternatives(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                      size_t chosen, double cost_max)
+{
+    struct builder *builder = planner->builder;
+    const struct expr *either = conditions.items[chosen];
+    struct plan model = {.kind = PLAN_APPEND,
+                         .produces = logical->produces,
+                         .inputs = ARENA_ARRAY(builder->arena, struct plan *, either->arg_count)};
+    struct expr_list before = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (i != chosen) expr_list_add(builder, &before, conditions.items[i]);
+    for (size_t a = 0; a < either->arg_count; a++) {
+        struct expr_list own = {before.items, before.count};
+        expr_split(builder, EXPR_AND, either->args[a], &own);
+        struct plan *scan = model.inputs[model.input_count++] = plan_scan(planner, logical, own, no_conditions,
+                                                                          no_goal);
+        model.rows += scan->rows;
+        model.cost += scan->cost;
+        if (scan->scan->index == NULL || model.cost >= cost_max) return NULL;
+        for (size_t c = 0; c < model.produces.count; c++)
+            expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
+        expr_list_add(builder, &before,
+                      expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_TRUE, either->args[a])));
+    }
+    return plan_make(builder, &model, NULL, NULL);
+}
+
 static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal)
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
+    for (size_t i = 0;
+         i < MIN(conditions.count, ALTERNATIVES_MAX) && direct->scan->index == NULL && !direct->is_volatile; i++) {
+        if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
+            !builder_step(planner->builder))
+            continue;
+        struct plan *scans = scan_alternatives(planner, logical, conditions, i, direct->cost);
+        if (scans != NULL) return scans;
+    }
     if (direct->outer.count == 0 || uses_outer_key(direct->scan)) return direct;
     struct expr_list correlated = {0}, local = {0};
     split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);

@@ -67,6 +67,7 @@ bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node *
 
 bool sql_deparse_statement(const PgQuery__Node *statement, struct arena *arena, const char **out, struct sql_error *err)
 {
+    if (!stack_holds((size_t)SQL_NESTING_MAX * PARSE_BYTES_PER_TOKEN)) return too_deep(err); /* for packing */
     PgQuery__RawStmt raw = PG_QUERY__RAW_STMT__INIT;
     raw.stmt = (PgQuery__Node *)statement;
     PgQuery__RawStmt *list = &raw;

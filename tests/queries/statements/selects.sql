@@ -169,3 +169,16 @@ SELECT id FROM emp WHERE (dept, pay) IN ((1, 200), (2, 200), (2, 300));
 CREATE TABLE blank (a int);
 INSERT INTO blank VALUES (NULL);
 SELECT count(b), count(b.*), count(n) FROM dept LEFT JOIN blank b ON true LEFT JOIN blank n ON false;
+
+-- Tables and frames that are large enough for other methods
+CREATE TABLE many (id int PRIMARY KEY, a int, b int);
+CREATE INDEX ON many (a);
+CREATE INDEX ON many (b);
+INSERT INTO many SELECT g, g % 300, nullif(g % 299, 3) FROM generate_series(1, 900) g;
+ANALYZE many;
+SELECT * FROM many WHERE b = 4 OR a = 3 OR (id = 4 AND a > 0);
+SELECT count(*) FROM many WHERE b = 4 OR a = 4;
+SELECT id, (SELECT sum(id) FROM many WHERE a = d.id OR b = d.id + 1) FROM dept d;
+UPDATE many SET a = b, b = a WHERE a = 7 OR b = 7 RETURNING *;
+SELECT id, sum(b) OVER w, count(b) FILTER (WHERE a > 9) OVER w, avg(a / 7.0) OVER w, max(b::text) OVER w, md5(string_agg(a::text, ',') OVER w)
+  FROM many WINDOW w AS (ORDER BY id ROWS BETWEEN 5 PRECEDING AND 400 FOLLOWING);
