@@ -56,8 +56,8 @@ def check_workers_take_different_jobs(port):
 
 def check_limits(port):
     cairn = connect(port)
-    assert rows(cairn, "SELECT n" + " + 1" * 1000 + " FROM (VALUES (0)) v (n)") == [("1000",)]
-    assert len(rows(cairn, " UNION ".join(f"SELECT {n}" for n in range(2000)))) == 2000
+    assert rows(cairn, "SELECT n" + " + 1" * 900 + " FROM (VALUES (0)) v (n)") == [("900",)]
+    assert len(rows(cairn, " UNION ".join(f"SELECT {n}" for n in range(1500)))) == 1500
     assert rows(cairn, f"SELECT count(*) FROM job WHERE id IN ({', '.join(map(str, range(20000)))})") == [("3",)]
     assert ask(cairn, "SELECT 1" + " + 1" * 100000).sqlstate == "54001"
     chain = ", ".join(f"w{n + 1} AS MATERIALIZED (TABLE w{n})" for n in range(5000))

@@ -9,7 +9,7 @@
 #include "query/sql/unpack.h"
 
 /* Stack that the library needs, with a margin: parse_test runs the deepest statements that these allow. */
-#define PARSE_BYTES_PER_TOKEN     280
+#define PARSE_BYTES_PER_TOKEN     400
 #define DEPARSE_BYTES_PER_MESSAGE 1400
 #define LIBRARY_BYTES             ((size_t)64 << 10)
 

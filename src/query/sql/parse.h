@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 
-#define SQL_NESTING_MAX 3000 /* tokens on a path from the root of a statement to a leaf */
+#define SQL_NESTING_MAX 2000 /* tokens on a path from the root of a statement to a leaf */
 
 struct arena;
 struct sql_error;

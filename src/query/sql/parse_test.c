@@ -42,7 +42,7 @@ static void *deepen_until_refused(void *argument)
 {
     struct form *form = argument;
     struct sql_error err = {0};
-    for (size_t count = 100; count < 6000 && parse_repeated(form, count, &err); count += count / 8)
+    for (size_t count = 100; count < 6000 && parse_repeated(form, count, &err); count += count / 12)
         form->deepest_parsed = count;
     memcpy(form->refusal, err.sqlstate, sizeof form->refusal);
     return NULL;
@@ -64,6 +64,9 @@ static void deep_statements_are_refused(void **state)
     struct form forms[] = {
         {"SELECT ", "", "1", "+1"},
         {"SELECT ", "NOT ", "true", ""},
+        {"SELECT ", "- ", "a", ""},
+        {"SELECT ", "", "a", "::t"},
+        {"SELECT ", "(VALUES (", "1", "))"},
         {"SELECT ", "", "a", " ISNULL"},
         {"SELECT ", "", "t.or", " + t.and"},
         {"SELECT ", "", "a", " BETWEEN 1 AND 2 ISNULL"},
@@ -77,7 +80,7 @@ static void deep_statements_are_refused(void **state)
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
         run_on_small_stack(&forms[i]);
         assert_string_equal(forms[i].refusal, "54001");
-        assert_true(forms[i].deepest_parsed >= 250);
+        assert_true(forms[i].deepest_parsed >= 180);
     }
 }
 

@@ -4,9 +4,11 @@
 
 #include "base/status.h"
 
-struct unpacker {
-    struct arena *arena;
-    size_t depth, depth_max;
+/* A message that is allocated, but whose fields are still to be read. */
+struct unread {
+    ProtobufCMessage *message;
+    struct bytes packed;
+    size_t depth;
 };
 
 /* Where the next value of a field goes. */
@@ -32,31 +34,43 @@ static void read_scalar(struct arena *arena, ProtobufCType type, struct reader *
     }
 }
 
-static void *unpack_message(struct unpacker *unpacker, const ProtobufCMessageDescriptor *descriptor, struct reader in)
+static void *add_message(struct arena *arena, struct buf *unread, const ProtobufCMessageDescriptor *descriptor,
+                         struct bytes packed, size_t depth)
 {
-    uint8_t *message = arena_alloc(unpacker->arena, descriptor->sizeof_message);
-    descriptor->message_init((ProtobufCMessage *)message);
-    unpacker->depth++;
-    unpacker->depth_max = MAX(unpacker->depth_max, unpacker->depth);
+    struct unread added = {arena_alloc(arena, descriptor->sizeof_message), packed, depth};
+    descriptor->message_init(added.message);
+    buf_put(unread, &added, sizeof added);
+    return added.message;
+}
+
+static void read_fields(struct arena *arena, struct buf *unread, struct unread current)
+{
+    struct reader in = reader_of(current.packed);
     while (reader_left(&in) != 0) {
         unsigned number = (unsigned)(reader_varint(&in) >> 3);
-        const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(descriptor, number);
+        const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(current.message->descriptor,
+                                                                                        number);
         ASSERT(field != NULL);
-        void *place = field_place(unpacker->arena, message, field);
-        if (field->type == PROTOBUF_C_TYPE_MESSAGE)
-            *(void **)place = unpack_message(unpacker, field->descriptor, reader_of(reader_lp(&in)));
-        else read_scalar(unpacker->arena, field->type, &in, place);
+        void *place = field_place(arena, (uint8_t *)current.message, field);
+        if (field->type != PROTOBUF_C_TYPE_MESSAGE) read_scalar(arena, field->type, &in, place);
+        else *(void **)place = add_message(arena, unread, field->descriptor, reader_lp(&in), current.depth + 1);
     }
     ASSERT(reader_done(&in));
-    unpacker->depth--;
-    return message;
 }
 
 void *sql_unpack(const ProtobufCMessageDescriptor *descriptor, struct bytes packed, struct arena *arena,
                  size_t *out_depth)
 {
-    struct unpacker unpacker = {.arena = arena};
-    void *message = unpack_message(&unpacker, descriptor, reader_of(packed));
-    *out_depth = unpacker.depth_max;
-    return message;
+    struct buf unread = {0};
+    void *root = add_message(arena, &unread, descriptor, packed, 1);
+    *out_depth = 0;
+    while (unread.n != 0) {
+        struct unread next;
+        unread.n -= sizeof next;
+        memcpy(&next, unread.p + unread.n, sizeof next);
+        *out_depth = MAX(*out_depth, next.depth);
+        read_fields(arena, &unread, next);
+    }
+    buf_deinit(&unread);
+    return root;
 }

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose: does what protobuf_c_message_unpack does for the field types that syntax trees have, but into an arena,
- *          several times faster, and with a tenth of the stack for each level. The bytes are trusted. */
+ *          and without recursion. The bytes are trusted. */
 #ifndef CAIRN_QUERY_SQL_UNPACK_H
 #define CAIRN_QUERY_SQL_UNPACK_H
 
