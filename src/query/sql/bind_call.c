@@ -135,6 +135,7 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
         named_columns_add(binder, &fields,
                           (struct named_column){binder->builder->columns[column->number].name, column});
     }
+    ASSERT(fields.items != NULL);
     return fields.count == 1 ? fields.items[0].value : bind_row(binder, fields);
 }
 

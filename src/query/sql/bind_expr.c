@@ -160,6 +160,7 @@ static struct expr *bind_choice(struct binder *binder, PgQuery__Node **nodes, si
     if (!bind_all(binder, nodes, count, &args) ||
         !bind_unify(binder, construct, args.items, count, &model.type, &model.typmod))
         return NULL;
+    ASSERT(args.items != NULL);
     if (direction == 0 ? !check_no_sets(binder, sets_before, construct)
                        : !bind_check_ordered(binder, args.items[0], "a comparison function"))
         return NULL;

@@ -379,6 +379,7 @@ static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *sy
         scope->first_visible = first_visible;
         if (join.conditions.items[0] == NULL) return NULL;
     }
+    ASSERT(join.sides[0] != NULL && join.sides[1] != NULL);
     join.item = *out = ARENA_NEW(binder->arena, struct from_item);
     if (!merge_columns(binder, syntax, &join)) return NULL;
     for (size_t i = first; i < scope->item_count; i++) {

@@ -114,6 +114,7 @@ static bool bind_assignments(struct binder *binder, const struct from_item *tabl
                              !select_from_row(binder, node->multi_assign_ref, &subquery, &node, &value)))
             return false;
         const struct column *column = &relation->columns[position];
+        ASSERT(row != NULL);
         bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
         if (!is_default && (column->generated_sql != NULL || column->identity == 'a'))
             return bind_false(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);

@@ -97,7 +97,7 @@ static struct expr *whole_row(struct binder *binder, const struct from_item *ite
     struct builder *builder = binder->builder;
     struct named_columns fields = {0};
     use_all_columns(binder, item, location, &fields);
-    if (item->is_scalar) return fields.items[0].value;
+    if (item->is_scalar && fields.count == 1) return fields.items[0].value;
     struct expr *row = bind_row(binder, fields);
     if (row == NULL || !item->nullable) return row;
     struct expr_list missing = {0};
@@ -131,6 +131,7 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
 
 static struct named_column resolve_bare_name(struct binder *binder, const char *name, int location)
 {
+    ASSERT(binder->scope != NULL);
     for (struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
         const struct named_column *column;
         if (!scope_find_column(binder, scope, name, location, &column)) return (struct named_column){0};

@@ -243,6 +243,7 @@ static bool bind_distinct(struct binder *binder, const PgQuery__SelectStmt *synt
         if (column_list_find(*out, target) < 0) column_list_add(binder->arena, out, target);
         add_key(binder, order, (struct sort_key){expr}, target);
     }
+    ASSERT(order->targets.ids != NULL);
     for (size_t i = 0; i < out->count; i++)
         if (column_list_find(*out, order->targets.ids[i]) < 0)
             return bind_false(binder, order->keys.items[i].column->location, "42P10",

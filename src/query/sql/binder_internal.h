@@ -183,7 +183,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax);
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location);
 struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *syntax);
 bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, struct expr *expr, struct sort_key *out);
-struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *call);
+struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *pending);
 
 struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax);
 struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *syntax); /* its one row, as a record */
