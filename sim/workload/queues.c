@@ -26,13 +26,16 @@ enum step {
 };
 enum job_state { JOB_UNSURE, JOB_PUSHED, JOB_REFUSED };
 
+static const char move_command[] =
+    "EVAL \"local job = redis.call('lpop', KEYS[1]) if not job then return false end "
+    "redis.call('zadd', 'scheduled', redis.call('incr', 'moved'), job) return job\" 1 jobs";
+
 static const char *const commands[] = {
     [POP] = "LPOP jobs",
     [WAIT_FOR_LIST] = "BLPOP jobs 0.2",
     [WAIT_FOR_SET] = "BZPOPMIN scheduled 0.1",
     [WAIT_FOR_EITHER_LIST] = "BLPOP urgent jobs 0.2",
-    [MOVE] = "EVAL \"local job = redis.call('lpop', KEYS[1]) if not job then return false end "
-             "redis.call('zadd', 'scheduled', redis.call('incr', 'moved'), job) return job\" 1 jobs",
+    [MOVE] = move_command,
     [RUN_AWAY] = "EVAL \"redis.call('lpush', KEYS[1], 'never') return string.rep('x', 2^30)\" 1 jobs",
     [DRAIN_LIST] = "LPOP jobs",
     [DRAIN_SET] = "ZPOPMIN scheduled",

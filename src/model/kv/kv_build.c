@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/kv_build.h"
 
+#include "model/kv/kv_build_types.h"
 #include "model/kv/multi/crdt.h"
 
 #include "model/result.h"
@@ -452,9 +453,10 @@ uint64_t kv_commands(const struct op *op)
 
 static bool opcode_deletes(uint16_t opcode)
 {
-    static const uint16_t opcodes[] = {KV_DEL,          KV_GETDEL, KV_HDEL,  KV_SREM,         KV_SPOP,
-                                       KV_XDEL,         KV_XTRIM,  KV_FLUSH, KV_EXPIRE_SWEEP, KV_RETENTION,
-                                       KV_HISTORY_DROP, KV_CLEAN,  KV_UNLOCK};
+    static const uint16_t opcodes[] = {KV_DEL,          KV_GETDEL, KV_HDEL,      KV_SREM,         KV_SPOP,
+                                       KV_XDEL,         KV_XTRIM,  KV_FLUSH,     KV_EXPIRE_SWEEP, KV_RETENTION,
+                                       KV_HISTORY_DROP, KV_CLEAN,  KV_UNLOCK,    KV_LPOP,         KV_LREM,
+                                       KV_LTRIM,        KV_ZREM,   KV_ZREMRANGE, KV_ZPOP,         KV_EVICT};
     for (size_t i = 0; i < ARRAY_COUNT(opcodes); i++)
         if (opcode == opcodes[i]) return true;
     return false;

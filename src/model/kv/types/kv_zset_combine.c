@@ -148,6 +148,7 @@ static enum status combine(struct combination *c)
 static enum status open_sources(struct combination *c, struct reader keys, struct reader weights, bool *out_wrong_type)
 {
     struct source *all = (void *)buf_extend(kv_temp(c->run), c->source_count * sizeof *all);
+    ASSERT(all != NULL || c->source_count == 0);
     c->sources = (void *)buf_extend(kv_temp(c->run), c->source_count * sizeof(struct source *));
     for (uint64_t i = 0; i < c->source_count; i++) {
         struct source *s = c->sources[i] = &all[i];

@@ -39,11 +39,10 @@ BUILD(build_brpop) { return blocking_pop(argv, argc, out, KV_END_LAST); }
 BUILD(build_lmpop) { return command_multi_pop(argv, argc, out, KV_TYPE_LIST, false); }
 BUILD(build_blmpop) { return command_multi_pop(argv, argc, out, KV_TYPE_LIST, true); }
 
-/* `timeout` is NULL for a command that does not block. */
-static enum status move(const struct bytes *argv, struct command_op *out, uint8_t from, uint8_t to,
-                        const struct bytes *timeout)
+/* `timeout_at` is the index of the timeout, or 0 for a command that does not block. */
+static enum status move(const struct bytes *argv, struct command_op *out, uint8_t from, uint8_t to, size_t timeout_at)
 {
-    if (timeout != NULL && command_pop_wait(out, *timeout, KV_TYPE_LIST, 1) != ST_OK) return ST_INVALID;
+    if (timeout_at != 0 && command_pop_wait(out, argv[timeout_at], KV_TYPE_LIST, 1) != ST_OK) return ST_INVALID;
     kv_build_two(out->body, argv[1], argv[2]);
     buf_put_u8(out->body, from);
     buf_put_u8(out->body, to);
@@ -61,11 +60,11 @@ BUILD(build_lmove)
 {
     uint8_t from, to;
     if (!parse_end(argv[3], &from) || !parse_end(argv[4], &to)) return command_fail(out, ERROR_SYNTAX);
-    return move(argv, out, from, to, argc == 6 ? &argv[5] : NULL);
+    return move(argv, out, from, to, argc == 6 ? 5 : 0);
 }
 
 /* RPOPLPUSH, BRPOPLPUSH. */
-BUILD(build_rpoplpush) { return move(argv, out, KV_END_LAST, KV_END_FIRST, argc == 4 ? &argv[3] : NULL); }
+BUILD(build_rpoplpush) { return move(argv, out, KV_END_LAST, KV_END_FIRST, argc == 4 ? 3 : 0); }
 
 BUILD(build_llen)
 {
