@@ -243,6 +243,7 @@ static void reply_slowlog(struct resp_conn *c, struct bytes body, struct bytes a
         resp_put_int(out, (int64_t)count);
     } else {
         count = MIN(count, get_u64(body.p));
+        ASSERT(entries != NULL || count == 0);
         if (count != 0) qsort(entries, found, sizeof *entries, newest_first);
         resp_put_array(out, count);
         for (size_t i = 0; i < count; i++) buf_put(out, entries[i].p + 8, entries[i].n - 8);

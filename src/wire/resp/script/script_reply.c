@@ -40,6 +40,7 @@ void script_push_reply(lua_State *lua, struct reader *resp)
     const uint8_t *end = memchr(resp->p, '\r', reader_left(resp));
     ASSERT(end != NULL);
     struct bytes line = reader_bytes(resp, (size_t)(end - resp->p));
+    ASSERT(line.p != NULL);
     int64_t number = 0;
     reader_bytes(resp, 2);
     luaL_checkstack(lua, 4, "the reply is nested too deeply");

@@ -47,8 +47,9 @@ void script_tick(lua_State *lua)
     if (s->ended_by != NULL) script_end(lua, s->ended_by);
     if (s->allocated > TICK_ALLOCATED) tick_every(s, TICK_INSTRUCTIONS);
     s->allocated = 0;
+    s->ticks++;
     uint64_t used_ns = MAX(env_now_ns(p->door->env) - s->began_ns - s->waited_ns,
-                           ++s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
+                           s->ticks * TICK_INSTRUCTIONS * INSTRUCTION_NS);
     if (used_ns > p->door->config.script_ns) script_end(lua, OUT_OF_TIME);
     s->failure = data_yield(p->session, &p->err);
     if (s->failure != ST_OK) script_end(lua, "");
