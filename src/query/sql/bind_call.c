@@ -135,7 +135,6 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
         named_columns_add(binder, &fields,
                           (struct named_column){binder->builder->columns[column->number].name, column});
     }
-    ASSERT(fields.items != NULL);
     return fields.count == 1 ? fields.items[0].value : bind_row(binder, fields);
 }
 
@@ -179,6 +178,7 @@ static size_t *count_references(struct binder *binder)
 /* An aggregate belongs to the innermost query whose columns it names. */
 static struct scope *owning_scope(struct binder *binder, const size_t *references_before)
 {
+    ASSERT(references_before != NULL);
     for (struct scope *scope = binder->scope; scope != NULL; scope = scope->parent)
         if (scope->references != *references_before++) return scope;
     return binder->scope;
