@@ -69,7 +69,8 @@ def idle_memory(node: Node, count: int) -> float:
             answer = b""
             while answer.count(b"Z\0\0\0\5I") < 2:
                 answer += connection.recv(4096) or sys.exit("the node closed a connection")
-        return resident_mib(node) - before
+        after = resident_mib(node)
+    return after - before
 
 
 def main() -> None:

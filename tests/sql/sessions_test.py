@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
 
 
 class Session:
@@ -137,6 +137,10 @@ class Sessions(unittest.TestCase):
         upsert = self.blocked(self.b, "INSERT INTO t VALUES (3, 1) ON CONFLICT (id) DO UPDATE SET v = 2 RETURNING v")
         self.a("COMMIT")
         self.assertEqual(upsert.result(), 2)
+
+    def test_do_nothing_leaves_the_row_unlocked(self):
+        self.a("BEGIN; INSERT INTO t VALUES (1, 5) ON CONFLICT DO NOTHING")
+        self.assertEqual(self.b("SELECT v FROM t WHERE id = 1 FOR UPDATE NOWAIT"), 0)
 
     def test_a_parent_is_kept_for_an_uncommitted_child(self):
         self.a("CREATE TABLE child (id int REFERENCES t)")
@@ -269,7 +273,7 @@ class Sessions(unittest.TestCase):
         self.assertEqual((failed.returncode, "42P01" in failed.stderr), (1, True))
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3, ["--shards", "2", "--partitions", "2", *PATIENT]) as cluster:
     result = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result
     for node in cluster.nodes:
         node.stop()

@@ -98,8 +98,8 @@ bool table_delete(struct table_writer *writer, const struct table_row *old, stru
 
 /* For ON CONFLICT: looks for a row that `values` would collide with in one of the unique indexes `arbiters` (none: in
  * any), this statement's own rows included. If there is none, out->values is NULL and the keys are locked, so that
- * table_insert will not collide there. Else the row is returned in the arena. With for_update it is locked, and it is
- * error 21000 if this statement wrote it. */
+ * table_insert will not collide there. Else out->values is not NULL. With for_update it is that row, locked, in the
+ * arena; it is error 21000 if this statement wrote the row. */
 bool table_find_conflict(struct table_writer *writer, struct value *values, const struct index *const *arbiters,
                          size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
                          struct sql_error *err);

@@ -191,6 +191,18 @@ static bool locked_value(struct sql_session *session, struct bytes key, struct b
     return true;
 }
 
+/* DO NOTHING does not lock a row that is there, so that it holds up nobody. */
+static bool exists_unlocked(struct sql_session *session, struct bytes key, bool *out, struct sql_error *err)
+{
+    struct data_value stored = {0};
+    if (pending_find(session, key) == NULL && !storage_get(session, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err))
+        return false;
+    *out = stored.found;
+    bool unseen = stored.found && stored.version != DATA_OWN_VERSION &&
+                  stored.version > txn_snapshot_time(session->data);
+    return !unseen || session->settings.isolation == SQL_READ_COMMITTED || session_data_ok(session, ST_CONFLICT, err);
+}
+
 /* Looks in one index. out->values stays NULL if the row collides with none. */
 static bool find_conflict_in(struct table_writer *writer, const struct index *index, const struct value *values,
                              bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
@@ -203,7 +215,12 @@ static bool find_conflict_in(struct table_writer *writer, const struct index *in
         return false;
     if (kind != ENTRY_UNIQUE) return true;
     struct bytes key = buf_view(&writer->new_entry), stored;
-    bool own;
+    bool own, exists = false;
+    if (!for_update && !exists_unlocked(session, key, &exists, err)) return false;
+    if (exists) {
+        out->values = ARENA_ARRAY(arena, struct value, writer->table->column_count);
+        return true;
+    }
     if (!locked_value(session, key, &stored, &own, err)) return false;
     if (stored.p == NULL) return true;
     if (!index->primary) {

@@ -110,8 +110,7 @@ void pg_handle_startup(struct pg_connection *connection, struct bytes body)
     struct reader in = reader_of(body);
     struct sql_error err;
     uint32_t code = reader_be32(&in);
-    if (code == PG_SSL_REQUEST ||
-        code == PG_GSS_REQUEST) { /* with TLS, 'S' and a handshake on the stream would go here */
+    if (code == PG_SSL_REQUEST || code == PG_GSS_REQUEST) { /* on a node with TLS, the port has answered SSLRequest */
         buf_put_u8(&connection->output, 'N');
     } else if (code == PG_CANCEL_REQUEST) {
         struct sql_signal signal = {.process_id = reader_be32(&in)};

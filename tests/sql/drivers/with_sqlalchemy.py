@@ -1,10 +1,12 @@
 """SQLAlchemy: creates a schema, uses its ORM, and drops the schema again."""
 # SPDX-License-Identifier: Apache-2.0
+from typing import Any
+
 from sqlalchemy import Column, Enum, ForeignKey, Integer, String, create_engine, func, inspect
 from sqlalchemy.dialects.postgresql import JSONB, insert
 from sqlalchemy.orm import Session, declarative_base, joinedload, relationship
 
-Base = declarative_base()
+Base: Any = declarative_base()
 
 
 class Author(Base):
