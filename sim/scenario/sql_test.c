@@ -234,6 +234,7 @@ static void split_database(struct world *world, struct sim_cluster *cluster)
              count < ARRAY_COUNT(ids) &&
              catalog_each_of(catalog, catalog->tables[catalog->table_count - 1].id, &at, &partition);)
             ids[count++] = partition.id;
+        ASSERT(count > 0);
         admin_split_middle(cluster, ids[(size_t)round % count]);
         world_run(world, NS_PER_S);
     }

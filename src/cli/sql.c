@@ -52,6 +52,7 @@ static void put_printable(struct buf *out, struct bytes text)
 
 static void print_csv_cell(struct bytes text, size_t column, size_t count)
 {
+    if (text.p == NULL) text.n = 0;
     bool quoted = text.p != NULL && text.n == 0;
     for (size_t i = 0; i < text.n; i++) quoted = quoted || strchr(",\"\r\n", text.p[i]) != NULL;
     if (quoted) putchar('"');

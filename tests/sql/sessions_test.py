@@ -92,7 +92,7 @@ class Sessions(unittest.TestCase):
         """Starts the statement, and returns its future once it waits for a lock."""
         future = self.pool.submit(session, statement)
         wait_until(lambda: future.done() or self.c("SELECT count(*) FROM cairn.locks WHERE NOT granted"), "it waits")
-        self.assertFalse(future.done() and (future.result(), True))
+        self.assertFalse(future.done(), "the statement did not wait")
         return future
 
     def test_read_committed_waits_and_checks_the_row_again(self):
@@ -273,8 +273,24 @@ class Sessions(unittest.TestCase):
         self.assertEqual((failed.returncode, "42P01" in failed.stderr), (1, True))
 
 
+def elections():
+    return sum(node.log.read_text(errors="replace").count("role=leader") for node in cluster.nodes)
+
+
+def passes(name):
+    """Row locks are lost when a leader changes, as it may on a busy machine; such a run shows nothing about waiting."""
+    for _ in range(5):
+        before = elections()
+        if unittest.TextTestRunner(verbosity=0).run(Sessions(name)).wasSuccessful():
+            return True
+        if elections() == before:
+            break
+        print(f"a leader changed during {name}: running it again")
+    return False
+
+
 with Cluster(sys.argv[1], 3, ["--shards", "2", "--partitions", "2", *PATIENT]) as cluster:
-    result = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result
+    failed = [name for name in sys.argv[2:] or unittest.TestLoader().getTestCaseNames(Sessions) if not passes(name)]
     for node in cluster.nodes:
         node.stop()
-sys.exit(not result.wasSuccessful())
+sys.exit(f"failed: {failed}" if failed else 0)

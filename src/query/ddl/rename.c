@@ -61,7 +61,7 @@ static bool rename_part(struct ddl *ddl, const struct relation *found, const cha
                   (constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE);
     if ((shared || !is_index) && constraint_find(table, to) != NULL)
         return sql_fail(ddl->err, "42710", "constraint \"%s\" for relation \"%s\" already exists", to, table->name);
-    if (shared || !is_index) constraint->name = object_text(table, to);
+    if (constraint != NULL && (shared || !is_index)) constraint->name = object_text(table, to);
     for (size_t i = 0; (shared || is_index) && i < table->index_count; i++)
         if (strcmp(table->indexes[i].name, from) == 0) table->indexes[i].name = object_text(table, to);
     return ddl_store(ddl, table);

@@ -286,7 +286,8 @@ char sql_session_ready(struct sql_session *session)
     catalog_end_statement(session);
     if (block == BLOCK_NONE) session->transaction.timed = false;
     if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);
-    return block == BLOCK_NONE ? 'I' : block == BLOCK_OPEN ? 'T' : 'E';
+    static const char letters[] = {[BLOCK_NONE] = 'I', [BLOCK_OPEN] = 'T', [BLOCK_FAILED] = 'E'};
+    return letters[block];
 }
 
 struct sql_signal sql_session_cancel_key(const struct sql_session *session) { return session->key; }

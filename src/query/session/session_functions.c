@@ -192,32 +192,32 @@ static bool unlock_all(struct call *call, const struct value *arguments, struct 
     return true;
 }
 
-#define STABLE   .flags = FUNCTION_SESSION | FUNCTION_STABLE
-#define VOLATILE .flags = FUNCTION_SESSION | FUNCTION_VOLATILE
-#define ADVISORY(sql_name, implementation, result_type, kind)                                      \
-    SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT8), VOLATILE, .variant = (kind)), \
-        SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT4, TYPE_INT4), VOLATILE, .variant = (kind))
+enum { STABLE = FUNCTION_SESSION | FUNCTION_STABLE, VOLATILE = FUNCTION_SESSION | FUNCTION_VOLATILE };
+#define ADVISORY(sql_name, implementation, result_type, kind)                                               \
+    SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT8), .flags = VOLATILE, .variant = (kind)), \
+        SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT4, TYPE_INT4), .flags = VOLATILE,      \
+                     .variant = (kind))
 
 const struct function session_functions[] = {
-    SQL_FUNCTION("nextval", next_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),
-    SQL_FUNCTION("currval", current_value, TYPE_INT8, (TYPE_REGCLASS), VOLATILE),
-    SQL_FUNCTION("lastval", current_value, TYPE_INT8, (TYPE_NONE), VOLATILE),
-    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8), VOLATILE),
-    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8, TYPE_BOOL), VOLATILE),
-    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT), STABLE),
-    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT, TYPE_BOOL), STABLE),
+    SQL_FUNCTION("nextval", next_value, TYPE_INT8, (TYPE_REGCLASS), .flags = VOLATILE),
+    SQL_FUNCTION("currval", current_value, TYPE_INT8, (TYPE_REGCLASS), .flags = VOLATILE),
+    SQL_FUNCTION("lastval", current_value, TYPE_INT8, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8), .flags = VOLATILE),
+    SQL_FUNCTION("setval", set_value, TYPE_INT8, (TYPE_REGCLASS, TYPE_INT8, TYPE_BOOL), .flags = VOLATILE),
+    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT), .flags = STABLE),
+    SQL_FUNCTION("current_setting", current_setting, TYPE_TEXT, (TYPE_TEXT, TYPE_BOOL), .flags = STABLE),
     SQL_FUNCTION("set_config", set_config, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_BOOL),
-                 VOLATILE | FUNCTION_TAKES_NULL),
-    SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), STABLE),
-    SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), STABLE),
-    SQL_FUNCTION("session_user", current_user, TYPE_NAME, (TYPE_NONE), STABLE),
-    SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), STABLE),
-    SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), STABLE),
-    SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), STABLE),
-    SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), VOLATILE),
-    SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), VOLATILE, .variant = 1),
-    SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), VOLATILE),
-    SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), STABLE),
+                 .flags = VOLATILE | FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("session_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), .flags = STABLE),
+    SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
+    SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
+    SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), .flags = VOLATILE),
+    SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),
     ADVISORY("pg_advisory_lock", lock, TYPE_VOID, 0),
     ADVISORY("pg_advisory_lock_shared", lock, TYPE_VOID, ADVISORY_SHARED),
     ADVISORY("pg_advisory_xact_lock", lock, TYPE_VOID, ADVISORY_TRANSACTION),
@@ -229,6 +229,6 @@ const struct function session_functions[] = {
              ADVISORY_TRY | ADVISORY_TRANSACTION | ADVISORY_SHARED),
     ADVISORY("pg_advisory_unlock", unlock, TYPE_BOOL, 0),
     ADVISORY("pg_advisory_unlock_shared", unlock, TYPE_BOOL, ADVISORY_SHARED),
-    SQL_FUNCTION("pg_advisory_unlock_all", unlock_all, TYPE_VOID, (TYPE_NONE), VOLATILE),
+    SQL_FUNCTION("pg_advisory_unlock_all", unlock_all, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     {0},
 };
