@@ -38,7 +38,7 @@ static void transfer_bytes(struct transfer *transfer, struct bytes *bytes)
 {
     if (transfer->out != NULL) {
         buf_put_varint(transfer->out, bytes->p != NULL ? bytes->n + 1 : 0);
-        buf_put_bytes(transfer->out, *bytes);
+        if (bytes->p != NULL) buf_put_bytes(transfer->out, *bytes);
         return;
     }
     uint64_t length = reader_varint(&transfer->in);
