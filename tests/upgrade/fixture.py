@@ -74,7 +74,7 @@ def run_round(cluster: Cluster, workloads: list[Workload], round_name: str) -> l
     for workload in workloads:
         for step in workload.steps("write", round_name):
             must_run(node, step)
-    for workload, verb in itertools.product(workloads, ("check", "history")):
+    for workload, verb in itertools.product(workloads, ("check", "history", "volumes")):
         for step in workload.steps(verb, round_name):
             step = step.replace("$start", start_ms)
             answer = answer_of(node, step)

@@ -41,7 +41,7 @@ def check_checkpoint(cluster, reads):
     cluster.nodes.append(node)
     node.start()
     node.wait_ready()
-    check_reads(node, [read for read in reads if read["round"] == ROUNDS[0]])
+    check_reads(node, [read for read in reads if read["round"] == ROUNDS[0] and read["verb"] != "volumes"])
     wait_for_newest_version(node)
     node.stop()
     cluster.nodes.remove(node)

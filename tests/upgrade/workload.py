@@ -24,7 +24,7 @@ def read_workload(path: Path) -> Workload:
             version = int(rest)
         elif verb == "tables":
             tables = rest.split()
-        elif verb in ("setup", "write", "check", "history"):
+        elif verb in ("setup", "write", "check", "history", "volumes"):
             steps = dict.fromkeys(rest.strip().replace("$table", table) for table in tables)
             lines += [(verb, step) for step in steps]
         else:
