@@ -96,7 +96,12 @@ def throughput(target: Target, scale: float) -> dict[str, str]:
                                        ("4 MiB, 8 clients", 4 * MIB, max(8, int(256 * scale)), 8),
                                        (f"{int(1024 * scale)} MiB, 1 client", int(GIB * scale), 2, 1)):
         for method in ("PUT", "GET"):
-            rate = load(target, method, size, range(count), clients)
+            try:
+                rate = load(target, method, size, range(count), clients)
+            except (OSError, http.client.HTTPException) as error:
+                print(error, file=sys.stderr)
+                results[f"{method} {name}"] = "failed"
+                continue
             results[f"{method} {name}"] = f"{rate:,.0f}/s" if size == 4 * KIB else f"{rate * size / MIB:,.0f} MiB/s"
     return results
 
@@ -188,8 +193,9 @@ def seaweedfs(program: Path, directory: Path) -> contextlib.AbstractContextManag
          "-defaultReplication=002", "-volumeSizeLimitMB=1024", "-telemetry=false"],
         *([program, "volume", *listening(free_port(), free_port()), to_master, f"-dir={directory}/{i}", "-max=30"]
           for i in range(3)),
-        [program, "filer", *listening(filer, filer_grpc), to_master, f"-defaultStoreDir={directory}/filer", "-s3",
-         f"-s3.port={s3}", f"-s3.port.grpc={free_port()}", "-s3.port.iceberg=0", f"-s3.config={keys}"]]
+        [program, "filer", *listening(filer, filer_grpc), to_master, f"-defaultStoreDir={directory}/filer"],
+        [program, "s3", "-ip.bind=127.0.0.1", f"-port={s3}", f"-port.grpc={free_port()}", "-port.iceberg=0",
+         f"-filer=127.0.0.1:{filer}.{filer_grpc}", f"-config={keys}"]]
 
     @contextlib.contextmanager
     def syncing() -> Iterator[Target]:
