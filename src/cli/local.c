@@ -28,6 +28,7 @@
 #include "cli/cli.h"
 #include "env/real.h"
 #include "wire/http/http.h"
+#include "node/node.h"
 
 #define NODES_MAX  64
 #define ARGS_MAX   64
@@ -273,7 +274,7 @@ static bool spawn(struct child *c, char **argv)
 static bool start(struct child *c)
 {
     struct local *l = c->local;
-    char shards[16], *argv[ARGS_MAX + 16];
+    char shards[16], memory[32], *argv[ARGS_MAX + 16];
     struct error err = {0};
     int n = 0;
     if (env_dir_create(l->env, c->dir, &err) != ST_OK) {
@@ -281,7 +282,8 @@ static bool start(struct child *c)
         return false;
     }
     snprintf(shards, sizeof shards, "%u", l->shards);
-    char *fixed[] = {"cairn", "serve", "--listen", c->address, "--data", c->dir, "--shards", shards};
+    snprintf(memory, sizeof memory, "%lluMiB", (unsigned long long)MAX(node_default_cache_bytes(l->env) / l->count >> 20, 16));
+    char *fixed[] = {"cairn", "serve", "--listen", c->address, "--data", c->dir, "--shards", shards, "--memory", memory};
     for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) argv[n++] = fixed[i];
     if (c->number != 1) {
         argv[n++] = "--join";

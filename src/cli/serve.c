@@ -49,7 +49,7 @@ void serve_help(void)
     for (size_t at = 0; setting_each(&at, &row);) {
         char left[64], value[400];
         setting_show(row, &defaults, value, sizeof value);
-        bool unset = value[0] == 0 || (row->type == SETTING_NUMBER && setting_number(row, &defaults) < row->min);
+        bool unset = value[0] == 0 || (row->type >= SETTING_NUMBER && setting_number(row, &defaults) < row->min);
         if (row->offset == offsetof(struct settings, join)) snprintf(value, sizeof value, "none: found a cluster");
         else if (row->offset == offsetof(struct settings, advertise))
             snprintf(value, sizeof value, "the one it listens on");

@@ -333,6 +333,28 @@ static void set_advertise(struct node *n)
     else snprintf(n->advertise, sizeof n->advertise, "%s", given);
 }
 
+uint64_t node_default_cache_bytes(struct env *env)
+{
+    struct env_process_stats process;
+    env_process_stats(env, &process);
+    uint64_t quarter = process.machine_bytes != 0 ? process.machine_bytes / 4 : 512u << 20;
+    return MAX(quarter >> 20, 16) << 20;
+}
+
+/* The number of stores is known only once the data directory is open. */
+static void size_caches(struct node *n)
+{
+    struct node_options *o = &n->options;
+    struct host_limits defaults;
+    host_limits_default(&defaults);
+    if (o->cache_bytes == 0) o->cache_bytes = node_default_cache_bytes(n->env);
+    uint64_t half_share = MAX(o->cache_bytes / n->identity.stores / 2 >> 20, 4) << 20;
+    if (o->limits.engine_cache_bytes == 0) o->limits.engine_cache_bytes = half_share;
+    if (o->limits.rows_bytes_max != 0) return;
+    o->limits.rows_bytes_max = half_share;
+    o->limits.rows_dirty_bytes_max = MIN(half_share / 2, defaults.rows_dirty_bytes_max);
+}
+
 enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t loop_count,
                        const struct node_options *options, struct node **out, struct error *err)
 {
@@ -348,6 +370,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
     n->budget = budget_new(node_client_bytes(options), loop_count, ask_to_shed, n);
     n->results.limit = n->building.limit = node_client_bytes(options);
     enum status st = open_directory(n, err);
+    if (st == ST_OK) size_caches(n);
     struct mesh **all = mem_zalloc(loop_count * sizeof *all);
     uint16_t made = 0;
     for (; made < loop_count && st == ST_OK; made++) {

@@ -40,6 +40,7 @@ struct node_options {
     uint64_t replace_after_ns;      /* copies on a node that is silent for so long are made elsewhere; 0: never */
     uint64_t compare_ns;            /* between two comparisons of replicas of multi tables */
     bool redirects;                 /* MOVED on all Redis connections */
+    uint64_t cache_bytes;           /* shared out to the caches that limits leaves at 0; 0: node_default_cache_bytes */
     size_t clients_max;             /* of the whole node */
     size_t client_bytes_max; /* that all their connections hold; at least four times value_bytes_max is allowed */
     size_t value_bytes_max;
@@ -67,6 +68,8 @@ struct node_options {
     void *ctx;
 };
 void node_options_default(struct node_options *o);
+/* A quarter of the memory of the machine, or of its cgroup. */
+uint64_t node_default_cache_bytes(struct env *env);
 
 enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t loop_count,
                        const struct node_options *options, struct node **out, struct error *err);

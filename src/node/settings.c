@@ -94,9 +94,12 @@ static const struct setting rows[] = {
      NODE(value_bytes_max), KIB, 512 * MIB},
     {"request-timeout", NULL, "TIME", NULL, "time after which an unanswered request gets an error", SETTING_DURATION,
      true, NODE(request_timeout_ns), 10 * NS_PER_MS, 600 * NS_PER_S},
-    {"rows-memory", NULL, "SIZE", NULL, "cache of recent rows, per store", SETTING_SIZE, false,
+    {"memory", NULL, "SIZE", "a quarter of the machine's or its cgroup's",
+     "memory for this node's caches; each store gets an equal share", SETTING_SIZE, false, NODE(cache_bytes), 16 * MIB,
+     16384 * GIB},
+    {"rows-memory", NULL, "SIZE", "half of a store's share of --memory", "cache of recent rows, per store", SETTING_SIZE, false,
      NODE(limits.rows_bytes_max), 4 * MIB, 1024 * GIB},
-    {"engine-cache", NULL, "SIZE", NULL, "cache of disk blocks, per store", SETTING_SIZE, false,
+    {"engine-cache", NULL, "SIZE", "half of a store's share of --memory", "cache of disk blocks, per store", SETTING_SIZE, false,
      NODE(limits.engine_cache_bytes), MIB, 1024 * GIB},
     {"engine-write-buffer", NULL, "SIZE", NULL, "rows buffered in memory before they are written to a file, per store",
      SETTING_SIZE, false, NODE(limits.flush_bytes), MIB, 4 * GIB},
@@ -294,6 +297,7 @@ void settings_default(struct settings *s)
     *s = (struct settings){0};
     node_options_default(&s->node);
     s->node.stores = 0; /* as many as shards */
+    s->node.limits.rows_bytes_max = s->node.limits.engine_cache_bytes = 0; /* from --memory */
     snprintf(s->dir, sizeof s->dir, "%s", s->node.dir);
     snprintf(s->listen, sizeof s->listen, "%s", s->node.listen);
 }

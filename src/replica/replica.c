@@ -553,6 +553,7 @@ void replica_want_retention(struct replica *r, uint64_t retention_ms)
     if (r->retention_known && r->wanted_retention_ms == retention_ms) return;
     r->wanted_retention_ms = retention_ms;
     r->retention_known = true;
+    if (retention_ms != r->counters.retention_ms) r->sweep_ns = 0;
     host_wake(r);
 }
 

@@ -15,6 +15,7 @@
 #define FOUND_MAX    64   /* slots or incarnations of one look */
 #define ROWS_MAX     256  /* rows or keys that one op removes */
 #define EXAMINE_MAX  4096 /* history rows that one look goes through */
+#define HISTORY_ROWS_MAX 2048 /* history rows that one op drops */
 
 #define PIN_AGAIN_MS 3000
 
@@ -167,38 +168,73 @@ static bool raise_watermark(struct replica *r)
     return changed || due;
 }
 
-/* Goes round through the partition's history rows, some at a time; proposes the removal of those that may go. */
-static void sweep_history(struct replica *r)
+/* The history sweep goes round the partition's history rows, one batch at a time. Its pace follows what it finds: while at least a
+ * quarter of a batch can be dropped, the next batch follows at once. So at any write rate, at most about a quarter of the history
+ * is overdue, and an idle partition costs one batch a second. */
+
+static void sweep_again_after(struct replica *r, uint64_t pause_ns)
+{
+    r->sweep_ns = MIN(r->sweep_ns, host_now(r->host) + pause_ns);
+    if (!r->dropped) host_wake(r);
+}
+
+static void history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+{
+    struct replica *r = CONTAINER_OF(q, struct sweep, request)->replica;
+    if (st == ST_OK) sweep_again_after(r, r->history_overdue ? 0 : r->host->limits.sweep_ns / 20);
+    proposed(q, st, maybe, result);
+}
+
+/* The result of KV_HISTORY_FIND: where to go on, how many rows it saw, and those that may be dropped. */
+static void drop_history(struct replica *r, struct bytes result)
 {
     struct queues *qs = queues(r);
-    struct buf result = {0}, body = {0}, keys = {0};
-    struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_FIND, .flags = OP_READ};
+    struct reader in = reader_of(result);
     struct result list, next, seen, row;
+    if (!result_next(&in, &list) || list.tag != 'a' || list.count != 3 || !result_next(&in, &next) || next.tag != 'b' ||
+        !result_next(&in, &seen) || seen.tag != 'i' || !result_next(&in, &list) || list.tag != 'a')
+        return;
+    buf_clear(&qs->history_at);
+    buf_put_bytes(&qs->history_at, next.bytes);
+    qs->history_seen += (uint64_t)seen.number;
+    if (qs->history_at.n == 0 && qs->history_seen == 0) r->history_none_applied = qs->history_round_applied;
+    if (list.count == 0) return;
+    struct buf rows = {0};
+    buf_put_varint(&rows, list.count);
+    for (uint64_t i = 0; i < list.count && result_next(&in, &row) && row.tag == 'b'; i++) buf_put_lp(&rows, row.bytes);
+    r->history_overdue = list.count * 4 >= (uint64_t)seen.number;
+    submit(r, &(struct op){.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_DROP, .body = buf_view(&rows)},
+           history_dropped);
+    buf_deinit(&rows);
+}
+
+static void history_found_on_disk(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+{
+    struct replica *r = CONTAINER_OF(q, struct sweep, request)->replica;
+    if (st == ST_OK) drop_history(r, result);
+    r->jobs--;
+    proposed(q, st, maybe, result);
+}
+
+/* Returns whether a worker reads the batch. */
+static bool sweep_history(struct replica *r)
+{
+    struct queues *qs = queues(r);
+    struct buf result = {0}, body = {0};
     if (qs->history_at.n == 0) {
         qs->history_seen = 0;
         qs->history_round_applied = r->applied;
     }
-    kv_build_history_find(&body, buf_view(&qs->history_at), EXAMINE_MAX, ROWS_MAX);
-    op.body = buf_view(&body);
+    kv_build_history_find(&body, buf_view(&qs->history_at), EXAMINE_MAX, HISTORY_ROWS_MAX);
+    struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_FIND, .flags = OP_READ, .body = buf_view(&body)};
     buf_clear(&r->host->stage.missing);
-    bool ok = replica_read_leased(r, &op, &result);
-    if (!ok && r->host->stage.missing.n != 0)
-        host_fetch(r, buf_view(&r->host->stage.missing), buf_view(&r->host->stage.missing_hi)); /* next time */
-    struct reader in = reader_of(buf_view(&result));
-    if (ok && result_next(&in, &list) && list.tag == 'a' && list.count == 3 && result_next(&in, &next) &&
-        next.tag == 'b' && result_next(&in, &seen) && seen.tag == 'i' && result_next(&in, &list) && list.tag == 'a') {
-        buf_clear(&qs->history_at);
-        buf_put_bytes(&qs->history_at, next.bytes);
-        qs->history_seen += (uint64_t)seen.number;
-        buf_put_varint(&keys, list.count);
-        for (uint64_t i = 0; i < list.count && result_next(&in, &row) && row.tag == 'b'; i++)
-            buf_put_lp(&keys, row.bytes);
-        if (list.count != 0) propose(r, KV_HISTORY_DROP, buf_view(&keys));
-        if (qs->history_at.n == 0 && qs->history_seen == 0) r->history_none_applied = qs->history_round_applied;
-    }
+    bool on_disk = false;
+    if (replica_read_leased(r, &op, &result)) drop_history(r, buf_view(&result));
+    else on_disk = r->host->stage.missing.n != 0 && submit(r, &op, history_found_on_disk);
+    r->jobs += on_disk;
     buf_deinit(&result);
     buf_deinit(&body);
-    buf_deinit(&keys);
+    return on_disk;
 }
 
 static bool has_history(const struct replica *r)
@@ -283,7 +319,7 @@ void replica_sweep(struct replica *r, uint64_t now)
     if (r->counters.garbage > 0) looks += look(r, KV_GARBAGE_FIND);
     if (r->counters.expires > 0) looks += look(r, KV_EXPIRED_FIND);
     if (r->counters.expires > 0) hold_look(r);
-    if (has_history(r) && !raise_watermark(r)) sweep_history(r);
+    if (has_history(r) && !raise_watermark(r)) looks += sweep_history(r);
     eviction_sweep(r);
     /* While there is much to do, go on soon. */
     if (r->sweeps > looks || hold_looks(r)) r->sweep_ns = now + r->host->limits.sweep_ns / 20;

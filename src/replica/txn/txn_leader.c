@@ -400,6 +400,14 @@ static void ticket_pass(struct txn_ticket *t)
     t->request->done = on_logged;
 }
 
+bool txn_leader_too_early(const struct replica *r, uint16_t opcode)
+{
+    const struct op_counters *c = &r->counters;
+    if (c->retention_ms != 0 || !txn_is_op(opcode)) return false;
+    bool never_written = c->keys == 0 && c->last_delete == 0;
+    return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
+}
+
 static bool needs_ticket(const struct replica *r, const struct replica_request *q)
 {
     uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */

@@ -13,6 +13,8 @@
 
 struct txn_leader;
 
+/* True for a transaction's op while a new table has yet to start keeping history: what it wrote now, no snapshot could look behind. */
+bool txn_leader_too_early(const struct replica *r, uint16_t opcode);
 /* Sees a request before it is queued. True: the request is accepted and kept here, to be answered or submitted again later. */
 bool txn_leader_holds_back(struct replica *r, struct replica_request *q);
 /* The request was refused after txn_leader_holds_back had let it pass: its done will not run. */

@@ -29,6 +29,8 @@
 
 enum {
     FETCH_THREADS = 8,
+    FETCH_BATCH_MAX = 32,
+    FETCH_BATCH_NS = 400000, /* what one batch should take, so that reads from a slow disk still overlap */
     EVICT_STEPS = 64, /* second chances given before one is refused */
     INDEX_COST = 24,  /* counted for a row's share of the index */
     CACHE_LINE = 64,
@@ -76,12 +78,19 @@ struct waiter {
 };
 
 struct fetch {
-    struct env_job job;
-    struct rows *r;
     struct row *row; /* NULL: overtaken by a newer state of the row */
     struct buf key, value;
     enum status status;
     struct list waiters;
+};
+
+/* Fetches asked for in one turn of the loop go to the workers together: waking a thread costs more than a read from the page cache. */
+struct fetch_batch {
+    struct env_job job;
+    struct rows *r;
+    uint64_t took_ns;
+    unsigned count;
+    struct fetch fetches[FETCH_BATCH_MAX];
 };
 
 struct range_fetch {
@@ -144,6 +153,8 @@ struct rows {
     struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
     unsigned fetches, waiters; /* under way */
+    struct fetch_batch *filling; /* not yet submitted, or NULL */
+    uint64_t fetch_ns;           /* what a fetch has taken lately */
     struct list ready;         /* waiters whose row is here */
     struct env_task task;      /* tells them; moves the hand in a hurry */
     struct env_timer sweep;    /* moves it otherwise */
@@ -836,9 +847,17 @@ static void run_waiters(struct rows *r, struct list *waiters)
     }
 }
 
+static void submit_fetches(struct rows *r)
+{
+    struct fetch_batch *batch = r->filling;
+    r->filling = NULL;
+    if (batch != NULL) env_worker_submit(r->worker, r->loop, &batch->job);
+}
+
 static void on_task(struct env_task *task)
 {
     struct rows *r = CONTAINER_OF(task, struct rows, task);
+    submit_fetches(r);
     struct list now; /* those that come meanwhile wait for the next turn */
     list_init(&now);
     for (struct link *k; (k = list_pop_front(&r->ready)) != NULL;) list_push_back(&now, k);
@@ -861,12 +880,17 @@ static void add_waiter(struct rows *r, struct list *to, void (*done)(void *ctx),
 
 static void fetch_run(struct env_job *job)
 {
-    struct fetch *f = CONTAINER_OF(job, struct fetch, job);
-    struct engine_value v = {0};
-    f->status = engine_get(f->r->e, buf_view(&f->key), ENGINE_DISK, &v, NULL);
-    if (f->status != ST_OK) return;
-    buf_put_bytes(&f->value, v.bytes);
-    engine_value_release(&v);
+    struct fetch_batch *batch = CONTAINER_OF(job, struct fetch_batch, job);
+    struct env *env = env_loop_env(job->loop);
+    uint64_t began = env_now_ns(env);
+    for (struct fetch *f = batch->fetches; f < batch->fetches + batch->count; f++) {
+        struct engine_value v = {0};
+        f->status = engine_get(batch->r->e, buf_view(&f->key), ENGINE_DISK, &v, NULL);
+        if (f->status != ST_OK) continue;
+        buf_put_bytes(&f->value, v.bytes);
+        engine_value_release(&v);
+    }
+    batch->took_ns = env_now_ns(env) - began;
 }
 
 static void install(struct rows *r, struct fetch *f)
@@ -887,15 +911,34 @@ static void install(struct rows *r, struct fetch *f)
 
 static void fetch_done(struct env_job *job)
 {
-    struct fetch *f = CONTAINER_OF(job, struct fetch, job);
-    struct rows *r = f->r;
-    if (!r->closed) install(r, f);
-    run_waiters(r, &f->waiters); /* before anything may evict the row */
-    r->fetches--;
-    buf_deinit(&f->key);
-    buf_deinit(&f->value);
-    mem_free(f);
+    struct fetch_batch *batch = CONTAINER_OF(job, struct fetch_batch, job);
+    struct rows *r = batch->r;
+    r->fetch_ns = (7 * r->fetch_ns + batch->took_ns / batch->count) / 8;
+    for (struct fetch *f = batch->fetches; f < batch->fetches + batch->count; f++) {
+        if (!r->closed) install(r, f);
+        run_waiters(r, &f->waiters); /* before anything may evict the row */
+        r->fetches--;
+        buf_deinit(&f->key);
+        buf_deinit(&f->value);
+    }
+    mem_free(batch);
     free_rows_at_last(r);
+}
+
+static struct fetch *add_fetch(struct rows *r)
+{
+    if (r->filling != NULL && (r->filling->count == FETCH_BATCH_MAX || r->filling->count * r->fetch_ns > FETCH_BATCH_NS))
+        submit_fetches(r);
+    if (r->filling == NULL) {
+        r->filling = mem_alloc(sizeof *r->filling);
+        r->filling->job = (struct env_job){.run = fetch_run, .done = fetch_done};
+        r->filling->r = r;
+        r->filling->took_ns = r->filling->count = 0;
+        queue_task(r);
+    }
+    struct fetch *f = &r->filling->fetches[r->filling->count++];
+    *f = (struct fetch){0};
+    return f;
 }
 
 enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx), void *ctx)
@@ -915,16 +958,12 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
     if (r->fetches >= ROWS_FETCHES_MAX) return ST_OVERLOADED;
     r->fetches++;
     r->stats.fetches++;
-    struct fetch *f = mem_zalloc(sizeof *f);
-    f->job.run = fetch_run;
-    f->job.done = fetch_done;
-    f->r = r;
+    struct fetch *f = add_fetch(r);
     buf_put_bytes(&f->key, key);
     list_init(&f->waiters);
     add_waiter(r, &f->waiters, done, ctx);
     if (w != NULL) drop(r, w); /* what was cut */
     f->row = insert(r, key, hash, ROW_UNKNOWN, bytes_of(&f, sizeof(struct fetch *)));
-    env_worker_submit(r->worker, r->loop, &f->job);
     return ST_OK;
 }
 
@@ -1096,6 +1135,7 @@ void rows_free(struct rows *r)
     env_timer_stop(&r->sweep);
     env_timer_stop(&r->preload.timer);
     end_preloads(r, (struct bytes){0}, (struct bytes){0});
+    submit_fetches(r);
     env_worker_free(r->worker); /* no read of the engine is under way after this */
     uint32_t hash = 0;
     do {
