@@ -29,6 +29,7 @@ var (
 	readPercent = flag.Uint64("read-percent", 50, "share of reads; they are linearizable")
 	seconds     = flag.Float64("seconds", 5, "how long")
 	fill        = flag.Bool("fill", false, "only write each key once, 100 in a transaction")
+	transfer    = flag.Bool("transfer", false, "only transactions that compare two keys and put both")
 	gap         = flag.Bool("gap", false, "only write, with 500 ms for each request, on connections that know all members; print the longest time without a success")
 )
 
@@ -103,10 +104,16 @@ func (w *worker) run(start, end time.Time) {
 			return
 		}
 		k := key(w.random() % *keys)
-		write := *gap || w.random()%100 >= *readPercent
+		write := *gap || *transfer || w.random()%100 >= *readPercent
 		ctx, cancel := context.WithTimeout(context.Background(), limit)
 		var err error
-		if write {
+		if *transfer {
+			// The comparisons always hold, so etcd is spared the reads and retries that a real transfer needs.
+			to := key(*keys + w.random()%*keys)
+			_, err = w.client.Txn(ctx).
+				If(clientv3.Compare(clientv3.ModRevision(k), ">", -1), clientv3.Compare(clientv3.ModRevision(to), ">", -1)).
+				Then(clientv3.OpPut(k, w.value), clientv3.OpPut(to, w.value)).Commit()
+		} else if write {
 			_, err = w.client.Put(ctx, k, w.value)
 		} else {
 			_, err = w.client.Get(ctx, k)

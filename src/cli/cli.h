@@ -78,6 +78,8 @@ int node_main(int argc, char **argv);
 void node_help(void);
 int rebalance_main(int argc, char **argv);
 void rebalance_help(void);
+int locks_main(int argc, char **argv);
+void locks_help(void);
 int moves_main(int argc, char **argv);
 void moves_help(void);
 int recover_main(int argc, char **argv);

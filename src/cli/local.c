@@ -27,8 +27,8 @@
 #include "base/mem.h"
 #include "cli/cli.h"
 #include "env/real.h"
-#include "wire/http/http.h"
 #include "node/node.h"
+#include "wire/http/http.h"
 
 #define NODES_MAX  64
 #define ARGS_MAX   64
@@ -282,8 +282,10 @@ static bool start(struct child *c)
         return false;
     }
     snprintf(shards, sizeof shards, "%u", l->shards);
-    snprintf(memory, sizeof memory, "%lluMiB", (unsigned long long)MAX(node_default_cache_bytes(l->env) / l->count >> 20, 16));
-    char *fixed[] = {"cairn", "serve", "--listen", c->address, "--data", c->dir, "--shards", shards, "--memory", memory};
+    snprintf(memory, sizeof memory, "%lluMiB",
+             (unsigned long long)MAX(node_default_cache_bytes(l->env) / l->count >> 20, 16));
+    char *fixed[] = {"cairn", "serve",    "--listen", c->address, "--data",
+                     c->dir,  "--shards", shards,     "--memory", memory};
     for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) argv[n++] = fixed[i];
     if (c->number != 1) {
         argv[n++] = "--join";

@@ -16,6 +16,7 @@
 struct data {
     struct data_options options;
     struct gate *gate;
+    struct multi *multi;
     struct env_loop *loop;
     struct env *env;
     struct fiber_pool *fibers;

@@ -7,6 +7,7 @@
 
 #include "data/data.h"
 
+struct multi;
 struct txn_record;
 
 struct data_options {
@@ -20,7 +21,8 @@ struct data_options {
 };
 
 struct data *data_new(const struct data_options *options);
-void data_stop(struct data *d); /* call it before gate_stop */
+void data_use_multi(struct data *d, struct multi *multi); /* the shard's coordinator for multi-master tables */
+void data_stop(struct data *d);                           /* call it before gate_stop */
 void data_free(struct data *d); /* after `stopped`, and after every session was closed; NULL is fine */
 
 /* Finishes a transaction whose coordinator is silent (host_options.abandoned). */

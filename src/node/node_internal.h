@@ -5,6 +5,7 @@
 
 #include "base/id_queue.h"
 #include "cluster/control/control.h"
+#include "data/data_node.h"
 #include "mesh/mesh.h"
 #include "node/identity.h"
 #include "node/node.h"
@@ -20,6 +21,7 @@
 struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
+    struct data_stats data;
     struct port_stats port;
     struct budget_stats budget;
     struct host_stats hosts;         /* added up over the shard's stores */

@@ -97,10 +97,10 @@ static const struct setting rows[] = {
     {"memory", NULL, "SIZE", "a quarter of the machine's or its cgroup's",
      "memory for this node's caches; each store gets an equal share", SETTING_SIZE, false, NODE(cache_bytes), 16 * MIB,
      16384 * GIB},
-    {"rows-memory", NULL, "SIZE", "half of a store's share of --memory", "cache of recent rows, per store", SETTING_SIZE, false,
-     NODE(limits.rows_bytes_max), 4 * MIB, 1024 * GIB},
-    {"engine-cache", NULL, "SIZE", "half of a store's share of --memory", "cache of disk blocks, per store", SETTING_SIZE, false,
-     NODE(limits.engine_cache_bytes), MIB, 1024 * GIB},
+    {"rows-memory", NULL, "SIZE", "half of a store's share of --memory", "cache of recent rows, per store",
+     SETTING_SIZE, false, NODE(limits.rows_bytes_max), 4 * MIB, 1024 * GIB},
+    {"engine-cache", NULL, "SIZE", "half of a store's share of --memory", "cache of disk blocks, per store",
+     SETTING_SIZE, false, NODE(limits.engine_cache_bytes), MIB, 1024 * GIB},
     {"engine-write-buffer", NULL, "SIZE", NULL, "rows buffered in memory before they are written to a file, per store",
      SETTING_SIZE, false, NODE(limits.flush_bytes), MIB, 4 * GIB},
     {"log-max", NULL, "SIZE", NULL, "size of the log above which its oldest files are reclaimed, per store",
@@ -296,7 +296,7 @@ void settings_default(struct settings *s)
 {
     *s = (struct settings){0};
     node_options_default(&s->node);
-    s->node.stores = 0; /* as many as shards */
+    s->node.stores = 0;                                                    /* as many as shards */
     s->node.limits.rows_bytes_max = s->node.limits.engine_cache_bytes = 0; /* from --memory */
     snprintf(s->dir, sizeof s->dir, "%s", s->node.dir);
     snprintf(s->listen, sizeof s->listen, "%s", s->node.listen);

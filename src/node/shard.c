@@ -638,6 +638,7 @@ void shard_open_doors(struct shard *s)
     resp.ctx = s;
     resp_door_config_value_max(&resp, n->options.value_bytes_max);
     s->resp = resp_door_new(&resp);
+    data_use_multi(s->data, resp_door_multi(s->resp));
     struct http_door_options http = {.loop = s->loop,
                                      .budget = resp.budget,
                                      .body_max = 1 << 20,

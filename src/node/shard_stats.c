@@ -143,6 +143,7 @@ void shard_tell_stats(struct shard *s)
     gate_stats(s->gate, &news.stats.gate);
     news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
     resp_door_stats(s->resp, &news.stats.resp);
+    data_stats(s->data, &news.stats.data);
     port_stats(s->port, &news.stats.port);
     budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);
     news.stats.mistaken_for = mesh_mistaken_for(s->mesh);

@@ -12,12 +12,12 @@
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
-#define FOUND_MAX    64   /* slots or incarnations of one look */
-#define ROWS_MAX     256  /* rows or keys that one op removes */
-#define EXAMINE_MAX  4096 /* history rows that one look goes through */
+#define FOUND_MAX        64   /* slots or incarnations of one look */
+#define ROWS_MAX         256  /* rows or keys that one op removes */
+#define EXAMINE_MAX      4096 /* history rows that one look goes through */
 #define HISTORY_ROWS_MAX 2048 /* history rows that one op drops */
 
-#define PIN_AGAIN_MS 3000
+#define PIN_AGAIN_MS     3000
 
 struct sweep {
     struct replica_request request;
@@ -178,10 +178,16 @@ static void sweep_again_after(struct replica *r, uint64_t pause_ns)
     if (!r->dropped) host_wake(r);
 }
 
-static void history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+static void much_history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+{
+    if (st == ST_OK) sweep_again_after(CONTAINER_OF(q, struct sweep, request)->replica, 0);
+    proposed(q, st, maybe, result);
+}
+
+static void some_history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     struct replica *r = CONTAINER_OF(q, struct sweep, request)->replica;
-    if (st == ST_OK) sweep_again_after(r, r->history_overdue ? 0 : r->host->limits.sweep_ns / 20);
+    if (st == ST_OK) sweep_again_after(r, r->host->limits.sweep_ns / 20);
     proposed(q, st, maybe, result);
 }
 
@@ -202,9 +208,8 @@ static void drop_history(struct replica *r, struct bytes result)
     struct buf rows = {0};
     buf_put_varint(&rows, list.count);
     for (uint64_t i = 0; i < list.count && result_next(&in, &row) && row.tag == 'b'; i++) buf_put_lp(&rows, row.bytes);
-    r->history_overdue = list.count * 4 >= (uint64_t)seen.number;
     submit(r, &(struct op){.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_DROP, .body = buf_view(&rows)},
-           history_dropped);
+           list.count * 4 >= (uint64_t)seen.number ? much_history_dropped : some_history_dropped);
     buf_deinit(&rows);
 }
 

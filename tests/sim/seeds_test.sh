@@ -5,6 +5,7 @@
 set -euo pipefail
 cairn=$1
 "$cairn" sim --seeds 48
+"$cairn" sim --profile transactions --seeds 6 # each isolation level twice
 "$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
 "$cairn" sim --profile paxos --seed 5   # a replica moves for its zone while another of its set is about to leave
 "$cairn" sim --profile levels --seed 79 # a write error is planted just before a node is lost

@@ -17,7 +17,7 @@ enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
 {
     struct op_view *view = run->kv.view;
     hlc_t guard = run->header.guard;
-    if (guard != 0 && guard < view->counters->guarded_ts && !MUTATION("txn_guard_ignored"))
+    if (guard != 0 && guard < view->counters->guarded_ts)
         return txn_verdict(run, VERDICT_GUARD_CHANGED, view->counters->guarded_ts);
     struct intent_query query = {.intents = buf_view(&run->intents.encoded),
                                  .attempt = run->header.attempt,

@@ -10,6 +10,7 @@
  * GET  /moves.json          copies of partitions that come and go, of partitions led here
  * POST /api/moves/pause[?id=N], /api/moves/resume[?id=N], /api/moves/cancel?id=N, /api/moves/rate?bytes=N   node_moves.c
  * POST /api/recover/meta?replica=N, POST /api/recover   node_recover.c
+ * GET  /api/locks           node_locks.c
  * GET  /api/key?key=K[&table=NAME][&consistency=LEVEL]    node_keys.c
  * GET, POST, PATCH, DELETE /api/tables; POST, DELETE /api/repartition    node_tables.c
  * GET  /api/tables/NAME/changes   node_changes.c
@@ -506,6 +507,7 @@ static const struct {
     {"/api/settings", "GET", get_settings},
     {"/api/settings", "POST", post_settings},
     {"/api/key", "GET", key_get},
+    {"/api/locks", "GET", locks_get},
     {"/api/tables", "GET", tables_get},
     {"/api/tables", "POST", tables_post},
     {"/api/tables", "PATCH", tables_patch},

@@ -3,76 +3,27 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "model/kv/kv_build.h"
-#include "model/kv/multi/kv_mergeable.h"
-#include "model/result.h"
+#include "data/key_read.h"
 #include "node/admin/node_pages.h"
-#include "session/multi/multi.h"
 
-struct key_read {
-    struct request request;
+struct key_page {
     struct http_exchange *exchange;
     struct level asked;
-    struct multi *multi;            /* of a multi table that merges, … */
-    enum table_conflicts conflicts; /* … and its policy */
 };
 
-static void answer_result(const struct key_read *k, struct bytes result, struct receipt got)
+static void key_answered(void *ctx, const struct data_key_answer *a)
 {
-    struct reader in = reader_of(result);
-    struct result v = {0};
-    char text[300];
-    receipt_show(&got, &k->asked, text, sizeof text);
-    http_header(k->exchange, "Cairn-Receipt", text);
-    if (!result_next(&in, &v) || v.tag == 'e') {
-        snprintf(text, sizeof text, "%.*s", (int)MIN(v.bytes.n, sizeof text - 1), (const char *)v.bytes.p);
-        answer_error(k->exchange, 409, text);
-    } else if (v.tag != 'b') {
-        answer_error(k->exchange, 404, "there is no such key");
-    } else {
-        http_answer(k->exchange, 200, "application/octet-stream", v.bytes);
+    struct key_page *page = ctx;
+    struct http_exchange *x = page->exchange;
+    if (a->has_receipt) {
+        char text[300];
+        receipt_show(&a->receipt, &page->asked, text, sizeof text);
+        http_header(x, "Cairn-Receipt", text);
     }
-}
-
-static void key_answered(struct request *r)
-{
-    struct key_read *k = CONTAINER_OF(r, struct key_read, request);
-    buf_deinit(&r->body);
-    if (r->status != ST_OK) answer_error(k->exchange, r->status == ST_DENIED ? 409 : 503, r->err.text);
-    else answer_result(k, r->result, r->consistency.got);
-    mem_free(k);
-}
-
-static void key_merged(void *ctx, const struct multi_answer *a)
-{
-    struct key_read *k = ctx;
-    struct buf result = {0};
-    if (a->refused || a->status != ST_OK) {
-        answer_error(k->exchange, a->refused ? 409 : 503, a->text);
-    } else {
-        kv_mergeable_get(a->value, k->conflicts, &result);
-        answer_result(k, buf_view(&result), multi_receipt(k->multi, &k->asked, a));
-    }
-    buf_deinit(&result);
-    mem_free(k);
-}
-
-static void read_merged(struct shard *s, struct http_exchange *x, const struct catalog_table *t, struct bytes key,
-                        struct level asked)
-{
-    struct multi *m = resp_door_multi(s->resp);
-    struct quorum quorum = level_needs(&asked, false, false);
-    struct error err = {0};
-    enum status st = key.n != 0 ? multi_check(m, t->id, key, &quorum, &err)
-                                : error_set(&err, ST_INVALID, "the empty key of a multi table is reserved");
-    if (st != ST_OK) {
-        answer_error(x, st == ST_INVALID ? 409 : 503, err.text);
-        return;
-    }
-    struct key_read *k = mem_alloc(sizeof *k);
-    *k = (struct key_read){
-        .exchange = x, .asked = asked, .multi = m, .conflicts = (enum table_conflicts)t->is.conflicts};
-    multi_read(m, t->id, key, &quorum, key_merged, k);
+    if (a->err.status != ST_OK) answer_error(x, a->err.status == ST_DENIED ? 409 : 503, a->err.text);
+    else if (!a->found) answer_error(x, 404, "there is no such key");
+    else http_answer(x, 200, "application/octet-stream", a->value);
+    mem_free(page);
 }
 
 void key_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
@@ -96,29 +47,9 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
         answer_error(x, 400, err.text);
         return;
     }
-    if (level_given(definition_replication(&t->is), &asked, &err) != ST_OK) {
-        answer_error(x, 409, err.text);
-        return;
-    }
-    struct partitioner by = definition_keys_by(&t->is);
-    if (by.kind == EVERYWHERE) {
-        read_merged(s, x, t, bytes_str(key), asked);
-        return;
-    }
-    if (is_dealt(by)) {
-        answer_error(x, 409, "keys of this table lie in several partitions: ask by Redis's protocol");
-        return;
-    }
-    struct key_read *k = mem_zalloc(sizeof *k);
-    k->exchange = x;
-    k->asked = asked;
-    k->request = (struct request){.kind = REQUEST_READ,
-                                  .table = t->id,
-                                  .opcode = KV_GET,
-                                  .op_flags = OP_READ,
-                                  .consistency = {.level = asked},
-                                  .done = key_answered};
-    place_of(by, bytes_str(key), &k->request.at);
-    kv_build_key(&k->request.body, bytes_str(key));
-    gate_submit(s->gate, &k->request);
+    struct key_page *page = mem_copy(&(struct key_page){x, asked}, sizeof *page);
+    enum status st = data_read_key(s->data, t->id, bytes_str(key), asked, key_answered, page, &err);
+    if (st == ST_OK) return;
+    mem_free(page);
+    answer_error(x, st == ST_INVALID ? 409 : 503, err.text);
 }

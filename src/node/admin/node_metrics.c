@@ -114,6 +114,16 @@ static const struct sum sums[] = {
     {"cairn_applied_off_total", COUNTER, AT(hosts.applied_off), "entries run by a worker, on the disk"},
     {"cairn_takeovers_total", COUNTER, AT(hosts.takeovers),
      "times a replica of a primary table went on without a majority"},
+    {"cairn_transactions_open", GAUGE, AT(data.open), "open transactions that this node coordinates"},
+    {"cairn_transaction_read_only_commits_total", COUNTER, AT(data.commits_read_only), "commits that wrote nothing"},
+    {"cairn_transaction_one_phase_commits_total", COUNTER, AT(data.commits_one_partition), "commits in one partition"},
+    {"cairn_transaction_two_phase_commits_total", COUNTER, AT(data.commits_two_phase), "commits across partitions"},
+    {"cairn_transaction_unknown_total", COUNTER, AT(data.unknown), "commits whose outcome could not be told"},
+    {"cairn_transactions_recovered_total", COUNTER, AT(data.recovered),
+     "transactions finished for a silent coordinator"},
+    {"cairn_transaction_spilled_bytes_total", COUNTER, AT(data.spilled_bytes),
+     "writes of large transactions put on disk before the commit"},
+    {"cairn_lock_waits_total", COUNTER, AT(hosts.lock_waits), "waits for a lock in partitions led here"},
     {"cairn_file_chunks", GAUGE, AT(files.chunks), "chunks of files, in the whole cluster"},
     {"cairn_file_chunks_degraded", GAUGE, AT(files.degraded),
      "chunks in the cluster that lack some of their redundancy"},
@@ -132,6 +142,14 @@ static void put_sums(struct shard *s, struct buf *out)
         }
         head(out, sums[i].name, sums[i].kind == COUNTER ? "counter" : "gauge", sums[i].help);
         put(out, sums[i].name, "", total);
+    }
+    head(out, "cairn_transaction_aborts_total", "counter", "transactions that ended without a commit");
+    for (int cause = 0; cause < ABORT_CAUSES; cause++) {
+        char label[48];
+        uint64_t total = 0;
+        for (uint16_t k = 0; k < s->node->shard_count; k++) total += s->stats->shards[k].data.aborts[cause];
+        snprintf(label, sizeof label, "{cause=\"%s\"}", txn_abort_cause_name((enum txn_abort_cause)cause));
+        put(out, "cairn_transaction_aborts_total", label, total);
     }
 }
 

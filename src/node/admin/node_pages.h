@@ -53,6 +53,9 @@ void rebalance_get(struct shard *s, struct http_exchange *x, const struct http_r
 /* node_keys.c: /api/key */
 void key_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
 
+/* node_locks.c: /api/locks */
+void locks_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
+
 /* node_tables.c: /api/tables */
 void tables_get(struct shard *s, struct http_exchange *x, const struct http_request *r);
 void tables_post(struct shard *s, struct http_exchange *x, const struct http_request *r);

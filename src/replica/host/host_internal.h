@@ -217,7 +217,6 @@ struct replica {
     bool closing;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
     bool finding_middle;
     bool retention_known; /* wanted_retention_ms was heard */
-    bool history_overdue; /* the history sweep's last batch was worth following at once */
     bool copies_held;     /* replica_hold_copies */
     bool dropped;
     bool unflushed;             /* it is in host.unflushed */

@@ -31,8 +31,8 @@ enum {
     FETCH_THREADS = 8,
     FETCH_BATCH_MAX = 32,
     FETCH_BATCH_NS = 400000, /* what one batch should take, so that reads from a slow disk still overlap */
-    EVICT_STEPS = 64, /* second chances given before one is refused */
-    INDEX_COST = 24,  /* counted for a row's share of the index */
+    EVICT_STEPS = 64,        /* second chances given before one is refused */
+    INDEX_COST = 24,         /* counted for a row's share of the index */
     CACHE_LINE = 64,
     RANGE_COST = 64, /* counted for a range deletion beside its keys */
     SHRINK_FACTOR = 4,
@@ -152,12 +152,12 @@ struct rows {
     size_t dirty_n, dirty_cap, dirty_sorted;
     struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
-    unsigned fetches, waiters; /* under way */
+    unsigned fetches, waiters;   /* under way */
     struct fetch_batch *filling; /* not yet submitted, or NULL */
     uint64_t fetch_ns;           /* what a fetch has taken lately */
-    struct list ready;         /* waiters whose row is here */
-    struct env_task task;      /* tells them; moves the hand in a hurry */
-    struct env_timer sweep;    /* moves it otherwise */
+    struct list ready;           /* waiters whose row is here */
+    struct env_task task;        /* tells them; moves the hand in a hurry */
+    struct env_timer sweep;      /* moves it otherwise */
     bool task_queued, closed;
     struct {
         struct range ranges[PRELOADS_MAX]; /* what is left of each; the last one is under way */
@@ -927,7 +927,8 @@ static void fetch_done(struct env_job *job)
 
 static struct fetch *add_fetch(struct rows *r)
 {
-    if (r->filling != NULL && (r->filling->count == FETCH_BATCH_MAX || r->filling->count * r->fetch_ns > FETCH_BATCH_NS))
+    if (r->filling != NULL &&
+        (r->filling->count == FETCH_BATCH_MAX || r->filling->count * r->fetch_ns > FETCH_BATCH_NS))
         submit_fetches(r);
     if (r->filling == NULL) {
         r->filling = mem_alloc(sizeof *r->filling);

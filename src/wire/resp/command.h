@@ -70,6 +70,8 @@ struct command_op {
     bool first_version;          /* … and whether the cluster is still at version 1 */
     bool queued;                 /* … and whether it is in a MULTI */
     bool version_1_only;         /* … and whether commands with COMMAND_VERSION_2 can't be used */
+    bool any_slots;              /* … and whether its keys may lie in several slots */
+    bool apart;                  /* its keys lie in several slots, which its key specification may not show */
     bool takes_program;          /* … and whether the builder may set `program` */
     command_program_run program; /* not NULL: there is no op */
     struct command_wait wait;

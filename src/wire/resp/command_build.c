@@ -191,7 +191,7 @@ enum status command_build_inner(const struct command *command, const struct byte
             command->name);
     out->takes_program = false;
     enum status st = command->build(argv, argc, out);
-    if (st == ST_OK && command->flags & COMMAND_VERSION_2 && !command_keys_together(out))
+    if (st == ST_OK && command->flags & COMMAND_VERSION_2 && !out->any_slots && !command_keys_together(out))
         return command_fail(out, "%s", command_cross_slot(out->by));
     return st;
 }

@@ -22,6 +22,8 @@ static inline const char *command_cross_slot(struct partitioner by)
     return "CROSSSLOT Keys in request don't lie together: in this table only those do that agree in what `together` says";
 }
 
+enum status command_build_once(const struct bytes *argv, size_t argc, struct command_op *out); /* ONCE */
+
 /* Writes the error and returns ST_INVALID. */
 enum status command_fail(struct command_op *out, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 enum status command_fail_arity(struct command_op *out, const char *name);

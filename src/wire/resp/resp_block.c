@@ -4,15 +4,19 @@
  *   PREPARE -> TRY <-> WAIT      each state is one request; PREPARE only where the builder names one, and who takes turns (in_turn)
  *                                begins with WAIT
  *
+ * A leader can only wait for its own keys. For keys of several slots, WAIT is replaced by REST <-> POLL, and each request is a transaction.
+ *
  * A request that is with the gate outlives the connection; an await is cancelled with it. */
 #include "wire/resp/resp_block.h"
 
 #include "base/mem.h"
+#include "data/data.h"
 #include "model/op.h"
 #include "model/result.h"
+#include "wire/resp/resp_across.h"
 #include "wire/resp/spread/resp_salt.h"
 
-enum block_state { BLOCK_PREPARE, BLOCK_TRY, BLOCK_WAIT };
+enum block_state { BLOCK_PREPARE, BLOCK_TRY, BLOCK_WAIT, BLOCK_REST, BLOCK_POLL };
 
 struct blocked {
     struct resp_block is;
@@ -27,10 +31,11 @@ struct blocked {
     uint64_t since_ns;
     struct buf body;
     struct request request;
-    struct env_timer timer;
+    struct env_timer timer, rest;
 };
 
 #define BLOCK_MS_MAX (1LL << 40)
+#define REST_NS      (50 * NS_PER_MS)
 
 /* Ends the command: its reply is written, if there is a connection. */
 static void finish(struct blocked *b)
@@ -39,6 +44,7 @@ static void finish(struct blocked *b)
     if (cmd->conn != NULL) cmd->conn->block = NULL;
     b->door->stats.blocked--;
     env_timer_stop(&b->timer);
+    env_timer_stop(&b->rest);
     buf_deinit(&b->request.body);
     buf_deinit(&b->body);
     mem_free(b);
@@ -60,6 +66,12 @@ static void ask(struct blocked *b, enum block_state state)
     struct point at = r->at;
     struct buf body = r->body;
     bool write = state == BLOCK_TRY && !(b->op_flags & OP_READ);
+    bool across = at.slot == SLOT_SEVERAL;
+    if (across && state == BLOCK_WAIT) {
+        b->state = BLOCK_REST;
+        env_timer_start(&b->rest, REST_NS);
+        return;
+    }
     b->state = state;
     buf_clear(&body);
     buf_put_bytes(&body, buf_view(&b->body));
@@ -78,8 +90,11 @@ static void ask(struct blocked *b, enum block_state state)
                           .done = on_done};
     resp_level_ask(b->cmd->conn, &(struct level){0}, r);
     if (write) resp_conn_wrote(b->cmd->conn, &at);
-    gate_submit(b->door->gate, r);
+    if (across) data_submit(b->door->config.data, r);
+    else gate_submit(b->door->gate, r);
 }
+
+static void on_rested(struct env_timer *timer) { ask(CONTAINER_OF(timer, struct blocked, rest), BLOCK_POLL); }
 
 static void on_done(struct request *r)
 {
@@ -114,7 +129,7 @@ static void on_done(struct request *r)
         end_with_nothing(b);
     } else if (nothing) {
         ask(b, BLOCK_WAIT);
-    } else if (b->state == BLOCK_WAIT && !b->wait.answers && v.tag != 'e') {
+    } else if ((b->state == BLOCK_WAIT || b->state == BLOCK_POLL) && !b->wait.answers && v.tag != 'e') {
         ask(b, BLOCK_TRY);
     } else {
         resp_put_result(&cmd->reply, cmd->proto, r->result);
@@ -127,9 +142,8 @@ static void on_end(struct resp_block *is, const char *error)
     struct blocked *b = CONTAINER_OF(is, struct blocked, is);
     b->over = true;
     b->error = error;
-    if (b->state != BLOCK_WAIT) return;
-    gate_cancel(b->door->gate, &b->request);
-    end_with_nothing(b);
+    if (b->state == BLOCK_WAIT) gate_cancel(b->door->gate, &b->request);
+    if (b->state == BLOCK_WAIT || b->state == BLOCK_REST) end_with_nothing(b);
 }
 
 static void on_timeout(struct env_timer *timer) { on_end(&CONTAINER_OF(timer, struct blocked, timer)->is, NULL); }
@@ -139,9 +153,8 @@ static void on_abandon(struct resp_block *is)
     struct blocked *b = CONTAINER_OF(is, struct blocked, is);
     b->cmd->conn = NULL;
     env_timer_stop(&b->timer);
-    if (b->state != BLOCK_WAIT) return; /* it ends with its request */
-    gate_cancel(b->door->gate, &b->request);
-    finish(b);
+    if (b->state == BLOCK_WAIT) gate_cancel(b->door->gate, &b->request);
+    if (b->state == BLOCK_WAIT || b->state == BLOCK_REST) finish(b); /* otherwise it ends with its request */
 }
 
 void resp_block_start(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
@@ -168,6 +181,7 @@ void resp_block_start(struct resp_conn *c, const struct command *command, const 
     b->since_ns = env_now_ns(d->env);
     b->request.at = *at;
     env_timer_init(d->loop, &b->timer, on_timeout);
+    env_timer_init(d->loop, &b->rest, on_rested);
     if (op.wait.ms != 0) env_timer_start(&b->timer, (uint64_t)MIN(op.wait.ms, BLOCK_MS_MAX) * NS_PER_MS);
     b->is = (struct resp_block){.asked = true, .end = on_end, .abandon = on_abandon};
     c->block = &b->is;

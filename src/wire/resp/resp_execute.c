@@ -5,6 +5,7 @@
 #include "table/place.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_across.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_notify.h"
@@ -313,6 +314,9 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
         /* Its builder finds that it has to be a program. */
         if (command->flags & COMMAND_VERSION_2 || (command->flags & COMMAND_WRITE && resp_notify_applies(c, command)))
             return resp_execute_slot(c, command, argv, argc, &at);
+        if ((command->scope == SCOPE_SLOT || (level.kind == LEVEL_STRONG && !c->readonly)) && resp_crosses_slots(c))
+            return resp_conn_quiet(c) &&
+                   resp_execute_slot(c, command, argv, argc, &(struct point){.slot = SLOT_SEVERAL});
         if (command->scope == SCOPE_SLOT) {
             resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
             return true;

@@ -195,6 +195,7 @@ struct resp_conn {
     struct buf watch_keys;
     struct point watch_at;
     uint32_t watch_table, watch_rows; /* rows: catalog_table.rows of it */
+    bool watch_apart;                 /* the watched keys lie in several slots */
     bool watch_failed;                /* a WATCH could not read its versions: EXEC must not run */
 
     struct budget_holder holder; /* these five: resp_memory.c */

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/data.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "table/place.h"
@@ -136,7 +137,8 @@ static void job_pump(struct resp_job *j)
         if (j->executed != 0) r->demands = (struct demands){0}; /* a write that has begun is not cut short */
         r->consistency.after = MAX(r->consistency.after, j->after);
         resp_door_clear_scratch(d);
-        if (r->kind == REQUEST_READ && j->at_once < JOB_READS_AT_ONCE && gate_read_now(d->gate, r, &d->scratch)) {
+        if (r->kind == REQUEST_READ && !j->across && j->at_once < JOB_READS_AT_ONCE &&
+            gate_read_now(d->gate, r, &d->scratch)) {
             j->at_once++;
             j->seen_hi = r->seen_hi;
             j->seen_before = r->seen_before;
@@ -149,7 +151,8 @@ static void job_pump(struct resp_job *j)
         }
         j->running++;
         d->parts_out++;
-        gate_submit(d->gate, r);
+        if (j->across) data_submit(d->config.data, r);
+        else gate_submit(d->gate, r);
     }
     j->pumping = false;
     if (j->running == 0 && !j->waiting) job_end(j);

@@ -5,7 +5,7 @@
  * reply. It is the barrier of its connection; when that is gone it issues no more parts and ends with the last one.
  * Outcomes:   if a part fails no more are issued. The reply says "not executed" only if no part was executed; a write
  * of which some parts were is reported as unknown, with the numbers. Consistency: parts are separate ops: a command
- * over several slots or partitions is not atomic. Threading:  the door's shard. */
+ * over several slots or partitions is not atomic, unless it is one part `across` them. Threading:  the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_JOB_H
 #define CAIRN_WIRE_RESP_RESP_JOB_H
 
@@ -24,6 +24,7 @@ struct resp_job {
     size_t kept;        /* bytes of results that count as its client's memory: all, unless resp_job_keeps says less */
     bool no_more, stop, pumping;
     bool waiting;                      /* nothing is under way, but it goes on: resp_job_resume */
+    bool across;                       /* each part is a transaction, on keys of any slots */
     bool takes_errors;                 /* error results are given as others are; else the first one is the reply */
     size_t executed, refused, unknown; /* parts, by their outcome; executed: writes */
     struct error first;                /* of the first part that failed */

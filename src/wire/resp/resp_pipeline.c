@@ -7,6 +7,7 @@
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_across.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
@@ -497,6 +498,8 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
     if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(d->env);
     op.slot = at->slot;
     op.takes_program = d->config.data != NULL && !op.version_1_only && !is_dealt(c->by);
+    op.apart = at->slot == SLOT_SEVERAL;
+    op.any_slots = op.apart || (command->build == command_build_once && resp_crosses_slots(c));
     if (command->build(argv, argc, &op) != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&cmd->reply));
         resp_cmd_give(cmd);
@@ -514,6 +517,12 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
         if (!resp_conn_quiet(c)) return false;
         resp_block_start(c, command, argv, argc, at);
         return true;
+    }
+    if (op.apart) {
+        bool quiet = resp_conn_quiet(c);
+        if (quiet) resp_across_start(c, command, &op);
+        resp_cmd_give(cmd);
+        return quiet;
     }
     struct request *r = &cmd->request;
     cmd->write = !(op.flags & OP_READ);

@@ -8,6 +8,7 @@
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/resp_across.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_notify.h"
 
@@ -65,7 +66,7 @@ void resp_txn_drop(struct resp_conn *c)
 void resp_watch_drop(struct resp_conn *c)
 {
     c->watch_count = 0;
-    c->watch_failed = false;
+    c->watch_failed = c->watch_apart = false;
     buf_deinit(&c->watch_keys);
 }
 
@@ -110,6 +111,8 @@ static bool join_slot(struct resp_conn *c, const struct command *command, const 
     for (size_t i = first + step; i <= last; i += step) {
         if (place_together(c->by, argv[first], argv[i])) continue;
         if (command->flags & COMMAND_VERSION_2 && t->once_ms == 0 && t->ifs == 0) break; /* it will be a program */
+        t->cross_slot = true;
+        if (resp_crosses_slots(c)) break;
         refuse(c, command_cross_slot(c->by));
         return false;
     }
@@ -199,6 +202,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         struct buf error = {0};
         struct command_op op = resp_conn_op(c, &t->bytes, &error);
         op.queued = true;
+        op.any_slots = t->once_ms != 0 && resp_crosses_slots(c);
         op.takes_program = cfg->data != NULL && !op.version_1_only && t->once_ms == 0 && t->ifs == 0;
         if (command->flags & COMMAND_RANDOM) op.random = env_random_u64(c->door->env);
         if (!join_slot(c, command, argv, argc)) return;
@@ -216,6 +220,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
             refuse_built(c, &error);
             return;
         } else {
+            t->cross_slot = t->cross_slot || op.apart;
             t->ifs += op.opcode == KV_IF;
             t->elsed = t->elsed || op.opcode == KV_ELSE;
             q.opcode = op.opcode;
@@ -267,13 +272,15 @@ struct exec {
     struct buf body;
     struct point at;
     bool evaluate, aborted;
+    bool may_ask_again, asks_again; /* see watches_absent_key */
     struct buf results;
 };
 
 static bool exec_part(struct resp_job *j, struct request *r)
 {
     struct exec *e = (struct exec *)j;
-    if (j->next != 0) return false;
+    if (j->next != 0 && !e->asks_again) return false;
+    e->asks_again = false;
     r->kind = REQUEST_WRITE;
     r->at = e->at;
     r->opcode = KV_MULTI;
@@ -283,6 +290,10 @@ static bool exec_part(struct resp_job *j, struct request *r)
         kv_build_multi(&r->body, &(struct kv_watch){id_of(&e->txn), e->txn.once_ms}, 1, 1);
         kv_build_multi_op(&r->body, KV_MULTI, r->op_flags, buf_view(&e->body));
         buf_deinit(&e->body);
+        return true;
+    }
+    if (e->may_ask_again) {
+        buf_put_bytes(&r->body, buf_view(&e->body));
         return true;
     }
     r->body = e->body;
@@ -296,7 +307,11 @@ static void exec_result(struct resp_job *j, size_t number, struct bytes encoded)
     struct result head;
     struct reader r = reader_of(encoded);
     bool good = result_next(&r, &head);
-    if (good && head.tag == 'N') {
+    if (good && head.tag == 'N' && e->may_ask_again) {
+        e->may_ask_again = false;
+        e->asks_again = j->across = true;
+        j->executed = 0;
+    } else if (good && head.tag == 'N') {
         e->aborted = true;
     } else if (good && head.tag == 'a' && head.count == e->txn.ops) {
         large_put(&e->results, bytes_of(r.p, reader_left(&r)), j->result_whole);
@@ -399,6 +414,21 @@ static void exec_build(struct resp_conn *c, struct exec *e)
     }
 }
 
+/* The version of an absent key tells only when its partition last deleted any key, so the deletion of another key fails the watch.
+ * A transaction asks the leader about the key itself. It costs a round trip more, so EXEC uses it only after such a failure. */
+static bool watches_absent_key(const struct resp_conn *c)
+{
+    for (size_t i = 0; i < c->watch_count; i++)
+        if (c->watches[i].version == 0 || c->watches[i].version > INT64_MAX) return true;
+    return false;
+}
+
+static bool crosses_slots(const struct resp_conn *c)
+{
+    struct point at = point_of_txn(c);
+    return c->txn->cross_slot || (c->watch_count != 0 && (c->watch_apart || !point_equal(&c->watch_at, &at)));
+}
+
 /* The operation of the data commands; takes over what the connection has queued and watched. */
 static struct exec *exec_new(struct resp_conn *c)
 {
@@ -408,7 +438,11 @@ static struct exec *exec_new(struct resp_conn *c)
     e->at = point_of_txn(c);
     e->job.table = t->ops != 0 ? c->table : c->watch_table;
     exec_build(c, e);
-    if (t->ops != 0) resp_conn_wrote(c, &e->at);
+    bool doubtful = t->ifs == 0 && e->job.table == c->table && watches_absent_key(c) && resp_has_transactions(c);
+    e->job.across = crosses_slots(c) || (doubtful && t->once_ms != 0); /* an id keeps the first outcome */
+    e->may_ask_again = doubtful && !e->job.across;
+    if (t->ops != 0 && crosses_slots(c)) resp_conn_wrote_table(c, c->table);
+    else if (t->ops != 0) resp_conn_wrote(c, &e->at);
     mem_free(t);
     c->txn = NULL;
     resp_watch_drop(c);
@@ -644,7 +678,7 @@ void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_nil_array(out, c->proto);
     } else if (watched && t->ops != 0 && c->watch_table != c->table) {
         resp_put_errorf(out, "ERR not executed: what is watched is in another table");
-    } else if (!t->programs && (t->cross_slot || (watched && !point_equal(&c->watch_at, &at)))) {
+    } else if (!t->programs && crosses_slots(c) && (t->ifs != 0 || !resp_crosses_slots(c))) {
         resp_put_errorf(out, "%s", command_cross_slot(c->by));
     } else if (t->once_ms != 0 && (t->ops == 0 || t->flushed)) {
         resp_put_errorf(out, "ERR not executed: a transaction with an id needs a command on keys, and can't flush");
@@ -691,7 +725,7 @@ struct watch {
     size_t count;
     size_t *places; /* in keys, one more for the end */
     uint64_t *versions;
-    struct point at;
+    struct partitioner by;
     bool failed_before; /* an earlier WATCH did */
 };
 
@@ -705,7 +739,7 @@ static bool watch_part(struct resp_job *j, struct request *r)
     struct watch *w = (struct watch *)j;
     if (j->next == w->count) return false;
     r->kind = REQUEST_READ;
-    r->at = w->at;
+    place_of(w->by, watch_key(w, j->next), &r->at);
     r->opcode = KV_VERSION;
     r->op_flags = OP_READ;
     kv_build_key(&r->body, watch_key(w, j->next));
@@ -762,7 +796,9 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     bool cross = c->watch_count != 0 &&
                  (c->watch_table != c->table || (!watch_is_void(c) && !point_equal(&at, &c->watch_at)));
     for (size_t i = 2; i < argc; i++) cross = cross || !place_together(c->by, argv[1], argv[i]);
-    if (cross) {
+    bool other_table = c->watch_count != 0 && c->watch_table != c->table;
+    c->watch_apart = c->watch_apart || cross;
+    if (cross && (other_table || !resp_crosses_slots(c))) {
         c->watch_failed = true; /* an EXEC that relies on it must not run */
         resp_put_errorf(resp_conn_out(c), "%s", command_cross_slot(c->by));
         return;
@@ -782,7 +818,7 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
     struct watch *w = mem_zalloc(sizeof *w);
     w->count = argc - 1;
-    w->at = at;
+    w->by = c->by;
     w->places = mem_alloc(argc * sizeof *w->places);
     w->versions = mem_zalloc(argc * sizeof *w->versions);
     for (size_t i = 0; i < w->count; i++) {

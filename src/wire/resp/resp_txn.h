@@ -4,7 +4,7 @@
  * Purpose:    commands after MULTI are checked and built when they arrive, as Redis does; EXEC sends all ops of data
  * commands, with the watched versions, as one MULTI op to their one slot, where it is applied at one place in the log.
  *             Commands of the connection itself (PING, TIME, …) are executed when EXEC's result is there, in their
- * place; so are those that take requests of their own (COMMAND_APART, DBSIZE, KEYS …), which are no part of what is atomic. Slots:      all keys, watched ones too, must be in one slot: CROSSSLOT else. Bounds:     txn_commands_max
+ * place; so are those that take requests of their own (COMMAND_APART, DBSIZE, KEYS …), which are no part of what is atomic. Slots:      if the keys, watched ones too, lie in several slots, the op runs as a transaction (resp_across.h) or is refused with CROSSSLOT. Bounds:     txn_commands_max
  * commands; their bytes: limits.command_max. Beyond: an error, and EXEC is refused. Threading:  the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_TXN_H
 #define CAIRN_WIRE_RESP_RESP_TXN_H

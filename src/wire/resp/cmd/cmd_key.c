@@ -270,14 +270,15 @@ enum status command_once_fits(struct command_op *built, struct bytes id, struct 
     struct once once = {.by = built->by, .id = id, .together = true};
     op_keys(&op, look_at_key, &once);
     if (once.own) return command_fail(built, "ERR the id is a key of its own, not one that the command writes");
-    if (once.together) return ST_OK;
+    built->apart = built->apart || !once.together;
+    if (once.together || built->any_slots) return ST_OK;
     return command_fail(built,
                         "%s: the id is a key, too, and lies with the others, as {user7}pay-18 does with {user7}sum",
                         command_cross_slot(built->by));
 }
 
 /* ONCE id time command …; without a command it is a transaction's (resp_txn.c). */
-BUILD(build_once)
+enum status command_build_once(const struct bytes *argv, size_t argc, struct command_op *out)
 {
     uint64_t ms;
     struct buf body = {0};
@@ -285,8 +286,8 @@ BUILD(build_once)
     const struct command *command = command_find(argv[3]);
     if (command_once_time(out, argv[2], &ms) != ST_OK) return ST_INVALID;
     if (command == NULL || command->build == NULL || !(command->flags & COMMAND_WRITE) || command->scope == SCOPE_ALL ||
-        command->flags & (COMMAND_BLOCKING | COMMAND_IN_PARTS | COMMAND_NO_MULTI) || command->build == build_once ||
-        is_dealt(out->by))
+        command->flags & (COMMAND_BLOCKING | COMMAND_IN_PARTS | COMMAND_NO_MULTI) ||
+        command->build == command_build_once || is_dealt(out->by))
         return command_fail(out, "ERR ONCE is for commands that write keys which lie together, not for '%.*s'",
                             (int)MIN(argv[3].n, 128), (const char *)argv[3].p);
     size_t n = argc - 3;
@@ -298,6 +299,7 @@ BUILD(build_once)
     if (st == ST_OK && op.flags & OP_READ)
         st = command_fail(out, "ERR '%s' can't have an id: it changes nothing", command->name);
     if (st == ST_OK) st = command_once_fits(&op, argv[1], buf_view(&body));
+    out->apart = op.apart;
     if (st == ST_OK) {
         kv_build_multi(out->body, &(struct kv_watch){argv[1], ms}, 1, 1);
         kv_build_multi_op(out->body, op.opcode, op.flags, buf_view(&body));
@@ -337,7 +339,7 @@ const struct command commands_key[] = {
     {"object|freq", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_freq},
     {"object|idletime", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_idletime},
     {"object|refcount", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_object_refcount},
-    {"once", -3, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_RANDOM, 1, 1, 1, build_once},
+    {"once", -3, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_RANDOM, 1, 1, 1, command_build_once},
     {"outcome", -2, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_NO_MULTI, 1, 1, 1, build_outcome},
     {"persist", 2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_persist},
     {"pexpire", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_pexpire},

@@ -98,6 +98,7 @@ static enum status build_then(const struct bytes *argv, size_t argc, struct byte
     }
     then.body = &body;
     then.flags = 0;
+    then.any_slots = false;
     if (st == ST_OK) st = command_build_inner(command, argv, argc, &then);
     if (st == ST_OK) kv_build_then(out->body, then.opcode, then.flags, buf_view(&body));
     buf_deinit(&body);

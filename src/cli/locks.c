@@ -1,0 +1,95 @@
+/* locks.c - cairn locks: the transactions that hold locks, and who waits for whom.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/status.h"
+
+#define KEY_COLUMNS 48
+
+static struct {
+    const char *address;
+    bool json;
+} options;
+static const struct cli_option option_table[] = {
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
+    {"json", CLI_FLAG, &options.json, NULL, "prints every lock as JSON", 0, 0},
+};
+
+void locks_help(void)
+{
+    cli_options_help(option_table, ARRAY_COUNT(option_table));
+    printf("\nExample: cairn locks\n");
+}
+
+static const char *transaction_of(const json_t *lock, const char *field)
+{
+    const char *id = json_string_value(json_object_get(lock, field));
+    return id != NULL ? id : "single write";
+}
+
+static int by_transaction(const void *a, const void *b)
+{
+    return strcmp(transaction_of(*(json_t *const *)a, "transaction"),
+                  transaction_of(*(json_t *const *)b, "transaction"));
+}
+
+static void print_wait(const json_t *lock)
+{
+    const char *hex = json_string_value(json_object_get(lock, "key_hex"));
+    printf("    waits for %s: %s lock on %s%s%.*s of table %s\n", transaction_of(lock, "blocked_by"),
+           text(lock, "mode"), json_object_get(lock, "range_end") != NULL ? "the range from " : "",
+           hex != NULL ? "0x" : "", KEY_COLUMNS, hex != NULL ? hex : text(lock, "key"), text(lock, "table"));
+}
+
+/* The locks of one transaction. */
+static void print_transaction(json_t *const *locks, size_t count)
+{
+    uint64_t age_ms = 0, held = 0;
+    for (size_t i = 0; i < count; i++) {
+        age_ms = MAX(age_ms, num(locks[i], "age_ms"));
+        held += json_is_true(json_object_get(locks[i], "granted"));
+    }
+    printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "\n", transaction_of(locks[0], "transaction"),
+           num(locks[0], "node"), (double)age_ms / 1000, held);
+    for (size_t i = 0; i < count; i++)
+        if (!json_is_true(json_object_get(locks[i], "granted"))) print_wait(locks[i]);
+}
+
+static void print_locks(const json_t *array)
+{
+    size_t count = json_array_size(array);
+    if (count == 0) {
+        printf("No transaction holds a lock.\n");
+        return;
+    }
+    json_t **locks = mem_alloc(count * sizeof(json_t *));
+    for (size_t i = 0; i < count; i++) locks[i] = json_array_get(array, i);
+    qsort((void *)locks, count, sizeof(json_t *), by_transaction);
+    printf("%-16s  %4s  %10s  %10s\n", "transaction", "node", "age", "locks held");
+    for (size_t first = 0, end = 1; first < count; first = end++) {
+        while (end < count && by_transaction((const void *)&locks[first], (const void *)&locks[end]) == 0) end++;
+        print_transaction(locks + first, end - first);
+    }
+    mem_free((void *)locks);
+}
+
+int locks_main(int argc, char **argv)
+{
+    options.address = DEFAULT_ADDRESS;
+    options.json = false;
+    if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 0)) return EXIT_USAGE;
+    json_t *answer = ask_leader(options.address, "GET", "/api/locks");
+    if (answer == NULL) return EXIT_FAILED;
+    if (options.json) {
+        json_dumpf(answer, stdout, JSON_INDENT(2));
+        printf("\n");
+    } else {
+        print_locks(json_object_get(answer, "locks"));
+    }
+    json_decref(answer);
+    return EXIT_OK;
+}

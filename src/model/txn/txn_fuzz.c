@@ -1,0 +1,57 @@
+/* txn_fuzz.c - arbitrary bytes as a sequence of transaction ops on one partition.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each op is an opcode, an attempt and flags (a byte each), and a body with its length (a byte). None may crash or give a malformed
+ * result, and two replicas must end with the same rows although one of them finds its reads not ready at first. */
+#include "base/mem.h"
+#include "model/result.h"
+#include "model/txn/txn_op.h"
+#include "model/view/memory_view.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct op next_op(struct reader *in, const struct point *at, struct buf *body)
+{
+    uint16_t opcode = (uint16_t)(TXN_OP_READ + reader_u8(in) % (TXN_OP_FORGET - TXN_OP_READ + 1));
+    struct txn_header header = {.at = *at, .owner = 1, .attempt = reader_u8(in) % 4u};
+    header.flags = reader_u8(in);
+    size_t length = reader_u8(in);
+    buf_clear(body);
+    if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */
+    buf_put_bytes(body, reader_bytes(in, MIN(length, reader_left(in))));
+    return (struct op){.semantics = OP_SEMANTICS,
+                       .opcode = opcode,
+                       .flags = txn_op_writes(opcode) ? 0 : OP_READ,
+                       .body = buf_view(body)};
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct reader in = reader_of(bytes_of(data, size));
+    struct memory_view *replicas = mem_zalloc(2 * sizeof *replicas);
+    struct buf body = {0}, results[2] = {{0}};
+    hlc_t ts = hlc_from_ms(1000000);
+    for (int i = 0; i < 2; i++) memory_view_init(&replicas[i], 1, 0, SLOTS);
+    for (int count = 0; count < 64 && reader_left(&in) >= 4; count++) {
+        struct op op = next_op(&in, &replicas[0].lo, &body);
+        enum status statuses[2];
+        memory_view_inject(&replicas[1], 3, ts);
+        for (int i = 0; i < 2; i++) {
+            buf_clear(&results[i]);
+            statuses[i] = memory_view_run(&replicas[i], &op, ts, &results[i]);
+        }
+        memory_view_inject(&replicas[1], 0, 0);
+        ASSERT(statuses[0] == statuses[1]);
+        ASSERT(statuses[0] != ST_OK || result_check(buf_view(&results[0])));
+        ASSERT(statuses[0] != ST_OK || bytes_equal(buf_view(&results[0]), buf_view(&results[1])));
+        ts += op_timestamps(&op);
+    }
+    ASSERT(memory_view_hash(&replicas[0]) == memory_view_hash(&replicas[1]));
+    for (int i = 0; i < 2; i++) {
+        memory_view_deinit(&replicas[i]);
+        buf_deinit(&results[i]);
+    }
+    mem_free(replicas);
+    buf_deinit(&body);
+    return 0;
+}

@@ -1,0 +1,68 @@
+/* node_locks.c - GET /api/locks: the locks that transactions hold or wait for, in the whole cluster.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "data/data.h"
+#include "node/admin/node_pages.h"
+
+#define TIMEOUT_NS (5 * NS_PER_S)
+
+struct lock_page {
+    struct shard *shard;
+    struct http_exchange *exchange;
+    struct json json;
+};
+
+/* As text, because a JSON reader may round a 64-bit number. */
+static void put_transaction(struct json *j, const char *name, uint64_t id)
+{
+    char text[20];
+    snprintf(text, sizeof text, "%016llx", (unsigned long long)id);
+    json_put_text(j, name, id != 0 ? text : NULL);
+}
+
+static void put_lock(void *ctx, const struct data_lock_info *lock)
+{
+    static const char *const modes[] = {"none", "key share", "share", "update", "exclusive"};
+    struct lock_page *page = ctx;
+    struct json *j = &page->json;
+    const struct catalog_table *table = gate_table(page->shard->gate, lock->table);
+    json_begin_object(j, NULL);
+    put_transaction(j, "transaction", lock->transaction);
+    json_put_u64(j, "node", lock->node_id);
+    json_put_u64(j, "age_ms", lock->age_ms);
+    json_put_text(j, "table", table != NULL ? table->is.name : NULL);
+    json_put_bytes(j, "key", lock->key);
+    if (lock->is_range) json_put_bytes(j, "range_end", lock->range_hi);
+    json_put_text(j, "mode", modes[lock->mode]);
+    json_put_bool(j, "granted", lock->granted);
+    put_transaction(j, "blocked_by", lock->blocked_by);
+    json_end_object(j);
+}
+
+static void list_locks(void *ctx)
+{
+    struct lock_page *page = ctx;
+    struct data_session *session = data_session_open(page->shard->data);
+    struct buf body = {0};
+    struct error err = {0};
+    page->json.out = &body;
+    data_set_deadline(session, TIMEOUT_NS);
+    json_begin_object(&page->json, NULL);
+    json_begin_array(&page->json, "locks");
+    enum status st = data_each_lock(session, put_lock, page, &err);
+    json_end_array(&page->json);
+    json_end_object(&page->json);
+    data_session_close(session);
+    if (st == ST_OK) http_answer(page->exchange, 200, JSON_TYPE, buf_view(&body));
+    else answer_error(page->exchange, 503, err.text);
+    buf_deinit(&body);
+    mem_free(page);
+}
+
+void locks_get(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct lock_page page = {.shard = s, .exchange = x};
+    data_spawn(s->data, list_locks, mem_copy(&page, sizeof page));
+}

@@ -1,0 +1,98 @@
+/* lock_table_test.c - which locks conflict, and in which order waiters get them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replica/txn/lock_table.h"
+
+#define OWNERS 3
+
+static struct lock_table table;
+static struct lock_owner owners[OWNERS];
+
+static int set_up(void **state)
+{
+    lock_table_init(&table, 1);
+    for (size_t i = 0; i < OWNERS; i++) lock_owner_join(&table, &owners[i], i + 1);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    for (size_t i = 0; i < OWNERS; i++) lock_owner_leave(&table, &owners[i]);
+    lock_table_deinit(&table);
+    return 0;
+}
+
+static void release_all(size_t owner)
+{
+    lock_owner_leave(&table, &owners[owner]);
+    lock_owner_join(&table, &owners[owner], owner + 1);
+}
+
+static bool lock(size_t owner, const char *key, enum lock_mode mode, bool wait)
+{
+    struct lock_request request = {.key = bytes_str(key), .mode = mode, .wait = wait};
+    return lock_acquire(&table, &owners[owner], &request, NULL);
+}
+
+static void test_modes_conflict_as_in_postgresql(void **state)
+{
+    static const bool compatible[4][4] = {{1, 1, 1, 0}, {1, 1, 0, 0}, {1, 0, 0, 0}, {0, 0, 0, 0}};
+    for (int held = 0; held < 4; held++) {
+        for (int asked = 0; asked < 4; asked++) {
+            assert_true(lock(0, "k", (enum lock_mode)(LOCK_KEY_SHARE + held), false));
+            assert_int_equal(lock(1, "k", (enum lock_mode)(LOCK_KEY_SHARE + asked), false), compatible[held][asked]);
+            release_all(0);
+            release_all(1);
+        }
+    }
+}
+
+static void test_a_reader_does_not_overtake_a_waiting_writer(void **state)
+{
+    assert_true(lock(0, "k", LOCK_SHARE, true));
+    assert_false(lock(1, "k", LOCK_EXCLUSIVE, true));
+    assert_false(lock(2, "k", LOCK_SHARE, true));
+    release_all(0);
+    assert_true(link_linked(&owners[1].in_woken));
+    assert_false(lock(2, "k", LOCK_SHARE, true));
+    assert_true(lock(1, "k", LOCK_EXCLUSIVE, true));
+    release_all(1);
+    assert_true(lock(2, "k", LOCK_SHARE, true));
+}
+
+static void test_a_holder_upgrades_ahead_of_waiters(void **state)
+{
+    assert_true(lock(0, "k", LOCK_SHARE, true));
+    assert_false(lock(1, "k", LOCK_EXCLUSIVE, true));
+    assert_true(lock(0, "k", LOCK_EXCLUSIVE, true));
+}
+
+static void test_a_range_conflicts_with_the_keys_in_it(void **state)
+{
+    struct lock_request range = {
+        .key = BYTES_LIT("b"), .range_hi = BYTES_LIT("d"), .is_range = true, .mode = LOCK_EXCLUSIVE};
+    assert_true(lock(0, "c", LOCK_SHARE, false));
+    assert_false(lock_acquire(&table, &owners[1], &range, NULL));
+    release_all(0);
+    assert_true(lock_acquire(&table, &owners[1], &range, NULL));
+    assert_false(lock(0, "b", LOCK_SHARE, false));
+    assert_true(lock(0, "a", LOCK_EXCLUSIVE, false));
+    assert_true(lock(0, "d", LOCK_EXCLUSIVE, false));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_modes_conflict_as_in_postgresql, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_reader_does_not_overtake_a_waiting_writer, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_holder_upgrades_ahead_of_waiters, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_range_conflicts_with_the_keys_in_it, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
