@@ -215,6 +215,8 @@ static void test_job_back(struct env_task *task)
     job->done(job);
 }
 
+static uint64_t test_now_ns(struct env *env) { return 0; }
+
 static void test_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_job *job)
 {
     job->loop = loop;
@@ -249,6 +251,7 @@ static const struct env_ops test_ops = {
     .unlink = test_unlink,
     .exists = test_exists,
     .worker_new = test_worker_new,
+    .now_ns = test_now_ns,
     .worker_submit = test_worker_submit,
     .worker_free = test_worker_free,
 };

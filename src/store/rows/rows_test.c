@@ -400,8 +400,7 @@ static void a_fetch_brings_the_row_for_all_who_asked(void **state)
     test_turn(f->t);
     assert_int_equal(done, 0);
     assert_true(test_run_job(f->t));
-    assert_true(test_run_job(f->t));
-    assert_false(test_run_job(f->t)); /* the two for "a" shared one */
+    assert_false(test_run_job(f->t)); /* the fetches of one turn share a job */
     fetch(f, "a", &done);             /* after the read, before its done */
     assert_int_equal(done, 0);
     test_turn(f->t);
@@ -475,6 +474,7 @@ static bool fetches_never_overwrite(struct fixture *f)
             rows_forget(f->r, s(""), s(""));
             unsigned done = 0;
             fetch(f, "k", &done);
+            test_turn(f->t);
             if (read_first) assert_true(test_run_job(f->t));
             do_meanwhile(f, overtakings[i].what);
             test_run_all(f->t);
