@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Transfers beside etcd's transactions, reads of keys that are not cached, and overwrites with history. Three nodes each.
+"""Transfers beside etcd's transactions, reads of keys that are not cached, and overwrites with history.
 
     bench/transactions.py CAIRN [transfers] [uncached] [history] [--seconds S] [--keys N] [--history-seconds S]
 """
@@ -53,7 +53,8 @@ def etcd(directory: Path) -> Iterator[str]:
     members = [(f"m{i}", f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}") for i in range(3)]
 
     def leader() -> str:
-        status = subprocess.run(["etcdctl", "--endpoints", ",".join(member[1] for member in members), "endpoint", "status"],
+        endpoints = ",".join(member[1] for member in members)
+        status = subprocess.run(["etcdctl", "--endpoints", endpoints, "endpoint", "status"],
                                 capture_output=True, text=True).stdout
         return next((line.split(", ")[0] for line in status.splitlines() if line.split(", ")[4] == "true"), "")
 
@@ -73,7 +74,8 @@ def transfers(arguments: argparse.Namespace) -> None:
     options = ["--shards", "1", "--partitions", "2", "--split-load", "0"]
     with Cluster(arguments.cairn, 3, options) as cluster, etcd(cluster.directory) as leader:
         def cairn(tags: str) -> float:  # the tag a lies in the second partition, and b in the first
-            return float(output(generator, "-addresses", addresses(cluster), "-tags", tags, "-seconds", arguments.seconds))
+            return float(output(generator, "-addresses", addresses(cluster), "-tags", tags,
+                                "-seconds", arguments.seconds))
 
         rounds = [(rate(output(etcdload, "-endpoints", leader, "-transfer", "-keys", 100000, "-value-size", 8,
                                "-seconds", arguments.seconds)), cairn("a,a"), cairn("a,b")) for _ in range(ROUNDS)]
@@ -89,7 +91,8 @@ def uncached(arguments: argparse.Namespace) -> None:
         rounds = [[bench(cluster, arguments.seconds, "--keys", keys, "--read-percent", 100)
                    for keys in (10000, arguments.keys)] for _ in range(ROUNDS)]
     cached, all_keys = (statistics.median(column) for column in zip(*rounds))
-    print(f"GETs a second: cached {cached:,.0f}; among {arguments.keys:,} keys {all_keys:,.0f} ({all_keys / cached:.2f})")
+    print(f"GETs a second: cached {cached:,.0f}; "
+          f"among {arguments.keys:,} keys {all_keys:,.0f} ({all_keys / cached:.2f})")
 
 
 def history(arguments: argparse.Namespace) -> None:

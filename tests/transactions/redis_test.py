@@ -93,7 +93,7 @@ class AcrossSlots(unittest.TestCase):
         self.redis.mset({"a": 1, "b": 1})
         self.assertTrue(self.exec_after(["a", "b", "absent"], lambda other: other.set("c", 1)))
         self.assertFalse(self.exec_after(["a", "b", "absent"], lambda other: other.set("b", 1)))
-        self.assertFalse(self.exec_after(["a", "absent"], lambda other: (other.set("absent", 1), other.delete("absent"))))
+        self.assertFalse(self.exec_after(["a", "new"], lambda other: (other.set("new", 1), other.delete("new"))))
 
     def test_deleting_another_key_does_not_fail_the_watch_of_an_absent_one(self):
         self.redis.set("{slot}other", 1)
