@@ -29,6 +29,7 @@ static void send_input(void *ctx)
     struct visit *visit = ctx;
     if (visit->stream != NULL) env_stream_close(visit->stream);
     visit->stream = env_connect(visit->loop, sim_cluster_addresses(visit->cluster)[0], &events, visit, on_connected);
+    visit->answered = false;
     struct buf out = {0};
     pg_message_put(&out, 0, BYTES_LIT("\0\3\0\0user\0cairn\0\0"));
     for (struct reader in = reader_of(visit->input); reader_left(&in) >= 2;) {
@@ -58,10 +59,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         world_run(world, 3 * NS_PER_S);
     }
     visit.input = bytes_of(data, size);
-    visit.answered = false;
     world_call(visit.loop, send_input, &visit);
+    world_run(world, 200 * NS_PER_MS);
+    visit.input = (struct bytes){0}; /* the next client, which only connects, has to be answered */
+    world_call(visit.loop, send_input, &visit);
+    world_run(world, NS_PER_MS);
     for (int i = 0; i < 3000 && !visit.answered; i++) world_run(world, 10 * NS_PER_MS);
-    world_run(world, 100 * NS_PER_MS);
     ASSERT(visit.answered && sim_cluster_finding(visit.cluster) == NULL);
     return 0;
 }
