@@ -146,7 +146,9 @@ static void check_value(struct check *c, struct bytes key)
     struct kv_run run;
     struct kv_key k;
     uint64_t rows = 0;
-    kv_run_init(&run, &(struct op){0}, c->view, NULL, NULL);
+    struct op_view view = *c->view;
+    view.get_front = view.get; /* a view that is checked needs only get and scan */
+    kv_run_init(&run, &(struct op){0}, &view, NULL, NULL);
     enum status st = kv_open_stored(&run, &k, key);
     if (st == ST_OK) st = kv_type_of(k.head.type)->check(&run, &k, &rows);
     const struct owner *o = st == ST_OK ? map_get(&c->owners, owner_key(&k.at, k.head.incarnation)) : NULL;
