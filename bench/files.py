@@ -1,12 +1,13 @@
 #!/usr/bin/python3
-"""Puts, gets and lists objects on three nodes each of Cairn, MinIO and SeaweedFS, and prints one table.
+"""Puts, gets and lists objects on three nodes of Cairn, on SeaweedFS and on MinIO, and prints one table.
 
     bench/files.py build/cairn [--peers DIR] [--scale 0.01]
 
 DIR holds the programs `minio` and `weed` (conda-forge: minio-server, seaweedfs); a system whose program is missing is
 left out. Cairn and MinIO sync before they answer. SeaweedFS is told to sync its volumes, and keeps its names on one
 node. MinIO only erasure-codes (2+1 here) and SeaweedFS only replicates as it writes, so each stands beside the Cairn
-bucket of the same redundancy. All get the same requests, from one process for each core.
+bucket of the same redundancy. All get the same requests, from one process for each core. MinIO is a single process
+with three drives, so it has no network between its pieces.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -168,13 +169,13 @@ def running(commands: Sequence[Sequence[object]], environment: dict[str, str], t
 
 
 def minio(program: Path, directory: Path) -> contextlib.AbstractContextManager[Target]:
-    ports = [free_port() for _ in range(3)]
-    drives = [f"http://127.0.0.1:{port}{directory}/{port}" for port in ports]
+    """One process with three drives: in a container MinIO does not form a cluster on loopback."""
+    port = free_port()
     environment = {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
                    "MINIO_CI_CD": "on", "MINIO_STORAGE_CLASS_STANDARD": "EC:1"}  # CI_CD: allows drives on the root disk
-    commands = [[program, "server", "--certs-dir", directory / "certs", "--address", f"127.0.0.1:{port}", *drives]
-                for port in ports]
-    return running(commands, environment, Target(ports, "bench"))
+    command = [program, "server", "--certs-dir", directory / "certs", "--address", f"127.0.0.1:{port}",
+               *(directory / f"drive-{i}" for i in range(3))]
+    return running([command], environment, Target([port], "bench"))
 
 
 def seaweedfs(program: Path, directory: Path) -> contextlib.AbstractContextManager[Target]:
