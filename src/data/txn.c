@@ -8,6 +8,7 @@
 #define RETRY_FOR_NS    (30 * NS_PER_S)
 #define RECHECK_KEYS    1000u /* at a time */
 #define DELETE_BATCH    1000u
+#define DELETE_REST     5u  /* times as long as a batch took */
 #define PRIORITY_RANDOM 20u /* bits below the time that a transaction began */
 
 void txn_begin(struct data_session *s, struct txn_options options)
@@ -455,8 +456,13 @@ enum status data_delete_range(struct data_session *s, uint32_t table, struct dat
 {
     struct range_deletion r = {.table = table, .range = range};
     struct buf from = {0};
-    enum status st;
-    while ((st = txn_run(s, TXN_READ_COMMITTED, delete_batch, &r, err)) == ST_OK && r.count != 0) {
+    enum status st = ST_OK;
+    while (st == ST_OK) {
+        uint64_t began_ns = env_now_ns(s->data->env);
+        st = txn_run(s, TXN_READ_COMMITTED, delete_batch, &r, err);
+        if (st != ST_OK || r.count == 0) break;
+        /* Nobody waits for this, and clients' requests wait behind each batch, so it rests for most of the time. */
+        st = data_sleep(s, MIN(DELETE_REST * (env_now_ns(s->data->env) - began_ns), NS_PER_S), err);
         buf_clear(&from);
         buf_put_bytes(&from, buf_view(&r.last));
         r.range.lo = buf_view(&from);
