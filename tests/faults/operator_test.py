@@ -116,6 +116,25 @@ class OperatorTest(unittest.TestCase):
                 for connection in idle:
                     connection.close()
 
+    def test_transactions_that_delete_run_on_a_full_disk(self) -> None:
+        with Cluster(CAIRN) as cluster:
+            node = cluster.nodes[0]
+            if shutil.disk_usage(node.directory).free > 2**39:
+                self.skipTest("the largest --disk-reserve does not make this disk count as full")
+            self.assertEqual(ask(node, "MSET", "a", "1", "b", "2", "c", "3"), b"+OK")
+            for table in ("kept", "dropped"):
+                cairn(node, "sql", f"CREATE TABLE {table} (id int PRIMARY KEY, name text UNIQUE)")
+                self.assertEqual(cairn(node, "sql", f"INSERT INTO {table} VALUES (1, 'a'), (2, 'b')"), "INSERT 0 2\n")
+            node.stop()
+            node.options += ["--disk-reserve", "1TiB"]
+            node.start()
+            wait_until(lambda: "is full" in cairn(node, "status"), "the disk counts as full")
+            wait_until(lambda: b"the disk is full" in ask(node, "MSET", "a", "4", "b", "5"), "writes are refused")
+            self.assertEqual(ask(node, "DEL", "a", "b", "c"), b":3")
+            self.assertIn("the disk is full", cairn(node, "sql", "INSERT INTO kept VALUES (3, 'c')"))
+            self.assertEqual(cairn(node, "sql", "DELETE FROM kept WHERE id = 1"), "DELETE 1\n")
+            self.assertEqual(cairn(node, "sql", "DROP TABLE dropped"), "DROP TABLE\n")
+
     def test_users_text_is_escaped(self) -> None:
         with Cluster(CAIRN, options=["--shards", "1", "--partitions", "1", "--zone", "a\x1b[2J\nb"]) as cluster:
             node = cluster.nodes[0]

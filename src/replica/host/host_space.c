@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
+#include "model/txn/txn.h"
 #include "replica/host/host_internal.h"
 
 /* Deletes come in bursts, and one compaction is for many of them: it waits until they pause, but not for ever. */
@@ -13,17 +14,40 @@
 #define GATHER_NS (10 * NS_PER_S)
 #define TIGHT_NS  (60 * NS_PER_S) /* the elements of deleted keys go in the background, after the first space is back */
 
-static bool only_deletes(struct bytes encoded)
+enum space_effect { MAY_GROW, KEEPS_SIZE, SHRINKS };
+
+/* A put of an empty value passes, because a drop in SQL leaves such marks for the work that follows it. */
+static enum space_effect effect_of_piece(const struct op *op)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    struct txn_item item;
+    bool makes_record;
+    enum space_effect effect = KEEPS_SIZE;
+    if (!txn_header_get(&body, &header)) return MAY_GROW;
+    for (struct reader items = reader_of(txn_items_of(op->opcode, body, &makes_record)); txn_item_get(&items, &item);) {
+        bool is_mark = item.kind == ITEM_PUT && item.value.n == 0;
+        if (item.kind == ITEM_DELETE) effect = SHRINKS;
+        else if (txn_item_writes(item.kind) && !is_mark) return MAY_GROW;
+    }
+    return effect;
+}
+
+static enum space_effect effect_of(struct bytes encoded)
 {
     struct op op;
-    return op_decode(encoded, &op) && kv_only_deletes(&op);
+    if (!op_decode(encoded, &op)) return MAY_GROW;
+    if (op.opcode == TXN_OP_PREPARE || op.opcode == TXN_OP_COMMIT) return effect_of_piece(&op);
+    /* The other ops end a transaction that is prepared already. Until they have run, its keys can't even be read. */
+    if (txn_is_op(op.opcode)) return KEEPS_SIZE;
+    return kv_only_deletes(&op) ? SHRINKS : MAY_GROW;
 }
 
 enum status space_admit(struct replica *r, const struct replica_request *write)
 {
     if (!log_full(r->host->log)) return ST_OK;
     /* Dropping a table, and adding a node, are changes of the catalog. */
-    if (r->table == TABLE_CATALOG || only_deletes(write->op)) return ST_OK;
+    if (r->table == TABLE_CATALOG || effect_of(write->op) != MAY_GROW) return ST_OK;
     return replica_has_fit_successor(r) && !MUTATION("full_disk_leads_on") ? ST_BUSY : ST_DISK_FULL;
 }
 
@@ -38,7 +62,7 @@ void space_note_entry(struct replica *r, const struct entry *e)
     if (e->kind != ENTRY_OPS || !space_is_tight(r->host)) return;
     struct reader ops = reader_of(entry_data(e));
     for (uint64_t count = reader_varint(&ops); count > 0 && !ops.failed; count--) {
-        if (!only_deletes(reader_lp(&ops))) continue;
+        if (effect_of(reader_lp(&ops)) != SHRINKS) continue;
         uint64_t now_ns = host_now(r->host);
         if (id_queue_count(&space->shrunk) == 0) space->first_delete_ns = now_ns;
         space->compact_ns = MIN(now_ns + QUIET_NS, space->first_delete_ns + GATHER_NS);
