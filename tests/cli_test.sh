@@ -130,8 +130,8 @@ says 'cairn [0-9]+\.[0-9]+\.[0-9]+' version
 says 'cairn [0-9]' --version
 says '--value-max SIZE.*16MiB' help serve
 says '--pipeline' bench --help
-says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*$' table salt --help
-says '^cairn table unsalt NAME KEY.*--no-wait [^-]*$' help table unsalt
+says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*--tls DIR [^-]*$' table salt --help
+says '^cairn table unsalt NAME KEY.*--no-wait [^-]*--tls DIR [^-]*$' help table unsalt
 expect 2 "no command 'sevre'.*Did you mean 'cairn serve'" sevre
 expect 2 "no command 'xyzzy'.*cairn help" xyzzy
 expect 2 "no command 'xyzzy'" help xyzzy
