@@ -10,6 +10,7 @@ ROUNDS = ("engine", "log")  # where the data of a round lies when the nodes are 
 class Workload:
     name: str
     cluster_version: int  # the oldest that can run it
+    refusal: str  # what an older cluster answers
     lines: list[tuple[str, str]]  # verb, step
 
     def steps(self, wanted_verb: str, round_name: str = ROUNDS[0]) -> list[str]:
@@ -18,10 +19,13 @@ class Workload:
 
 def read_workload(path: Path) -> Workload:
     version, tables, lines = 0, ["default"], []
+    refusal = "not until all nodes are upgraded"
     for text in path.read_text().splitlines():
         verb, _, rest = text.partition(" ")
         if verb == "version":
             version = int(rest)
+        elif verb == "refusal":
+            refusal = rest
         elif verb == "tables":
             tables = rest.split()
         elif verb in ("setup", "write", "check", "history", "volumes"):
@@ -30,7 +34,7 @@ def read_workload(path: Path) -> Workload:
         else:
             assert verb in ("", "#"), f"{path}: '{verb}' is no verb of a workload"
     assert version != 0, f"{path} does not name its cluster version"
-    return Workload(path.stem, version, lines)
+    return Workload(path.stem, version, refusal, lines)
 
 
 def all_workloads() -> list[Workload]:

@@ -83,7 +83,7 @@ def check_new_features_wait(cluster, node):
     for workload in all_workloads():
         if workload.cluster_version > 1:
             outputs = [str(run_step(node, step).output) for step in workload.steps("setup") + workload.steps("write")]
-            assert any("not until all nodes are upgraded" in output for output in outputs), (workload.name, outputs)
+            assert any(workload.refusal in output for output in outputs), (workload.name, outputs)
     cluster.wait_healthy()
 
 
