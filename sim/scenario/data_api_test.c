@@ -127,6 +127,31 @@ static void test_a_transaction_sees_its_own_writes(void **state)
     finish(&g);
 }
 
+/* The number of keys that are kept shifts the border between the pieces. */
+static void insert_and_delete_in_pieces(struct actor *a)
+{
+    char key[16];
+    for (unsigned kept = 0; kept < 2; kept++) {
+        begin(a, TXN_READ_COMMITTED);
+        if (kept != 0) put(a, "b", "2");
+        for (unsigned i = 0; i < 1500; i++) {
+            snprintf(key, sizeof key, "b%04u", i);
+            OK(data_insert(a->s, a->table, K(key), K("gone"), &a->err));
+            OK(data_delete(a->s, a->table, K(key), &a->err));
+        }
+        OK(txn_commit(a->s, &a->err));
+        SCANS(0, "a=1 b=2 y=3 z=4 ");
+    }
+}
+
+static void test_a_key_that_is_inserted_and_deleted_stays_away(void **state)
+{
+    struct rig g;
+    start(&g, 1);
+    actor_run(&g, 1, &(struct actor){0}, insert_and_delete_in_pieces);
+    finish(&g);
+}
+
 static void write_much(struct actor *a)
 {
     enum { ROWS = 30000 };
@@ -352,6 +377,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_transaction_sees_its_own_writes),
+        cmocka_unit_test(test_a_key_that_is_inserted_and_deleted_stays_away),
         cmocka_unit_test(test_a_large_transaction_spills_and_commits_in_pieces),
         cmocka_unit_test(test_a_snapshot_is_pinned_for_as_long_as_it_is_read),
         cmocka_unit_test(test_a_lock_makes_others_wait),

@@ -22,6 +22,7 @@ struct participant {
     struct buf piece; /* still being filled */
     unsigned items, incarnations;
     bool writes;
+    bool ends_with_insert;
     bool sent, prepared; /* a PREPARE was sent; one has succeeded */
 };
 
@@ -106,9 +107,12 @@ static void close_piece(struct commit *c, size_t i)
 static void append_item(struct commit *c, size_t i, const struct txn_item *item)
 {
     struct participant *p = participant(c, i);
-    if (p->items >= c->txn->data->options.piece_items || p->incarnations == TXN_PIECE_INCARNATIONS ||
-        p->piece.n + item->value.n > PIECE_BYTES)
+    /* Pieces are applied in any order, so a key that was inserted and then deleted must have both items in one. */
+    bool stays = p->ends_with_insert && item->kind == ITEM_DELETE;
+    if (!stays && (p->items >= c->txn->data->options.piece_items || p->incarnations == TXN_PIECE_INCARNATIONS ||
+                   p->piece.n + item->value.n > PIECE_BYTES))
         close_piece(c, i);
+    p->ends_with_insert = item->kind == ITEM_INSERT;
     size_t before = p->piece.n;
     txn_item_put(item, &p->piece);
     c->buffered += p->piece.n - before;
@@ -256,7 +260,9 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
     calls_run(c->txn->data, calls, count);
     for (size_t i = 0; i < count; i++) {
         c->buffered -= pieces[i].items.n;
-        if (st == ST_OK) st = take_prepared(c, &pieces[i], &calls[i], err);
+        /* A PREPARE that may still arrive rules out another attempt: see prepare_to_retry. */
+        if (st == ST_OK || (st == ST_BUSY && calls[i].status == ST_OUTCOME_UNKNOWN))
+            st = take_prepared(c, &pieces[i], &calls[i], err);
         call_deinit(&calls[i]);
         buf_deinit(&pieces[i].items);
     }
@@ -481,12 +487,14 @@ static void clear_attempt(struct commit *c)
     c->txn->attempt = 0;
 }
 
+/* No record of the last attempt may be left: it would block the next, and no leader recovers it while its transaction is alive. */
 static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct error *err)
 {
     struct resolution abort = resolution_of(c);
     abort.flags = TXN_FLAG_KEEP_LOCKS;
-    resolution_run(&abort);
+    bool aborted = resolution_run(&abort);
     clear_attempt(c);
+    if (!aborted) return error_set(err, ST_UNAVAILABLE, "a partition of the transaction did not answer in time");
     if (c->locked_mode == LOCK_NONE) return wait_a_moment(c, err);
     struct buf results = {0};
     struct fetch f = {.table = &c->locked_table,

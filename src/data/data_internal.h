@@ -235,7 +235,7 @@ struct resolution {
     struct txn_address decider;
 };
 /* Both take over r->participants. What they cannot finish, the partitions' leaders report as abandoned. */
-void resolution_run(struct resolution *r);
+bool resolution_run(struct resolution *r); /* false: a partition could not be reached */
 void resolution_start(const struct resolution *r);
 
 /* ---- remote_view.c: ops of the key-value model, run at the coordinator ---- */

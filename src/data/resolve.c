@@ -41,15 +41,16 @@ static bool resolve_round(struct resolution *r)
     return reached;
 }
 
-void resolution_run(struct resolution *r)
+bool resolution_run(struct resolution *r)
 {
     bool reached = true;
     while (r->participants.n != 0) reached = resolve_round(r) && reached;
     buf_deinit(&r->participants);
-    if (!r->has_decision || (!reached && !MUTATION("txn_decision_forgotten_early"))) return;
+    if (!r->has_decision || (!reached && !MUTATION("txn_decision_forgotten_early"))) return reached;
     struct call forget;
     call_init(&forget, &r->decider, TXN_OP_FORGET, header_of(r));
     call_send(r->data, &forget);
+    return reached;
 }
 
 static void run_started(void *resolution)

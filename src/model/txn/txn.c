@@ -176,11 +176,13 @@ const struct op_model txn_model = {
 struct plain_keys {
     const struct op_view *view;
     struct intents intents;
+    size_t count;
 };
 
 static bool add_plain_key(void *ctx, struct bytes key, bool read)
 {
     struct plain_keys *keys = ctx;
+    keys->count++;
     intents_add_key(&keys->intents, keys->view, key, read ? INTENT_READ : INTENT_DELETE);
     return true;
 }
@@ -191,11 +193,14 @@ static bool reads_all_keys(uint16_t opcode)
            opcode == KV_RANGE;
 }
 
-static enum status check_intents(struct op_view *view, struct intents *intents)
+static const struct intent ALL_KEYS = {INTENT_READ, {(const uint8_t *)"", 0}, {(const uint8_t *)"\xff\xff\xff\xff", 4}};
+
+/* Heeds the records that were prepared up to a time; 0: all. */
+static enum status check_intents(struct op_view *view, struct intents *intents, hlc_t up_to)
 {
     uint64_t priority;
     struct intent_query query = {.intents = buf_view(&intents->encoded),
-                                 .prepared_up_to = view->intents_up_to != 0 ? view->intents_up_to : UINT64_MAX};
+                                 .prepared_up_to = up_to != 0 ? up_to : UINT64_MAX};
     enum status st = intents->count != 0 ? txn_directory_blocks(view, &query, &priority) : ST_OK;
     buf_deinit(&intents->encoded);
     return st;
@@ -206,10 +211,12 @@ enum status txn_check_plain(const struct op *op, struct op_view *view)
     struct plain_keys keys = {.view = view};
     if (op->opcode == KV_HANDOVER) return ST_LOCKED; /* records are not handed over */
     if (view->put == NULL && MUTATION("txn_reader_ignores_intents")) return ST_OK;
-    if (reads_all_keys(op->opcode))
-        intents_add(&keys.intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
+    if (reads_all_keys(op->opcode)) intents_add(&keys.intents, ALL_KEYS);
     else op_keys(op, add_plain_key, &keys);
-    return check_intents(view, &keys.intents);
+    /* A read may pass over transactions that were prepared after it arrived, which keeps it from starving. A read of several keys
+     * may not: it could see a write that depends on such a transaction. The time 1 is that of levels which heed no intents. */
+    bool heeds_all = keys.count > 1 && view->intents_up_to != 1;
+    return check_intents(view, &keys.intents, heeds_all ? 0 : view->intents_up_to);
 }
 
 /* These ops find their keys as they go, so they run on an overlay, which is checked before it is written. */
@@ -223,7 +230,12 @@ static enum status run_sweeping(const struct op *op, struct op_view *view, struc
     for (struct row_node *n = row_tree_first(&overlay.writes); st == ST_OK && n != NULL; n = row_tree_next(n))
         if (row_parse(n->key, &parts) && parts.space == SPACE_HEAD)
             intents_add(&written, (struct intent){.mode = INTENT_DELETE, .lo = n->key});
-    if (st == ST_OK) st = check_intents(view, &written);
+    if (st == ST_OK) st = check_intents(view, &written, 0);
+    if (st == ST_OK && op->opcode == KV_FLUSH) { /* an acknowledged transaction may have yet to create its keys */
+        struct intents all = {0};
+        intents_add(&all, ALL_KEYS);
+        st = check_intents(view, &all, 0);
+    }
     if (st == ST_OK) op_overlay_commit(&overlay);
     op_overlay_deinit(&overlay);
     return st;
