@@ -46,6 +46,7 @@ struct script {
     struct rng rng;
     uint64_t began_ns, waited_ns; /* waited: what does not count against its time */
     uint64_t ticks;
+    uint64_t comparisons; /* by table.sort */
     const char *ended_by; /* not NULL: why the script is being stopped */
     enum status failure;  /* not ST_OK: of its transaction */
     int error_line;

@@ -10,10 +10,12 @@
 #include <lualib.h>
 #include <math.h>
 
-#define GLOBALS        "globals" /* in the registry: the hidden table */
-#define READ_ONLY      "Attempt to modify a readonly table"
-#define SORT_TICK_MIN  4096 /* elements */
-#define JSON_BYTES_MAX (64u << 20)
+#define GLOBALS          "globals" /* in the registry: the hidden table */
+#define READ_ONLY        "Attempt to modify a readonly table"
+#define WALK_TICK_MIN    4096                     /* elements */
+#define ARRAY_LENGTH_MAX (SCRIPT_MEMORY_MAX / 16) /* more elements would not fit the memory of a script */
+#define TICK_COMPARISONS 64
+#define JSON_BYTES_MAX   (64u << 20)
 
 static int refuse_write(lua_State *lua) { return luaL_error(lua, READ_ONLY); }
 
@@ -73,27 +75,62 @@ static int write_unless_protected(lua_State *lua)
     return call_wrapped(lua);
 }
 
-/* Lua moves every index between the position and the end, however few of them are in use. */
-static int table_insert(lua_State *lua)
+/* For functions that visit every index up to a table's length. A few keys far apart can make that length enormous. */
+static int walk_array(lua_State *lua)
 {
-    if (lua_gettop(lua) == 3) luaL_argcheck(lua, luaL_checkint(lua, 2) >= -SORT_TICK_MIN, 2, "position out of bounds");
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    size_t length = lua_objlen(lua, 1);
+    luaL_argcheck(lua, length <= ARRAY_LENGTH_MAX, 1, "the array is too long");
+    if (length >= WALK_TICK_MIN) script_tick(lua);
     return write_unless_protected(lua);
 }
 
+/* Lua moves every index between the position and the end, however few of them are in use. */
+static int table_insert(lua_State *lua)
+{
+    if (lua_gettop(lua) != 3) return write_unless_protected(lua);
+    luaL_argcheck(lua, luaL_checkint(lua, 2) >= -WALK_TICK_MIN, 2, "position out of bounds");
+    return walk_array(lua);
+}
+
+/* The upvalue is the script's comparison, or nil. */
 static int compare_and_tick(lua_State *lua)
 {
-    if (rng_chance(&script_of(lua)->rng, 64)) script_tick(lua);
+    if (++script_of(lua)->comparisons % TICK_COMPARISONS == 0) script_tick(lua);
+    if (!lua_isnil(lua, lua_upvalueindex(1))) return call_wrapped(lua);
     lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
     return 1;
 }
 
+/* Only a comparison written in Lua reaches the hook by itself. Even a short array takes long to sort if its strings are long. */
 static int table_sort(lua_State *lua)
 {
     luaL_checktype(lua, 1, LUA_TTABLE);
-    if (lua_objlen(lua, 1) >= SORT_TICK_MIN && lua_isnoneornil(lua, 2)) {
-        lua_settop(lua, 1);
-        lua_pushcfunction(lua, compare_and_tick);
-    }
+    lua_settop(lua, 2);
+    if (lua_isnil(lua, 2) || lua_iscfunction(lua, 2)) lua_pushcclosure(lua, compare_and_tick, 1);
+    return call_wrapped(lua);
+}
+
+/* Lua's own counts the results in an int, and writes beyond its stack when that overflows. */
+static int unpack_range(lua_State *lua)
+{
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    int64_t first = luaL_optint(lua, 2, 1), last = luaL_optint(lua, 3, (lua_Integer)lua_objlen(lua, 1));
+    if (first > last) return 0;
+    if (last - first >= LUAI_MAXCSTACK || !lua_checkstack(lua, (int)(last - first + 1)))
+        return luaL_error(lua, "too many results to unpack");
+    for (int64_t i = first; i <= last; i++) lua_rawgeti(lua, 1, (int)i);
+    return (int)(last - first + 1);
+}
+
+/* A script is stopped from within the hook, where Lua calls no further hooks: nothing could stop a handler that ran there. */
+static int handle_unless_ended(lua_State *lua) { return script_of(lua)->ended_by != NULL ? 1 : call_wrapped(lua); }
+
+static int call_with_handler(lua_State *lua)
+{
+    luaL_checkany(lua, 2);
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, handle_unless_ended, 1);
     return call_wrapped(lua);
 }
 
@@ -253,7 +290,7 @@ static void add_base(lua_State *lua)
     static const char *const kept[] = {"assert",     "collectgarbage", "error",        "getmetatable", "ipairs",
                                        "loadstring", "next",           "pairs",        "rawequal",     "rawget",
                                        "rawset",     "select",         "setmetatable", "tonumber",     "tostring",
-                                       "type",       "unpack",         "xpcall",       "_G",           "_VERSION"};
+                                       "type",       "xpcall",         "_G",           "_VERSION"};
     open_library(lua, luaopen_base, "");
     lua_settop(lua, 1);
     for (size_t i = 0; i < ARRAY_COUNT(kept); i++) {
@@ -264,6 +301,8 @@ static void add_base(lua_State *lua)
     wrap(lua, "setmetatable", write_unless_protected);
     wrap(lua, "loadstring", load_string);
     wrap(lua, "collectgarbage", collect_garbage);
+    wrap(lua, "xpcall", call_with_handler);
+    set_function(lua, "unpack", unpack_range);
     set_function(lua, "pcall", protected_call);
 }
 
@@ -271,6 +310,8 @@ static void add_standard_libraries(lua_State *lua)
 {
     open_library(lua, luaopen_table, "table");
     wrap(lua, "insert", table_insert);
+    wrap(lua, "remove", walk_array);
+    wrap(lua, "foreachi", walk_array);
     wrap(lua, "sort", table_sort);
     add_library(lua, "table");
 
