@@ -11,11 +11,12 @@
 #include "model/result.h"
 #include "replica/host/host_internal.h"
 
-#define READ_SLOTS    (1u << 20)
-#define SAMPLE_MIN    128u
-#define SAMPLE_MAX    4096u
-#define SAMPLE_FACTOR 16u   /* keys looked at for each that has to go */
-#define AVERAGE_KEYS  1024u /* the average size is of about so many keys */
+#define READ_SLOTS       (1u << 20)
+#define SAMPLE_MIN       128u
+#define SAMPLE_MAX       4096u
+#define SAMPLE_FACTOR    16u                             /* keys looked at for each that has to go */
+#define AVERAGE_KEYS     1024u                           /* the average size is of about so many keys */
+#define SETTLING_SAMPLES (4 * AVERAGE_KEYS / SAMPLE_MIN) /* after which the average has caught up with a change */
 
 /* What this store knows of one partition of a cache table. */
 struct cache {
@@ -24,6 +25,7 @@ struct cache {
     double key_bytes;
     uint64_t averaged;        /* keys that key_bytes stands for */
     uint64_t sampled_applied; /* the partition's applied index when the last sample was asked for */
+    unsigned samples_left;    /* to be taken even if nothing more is written */
 };
 
 struct eviction {
@@ -83,7 +85,7 @@ bool eviction_due(const struct replica *r)
     const struct cache *cache = cache_of(r);
     if (d == NULL) return false;
     return cache == NULL || excess_keys(r, d, cache) != 0 ||
-           (d->bytes_max != 0 && cache->sampled_applied != r->applied);
+           (d->bytes_max != 0 && (cache->sampled_applied != r->applied || cache->samples_left != 0));
 }
 
 /* ---- reads ---- */
@@ -225,6 +227,8 @@ void eviction_sweep(struct replica *r)
         cache->cursor = (uint64_t)r->lo.slot << 48;
     uint64_t body[] = {cache->cursor, MIN(MAX(excess_keys(r, d, cache) * SAMPLE_FACTOR, SAMPLE_MIN), SAMPLE_MAX)};
     unsigned sweeps = r->sweeps;
+    if (cache->sampled_applied != r->applied) cache->samples_left = SETTLING_SAMPLES;
+    else if (cache->samples_left != 0) cache->samples_left--;
     cache->sampled_applied = r->applied;
     round_submit(round_new(r), KV_SAMPLE, bytes_of(body, sizeof body), on_sampled);
     r->jobs += r->sweeps - sweeps;
