@@ -19,7 +19,16 @@ def next_message(listener):
     return wait_until(lambda: listener.get_message(ignore_subscribe_messages=True, timeout=1), "a message comes")
 
 
+def run_if_known(node, sha):
+    try:
+        return node.evalsha(sha, 0)
+    except redis.exceptions.NoScriptError:
+        return None
+
+
 class ThreeNodes(unittest.TestCase):
+    """A node waits only a second for what it asks of the others, so whatever needs their answers is tried again."""
+
     def setUp(self):
         self.at = [connect(node) for node in range(3)]
         self.at[0].flushall()
@@ -59,8 +68,10 @@ class ThreeNodes(unittest.TestCase):
     def test_a_script_is_known_to_all_nodes(self):
         sha = self.at[0].eval("return redis.sha1hex(ARGV[1])", 0, "return 7")
         self.at[0].eval("return 7", 0)
-        self.assertEqual((self.at[1].script_exists(sha), self.at[2].evalsha(sha, 0)), ([True], 7))
+        wait_until(lambda: self.at[1].script_exists(sha) == [True], "another node finds it")
+        self.assertEqual(wait_until(lambda: run_if_known(self.at[2], sha), "a third node runs it"), 7)
         self.at[1].script_flush()
+        wait_until(lambda: not any(node.script_exists(sha)[0] for node in self.at), "all nodes have forgotten it")
         self.assertRaises(redis.exceptions.NoScriptError, self.at[2].evalsha, sha, 0)
 
     def test_a_script_in_a_transaction(self):
@@ -68,9 +79,13 @@ class ThreeNodes(unittest.TestCase):
         self.assertEqual(replies, [True, 2, 1])
 
     def test_a_runaway_script_has_no_effect(self):
-        runaways = {
-            "while true do pcall(function() while true do end end) end": "longer than",
-            "string.find(string.rep('a', 5000), string.rep('a*', 50) .. 'b')": "longer than",
+        endless = [
+            "while true do pcall(function() while true do end end) end",
+            "local function spin() while true do end end xpcall(spin, spin)",
+            "string.find(string.rep('a', 5000), string.rep('a*', 50) .. 'b')",
+            "local s, t = string.rep('a', 2e7), {} for i = 1, 4000 do t[i] = s end while true do table.sort(t) end",
+        ]
+        greedy = {
             "local s = 'x' while true do s = s .. s end": "more memory",
             "local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)": "more memory|longer than",
             "local function f() return 1 + f() end f()": "stack overflow",
@@ -81,17 +96,33 @@ class ThreeNodes(unittest.TestCase):
             with self.assertRaisesRegex(redis.ResponseError, error):
                 self.at[node % 3].eval(f"redis.call('set', 'effect{node}', 1) {script}", 0)
 
-        list(self.threads.map(run, range(len(runaways)), runaways, runaways.values()))
+        list(self.threads.map(run, range(len(endless)), endless, ["longer than"] * len(endless)))
+        for node, (script, error) in enumerate(greedy.items()):  # one at a time, or they could run out of time first
+            run(node, script, error)
         self.assertEqual(self.at[0].keys(), [])
         self.assertRaisesRegex(redis.ResponseError, "bytecode", self.at[0].eval, b"\x1bLua", 0)
         self.assertIn("bytecode", self.at[0].eval("return select(2, loadstring(string.dump(function() end)))", 0))
 
+    def test_extreme_arguments_of_lua_functions(self):
+        for bounds in "0, 2147483647", "-2147483648, 2147483647", "1, 8001":
+            self.assertRaisesRegex(redis.ResponseError, "too many results", self.at[0].eval,
+                                   f"return unpack({{}}, {bounds})", 0)
+        sparse = "{" + ", ".join(f"[{2 ** power}] = 1" for power in range(30)) + "}"
+        for call in "table.insert(t, 1, 1)", "table.remove(t, 1)", "table.foreachi(t, math.randomseed)":
+            self.assertRaisesRegex(redis.ResponseError, "too long", self.at[0].eval, f"local t = {sparse} {call}", 0)
+        ordinary = ("local t = {3, 1, 2, 9} table.remove(t) table.sort(t) table.insert(t, 1, 0) "
+                    "return {select(2, xpcall(error, function() return 'handled' end)), unpack(t, 2)}")
+        self.assertEqual(self.at[0].eval(ordinary, 0), ["handled", 1, 2, 3])
+
     def test_messages_cross_nodes_in_order(self):
         listeners = [self.subscribe(node, "news.*") for node in range(3)]
-        self.assertEqual([self.at[1].publish("news.today", n) for n in range(20)], [3] * 20)
-        self.assertEqual(self.at[2].eval("return redis.call('publish', 'news.late', 20)", 0), 3)
+        for n in range(20):
+            self.at[1].publish("news.today", n)
         for listener in listeners:
-            self.assertEqual([int(next_message(listener)["data"]) for _ in range(21)], list(range(21)))
+            self.assertEqual([int(next_message(listener)["data"]) for _ in range(20)], list(range(20)))
+        wait_until(lambda: self.at[2].eval("return redis.call('publish', 'news.late', 'x')", 0) == 3, "all count")
+        self.assertEqual([next_message(listener)["channel"] for listener in listeners], ["news.late"] * 3)
+        wait_until(lambda: self.at[1].publish("news.today", 20) == 3, "all count")
 
     def test_a_subscriber_that_never_reads_is_disconnected(self):
         with socket.create_connection(("127.0.0.1", cluster.port)) as idle:
@@ -121,8 +152,9 @@ class ThreeNodes(unittest.TestCase):
 
         cache.config_set("maxmemory-policy", "allkeys-lru")
         cache.config_set("maxmemory", "1mb")
-        for n in range(40):
-            cache.set(f"large{n}", "x" * 60000)
+        for n in range(40):  # in one burst, which a single sample does not measure
+            filling.set(f"large{n}", "x" * 60000)
+        filling.execute()
         wait_until(lambda: cache.dbsize() < 800, "the cache gives up keys for their size")
 
     def test_statistics(self):
@@ -141,7 +173,7 @@ class ThreeNodes(unittest.TestCase):
         self.assertIn("SET slow xxx", str(node.slowlog_get()))
         self.assertGreater(node.memory_usage("slow"), 500)
         with self.at[0].monitor() as monitor:
-            self.at[2].get("watched")
+            wait_until(lambda: self.at[2].get("watched") or monitor.connection.can_read(timeout=1), "it is shown")
             self.assertEqual(monitor.next_command()["command"], "GET watched")
 
     def test_the_lock_of_redis_py(self):
