@@ -182,12 +182,14 @@ static void use_sample(struct replica *r, const struct table_definition *d, stru
     struct cache *cache = cache_of(r);
     struct buf candidates = {0};
     uint64_t policy = d->extra[TABLE_EXTRA_EVICTION], now = now_ms(r);
+    /* A partition with few keys has small samples, and its average must settle in as many of them. */
+    uint64_t averaged_max = MIN((uint64_t)r->counters.keys, SAMPLE_MIN) * (AVERAGE_KEYS / SAMPLE_MIN);
     cache->cursor = reader_u64(&sample);
     while (reader_left(&sample) != 0) {
         struct candidate c = {.key = reader_lp(&sample)};
         c.version = reader_u64(&sample);
         uint64_t expiry_ms = reader_u64(&sample), bytes = reader_u64(&sample);
-        cache->averaged = MIN(cache->averaged + 1, AVERAGE_KEYS);
+        cache->averaged = MIN(cache->averaged + 1, averaged_max);
         cache->key_bytes += ((double)bytes - cache->key_bytes) / (double)cache->averaged;
         if (expiry_ms == 0 && eviction_needs_expiry(policy)) continue;
         if (cache->by_recency) c.value = last_use_ms(r, &c, now);

@@ -155,7 +155,7 @@ class ThreeNodes(unittest.TestCase):
         for n in range(40):  # in one burst, which a single sample does not measure
             filling.set(f"large{n}", "x" * 60000)
         filling.execute()
-        wait_until(lambda: cache.dbsize() < 800, "the cache gives up keys for their size")
+        wait_until(lambda: len(cache.keys("large*")) <= 24, "about a megabyte is left")
 
     def test_statistics(self):
         node = self.at[1]
