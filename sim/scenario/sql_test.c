@@ -37,13 +37,13 @@ static const char *const schema_changes[] = {
     "DROP INDEX IF EXISTS by_tag",
 };
 
-enum role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
+enum client_role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
 
 struct workload;
 
 struct client {
     struct workload *workload;
-    enum role role;
+    enum client_role role;
     struct env_loop *loop;
     struct env_stream *stream;
     struct env_timer timer; /* for the next request, or for the answer to this one */
@@ -216,7 +216,7 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
     for (size_t i = 0; i < CLIENTS; i++) {
         struct client *client = &workload->clients[i];
         *client = (struct client){
-            .workload = workload, .role = (enum role)MIN(i, (size_t)ROLE_WRITER), .loop = loops[0]};
+            .workload = workload, .role = (enum client_role)MIN(i, (size_t)ROLE_WRITER), .loop = loops[0]};
         env_timer_init(client->loop, &client->timer, on_timer);
         rest(client);
     }

@@ -5,7 +5,7 @@
 #include "sim/workload/recovery.h"
 
 enum { NODES = 5, PARTITION = 2 };
-enum role { PRIMARY, SECOND, THIRD, SPARE, OTHER_SPARE }; /* at the start; the spares have no replica */
+enum node_role { PRIMARY, SECOND, THIRD, SPARE, OTHER_SPARE }; /* at the start; the spares have no replica */
 
 static struct {
     struct rig g;
@@ -15,7 +15,7 @@ static struct {
 
 static void run(unsigned seconds) { world_run(t.g.w, seconds * NS_PER_S); }
 
-static bool answers(enum role at, const char *command, const char *begins)
+static bool answers(enum node_role at, const char *command, const char *begins)
 {
     return strncmp(console_ask(&t.at[at], command, 1), begins, strlen(begins)) == 0;
 }
@@ -54,17 +54,17 @@ static bool end(void)
     return good;
 }
 
-static void kill_node(enum role role) { server_crash(t.node[role], SIM_KILL); }
+static void kill_node(enum node_role role) { server_crash(t.node[role], SIM_KILL); }
 
-static void bring_back(enum role role)
+static void bring_back(enum node_role role)
 {
     server_restart_later(t.node[role], NS_PER_MS);
     run(10);
 }
 
-static void leave_only(enum role survivor)
+static void leave_only(enum node_role survivor)
 {
-    for (enum role role = PRIMARY; role <= THIRD; role++)
+    for (enum node_role role = PRIMARY; role <= THIRD; role++)
         if (role != survivor) kill_node(role);
     run(4);
 }
@@ -72,7 +72,7 @@ static void leave_only(enum role survivor)
 /* The primary and the second replica, a majority, keep each other. */
 static void cut_off_majority(void)
 {
-    for (enum role role = THIRD; role <= OTHER_SPARE; role++) {
+    for (enum node_role role = THIRD; role <= OTHER_SPARE; role++) {
         net_cut_both(t.node[PRIMARY]->machine, t.node[role]->machine);
         net_cut_both(t.node[SECOND]->machine, t.node[role]->machine);
     }
@@ -80,8 +80,8 @@ static void cut_off_majority(void)
 
 static void test_any_one_survives(void **state)
 {
-    for (enum role survivor = PRIMARY; survivor <= THIRD; survivor++) {
-        enum role next = (survivor + 1) % 3;
+    for (enum node_role survivor = PRIMARY; survivor <= THIRD; survivor++) {
+        enum node_role next = (survivor + 1) % 3;
         begin(1 + survivor, "primary:sync");
         leave_only(survivor);
         expect("INCR n", "2");
@@ -142,7 +142,7 @@ static bool majority_is_fenced(uint64_t seed)
 {
     take_over_from_majority(seed);
     if (answers(PRIMARY, "GET n", "1")) return false;
-    for (enum role spare = SPARE; spare <= OTHER_SPARE;
+    for (enum node_role spare = SPARE; spare <= OTHER_SPARE;
          spare++) { /* now it has the catalog, and the survivor is alone */
         net_cut_both(t.node[spare]->machine, t.node[THIRD]->machine);
         net_heal_both(t.node[spare]->machine, t.node[PRIMARY]->machine);

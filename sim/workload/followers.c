@@ -14,10 +14,10 @@
 #define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
 #define TABLE     "followed"
 
-enum role { AUDITOR, WRITER, FOLLOWER };
+enum client_role { AUDITOR, WRITER, FOLLOWER };
 /* What a follower asks for. */
 static const struct {
-    enum role role;
+    enum client_role role;
     const char *filter;
 } workers[] = {{AUDITOR, ""},  {WRITER, ""},           {WRITER, ""},        {WRITER, ""},
                {FOLLOWER, ""}, {FOLLOWER, "PREFIX a"}, {FOLLOWER, "KEY b3"}};
@@ -46,7 +46,7 @@ struct events {
 struct worker {
     struct sim_followers *all;
     unsigned number;
-    enum role role;
+    enum client_role role;
     enum step step;
     struct caller caller;
     bool sent;

@@ -19,8 +19,8 @@
 #define SETTLE_NS (10 * NS_PER_S) /* by then nothing that a client asked for is under way any more */
 #define NOBODY    UINT32_MAX
 
-enum role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER, OPERATOR };
-static const enum role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,    CONSUMER,
+enum client_role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER, OPERATOR };
+static const enum client_role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,    CONSUMER,
                                   CONSUMER, COUNTER,  COUNTER,  OWNER,  PLAIN_OWNER, OPERATOR};
 
 /* The tables whose keys lie in all partitions. */
@@ -79,7 +79,7 @@ struct list_of {
 struct worker {
     struct sim_streams *all;
     uint32_t number;
-    enum role role;
+    enum client_role role;
     enum step step;
     struct caller caller;
     bool sent;

@@ -81,6 +81,13 @@ static const struct cli_command commands[] = {
     {"restore", "--from CHECKPOINT --data DIR", "creates the data directory of a new cluster from a checkpoint",
      "Reads and checks every row. The new cluster has one node and its own id; other nodes can then join it.",
      restore_main, restore_help},
+    {"user",
+     "list | whoami | create NAME | create-role NAME | drop NAME | password NAME | grant NAME … | revoke NAME … | "
+     "key NAME | drop-key NAME KEY | cluster-key",
+     "manages users, roles, grants and access keys",
+     "The first user locks the cluster, and must have --role admin. A grant is a role, or read, write or admin on one\n"
+     "table, database or bucket. 'key' makes an access key for S3 and a bearer token for HTTP, and shows them once.",
+     user_main, user_help},
     {"cert", "HOST[,NAME …] …  [--dir DIR] [--days N]", "makes a certificate authority and the certificates of nodes",
      "Each argument is one node: the host names and IP addresses by which clients reach it. The node's files go to\n"
      "DIR/HOST. Run it again to add a node or to renew a certificate; a running node notices new files by itself.",

@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 #include "base/units.h"
 
+#include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -157,13 +158,11 @@ bool cli_options(const struct cli_option *options, size_t count, int *argc, char
     return !connects(options, count) || connection_prepare();
 }
 
-static void print_options(const struct cli_option *options, size_t count)
+static void print_option(const struct cli_option *option)
 {
-    for (size_t i = 0; i < count; i++) {
-        char left[64];
-        snprintf(left, sizeof left, "--%s %s", options[i].name, options[i].argument != NULL ? options[i].argument : "");
-        printf("  %-26s %s\n", left, options[i].help);
-    }
+    char left[64];
+    snprintf(left, sizeof left, "--%s %s", option->name, option->argument != NULL ? option->argument : "");
+    printf("  %-26s %s\n", left, option->help);
 }
 
 void cli_options_help(const struct cli_option *options, size_t count)
@@ -171,8 +170,10 @@ void cli_options_help(const struct cli_option *options, size_t count)
     size_t shared_count;
     const struct cli_option *shared = connection_options(&shared_count);
     printf("Options:\n");
-    print_options(options, count);
-    if (connects(options, count)) print_options(shared, shared_count);
+    for (size_t i = 0; i < count; i++) {
+        print_option(&options[i]);
+        for (size_t k = 0; connects(&options[i], 1) && k < shared_count; k++) print_option(&shared[k]);
+    }
 }
 
 /* ---- numbers for people ---- */
@@ -232,9 +233,23 @@ int cli_http(const char *address, const char *method, const char *path, struct b
 {
     struct env *env = env_real_new();
     struct call c = {.loop = env_real_loop_new(env), .out = out, .err = err};
-    http_call(c.loop, address, method, path, body, 64u << 20, timeout_ns, on_answer, &c);
+    http_call_start(c.loop, &(struct http_call_options){address, method, path, connection_http_header(), body,
+                                                        64u << 20, timeout_ns, .done = on_answer, .ctx = &c});
     env_real_loop_run(c.loop);
     env_real_loop_free(c.loop);
     env_real_free(env);
     return c.status;
+}
+
+void cli_refusal(const char *address, int status, struct bytes body, const struct error *err)
+{
+    json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
+    const char *why = json_string_value(json_object_get(answer, "error"));
+    if (status == 0) cli_error("no node answers at %s (%s): --address HOST:PORT asks another one", address, err->text);
+    else if (why != NULL)
+        cli_error("%s%s", why, status == 401 && connection_user() == NULL ? " (--user NAME logs in)" : "");
+    else
+        cli_error("%s answered with HTTP status %d: %.*s", address, status, (int)MIN(body.n, 300u),
+                  body.n != 0 ? (const char *)body.p : "");
+    json_decref(answer);
 }

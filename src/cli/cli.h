@@ -65,7 +65,11 @@ unsigned cli_cores(void); /* that this process may use */
  * out. */
 int cli_http(const char *address, const char *method, const char *path, struct bytes body, uint64_t timeout_ns,
              struct buf *out, struct error *err);
+/* Prints why such a request has failed. */
+void cli_refusal(const char *address, int status, struct bytes body, const struct error *err);
 
+int user_main(int argc, char **argv);
+void user_help(void);
 int serve_main(int argc, char **argv);
 void serve_help(void);
 int local_main(int argc, char **argv);

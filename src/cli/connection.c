@@ -2,15 +2,20 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/connection.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "data/access/access.h"
 #include "env/tls.h"
 
-static const char *tls_directory;
+static const char *tls_directory, *user;
+static char password[SCRAM_MESSAGE_BYTES_MAX / 2], http_header[SCRAM_MESSAGE_BYTES_MAX];
 static struct tls_context *tls; /* lives as long as the process */
 
 static const struct cli_option option_table[] = {
     {"tls", CLI_TEXT, &tls_directory, "DIR", "connects with TLS, trusting DIR/ca.crt [$CAIRN_TLS]"},
+    {"user", CLI_TEXT, &user, "NAME", "logs in, with $CAIRN_PASSWORD or after asking for the password [$CAIRN_USER]"},
 };
 
 const struct cli_option *connection_options(size_t *out_count)
@@ -25,12 +30,44 @@ static const char *given_or_variable(const char *given, const char *variable)
     return value != NULL && value[0] != 0 ? value : NULL;
 }
 
+const char *connection_user(void) { return user; }
+const char *connection_password(void) { return user != NULL ? password : NULL; }
+const char *connection_http_header(void) { return http_header; }
+
+const char *connection_ask_secret(const char *prompt)
+{
+    const char *secret = getpass(prompt);
+    return secret != NULL ? secret : "";
+}
+
+static bool prepare_login(void)
+{
+    const char *given = getenv("CAIRN_PASSWORD");
+    if (given == NULL && isatty(STDIN_FILENO)) given = connection_ask_secret("Password: ");
+    if (given == NULL || strlen(given) > PASSWORD_BYTES_MAX || strlen(user) > ROLE_NAME_MAX) {
+        cli_error(given == NULL ? "--user needs a password: set CAIRN_PASSWORD"
+                                : "the user name or the password is too long");
+        return false;
+    }
+    struct buf pair = {0}, encoded = {0};
+    snprintf(password, sizeof password, "%s", given);
+    buf_printf(&pair, "%s:%s", user, password);
+    secret_base64_put(&encoded, buf_view(&pair));
+    snprintf(http_header, sizeof http_header, "Authorization: Basic %.*s\r\n", (int)encoded.n, (const char *)encoded.p);
+    buf_deinit(&pair);
+    buf_deinit(&encoded);
+    return true;
+}
+
+/* A node's certificate is itself a login, so it is presented only where no user is named. */
 bool connection_prepare(void)
 {
     struct error err = {0};
+    user = given_or_variable(user, "CAIRN_USER");
+    if (user != NULL && http_header[0] == 0 && !prepare_login()) return false;
     tls_directory = given_or_variable(tls_directory, "CAIRN_TLS");
     if (tls_directory == NULL || tls != NULL) return true;
-    if (tls_context_open(tls_directory, TLS_CLIENT_CERTIFICATE, &tls, &err) != ST_OK) {
+    if (tls_context_open(tls_directory, user != NULL ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls, &err) != ST_OK) {
         cli_error("%s", err.text);
         return false;
     }

@@ -2,6 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/resp_client.h"
 
+#include <stdio.h>
+
+#include "cli/connection.h"
 #include "cli/reply.h"
 
 void command_begin(struct buf *out, size_t words) { buf_printf(out, "*%zu\r\n", words); }
@@ -25,6 +28,14 @@ static void fail(struct resp_client *c, const char *why)
     c->failed(c, why);
 }
 
+static void take_login_reply(struct resp_client *c, struct bytes reply)
+{
+    char why[200];
+    c->logging_in = false;
+    snprintf(why, sizeof why, "%.*s", (int)MIN(reply.n - 3, sizeof why), (const char *)reply.p + 1);
+    if (reply.p[0] == '-') fail(c, why);
+}
+
 /* Hands whole replies on, returns how many bytes they had. */
 static size_t take_replies(struct resp_client *c, struct bytes data)
 {
@@ -37,7 +48,8 @@ static size_t take_replies(struct resp_client *c, struct bytes data)
             fail(c, "what came back is not of the Redis protocol: does something else listen there?");
             break;
         }
-        c->reply(c, bytes_of(rest.p, size));
+        if (c->logging_in) take_login_reply(c, bytes_of(rest.p, size));
+        else c->reply(c, bytes_of(rest.p, size));
         at += size;
     }
     return at;
@@ -74,6 +86,15 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
 void resp_client_open(struct resp_client *c, struct env_loop *loop, const char *address)
 {
     c->stream = env_connect(loop, address, &events, c, on_connected);
+    c->logging_in = connection_user() != NULL;
+    if (!c->logging_in) return;
+    struct buf login = {0};
+    command_begin(&login, 3);
+    command_word(&login, BYTES_LIT("AUTH"));
+    command_word(&login, bytes_str(connection_user()));
+    command_word(&login, bytes_str(connection_password()));
+    env_stream_write(c->stream, buf_view(&login));
+    buf_deinit(&login);
 }
 
 void resp_client_flush(struct resp_client *c)

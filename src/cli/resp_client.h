@@ -20,7 +20,8 @@ struct resp_client {
                    const char *why); /* could not connect, or is gone. Once; then only close it */
     void *ctx;
     bool connected;
-    bool broken; /* failed has run: what still comes is not looked at */
+    bool logging_in; /* the next reply is that of AUTH */
+    bool broken;     /* failed has run: what still comes is not looked at */
 };
 
 void resp_client_open(struct resp_client *c, struct env_loop *loop, const char *address);

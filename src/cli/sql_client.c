@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "cli/connection.h"
+#include "data/access/scram.h"
 #include "env/real.h"
 #include "wire/pg/pg_message.h"
 
@@ -23,6 +25,8 @@ struct sql_client {
     struct sql_client_handler handler;
     struct error error; /* of the statement that runs, or why the connection was lost */
     char sqlstate[6];
+    struct scram scram;
+    bool awaits_signature; /* the server has yet to prove that it knows the password */
 };
 
 static void lose(struct sql_client *client, const char *why)
@@ -75,14 +79,45 @@ static void take_error(struct sql_client *client, struct bytes body)
     if (client->state == CLIENT_COPYING) client->state = CLIENT_WAITING;
 }
 
+static void take_authentication(struct sql_client *client, struct reader *reader)
+{
+    enum { AUTHENTICATION_OK = 0, SASL_BEGIN = 10, SASL_CONTINUE = 11, SASL_FINAL = 12 };
+    uint32_t step = reader_be32(reader);
+    struct bytes data = reader_bytes(reader, reader_left(reader));
+    struct buf answer = {0}, message = {0};
+    uint8_t random[SCRAM_NONCE_BYTES];
+    bool valid = step == AUTHENTICATION_OK && !client->awaits_signature;
+    if (!valid && connection_user() == NULL) {
+        lose(client, "this cluster needs a login (--user NAME logs in)");
+        return;
+    }
+    if (step == SASL_BEGIN) {
+        env_random(client->env, random, sizeof random);
+        scram_client_first(&client->scram, random, &message);
+        pg_put_string(&answer, "SCRAM-SHA-256");
+        buf_put_be32(&answer, (uint32_t)message.n);
+        buf_put_bytes(&answer, buf_view(&message));
+        valid = client->awaits_signature = true;
+    } else if (step == SASL_CONTINUE) {
+        valid = scram_client_final(&client->scram, bytes_str(connection_password()), data, &answer) == ST_OK;
+    } else if (step == SASL_FINAL) {
+        valid = scram_client_verify(&client->scram, data) == ST_OK;
+        client->awaits_signature = false;
+    }
+    buf_clear(&message);
+    if (answer.n != 0) pg_message_put(&message, 'p', buf_view(&answer));
+    if (valid) env_stream_write(client->stream, buf_view(&message));
+    else lose(client, "the server does not follow SCRAM-SHA-256");
+    buf_deinit(&answer);
+    buf_deinit(&message);
+}
+
 static void take_message(struct sql_client *client, const struct pg_message *message)
 {
     const struct sql_client_handler *handler = &client->handler;
     struct reader reader = reader_of(message->body);
     switch (message->type) {
-    case 'R':
-        if (reader_be32(&reader) != 0) lose(client, "the server asks for a password, which this client can't give");
-        break;
+    case 'R': take_authentication(client, &reader); break;
     case 'T': take_columns(client, &reader); break;
     case 'D': take_row(client, &reader); break;
     case 'E': take_error(client, message->body); break;
@@ -160,7 +195,13 @@ enum status sql_client_open(const char *address, const char *database, struct sq
     client->env = env_real_new();
     client->loop = env_real_loop_new(client->env);
     client->stream = env_connect(client->loop, address, &events, client, on_connected);
-    const char *parameters[] = {"user", "cairn", "database", database, "application_name", "cairn", ""};
+    const char *parameters[] = {"user",
+                                connection_user() != NULL ? connection_user() : "cairn",
+                                "database",
+                                database,
+                                "application_name",
+                                "cairn",
+                                ""};
     size_t begun = pg_message_begin(&client->out, 0);
     buf_put_be32(&client->out, PG_PROTOCOL_3);
     for (size_t i = 0; i < ARRAY_COUNT(parameters); i++) pg_put_string(&client->out, parameters[i]);
@@ -181,6 +222,7 @@ void sql_client_close(struct sql_client *client)
     env_stream_close(client->stream);
     env_real_loop_free(client->loop);
     env_real_free(client->env);
+    scram_deinit(&client->scram);
     buf_deinit(&client->in);
     buf_deinit(&client->out);
     mem_free(client);

@@ -102,6 +102,7 @@ static int fetch(const char *address, struct buf *out)
     if (status == 0)
         cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one", address,
                   err.text);
+    else if (status == 401 || status == 403) cli_refusal(address, status, buf_view(out), &err);
     else
         cli_error("%s answered with HTTP status %d: %.*s", address, status, (int)MIN(out->n, 300u),
                   out->n != 0 ? (char *)out->p : "");

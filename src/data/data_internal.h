@@ -17,6 +17,7 @@ struct data {
     struct data_options options;
     struct gate *gate;
     struct multi *multi;
+    struct access *access; /* NULL: there are no users */
     struct env_loop *loop;
     struct env *env;
     struct fiber_pool *fibers;

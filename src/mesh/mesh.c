@@ -83,6 +83,18 @@ void mesh_set_self(struct mesh *m, uint64_t node_id, const uint8_t cluster_id[16
     for (size_t at = 0; map_each(&m->peers, &at, &id, &peer);) mesh_peer_reset(peer, "this node has a new id");
 }
 
+void mesh_set_key(struct mesh *m, const char *key)
+{
+    ASSERT(key[0] == 0 || strlen(key) == MESH_KEY_BYTES);
+    memcpy(m->key, key, strlen(key) + 1);
+}
+
+void mesh_magic_put(const struct mesh *m, struct buf *out)
+{
+    if (m->key[0] != 0) buf_printf(out, MESH_KEY_MAGIC "%s", m->key);
+    buf_put(out, MESH_MAGIC, MESH_MAGIC_BYTES);
+}
+
 void mesh_set_lineage(struct mesh *m, const struct lineage *l) { m->lineage = *l; }
 
 enum mesh_refusal mesh_admit(struct mesh *m, uint64_t node_id, const struct lineage *l, const char *where, char *why,

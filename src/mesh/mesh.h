@@ -35,9 +35,12 @@
 
 struct mesh;
 
-#define MESH_SHARD 0x8000u
-#define MESH_NODE  0xffffu
-#define MESH_MAGIC "CAIRNMSH" /* a peer connection begins with these 8 bytes */
+#define MESH_SHARD     0x8000u
+#define MESH_NODE      0xffffu
+#define MESH_MAGIC     "CAIRNMSH" /* a peer connection begins with these 8 bytes */
+/* Before that, a node that has a cluster key sends these 8 bytes and the key. The port takes both off. */
+#define MESH_KEY_MAGIC "CAIRNKEY"
+#define MESH_KEY_BYTES 32
 
 enum mesh_lane { MESH_URGENT, MESH_BULK, MESH_FILES, MESH_LANES };
 
@@ -129,6 +132,7 @@ void mesh_free(struct mesh *m);
 /* Tells the meshes of a process of one another, once, before any message: all[i] is shard i's. */
 void mesh_link_local(struct mesh *m, struct mesh *const *all);
 void mesh_set_self(struct mesh *m, uint64_t node_id, const uint8_t cluster_id[16]);
+void mesh_set_key(struct mesh *m, const char *key);             /* for later connections; "": none */
 void mesh_set_lineage(struct mesh *m, const struct lineage *l); /* before the first connection */
 
 /* From now on peers whose binary does not know this version are refused, and their connections end. It never falls. */

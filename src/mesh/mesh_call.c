@@ -121,7 +121,7 @@ void mesh_call(struct mesh *m, const char *address, enum mesh_kind kind, struct 
     }
     struct mesh_hello hello;
     mesh_hello_of(m, MESH_LANE_CALL, 0, &hello);
-    buf_put(&c->request, MESH_MAGIC, MESH_MAGIC_BYTES);
+    mesh_magic_put(m, &c->request);
     mesh_hello_put(&c->request, &hello);
     mesh_frame_put(&c->request, (uint8_t)kind, MESH_NODE, (struct bytes){0}, body, true);
     c->stream = env_connect(m->o.loop, address, &call_events, c, on_connected);

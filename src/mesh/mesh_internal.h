@@ -119,6 +119,7 @@ struct mesh {
     struct mesh_options o;
     uint16_t cluster_version; /* 0: not known yet */
     struct lineage lineage;
+    char key[MESH_KEY_BYTES + 1];
     bool check_local; /* simulated: local frames are encoded and decoded in full */
     struct map peers; /* node id → mesh_peer */
     struct list conns;
@@ -143,6 +144,7 @@ void mesh_flush_later(struct mesh *m);
 /* The shard of this process that an endpoint is on; false if there is no such shard. */
 bool mesh_shard_of(const struct mesh *m, uint16_t endpoint, uint16_t *out);
 void mesh_deliver(struct mesh *m, const struct mesh_frame *f); /* on the shard it is for */
+void mesh_magic_put(const struct mesh *m, struct buf *out);    /* how an outgoing connection begins */
 void mesh_hello_of(const struct mesh *m, uint8_t lane, uint64_t to_node, struct mesh_hello *out);
 
 /* mesh_peer.c */

@@ -287,7 +287,7 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
     struct mesh_hello hello;
     struct buf b = {0};
     mesh_hello_of(l->peer->mesh, (uint8_t)l->lane, l->peer->node_id, &hello);
-    buf_put(&b, MESH_MAGIC, MESH_MAGIC_BYTES);
+    mesh_magic_put(l->peer->mesh, &b);
     mesh_hello_put(&b, &hello);
     env_stream_write(s, buf_view(&b));
     buf_deinit(&b);

@@ -707,6 +707,7 @@ void node_found_or_join(struct node *n)
         gate_set_self(n->shards[0].gate, n->identity.node_id);
         gate_set_catalog(n->shards[0].gate, c);
     }
+    for (uint16_t i = 0; i < n->shard_count; i++) shard_set_access(&n->shards[i], c); /* before any loop runs */
     n->ask_catalog = c;
     if (c->epoch == 0) come_back(n);
     else ask_others(n);

@@ -52,6 +52,8 @@ struct node_options {
     uint16_t newest_cluster_version; /* only tests lower it, to play an older binary */
     uint8_t log_level;       /* enum diag_level; told to the process's sink only when it is changed while running */
     struct tls_context *tls; /* NULL: the port is not encrypted */
+    const char *cluster_key; /* shown to peers until the catalog has one; NULL: none */
+    bool always_locked;      /* access_options.always_locked */
     struct host_limits limits;
     struct blob_limits files;
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */

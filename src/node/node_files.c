@@ -1,9 +1,11 @@
 /* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "blob/files/names.h"
 #include "data/data.h"
-#include "node/node_internal.h"
+#include "node/admin/node_login.h"
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
@@ -41,6 +43,35 @@ static enum status guard(struct shard *s, struct http_transfer *t, struct error 
     return http_guard_read(&request, node_knows_host, s, err);
 }
 
+/* Checks a password or a token. S3 checks its signatures itself. */
+static enum status log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
+                          struct error *err)
+{
+    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
+    *out = http_transfer_request(t).principal;
+    if (authorization == NULL || s3_is_signature(authorization) || !access_is_locked(s->access)) return ST_OK;
+    return access_login_http(s->access, peer, bytes_str(authorization), out, err);
+}
+
+static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    struct principal principal;
+    struct error err = {0};
+    enum status st = log_in(s, t, peer, &principal, &err);
+    if (st == ST_OK) st = access_check(s->access, principal, (struct access_object){ON_CLUSTER}, 0, &err);
+    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st == ST_OK) hdfs_handle(s->blobs, s->access, principal, t);
+    else hdfs_refuse(t, node_http_login_status(st), err.text);
+}
+
+static void serve_s3(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    struct s3_options options = {.service = s->blobs, .access = s->access, .peer = peer};
+    struct error err = {0};
+    if (log_in(s, t, peer, &options.principal, &err) == ST_OK) s3_handle(&options, t);
+    else s3_refuse(t, err.text);
+}
+
 struct file_request {
     struct shard *shard;
     struct http_transfer *transfer;
@@ -51,16 +82,17 @@ static void serve(void *ctx)
     struct file_request *request = ctx;
     struct shard *s = request->shard;
     struct http_transfer *t = request->transfer;
-    struct s3_options s3 = {.service = s->blobs}; /* without users there is no find_secret, and any key is accepted */
+    char peer[64];
+    snprintf(peer, sizeof peer, "%s", http_transfer_request(t).peer);
     struct error err = {0};
     bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
     mem_free(request);
     /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
     http_transfer_header(t, "Content-Security-Policy", "sandbox");
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");
-    if (guard(s, t, &err) != ST_OK) (hdfs ? hdfs_refuse : s3_refuse)(t, err.text);
-    else if (hdfs) hdfs_handle(s->blobs, t);
-    else s3_handle(&s3, t);
+    if (guard(s, t, &err) == ST_OK) (hdfs ? serve_hdfs : serve_s3)(s, t, peer);
+    else if (hdfs) hdfs_refuse(t, 403, err.text);
+    else s3_refuse(t, err.text);
     http_transfer_end(t);
 }
 

@@ -52,6 +52,7 @@ struct shard {
     uint8_t cluster_id[16];
     struct mesh *mesh;
     struct gate *gate;
+    struct access *access;
     struct data *data;
     struct port *port;
     struct resp_door *resp;
@@ -152,8 +153,9 @@ enum status shard_replaceable(void *shard, uint16_t store, struct error *err); /
 void shard_open_stores(struct shard *s, void *unused);                         /* once the node has its id */
 void shard_go(struct shard *s,
               void *unused); /* once all stores are open, and the identity says so: opens the replicas */
-void shard_set_catalog(struct shard *s, void *arg);   /* takes the reference to a catalog over */
-void shard_catalog_saved(struct shard *s, void *arg); /* likewise */
+void shard_set_access(struct shard *s, const struct catalog *c); /* the users of a catalog alone */
+void shard_set_catalog(struct shard *s, void *arg);              /* takes the reference to a catalog over */
+void shard_catalog_saved(struct shard *s, void *arg);            /* likewise */
 /* A catalog op whose outcome is learned from the catalog. */
 void shard_propose(struct shard *s, uint16_t opcode, struct bytes body, uint64_t timeout_ns);
 void shard_copying(struct shard *s, void *arg); /* a uint32_t: how many partitions of the cluster copy rows */

@@ -78,6 +78,8 @@ static const struct setting rows[] = {
     {"free-deleted-after", NULL, "TIME", NULL,
      "the space of a deleted file is freed after this time; a download that is under way puts it off", SETTING_DURATION,
      false, NODE(files.free_after_ns), NS_PER_S, 30ull * 24 * 3600 * NS_PER_S},
+    {"cluster-key", NULL, "KEY", "none", "lets this node join a cluster that has users but no TLS", SETTING_TEXT, false,
+     OWN(cluster_key)},
     {"insecure", NULL, NULL, NULL, "allows listening beyond this machine without passwords or encryption", SETTING_FLAG,
      false, OWN(insecure), 0, 1},
     {"redis-redirects", NULL, NULL, NULL,
@@ -460,13 +462,17 @@ static bool is_any(const char *address) { return host_is(address, "0.0.0.0") || 
 
 enum status settings_check(struct settings *s, struct error *err)
 {
-    if (!is_loopback(s->listen) && !s->insecure)
-        return error_set(
-            err, ST_DENIED,
-            "listening on %.100s would let everyone who reaches this address read and change all data: "
-            "there are no passwords and no encryption yet. In a network that you trust, say so with --insecure; "
-            "else listen on 127.0.0.1",
-            s->listen);
+    s->node.always_locked = !is_loopback(s->listen) && !s->insecure;
+    if (s->node.always_locked && s->tls[0] == 0)
+        return error_set(err, ST_DENIED,
+                         "listening on %.100s without --tls would let everyone who reaches this address read and "
+                         "change all data, with no passwords and no encryption. Give --tls DIR ('cairn cert' makes "
+                         "one), or --insecure in a network that you trust, or listen on 127.0.0.1",
+                         s->listen);
+    if (s->cluster_key[0] != 0 && strlen(s->cluster_key) != MESH_KEY_BYTES)
+        return error_set(err, ST_INVALID, "--cluster-key has %d characters: 'cairn user cluster-key' prints it",
+                         MESH_KEY_BYTES);
+    s->node.cluster_key = s->cluster_key[0] != 0 ? s->cluster_key : NULL;
     if (is_any(s->listen) && s->advertise[0] == 0)
         return error_set(err, ST_INVALID,
                          "with --listen %.100s other nodes do not know where to find this one: say it with "

@@ -526,6 +526,23 @@ static void end_if_removed(struct shard *s)
                   "data directory");
 }
 
+void shard_set_access(struct shard *s, const struct catalog *c)
+{
+    if (!access_set_catalog(s->access, c)) return;
+    const struct policy *policy = access_policy(s->access);
+    if (s->options.tls == NULL && policy_has_users(policy)) mesh_set_key(s->mesh, policy->cluster_key);
+    if (s->resp != NULL) resp_door_access_changed(s->resp);
+}
+
+/* Without TLS, users would protect nothing if any process could speak as a node. */
+static bool admits_peer(void *ctx, struct bytes key)
+{
+    const struct shard *s = ctx;
+    const char *expected = access_policy(s->access)->cluster_key;
+    if (expected[0] == 0 && s->options.cluster_key != NULL) expected = s->options.cluster_key;
+    return !access_is_locked(s->access) || (key.n != 0 && secret_equal(key, bytes_str(expected)));
+}
+
 void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
@@ -544,6 +561,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     mesh_set_cluster_version(s->mesh, (uint16_t)c->cluster_version);
     s->clock.has_peers = node_has_peers(c, s->node_id);
     gate_set_catalog(s->gate, c);
+    shard_set_access(s, c);
     blob_service_set_catalog(s->blobs, c);
     if (s->index == 0) upgrade_step(&s->node->upgrade, s);
     drive_salter(s);
@@ -715,6 +733,10 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .ctx = s};
     s->gate = gate_new(&gate);
     open_data(s);
+    s->access = access_new(
+        s->data, (struct access_options){.always_locked = n->options.always_locked,
+                                         .expects_users = n->options.tls != NULL || n->options.cluster_key != NULL});
+    if (n->options.cluster_key != NULL) mesh_set_key(s->mesh, n->options.cluster_key);
     struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
     s->blobs = blob_service_new(&blobs);
@@ -738,6 +760,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .resp = on_resp,
                                 .http = on_http,
                                 .mesh = on_mesh,
+                                .admits_peer = admits_peer,
                                 .postgres = on_postgres,
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
@@ -772,6 +795,7 @@ void shard_free(struct shard *s)
     blob_service_free(s->blobs);
     pg_server_free(s->postgres);
     data_free(s->data);
+    access_free(s->access);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);
     salvage_free(s->salvage);

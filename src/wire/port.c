@@ -176,6 +176,26 @@ static void hand_over_postgres(struct port *p, struct env_stream *s, struct byte
     }
 }
 
+static void hand_over_peer(struct port *p, struct env_stream *s, struct bytes first)
+{
+    struct bytes key = {0};
+    if (memcmp(first.p, MESH_KEY_MAGIC, strlen(MESH_KEY_MAGIC)) == 0) {
+        key = bytes_of(first.p + strlen(MESH_KEY_MAGIC), MESH_KEY_BYTES);
+        first = bytes_of(first.p + PORT_KEY_PREFIX_BYTES, first.n - PORT_KEY_PREFIX_BYTES);
+    }
+    if (p->o.tls != NULL || p->o.admits_peer == NULL || p->o.admits_peer(p->o.ctx, key)) {
+        hand_over(p, s, first, PORT_MESH);
+        return;
+    }
+    struct buf answer = {0};
+    mesh_refuse_put(
+        &answer, MESH_REFUSED_FAULT,
+        "this cluster has users: start the node with the --cluster-key that 'cairn user cluster-key' prints");
+    say(p, s, "it lacks the cluster key");
+    refuse(s, buf_view(&answer));
+    buf_deinit(&answer);
+}
+
 static void decide(struct port *p, struct env_stream *s, struct bytes first, enum port_verdict verdict)
 {
     /* SETTINGS, then GOAWAY with HTTP_1_1_REQUIRED (RFC 9113, 6.5 and 6.8). */
@@ -184,7 +204,7 @@ static void decide(struct port *p, struct env_stream *s, struct bytes first, enu
     switch (verdict) {
     case DETECT_RESP: hand_over(p, s, first, PORT_RESP); break;
     case DETECT_HTTP: hand_over(p, s, first, PORT_HTTP); break;
-    case DETECT_MESH: hand_over(p, s, first, PORT_MESH); break;
+    case DETECT_MESH: hand_over_peer(p, s, first); break;
     case DETECT_HTTP2:
         say(p, s, "HTTP/2 is not offered");
         refuse(s, bytes_of(http2, sizeof http2));

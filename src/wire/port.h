@@ -30,6 +30,8 @@ struct port_options {
     void (*http)(void *ctx, struct env_stream *s, struct bytes first);
     void (*mesh)(void *ctx, struct env_stream *s, struct bytes first);
     void (*postgres)(void *ctx, struct env_stream *s, struct bytes first); /* counted as PORT_RESP; NULL: refused */
+    /* May a peer with this cluster key, which may be empty, connect without TLS? NULL: yes. */
+    bool (*admits_peer)(void *ctx, struct bytes key);
     void *ctx;
 };
 enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };

@@ -29,6 +29,12 @@ static enum match is_postgres(struct bytes b)
     return best;
 }
 
+static enum match is_keyed_peer(struct bytes b)
+{
+    enum match magic = begins_with(b, BYTES_LIT(MESH_KEY_MAGIC));
+    return magic == YES && b.n < PORT_KEY_PREFIX_BYTES + strlen(MESH_MAGIC) ? SO_FAR : magic;
+}
+
 /* "GET /…": letters, a blank, a slash. */
 static bool looks_like_request(struct bytes b)
 {
@@ -61,6 +67,7 @@ enum port_verdict port_detect(struct bytes first)
         enum port_verdict verdict;
     } rows[] = {
         {begins_with(first, BYTES_LIT(MESH_MAGIC)), DETECT_MESH},
+        {is_keyed_peer(first), DETECT_MESH},
         {begins_with(first, BYTES_LIT("PRI ")), DETECT_HTTP2},
         {begins_with(first, BYTES_LIT("\x16\x03")), DETECT_TLS},
         {is_postgres(first), DETECT_POSTGRES},

@@ -8,13 +8,14 @@
 
 #include "base/bytes.h"
 
-enum { PORT_LINE_MAX = 8192 }; /* of a first line, its end included */
+enum { PORT_LINE_MAX = 8192 };       /* of a first line, its end included */
+enum { PORT_KEY_PREFIX_BYTES = 40 }; /* MESH_KEY_MAGIC and a key */
 
 enum port_verdict {
     DETECT_MORE,      /* not to be told yet */
     DETECT_RESP,      /* '*', or a first line that is nothing else: an inline command */
     DETECT_HTTP,      /* a first line that ends in " HTTP/1.x" */
-    DETECT_MESH,      /* MESH_MAGIC */
+    DETECT_MESH,      /* MESH_MAGIC, or MESH_KEY_MAGIC and enough for a key and MESH_MAGIC */
     DETECT_HTTP2,     /* "PRI " (RFC 9113, 3.4) */
     DETECT_TLS,       /* 0x16 0x03: a handshake record */
     DETECT_POSTGRES,  /* CancelRequest, SSLRequest, GSSENCRequest or a start-up message of protocol 3 */

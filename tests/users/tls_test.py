@@ -6,24 +6,11 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
 from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, Node, free_port, wait_until
-
-CAIRN = str(Path(sys.argv[1]).resolve())
-
-
-def run(*command, stdin=""):
-    done = subprocess.run([str(word) for word in command], input=stdin, capture_output=True, text=True,
-                          timeout=PATIENCE_SECONDS)
-    return done.stdout + done.stderr
-
-
-def expect(text, *command, stdin=""):
-    output = run(*command, stdin=stdin)
-    assert text in output, f"{command} printed {output[:500]!r}, without {text!r}"
+from secure_cluster import CAIRN, expect, run
 
 
 def issue(name, subject, days):
@@ -75,7 +62,8 @@ def strangers_do_not_join(cluster):
     for name, options, reason in [("plain", [], "only nodes with its certificate"),
                                   ("foreign", ["--tls", "foreign/node"], "certificate was rejected"),
                                   ("trusting", ["--tls", "trusting"], "unknown ca")]:
-        stranger = Node(cluster.binary, cluster.directory / name, [*DEFAULT_OPTIONS, "--join", member.address, *options])
+        options += [*DEFAULT_OPTIONS, "--join", member.address]
+        stranger = Node(cluster.binary, cluster.directory / name, options)
         stranger.start()
         try:
             wait_until(lambda: reason in stranger.log.read_text(), f"the {name} node says '{reason}'")

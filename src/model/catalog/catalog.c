@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog_access.h"
 #include "model/catalog/catalog_internal.h"
 #include "table/place.h"
 
@@ -37,6 +38,7 @@ void catalog_unref(struct catalog *c)
     catalog_map_deinit(&c->map);
     mem_free(c->settings);
     catalog_tenants_unref(c);
+    catalog_clear_access(c);
     mem_free(c);
 }
 
@@ -52,6 +54,7 @@ struct catalog *catalog_copy(const struct catalog *c)
     catalog_map_copy(&n->map, &c->map);
     n->settings = mem_copy(c->settings, c->setting_count * sizeof *c->settings);
     catalog_tenants_copy(n, c);
+    catalog_share_access(c);
     return n;
 }
 
@@ -833,6 +836,10 @@ void catalog_encode(const struct catalog *c, uint64_t since, struct buf *out)
             buf_put_u8(out, CATALOG_KIND_TENANT);
             catalog_put_tenant(&c->tenants->items[i], out);
         }
+    if (catalog_access_epoch(c) > since) {
+        buf_put_u8(out, CATALOG_KIND_ACCESS);
+        catalog_put_access(c, out);
+    }
 }
 
 static bool get_object(struct catalog *c, struct reader *r, uint8_t kind)
@@ -860,6 +867,7 @@ static bool get_object(struct catalog *c, struct reader *r, uint8_t kind)
         if (!catalog_get_setting(r, &setting)) return false;
         catalog_set_setting(c, &setting);
         return true;
+    case CATALOG_KIND_ACCESS: return catalog_get_access(r, c);
     case CATALOG_KIND_TENANT:
         if (!catalog_get_tenant(r, &tenant)) return false;
         if (tenant.assigned || tenant.epoch > c->forgotten) catalog_set_tenant(c, &tenant);
@@ -884,6 +892,7 @@ enum status catalog_merge(struct catalog *c, struct bytes delta)
         c->node_count = c->table_count = c->setting_count = 0;
         catalog_map_deinit(&c->map);
         catalog_clear_tenants(c);
+        catalog_clear_access(c);
     }
     for (size_t i = 0; i < head.dropped_count; i++)
         if (head.dropped[i].epoch > c->epoch) {
@@ -956,6 +965,10 @@ void catalog_rows(const struct catalog *c, void (*each)(void *ctx, struct bytes 
         buf_clear(&o.value);
         catalog_tenant_row(&o.key, c->tenants->items[i].table, &c->tenants->items[i].lo);
         catalog_put_tenant(&c->tenants->items[i], &o.value);
+        rows_give(&o);
+    }
+    if (c->access != NULL) {
+        catalog_put_access(c, rows_next_number(&o, CATALOG_KIND_ACCESS, 0));
         rows_give(&o);
     }
     buf_deinit(&o.key);

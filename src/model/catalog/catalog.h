@@ -63,6 +63,7 @@ enum catalog_opcode {
     CATALOG_SALT_STEP,
     CATALOG_FOUND, /* catalog_version.h */
     CATALOG_RAISE_VERSION,
+    CATALOG_ACCESS, /* catalog_access.h */
     CATALOG_REJOIN, /* as CATALOG_JOIN, of a member: it may take the address of another, which has moved or is lost */
 };
 
@@ -251,6 +252,7 @@ struct catalog {
     struct catalog_map map; /* the partitions */
     struct catalog_setting *settings;
     size_t setting_count;
+    struct catalog_access *access;   /* catalog_access.h; NULL: there never were users */
     struct catalog_tenants *tenants; /* never NULL */
     struct catalog_place *places;    /* of each tenant; NULL: there is no index */
 };

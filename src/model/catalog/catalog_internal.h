@@ -12,6 +12,7 @@ enum catalog_kind {
     CATALOG_KIND_PARTITION,
     CATALOG_KIND_SETTING,
     CATALOG_KIND_TENANT,
+    CATALOG_KIND_ACCESS,
 };
 
 /* A get returns false for bytes that are not a valid object. */
@@ -27,6 +28,10 @@ void catalog_put_setting(const struct catalog_setting *s, struct buf *out);
 bool catalog_get_setting(struct reader *r, struct catalog_setting *s);
 void catalog_put_tenant(const struct catalog_tenant *t, struct buf *out);
 bool catalog_get_tenant(struct reader *r, struct catalog_tenant *t);
+void catalog_put_access(const struct catalog *c, struct buf *out);
+bool catalog_get_access(struct reader *r, struct catalog *c);
+void catalog_share_access(const struct catalog *c); /* with a copy of c */
+void catalog_clear_access(struct catalog *c);
 
 /* Adds or replaces, by id. */
 void catalog_set_node(struct catalog *c, const struct catalog_node *n);

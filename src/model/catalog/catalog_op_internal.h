@@ -42,6 +42,10 @@ enum status change_run_term(struct change *c, struct reader *r);
 enum status change_run_term_end(struct change *c, struct reader *r);
 void change_delete_terms(struct change *c, uint64_t partition_id); /* its losses stay */
 
+/* ---- catalog_access.c ---- */
+
+enum status change_run_access(struct change *c, struct reader *r);
+
 /* ---- catalog_version.c ---- */
 
 enum status change_run_found(struct change *c, struct reader *r);

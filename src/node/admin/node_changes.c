@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
+#include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "session/changes.h"
 
@@ -20,6 +21,9 @@
 struct feed {
     struct http_exchange *exchange;
     struct changes *changes;
+    const struct access *access;
+    struct principal principal;
+    char table[TABLE_NAME_MAX + 1];
     struct env_timer beat, again;
     bool streams; /* the answer has begun */
     bool full;    /* the next changes are read when the last ones have left */
@@ -128,7 +132,10 @@ static void on_changes(void *ctx, struct changes *c)
     struct feed *f = ctx;
     struct buf out = {0};
     bool goes_on = true;
-    if (changes_error(c)->status != ST_OK) {
+    struct error denied;
+    if (access_check(f->access, f->principal, (struct access_object){ON_TABLE, f->table}, MAY_READ, &denied) != ST_OK) {
+        goes_on = put_failure(f, &denied);
+    } else if (changes_error(c)->status != ST_OK) {
         goes_on = put_failure(f, changes_error(c));
     } else {
         if (!f->streams) {
@@ -162,6 +169,7 @@ void changes_get(struct shard *s, struct http_exchange *x, const struct http_req
         answer_error(x, 404, text);
         return;
     }
+    if (!node_http_allows(s, x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
     if (since && (!changes_take_time(time, &options.from) || options.from == 0)) {
         answer_error(x, 400, "from and Last-Event-ID are the id of an event, or milliseconds since 1970");
         return;
@@ -172,6 +180,9 @@ void changes_get(struct shard *s, struct http_exchange *x, const struct http_req
     options.table = t->id;
     options.ctx = f;
     f->exchange = x;
+    f->access = s->access;
+    f->principal = r->principal;
+    snprintf(f->table, sizeof f->table, "%s", t->is.name);
     f->changes = changes_new(&options);
     env_timer_init(s->loop, &f->beat, on_beat);
     env_timer_init(s->loop, &f->again, on_again);

@@ -27,6 +27,7 @@
 #include "base/units.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "node/recover/checkpoint.h"
 #include "node/settings.h"
@@ -485,46 +486,61 @@ static void post_settings(struct shard *s, struct http_exchange *x, const struct
 
 /* ---- routes ---- */
 
-static const struct {
+/* On the cluster. A route that says nothing needs an administrator; with NEEDS_LOGIN its handler checks the rest. */
+enum route_need { NEEDS_ADMIN, NEEDS_MONITOR, NEEDS_LOGIN, NEEDS_NOTHING };
+
+static const struct route {
     const char *path, *method;
     void (*handle)(struct shard *s, struct http_exchange *x, const struct http_request *r);
+    enum route_need need;
+    bool blocks; /* its handler needs a fiber */
 } routes[] = {
-    {"/health", "GET", get_health},
-    {"/metrics", "GET", get_metrics},
-    {"/status.json", "GET", get_status},
-    {"/hot.json", "GET", get_hot},
-    {"/api/nodes/decommission", "POST", members_post},
-    {"/api/nodes/drain", "POST", members_post},
-    {"/api/nodes/undrain", "POST", members_post},
-    {"/api/rebalance", "GET", rebalance_get},
-    {"/moves.json", "GET", get_moves},
-    {"/api/moves/pause", "POST", moves_pause},
-    {"/api/moves/resume", "POST", moves_resume},
-    {"/api/moves/cancel", "POST", moves_cancel},
-    {"/api/moves/rate", "POST", moves_rate},
-    {"/api/recover/meta", "POST", recover_meta},
-    {"/api/recover", "POST", recover_rest},
-    {"/api/settings", "GET", get_settings},
-    {"/api/settings", "POST", post_settings},
-    {"/api/key", "GET", key_get},
-    {"/api/locks", "GET", locks_get},
-    {"/api/tables", "GET", tables_get},
-    {"/api/tables", "POST", tables_post},
-    {"/api/tables", "PATCH", tables_patch},
-    {"/api/tables", "DELETE", tables_delete},
-    {"/api/repartition", "POST", tables_repartition},
-    {"/api/repartition", "DELETE", tables_cancel},
-    {"/api/tenants", "GET", tenants_get},
-    {"/api/tenants", "POST", tenants_post},
-    {"/api/tenants", "DELETE", tenants_delete},
-    {"/api/salted", "POST", salted_post},
-    {"/api/salted", "DELETE", salted_delete},
-    {"/api/partitions/split", "POST", post_split},
-    {"/api/partitions/unsplit", "POST", post_unsplit},
-    {"/api/partitions/merge", "POST", post_merge},
-    {"/api/partitions/unmerge", "POST", post_unmerge},
-    {"/api/checkpoints", "POST", post_checkpoint},
-    {"/api/checkpoints", "GET", get_checkpoints},
+    {"/health", "GET", get_health, NEEDS_NOTHING},
+    {"/metrics", "GET", get_metrics, NEEDS_MONITOR},
+    {"/status.json", "GET", get_status, NEEDS_MONITOR},
+    {"/hot.json", "GET", get_hot, NEEDS_MONITOR},
+    {"/api/nodes/decommission", "POST", members_post, NEEDS_ADMIN},
+    {"/api/nodes/drain", "POST", members_post, NEEDS_ADMIN},
+    {"/api/nodes/undrain", "POST", members_post, NEEDS_ADMIN},
+    {"/api/rebalance", "GET", rebalance_get, NEEDS_MONITOR},
+    {"/moves.json", "GET", get_moves, NEEDS_MONITOR},
+    {"/api/moves/pause", "POST", moves_pause, NEEDS_ADMIN},
+    {"/api/moves/resume", "POST", moves_resume, NEEDS_ADMIN},
+    {"/api/moves/cancel", "POST", moves_cancel, NEEDS_ADMIN},
+    {"/api/moves/rate", "POST", moves_rate, NEEDS_ADMIN},
+    {"/api/recover/meta", "POST", recover_meta, NEEDS_ADMIN},
+    {"/api/recover", "POST", recover_rest, NEEDS_ADMIN},
+    {"/api/settings", "GET", get_settings, NEEDS_MONITOR},
+    {"/api/settings", "POST", post_settings, NEEDS_ADMIN},
+    {"/api/key", "GET", key_get, NEEDS_LOGIN},
+    {"/api/locks", "GET", locks_get, NEEDS_MONITOR},
+    {"/api/tables", "GET", tables_get, NEEDS_LOGIN},
+    {"/api/tables", "POST", tables_post, NEEDS_LOGIN},
+    {"/api/tables", "PATCH", tables_patch, NEEDS_LOGIN},
+    {"/api/tables", "DELETE", tables_delete, NEEDS_LOGIN},
+    {"/api/repartition", "POST", tables_repartition, NEEDS_LOGIN},
+    {"/api/repartition", "DELETE", tables_cancel, NEEDS_LOGIN},
+    {"/api/tenants", "GET", tenants_get, NEEDS_MONITOR},
+    {"/api/tenants", "POST", tenants_post, NEEDS_LOGIN},
+    {"/api/tenants", "DELETE", tenants_delete, NEEDS_LOGIN},
+    {"/api/salted", "POST", salted_post, NEEDS_LOGIN},
+    {"/api/salted", "DELETE", salted_delete, NEEDS_LOGIN},
+    {"/api/partitions/split", "POST", post_split, NEEDS_ADMIN},
+    {"/api/partitions/unsplit", "POST", post_unsplit, NEEDS_ADMIN},
+    {"/api/partitions/merge", "POST", post_merge, NEEDS_ADMIN},
+    {"/api/partitions/unmerge", "POST", post_unmerge, NEEDS_ADMIN},
+    {"/api/checkpoints", "POST", post_checkpoint, NEEDS_ADMIN},
+    {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR},
+    {"/api/users", "GET", accounts_list, NEEDS_ADMIN},
+    {"/api/users/self", "GET", accounts_self, NEEDS_LOGIN},
+    {"/api/users/cluster-key", "GET", accounts_cluster_key, NEEDS_ADMIN},
+    {"/api/users/create", "POST", accounts_post, NEEDS_ADMIN, true},
+    {"/api/users/drop", "POST", accounts_post, NEEDS_ADMIN, true},
+    {"/api/users/grant", "POST", accounts_post, NEEDS_ADMIN, true},
+    {"/api/users/revoke", "POST", accounts_post, NEEDS_ADMIN, true},
+    {"/api/users/password", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/key", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/drop-key", "POST", accounts_post, NEEDS_LOGIN, true},
 };
 
 static void not_allowed(struct http_exchange *x, struct bytes path)
@@ -558,12 +574,12 @@ bool node_knows_host(void *shard, struct bytes host)
 }
 
 /* Checks where a request comes from, and its parameters. If it returns false, it has sent the error. */
-static bool admit(struct shard *s, struct http_exchange *x, const struct http_request *r, bool reads)
+static bool admit(struct shard *s, struct http_exchange *x, const struct http_request *r, bool only_reads)
 {
     struct error err = {0};
     bool probe = bytes_equal(r->path, BYTES_LIT("/health")) || bytes_equal(r->path, BYTES_LIT("/metrics"));
     enum status st = ST_OK;
-    if (!reads) st = http_guard(r, node_knows_host, s, &err);
+    if (!only_reads) st = http_guard(r, node_knows_host, s, &err);
     else if (!probe) st = http_guard_read(r, node_knows_host, s, &err);
     if (st != ST_OK) {
         answer_error(x, st == ST_INVALID ? 415 : 403, err.text);
@@ -584,26 +600,47 @@ static bool names_changes(struct bytes path, struct bytes *out_table)
     return memcmp(path.p + path.n - behind.n, behind.p, behind.n) == 0;
 }
 
-void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
+static bool reads(const struct http_request *r)
 {
-    struct shard *s = ctx;
+    return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
+}
+
+/* *out_known: some route has the path, if for another method. */
+static const struct route *find_route(const struct http_request *r, bool *out_known)
+{
+    *out_known = false;
+    for (const struct route *route = routes; route < routes + ARRAY_COUNT(routes); route++) {
+        if (!bytes_equal(r->path, bytes_str(route->path))) continue;
+        *out_known = true;
+        if (strcmp(reads(r) ? "GET" : r->method, route->method) == 0) return route;
+    }
+    return NULL;
+}
+
+static void dispatch(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    static const unsigned privileges[] = {
+        [NEEDS_ADMIN] = MAY_ADMINISTER, [NEEDS_MONITOR] = MAY_MONITOR, [NEEDS_LOGIN] = 0};
     struct bytes table;
-    bool known = false, head = strcmp(r->method, "HEAD") == 0;
-    if (!admit(s, x, r, head || strcmp(r->method, "GET") == 0)) return;
-    for (size_t i = 0; i < ARRAY_COUNT(routes); i++) {
-        if (!bytes_equal(r->path, bytes_str(routes[i].path))) continue;
-        known = true;
-        if (strcmp(r->method, routes[i].method) != 0 && !(head && strcmp(routes[i].method, "GET") == 0)) continue;
-        routes[i].handle(s, x, r);
+    bool known;
+    const struct route *route = find_route(r, &known);
+    enum route_need need = route != NULL ? route->need : NEEDS_LOGIN;
+    if (need != NEEDS_NOTHING && !node_http_allows(s, x, r, (struct access_object){ON_CLUSTER}, privileges[need]))
         return;
-    }
-    if (names_changes(r->path, &table) && (head || strcmp(r->method, "GET") == 0)) {
-        changes_get(s, x, r, table);
-        return;
-    }
-    if (known) not_allowed(x, r->path);
+    if (route != NULL) route->handle(s, x, r);
+    else if (names_changes(r->path, &table) && reads(r)) changes_get(s, x, r, table);
+    else if (known) not_allowed(x, r->path);
     else
         answer_error(
             x, 404,
             "there is no such route: try /health, /status.json, /hot.json, /moves.json, /metrics or /api/settings");
+}
+
+void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
+{
+    bool known;
+    const struct route *route = find_route(r, &known);
+    if (!admit(ctx, x, r, reads(r))) return;
+    if (route != NULL && route->need == NEEDS_NOTHING) dispatch(ctx, x, r);
+    else node_http_login(ctx, x, r, route != NULL && route->blocks, dispatch);
 }

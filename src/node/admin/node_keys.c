@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/key_read.h"
+#include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 
 struct key_page {
@@ -41,6 +42,7 @@ void key_get(struct shard *s, struct http_exchange *x, const struct http_request
         answer_error(x, named ? 404 : 503, named ? "there is no such table" : "this node does not know its tables yet");
         return;
     }
+    if (!node_http_allows(s, x, r, (struct access_object){ON_TABLE, t->is.name}, MAY_READ)) return;
     struct level asked = t->is.consistency;
     if (http_query(r->query, "consistency", level, sizeof level) &&
         level_parse(bytes_str(level), &asked, &err) != ST_OK) {

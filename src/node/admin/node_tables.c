@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cluster/control/move.h"
+#include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 #include "session/admin/table_change.h"
 
@@ -359,13 +360,20 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
     return st;
 }
 
+static void submit_if_allowed(struct shard *s, struct http_exchange *x, const struct http_request *r,
+                              struct table_change *c)
+{
+    if (node_http_allows(s, x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER))
+        submit(s, x, c, false);
+}
+
 static void change(struct shard *s, struct http_exchange *x, const struct http_request *r, enum table_verb verb)
 {
     struct table_change c = {.verb = (uint8_t)verb};
     struct error err = {0};
     definition_init(&c.definition);
     if (verb == TABLE_ALTER) c.guard = (struct table_guard){.count_users = users_count, .ctx = s};
-    if (read_body(&c, r->body, &err) == ST_OK) submit(s, x, &c, false);
+    if (read_body(&c, r->body, &err) == ST_OK) submit_if_allowed(s, x, r, &c);
     else answer_error(x, 400, err.text);
 }
 
@@ -399,7 +407,7 @@ static void named(struct shard *s, struct http_exchange *x, const struct http_re
     else if (guarded && (!parse_number(epoch, &c.if_epoch) || c.if_epoch == 0))
         answer_error(x, 400, "if-epoch has to be the epoch that the table was seen at");
     else if (!forced && strcmp(force, "no") != 0) answer_error(x, 400, "force is yes or no");
-    else submit(s, x, &c, false);
+    else submit_if_allowed(s, x, r, &c);
 }
 
 void tables_delete(struct shard *s, struct http_exchange *x, const struct http_request *r)

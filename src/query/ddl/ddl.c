@@ -352,7 +352,7 @@ static const char *tag_for(struct ddl *ddl, const char *verb, PgQuery__ObjectTyp
     return NULL;
 }
 
-/* The first words of the statement name it best: CREATE TRIGGER, GRANT, LISTEN. */
+/* The first words of the statement name it best: CREATE TRIGGER, LISTEN. */
 static const char *unsupported_statement(struct ddl *ddl, const struct statement *statement)
 {
     static const struct {
@@ -369,8 +369,6 @@ static const char *unsupported_statement(struct ddl *ddl, const struct statement
         {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
         {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
-        {PG_QUERY__NODE__NODE_GRANT_STMT, "GRANT or REVOKE"},
-        {PG_QUERY__NODE__NODE_CREATE_ROLE_STMT, "CREATE ROLE or USER"},
         {PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT, "CREATE DOMAIN"},
         {PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT, "a composite type"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
@@ -451,7 +449,7 @@ static bool dispatch(struct ddl *ddl, struct portal *portal)
     case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return alter_table(ddl, node->alter_table_stmt);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_object(ddl, node->rename_stmt);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT: return move_to_schema(ddl, node->alter_object_schema_stmt);
-    default: return true; /* OWNER TO: without users, every name is the one owner */
+    default: return true; /* OWNER TO: objects have no owners */
     }
 }
 

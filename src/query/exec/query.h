@@ -28,8 +28,9 @@ struct query_column {
 /* A relation that a statement names, itself or through a view. */
 struct query_dependency {
     const struct relation *relation;
-    bool direct;              /* not only through a view */
-    bool written;             /* rows are changed or locked */
+    bool direct;  /* not only through a view */
+    bool written; /* rows are changed or locked */
+    bool inserted, updated, deleted;
     bool scanned;             /* its rows are read: it is not only the target of a plain INSERT */
     const bool *used_columns; /* for each of its columns: whether the statement itself names it */
 };

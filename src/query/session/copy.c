@@ -420,7 +420,8 @@ static bool copy_table(struct copy *copy, struct sql_error *err)
                       copy->table->name);
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
     }
-    return choose_columns(copy, err) &&
+    return privileges_check_relation(copy->session, copy->table, copy->node->is_from ? MAY_INSERT : MAY_READ, err) &&
+           choose_columns(copy, err) &&
            (copy->node->is_from ? copy_from_client(copy, err) : copy_to_client(copy, NULL, err));
 }
 

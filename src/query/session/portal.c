@@ -191,6 +191,7 @@ static bool next_batch(struct portal *portal, struct sql_error *err)
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const struct query_description *description = query_describe(portal->plan->query);
+    if (!privileges_check_query(session, description, err)) return false;
     if (!adapt_parameters(session, portal, description, err) || !prepare_storage(session, description, err))
         return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);

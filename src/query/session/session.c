@@ -242,6 +242,11 @@ bool sql_session_configure(struct sql_session *session, const char *name, const 
     return sql_settings_set(&session->settings, name, value, SETTING_STARTUP, err);
 }
 
+void sql_session_set_principal(struct sql_session *session, struct principal principal)
+{
+    session->principal = principal;
+}
+
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err)
 {
     snprintf(session->user, sizeof session->user, "%s", user);
@@ -249,7 +254,8 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     if (!sql_session_configure(session, "session_authorization", session->user, err)) return false;
     session_begin_message(session, err);
     data_set_deadline(session->side, 0); /* statement_timeout is not meant for this */
-    return database_open(session, session->database_name, &session->database, err) &&
+    return privileges_check_database(session, MAY_CONNECT, err) &&
+           database_open(session, session->database_name, &session->database, err) &&
            catalog_begin_statement(session, err);
 }
 

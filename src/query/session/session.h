@@ -10,6 +10,7 @@
 #ifndef CAIRN_QUERY_SESSION_SESSION_H
 #define CAIRN_QUERY_SESSION_SESSION_H
 
+#include "data/access/access.h"
 #include "env/env.h"
 #include "query/exec/query.h"
 #include "query/value/value.h"
@@ -67,6 +68,7 @@ struct sql_frontend {
 struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_frontend *frontend, void *ctx);
 /* A setting that the client gave when it connected; RESET returns to it. */
 bool sql_session_configure(struct sql_session *session, const char *name, const char *value, struct sql_error *err);
+void sql_session_set_principal(struct sql_session *session, struct principal principal); /* before it starts */
 /* Blocks. */
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err);
 /* Blocks: rolls back, and gives up locks and temporary tables. Call it before sql_session_free if a fiber is to be had. */

@@ -41,6 +41,7 @@ static bool next_value(struct call *call, const struct value *arguments, struct 
     *out = value_int(0);
     return sequence_argument(call, arguments[0], &sequence) &&
            (sequence->temporary || transaction_check_writable(session_of(call), "nextval()", call->context->error)) &&
+           privileges_check_nextval(session_of(call), sequence, call->context->error) &&
            sequence_next(session_of(call), sequence, &out->i, call->context->error);
 }
 
@@ -58,6 +59,7 @@ static bool set_value(struct call *call, const struct value *arguments, struct v
     *out = arguments[1];
     return sequence_argument(call, arguments[0], &sequence) &&
            (sequence->temporary || transaction_check_writable(session_of(call), "setval()", call->context->error)) &&
+           privileges_check_relation(session_of(call), sequence, MAY_UPDATE, call->context->error) &&
            sequence_set(session_of(call), sequence, arguments[1].i, call->argument_count < 3 || arguments[2].i != 0,
                         call->context->error);
 }
@@ -124,6 +126,7 @@ static bool signal_backend(struct call *call, const struct value *arguments, str
     struct sql_session *session = session_of(call);
     struct sql_signal signal = {
         .process_id = (uint32_t)arguments[0].i, .trusted = true, .terminate = call->function->variant != 0};
+    if (!privileges_check_cluster(session, MAY_ADMINISTER, call->context->error)) return false;
     if (signal.process_id >> 24 != session->key.process_id >> 24)
         return sql_unsupported(call->context->error, "signalling a session of another node");
     sql_engine_broadcast(session->engine, &signal);

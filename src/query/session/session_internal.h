@@ -4,6 +4,7 @@
 #define CAIRN_QUERY_SESSION_SESSION_INTERNAL_H
 
 #include "query/catalog/catalog.h"
+#include "query/session/privileges.h"
 #include "query/session/session.h"
 #include "query/session/sql_settings.h"
 #include "query/storage/storage.h"
@@ -140,6 +141,7 @@ struct sql_session {
     void *frontend_ctx;
     struct sql_signal key;
     char user[NAME_BYTES_MAX + 1], database_name[NAME_BYTES_MAX + 1];
+    struct principal principal;
     struct sql_database *database;
 
     struct data_session *data;

@@ -166,6 +166,8 @@ bool transaction_check_alone(struct sql_session *session, const char *command, s
 
 bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err)
 {
+    /* Every statement passes here, so a user that has lost the database can do nothing more in it. */
+    if (!privileges_check_database(session, MAY_CONNECT, err)) return false;
     if (session->transaction.block != BLOCK_FAILED || node == NULL) return true;
     if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) {
         PgQuery__TransactionStmtKind kind = node->transaction_stmt->kind;

@@ -340,6 +340,8 @@ static bool run_lock(struct sql_session *session, struct portal *portal, const P
         const struct relation *table;
         struct catalog_key key;
         if (!ddl_find_relation(session, node->relations[i]->range_var, false, &table, err)) return false;
+        if (!privileges_check_relation(session, table, node->mode < LOCK_MODE_SHARE ? MAY_READ : MAY_UPDATE, err))
+            return false;
         if (node->mode < LOCK_MODE_SHARE) continue;
         if (table->kind != OBJECT_TABLE)
             return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
@@ -451,6 +453,8 @@ bool utility_must_run_alone(const PgQuery__Node *node)
 bool utility_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
+    if (!privileges_check_utility(session, node, err)) return false;
+    if (roles_handles(node)) return roles_run(session, portal, err);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_TRANSACTION_STMT:
         return transaction_control(session, node->transaction_stmt, portal->tag, err);

@@ -314,6 +314,7 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     if (syntax->infer == NULL)
         return bind_false(binder, syntax->location, "42601",
                           "ON CONFLICT DO UPDATE requires inference specification or constraint name");
+    bind_depend_on(binder, table->relation)->updated = true;
     struct from_item *excluded = bind_relation_item(binder, table->relation, "excluded");
     struct column_list ids = bind_result_ids(binder, excluded->columns);
     column_list_add_all(binder->arena, &insert->produces, ids.ids, ids.count);
@@ -331,6 +332,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
                                   : NULL;
     if (table == NULL) return false;
     const struct relation *relation = table->relation;
+    bind_depend_on(binder, relation)->inserted = true;
     struct insertion insertion = {syntax, relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
     struct plan *input = bind_insert_columns(binder, &insertion) ? bind_inserted_rows(binder, &insertion) : NULL;
@@ -374,6 +376,8 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
                                   : NULL;
     struct plan *input = table != NULL ? bind_scan(binder, table) : NULL;
     if (input == NULL) return false;
+    struct query_dependency *changed = bind_depend_on(binder, table->relation);
+    *(kind == PLAN_UPDATE ? &changed->updated : &changed->deleted) = true;
     struct plan_target target = {table->relation, input->produces, ROW_LOCK_UPDATE, ROW_WAIT};
     scope_add_item(binder, table);
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);

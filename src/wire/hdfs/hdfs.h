@@ -13,9 +13,10 @@
 
 bool hdfs_is_route(const char *path);
 /* Answers the request. The caller ends the transfer. */
-void hdfs_handle(struct blob_service *service, struct http_transfer *t);
+void hdfs_handle(struct blob_service *service, const struct access *access, struct principal principal,
+                 struct http_transfer *t);
 /* Answers with an AccessControlException. */
-void hdfs_refuse(struct http_transfer *t, const char *why);
+void hdfs_refuse(struct http_transfer *t, int status, const char *why);
 
 /* Splits "/bucket/a//b/" into "bucket", a zero, "a/b" and a zero, in `out`. ST_INVALID for "." and "..". Pure. */
 enum status hdfs_split_path(const char *path, struct buf *out, struct error *err);

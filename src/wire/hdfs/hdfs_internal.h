@@ -13,6 +13,8 @@ struct hdfs_request {
     const struct http_head *head;
     struct buf params;     /* pairs, with names in lower case */
     struct file_name name; /* the bucket is "" at the root */
+    const struct access *access;
+    struct principal principal;
     struct blob_client client;
     struct buf body;
     struct json json; /* writes into body */
@@ -27,6 +29,7 @@ static inline const char *hdfs_param(const struct hdfs_request *r, const char *n
 enum status hdfs_flag_param(struct hdfs_request *r, const char *name, bool *value);
 enum status hdfs_number_param(struct hdfs_request *r, const char *name, uint64_t *value);
 enum status hdfs_parse_name(struct hdfs_request *r, const char *path, struct buf *storage, struct file_name *out);
+enum status hdfs_authorize(struct hdfs_request *r, const char *bucket, unsigned privileges);
 const char *hdfs_user(const struct hdfs_request *r);
 enum status hdfs_answer_json(struct hdfs_request *r); /* closes the outermost object, which the dispatcher has opened */
 enum status hdfs_answer_boolean(struct hdfs_request *r, bool value);

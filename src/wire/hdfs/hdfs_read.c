@@ -110,6 +110,7 @@ enum status hdfs_check_access(struct hdfs_request *r)
 
 /* Keys sort "a.txt" before "a/", and HDFS sorts "a" before "a.txt": so entries are collected and sorted again. */
 struct children {
+    const struct hdfs_request *request;
     size_t prefix_bytes, count;
     struct buf
         packed; /* for each: its name and the front of its manifest, each after its length; whether it is a directory */
@@ -145,7 +146,9 @@ static void add_listed(void *ctx, const struct listed *entry)
 
 static void add_bucket(void *ctx, const char *name, const struct bucket *bucket)
 {
-    add_child(ctx, bytes_str(name), true, &bucket->root);
+    const struct hdfs_request *r = ((const struct children *)ctx)->request;
+    if (access_privileges(r->access, r->principal, (struct access_object){ON_FILES, name}) & MAY_READ)
+        add_child(ctx, bytes_str(name), true, &bucket->root);
 }
 
 static int compare_children(const void *a, const void *b)
@@ -183,7 +186,7 @@ static enum status collect_children(struct hdfs_request *r, struct children *chi
 
 static enum status put_children(struct hdfs_request *r, struct layout layout, const char *after)
 {
-    struct children children = {0};
+    struct children children = {.request = r};
     struct bytes last = bytes_str(after);
     enum status st = collect_children(r, &children);
     blob_compute(&r->client, children.packed.n, sort_children, &children);

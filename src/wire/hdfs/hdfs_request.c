@@ -67,9 +67,15 @@ enum status hdfs_number_param(struct hdfs_request *r, const char *name, uint64_t
                      name);
 }
 
+enum status hdfs_authorize(struct hdfs_request *r, const char *bucket, unsigned privileges)
+{
+    return access_check(r->access, r->principal, (struct access_object){ON_FILES, bucket}, privileges, &r->client.err);
+}
+
 const char *hdfs_user(const struct hdfs_request *r)
 {
-    const char *user = hdfs_param(r, "doas");
+    const char *user = access_name(r->access, r->principal);
+    if (user == NULL) user = hdfs_param(r, "doas");
     if (user == NULL) user = hdfs_param(r, "user.name");
     return user != NULL && user[0] != 0 ? user : "cairn";
 }
@@ -138,9 +144,9 @@ static void answer_exception(struct http_transfer *t, int status, const char *ja
     buf_deinit(&body);
 }
 
-void hdfs_refuse(struct http_transfer *t, const char *why)
+void hdfs_refuse(struct http_transfer *t, int status, const char *why)
 {
-    answer_exception(t, 403, "org.apache.hadoop.security.AccessControlException", why);
+    answer_exception(t, status, "org.apache.hadoop.security.AccessControlException", why);
 }
 
 static void answer_error(struct hdfs_request *r, enum status st)
@@ -155,6 +161,7 @@ static void answer_error(struct hdfs_request *r, enum status st)
         {ST_EXISTS, BLOB_NOT_EMPTY, 403, "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException"},
         {ST_EXISTS, BLOB_NOT_DIRECTORY, 403, "org.apache.hadoop.fs.ParentNotDirectoryException"},
         {ST_EXISTS, BLOB_NO_DETAIL, 403, "org.apache.hadoop.fs.FileAlreadyExistsException"},
+        {ST_DENIED, BLOB_NO_DETAIL, 403, "org.apache.hadoop.security.AccessControlException"},
         {ST_INVALID, BLOB_NO_DETAIL, 400, "java.lang.IllegalArgumentException"},
         {ST_UNSUPPORTED, BLOB_NO_DETAIL, 400, "java.lang.UnsupportedOperationException"},
         {ST_UNAVAILABLE, BLOB_NO_DETAIL, 503, "org.apache.hadoop.ipc.RetriableException"},
@@ -197,10 +204,23 @@ static const struct {
     {"DELETE", "DELETE", hdfs_delete},
 };
 
+/* The root lists only the buckets that the client may read; its summary counts all of them. */
+static unsigned privileges_of(const struct hdfs_request *r, const char *op)
+{
+    const char *wanted = hdfs_param(r, "fsaction");
+    bool asks_about_writing = strcasecmp(op, "CHECKACCESS") == 0 && wanted != NULL && strchr(wanted, 'w') != NULL;
+    if (strcmp(r->head->method, "GET") == 0 && !asks_about_writing)
+        return r->name.bucket[0] != 0 || strcasecmp(op, "GETCONTENTSUMMARY") == 0 ? MAY_READ : 0;
+    bool changes_bucket = r->name.path[0] == 0 && strcasecmp(op, "MKDIRS") != 0 && !asks_about_writing;
+    return changes_bucket ? MAY_ADMINISTER : MAY_WRITE;
+}
+
 static enum status dispatch(struct hdfs_request *r)
 {
     const char *op = hdfs_param(r, "op");
     if (op == NULL) return error_set(&r->client.err, ST_INVALID, "the parameter 'op' is missing");
+    enum status st = hdfs_authorize(r, r->name.bucket, privileges_of(r, op));
+    if (st != ST_OK) return st;
     for (size_t i = 0; i < ARRAY_COUNT(operations); i++) {
         if (strcasecmp(op, operations[i].op) != 0) continue;
         if (strcmp(r->head->method, operations[i].method) == 0) return operations[i].run(r);
@@ -209,9 +229,10 @@ static enum status dispatch(struct hdfs_request *r)
     return error_set(&r->client.err, ST_UNSUPPORTED, "Cairn does not support the WebHDFS operation '%.60s'", op);
 }
 
-void hdfs_handle(struct blob_service *service, struct http_transfer *t)
+void hdfs_handle(struct blob_service *service, const struct access *access, struct principal principal,
+                 struct http_transfer *t)
 {
-    struct hdfs_request r = {.transfer = t, .head = http_transfer_head(t)};
+    struct hdfs_request r = {.transfer = t, .head = http_transfer_head(t), .access = access, .principal = principal};
     struct buf name = {0};
     ASSERT(hdfs_is_route(r.head->path));
     r.json.out = &r.body;

@@ -146,6 +146,7 @@ enum status hdfs_rename(struct hdfs_request *r)
     if (st != ST_OK) return st;
     st = refuse_root(r);
     if (st == ST_OK) st = hdfs_parse_name(r, destination, &storage, &to);
+    if (st == ST_OK) st = hdfs_authorize(r, to.bucket, MAY_WRITE);
     if (st == ST_OK) st = tree_rename(&r->client, r->name, to, mode);
     buf_deinit(&storage);
     if (mode != RENAME_INTO) return st == ST_OK ? hdfs_answer_empty(r, 200) : st;

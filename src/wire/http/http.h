@@ -12,6 +12,7 @@
 #define CAIRN_WIRE_HTTP_HTTP_H
 
 #include "base/bytes.h"
+#include "data/access/access.h"
 #include "env/env.h"
 #include "wire/budget.h"
 
@@ -33,7 +34,9 @@ struct http_request {
     struct bytes query; /* after '?', raw */
     struct bytes body;
     struct http_field host, origin, content_type, fetch_site; /* the last: Sec-Fetch-Site */
-    struct http_field last_event_id;
+    struct http_field last_event_id, authorization;
+    const char *peer;           /* "host:port" */
+    struct principal principal; /* by the connection alone, until a handler has checked `authorization` */
 };
 
 struct http_door_options {
@@ -96,5 +99,20 @@ void http_door_stats(const struct http_door *d, struct http_door_stats *out);
 void http_call(struct env_loop *loop, const char *address, const char *method, const char *path, struct bytes body,
                size_t answer_max, uint64_t timeout_ns,
                void (*done)(void *ctx, int status, struct bytes body, const char *why_not), void *ctx);
+/* The same with more choices. */
+struct tls_context;
+struct http_call_options {
+    const char *address, *method, *path;
+    const char *headers; /* whole lines; may be NULL */
+    struct bytes body;
+    size_t answer_max;
+    uint64_t timeout_ns;
+    bool outside; /* not a node: it is reached with `tls`, or without TLS if that is NULL */
+    struct tls_context *tls;
+    void (*done)(void *ctx, int status, struct bytes body, const char *why_not);
+    void *ctx;
+};
+struct http_caller *http_call_start(struct env_loop *loop, const struct http_call_options *options);
+void http_call_cancel(struct http_caller *caller); /* before `done` has run, which it does now */
 
 #endif

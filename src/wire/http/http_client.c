@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "env/tls.h"
 #include "wire/http/http.h"
 
 enum { ANSWER_HEAD_MAX = 16 * 1024 };
@@ -139,27 +140,37 @@ static bool is_word(const char *s)
     return true;
 }
 
+struct http_caller *http_call_start(struct env_loop *loop, const struct http_call_options *o)
+{
+    struct http_caller *c = mem_zalloc(sizeof *c);
+    c->answer_max = o->answer_max;
+    c->done = o->done;
+    c->ctx = o->ctx;
+    c->head_request = strcmp(o->method, "HEAD") == 0;
+    env_timer_init(loop, &c->timer, on_timer);
+    if (!is_word(o->method) || !is_word(o->path) || o->path[0] != '/' || !is_word(o->address)) {
+        c->why_not = "the method, path or address is no word of HTTP";
+        env_timer_start(&c->timer, 0); /* done never runs within this call */
+        return c;
+    }
+    llhttp_init(&c->parser, HTTP_RESPONSE, &settings);
+    buf_printf(&c->request, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n", o->method, o->path, o->address);
+    if (o->body.n > 0 || strcmp(o->method, "POST") == 0 || strcmp(o->method, "PUT") == 0)
+        buf_printf(&c->request, "Content-Type: application/json\r\nContent-Length: %zu\r\n", o->body.n);
+    buf_printf(&c->request, "%s\r\n", o->headers != NULL ? o->headers : "");
+    buf_put_bytes(&c->request, o->body);
+    c->stream = o->outside ? tls_connect(loop, o->tls, o->address, &client_events, c, on_connected)
+                           : env_connect(loop, o->address, &client_events, c, on_connected);
+    env_timer_start(&c->timer, o->timeout_ns);
+    return c;
+}
+
+void http_call_cancel(struct http_caller *caller) { end(caller, "cancelled"); }
+
 void http_call(struct env_loop *loop, const char *address, const char *method, const char *path, struct bytes body,
                size_t answer_max, uint64_t timeout_ns,
                void (*done)(void *ctx, int status, struct bytes body, const char *why_not), void *ctx)
 {
-    struct http_caller *c = mem_zalloc(sizeof *c);
-    c->answer_max = answer_max;
-    c->done = done;
-    c->ctx = ctx;
-    c->head_request = strcmp(method, "HEAD") == 0;
-    env_timer_init(loop, &c->timer, on_timer);
-    if (!is_word(method) || !is_word(path) || path[0] != '/' || !is_word(address)) {
-        c->why_not = "the method, path or address is no word of HTTP";
-        env_timer_start(&c->timer, 0); /* done never runs within this call */
-        return;
-    }
-    llhttp_init(&c->parser, HTTP_RESPONSE, &settings);
-    buf_printf(&c->request, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n", method, path, address);
-    if (body.n > 0 || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0)
-        buf_printf(&c->request, "Content-Type: application/json\r\nContent-Length: %zu\r\n", body.n);
-    buf_put(&c->request, "\r\n", 2);
-    buf_put_bytes(&c->request, body);
-    c->stream = env_connect(loop, address, &client_events, c, on_connected);
-    env_timer_start(&c->timer, timeout_ns);
+    http_call_start(loop, &(struct http_call_options){address, method, path, NULL, body, answer_max, timeout_ns,
+                                                      .done = done, .ctx = ctx});
 }

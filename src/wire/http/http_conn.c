@@ -36,9 +36,17 @@ enum {
 #define LINGER_NS (50 * NS_PER_MS) /* between looks at the output of a client that has shut down its half */
 
 /* Headers that are kept for the handler. */
-enum kept { FIELD_HOST, FIELD_ORIGIN, FIELD_CONTENT_TYPE, FIELD_FETCH_SITE, FIELD_LAST_EVENT_ID, FIELD_COUNT };
-static const char *const kept_names[FIELD_COUNT] = {"host", "origin", "content-type", "sec-fetch-site",
-                                                    "last-event-id"};
+enum kept {
+    FIELD_HOST,
+    FIELD_ORIGIN,
+    FIELD_CONTENT_TYPE,
+    FIELD_FETCH_SITE,
+    FIELD_LAST_EVENT_ID,
+    FIELD_AUTHORIZATION,
+    FIELD_COUNT
+};
+static const char *const kept_names[FIELD_COUNT] = {"host",           "origin",        "content-type",
+                                                    "sec-fetch-site", "last-event-id", "authorization"};
 struct kept_field {
     struct buf value;
     unsigned count;
@@ -487,6 +495,9 @@ static void handle(struct http_conn *c)
     r.content_type = field_of(c, FIELD_CONTENT_TYPE);
     r.fetch_site = field_of(c, FIELD_FETCH_SITE);
     r.last_event_id = field_of(c, FIELD_LAST_EVENT_ID);
+    r.authorization = field_of(c, FIELD_AUTHORIZATION);
+    r.peer = env_stream_peer(c->stream);
+    r.principal = access_principal_of(c->stream);
     x->conn = c;
     x->head = c->parser.method == HTTP_HEAD;
     c->exchange = x;

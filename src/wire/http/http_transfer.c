@@ -30,7 +30,10 @@ struct http_request http_transfer_request(const struct http_transfer *t)
                                  .query = bytes_str(t->head.query),
                                  .host = field_of(t, "host"),
                                  .origin = field_of(t, "origin"),
-                                 .fetch_site = field_of(t, "sec-fetch-site")};
+                                 .fetch_site = field_of(t, "sec-fetch-site"),
+                                 .authorization = field_of(t, "authorization"),
+                                 .peer = t->conn != NULL ? env_stream_peer(t->stream) : "",
+                                 .principal = access_principal_of(t->conn != NULL ? t->stream : NULL)};
 }
 
 void http_transfer_wake(struct http_transfer *t)

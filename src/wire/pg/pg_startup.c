@@ -44,9 +44,9 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
         const char *value = pg_read_string(in);
         if (!sql_check_utf8(bytes_str(name), err) || !sql_check_utf8(bytes_str(value), err)) return false;
         if (strcmp(name, "user") == 0) {
-            startup->user = value;
+            startup->user = arena_strdup(&connection->scratch, value);
         } else if (strcmp(name, "database") == 0) {
-            startup->database = value;
+            startup->database = arena_strdup(&connection->scratch, value);
         } else if (strncmp(name, "_pq_.", 5) == 0) {
             pg_put_string(&startup->unknown_options, name);
             startup->unknown_count++;
@@ -61,13 +61,6 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
         return sql_fail(err, "08P01", "invalid startup packet layout: expected terminator as last byte");
     return (startup->user != NULL && *startup->user != 0) ||
            sql_fail(err, "28000", "no user name specified in startup packet");
-}
-
-/* There are no users yet, so any name is accepted. A SASL exchange would go here: it may use pg_wait_for_message. */
-static bool authenticate(struct pg_connection *connection, const char *user, struct sql_error *err)
-{
-    pg_message_put(&connection->output, 'R', BYTES_LIT("\0\0\0\0"));
-    return true;
 }
 
 static bool start_session(struct pg_connection *connection, uint32_t version, struct reader *in, struct sql_error *err)
@@ -87,7 +80,7 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
         pg_message_end(out, begun);
     }
     buf_deinit(&startup.unknown_options);
-    if (!ok || !authenticate(connection, startup.user, err)) return false;
+    if (!ok || !pg_log_in(connection, startup.user, err)) return false;
     const char *database = startup.database != NULL && *startup.database != 0 ? startup.database : startup.user;
     if (!sql_session_start(connection->session, startup.user, database, err)) {
         if (strcmp(err->sqlstate, "3D000") == 0)

@@ -327,6 +327,7 @@ void resp_conn_close(struct resp_conn *c)
     resp_watch_drop(c);
     mem_free(c->watches);
     buf_deinit(&c->watch_keys);
+    resp_access_reset(c);
     resp_parser_deinit(&c->parser);
     buf_deinit(&c->in);
     buf_deinit(&c->room);
@@ -376,6 +377,7 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     c->proto = 2;
     c->table = d->config.table;
     c->turn.run = conn_turn;
+    resp_access_reset(c);
     list_init(&c->pending);
     resp_parser_init(&c->parser, &d->config.limits);
     list_push_back(&d->conns, &c->link);
@@ -403,9 +405,9 @@ void resp_conn_describe(const struct resp_conn *c, struct buf *out)
         resp_pubsub_count(c, TOPIC_PATTERN), resp_pubsub_count(c, TOPIC_SHARD_CHANNEL),
         c->txn != NULL ? (int)resp_txn_count(c) : -1);
     size_t unsent = resp_conn_unsent(c);
-    buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=default redir=-1 resp=%u",
-               c->watch_count, c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
-               c->last_command != NULL ? c->last_command->name : "NULL", c->proto);
+    buf_printf(out, "watch=%zu pending=%zu qbuf=%zu omem=%zu events=%s cmd=%s user=%s redir=-1 resp=%u", c->watch_count,
+               c->pending_count, c->in.n - c->in_at, unsent, c->paused ? "w" : "r",
+               c->last_command != NULL ? c->last_command->name : "NULL", resp_access_user(c), c->proto);
     /* Client libraries require these fields. Arguments stay in the input buffer, and there is no list of replies. */
     buf_printf(out, " qbuf-free=%zu argv-mem=0 multi-mem=0 obl=%zu oll=0 tot-mem=%zu", c->in.cap - c->in.n, unsent,
                sizeof *c + c->in.cap + unsent);

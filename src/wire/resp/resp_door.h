@@ -92,6 +92,7 @@ void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_m
 void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f); /* MESH_REDIS */
 /* A partition of the table that this shard leads has removed a key because it expired, or evicted it. t may be NULL. */
 void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, bool evicted);
+void resp_door_access_changed(struct resp_door *d); /* users or grants have */
 size_t resp_door_clients(const struct resp_door *d);
 size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */

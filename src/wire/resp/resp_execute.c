@@ -348,6 +348,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         return true;
     }
     c->found_command = command;
+    enum resp_admission admission = resp_access_admit(c, command, argv, argc);
+    if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;
     if (c->subscriber != NULL && resp_pubsub_refuses(c, command)) return true;
     c->held = paused(c, command);
     if (c->held) return false;

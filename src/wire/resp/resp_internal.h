@@ -14,6 +14,7 @@
 #include "model/kv/kv_build.h"
 #include "session/gate/gate.h"
 #include "wire/resp/command.h"
+#include "wire/resp/resp_access.h"
 #include "wire/resp/resp_door.h"
 #include "wire/resp/resp_level.h"
 #include "wire/resp/resp_parse.h"
@@ -204,6 +205,7 @@ struct resp_conn {
     char *evicted_why;           /* NULL: it was not, or can't be told, being in the middle of a reply */
     unsigned silent_sweeps;      /* in a row, before which nothing came of its unfinished command */
 
+    struct resp_identity identity;
     struct resp_session session;
     struct addition_run additions;
     struct resp_salt salt;

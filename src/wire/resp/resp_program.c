@@ -167,6 +167,7 @@ void resp_program_spawn(struct resp_cmd *cmd, enum status (*body)(struct resp_pr
     *s = (struct spawned){.cmd = cmd, .body = body, .done = done, .ctx = ctx};
     s->program = (struct resp_program){.door = c->door,
                                        .session = data_session_open(data),
+                                       .principal = c->identity.principal,
                                        .table = c->table,
                                        .context = resp_conn_op(c, NULL, NULL),
                                        .proto = c->proto};

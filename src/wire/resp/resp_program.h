@@ -18,6 +18,7 @@
 struct resp_program {
     struct resp_door *door;
     struct data_session *session;
+    struct principal principal;
     uint32_t table;
     struct command_op context; /* what builders are told */
     uint8_t proto;             /* of the replies that it writes */

@@ -9,19 +9,15 @@
 #include "blob/client.h"
 #include "wire/s3/s3_sign.h"
 
-enum s3_key_verdict {
-    S3_KEY_ANY,     /* the cluster has no users: every request is accepted, and no signature is verified */
-    S3_KEY_FOUND,   /* the secret was written */
-    S3_KEY_UNKNOWN, /* also for a request without a signature, whose key is "" */
-};
-
 struct s3_options {
     struct blob_service *service;
-    /* Finds the secret of an access key. It may block the fiber. NULL stands for S3_KEY_ANY. */
-    enum s3_key_verdict (*find_secret)(void *ctx, const char *key, char out_secret[S3_SECRET_MAX + 1]);
-    void *ctx;
+    struct access *access;      /* while the cluster has no users, any signature is accepted */
+    struct principal principal; /* by a certificate, a password or a token; a signature takes its place */
+    const char *peer;
 };
 
+/* Is the value of an Authorization header one of AWS's signatures? */
+bool s3_is_signature(const char *authorization);
 /* Answers the request. The caller ends the transfer. */
 void s3_handle(const struct s3_options *options, struct http_transfer *t);
 /* Answers with AccessDenied. */

@@ -25,6 +25,7 @@ enum status s3_check_exists(struct s3_request *r)
 }
 
 struct bucket_page {
+    const struct s3_request *request;
     struct buf xml;
     const char *prefix, *after;
     uint64_t room;
@@ -37,6 +38,8 @@ static void add_bucket(void *ctx, const char *name, const struct bucket *bucket)
     struct bucket_page *page = ctx;
     char redundancy[LAYOUT_TEXT_MAX];
     if (!s3_has_prefix(name, page->prefix) || strcmp(name, page->after) <= 0) return;
+    const struct s3_request *r = page->request;
+    if (!(access_privileges(r->access, r->principal, (struct access_object){ON_FILES, name}) & MAY_READ)) return;
     page->truncated = page->room == 0;
     if (page->truncated) return;
     page->room--;
@@ -51,7 +54,8 @@ static void add_bucket(void *ctx, const char *name, const struct bucket *bucket)
 
 enum status s3_list_buckets(struct s3_request *r)
 {
-    struct bucket_page page = {.prefix = s3_or(s3_param(r, "prefix"), ""),
+    struct bucket_page page = {.request = r,
+                               .prefix = s3_or(s3_param(r, "prefix"), ""),
                                .after = s3_or(s3_param(r, "continuation-token"), ""),
                                .room = UINT64_MAX};
     s3_xml_begin(&page.xml, "ListAllMyBucketsResult");

@@ -24,6 +24,8 @@ struct s3_request {
     const struct http_head *head;
     struct buf params; /* pairs */
     struct s3_signature signature;
+    const struct access *access;
+    struct principal principal;
     bool verified; /* against a secret */
     struct file_name name;
     char id[17];
@@ -49,6 +51,7 @@ static inline bool s3_is(const char *text, const char *expected) { return text !
 #define s3_unsupported(r, what) s3_fail(r, 501, "NotImplemented", "Cairn does not support %s.", what)
 
 /* s3_request.c */
+enum status s3_authorize(struct s3_request *r, const char *bucket, unsigned privileges);
 enum status s3_answer_empty(struct s3_request *r, int status);
 enum status s3_answer_xml(struct s3_request *r, struct buf *xml, const char *root); /* closes the root; frees xml */
 void s3_put_etag_header(struct s3_request *r, const char *etag);

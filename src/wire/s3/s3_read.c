@@ -49,7 +49,8 @@ enum status s3_get_copy_source(struct s3_request *r, struct buf *name, struct fi
         return s3_fail(r, 400, "InvalidArgument", "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
     *slash = 0;
     *out_name = (struct file_name){(const char *)name->p, slash + 1};
-    st = file_get(&r->client, *out_name, out);
+    st = s3_authorize(r, out_name->bucket, MAY_READ);
+    if (st == ST_OK) st = file_get(&r->client, *out_name, out);
     if (st != ST_OK || judge(r, "x-amz-copy-source-", out) == CONDITIONS_MET) return st;
     return s3_fail(r, 412, "PreconditionFailed", "The source does not meet a condition of the request.");
 }

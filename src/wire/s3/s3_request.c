@@ -96,27 +96,44 @@ enum status s3_count_param(struct s3_request *r, const char *name, uint64_t most
 
 /* ---- who asks ---- */
 
+bool s3_is_signature(const char *authorization) { return authorization != NULL && s3_has_prefix(authorization, "AWS"); }
+
+static enum status verify_signature(struct s3_request *r, const struct s3_options *options)
+{
+    struct s3_signature *s = &r->signature;
+    const struct access_key *key = policy_key(access_policy(options->access), bytes_str(s->key));
+    bool known = key != NULL;
+    r->principal = (struct principal){.role_id = known ? key->role_id : 0};
+    r->verified = known && s3_signature_verify(s, r->head, buf_view(&r->params), key->secret);
+    enum status st = access_login_finish(options->access, &(struct login){"s3", options->peer, bytes_str(s->key)},
+                                         r->principal, r->verified, &r->client.err);
+    if (st != ST_DENIED) return st;
+    if (!known) return s3_fail(r, 403, "InvalidAccessKeyId", "No user has this access key.");
+    return s3_fail(r, 403, "SignatureDoesNotMatch", "The signature does not match the request and the key's secret.");
+}
+
 static enum status authenticate(struct s3_request *r, const struct s3_options *options)
 {
     struct s3_signature *s = &r->signature;
-    char secret[S3_SECRET_MAX + 1] = "";
     uint64_t now_s = blob_wall_ms(&r->client) / 1000;
+    const char *authorization = s3_header(r, "authorization");
+    r->access = options->access;
+    r->principal = options->principal;
+    if (authorization != NULL && !s3_is_signature(authorization) && access_is_locked(r->access))
+        return s3_authorize(r, "", 0); /* the node has checked this password or token */
     enum status st = s3_signature_parse(r->head, buf_view(&r->params), s, &r->client.err);
     if (st != ST_OK) return st;
     if (s->presigned && now_s >= s->expires_s) return s3_fail(r, 403, "AccessDenied", "Request has expired.");
-    enum s3_key_verdict verdict = S3_KEY_ANY;
-    if (options->find_secret != NULL) verdict = options->find_secret(options->ctx, s->key, secret);
-    if (verdict == S3_KEY_ANY) return ST_OK;
-    if (s->kind == S3_ANONYMOUS) return s3_fail(r, 403, "AccessDenied", "This cluster has users: sign the request.");
-    if (verdict == S3_KEY_UNKNOWN) return s3_fail(r, 403, "InvalidAccessKeyId", "No user has this access key.");
+    if (!access_is_locked(r->access) || s->kind == S3_ANONYMOUS) return s3_authorize(r, "", 0);
     if (s->signed_s > now_s + CLOCK_SKEW_S_MAX || (!s->presigned && s->signed_s + CLOCK_SKEW_S_MAX < now_s))
         return s3_fail(r, 403, "RequestTimeTooSkewed",
                        "The request's time differs from the node's by over 15 minutes.");
-    if (!s3_signature_verify(s, r->head, buf_view(&r->params), secret))
-        return s3_fail(r, 403, "SignatureDoesNotMatch",
-                       "The signature does not match the request and the key's secret.");
-    r->verified = true;
-    return ST_OK;
+    return verify_signature(r, options);
+}
+
+enum status s3_authorize(struct s3_request *r, const char *bucket, unsigned privileges)
+{
+    return access_check(r->access, r->principal, (struct access_object){ON_FILES, bucket}, privileges, &r->client.err);
 }
 
 /* ---- what is refused by name ---- */
@@ -262,6 +279,16 @@ static const struct route *find_route(const struct s3_request *r, enum target ta
     return NULL;
 }
 
+/* The list of buckets shows only those that the client may read. Clients create their bucket unasked before they write. */
+static unsigned privileges_of(const struct route *route, enum target target, bool reads)
+{
+    if (target == ON_SERVICE) return 0;
+    if (reads) return MAY_READ;
+    bool writes = target == ON_OBJECT || route == NULL || route->run == s3_delete_objects ||
+                  route->run == s3_create_bucket;
+    return writes ? MAY_WRITE : MAY_ADMINISTER;
+}
+
 static enum status dispatch(struct s3_request *r)
 {
     enum target target = r->name.path[0] != 0 ? ON_OBJECT : r->name.bucket[0] != 0 ? ON_BUCKET : ON_SERVICE;
@@ -274,7 +301,8 @@ static enum status dispatch(struct s3_request *r)
         r->error_code = st == ST_TOO_LARGE ? "KeyTooLongError" : "InvalidURI";
         return st;
     }
-    st = refuse_headers(r);
+    st = s3_authorize(r, r->name.bucket, privileges_of(route, target, reads));
+    if (st == ST_OK) st = refuse_headers(r);
     if (st == ST_OK && plain) st = refuse_subresources(r);
     if (st == ST_OK && plain && !reads) st = refuse_unknown_params(r);
     if (st != ST_OK) return st;

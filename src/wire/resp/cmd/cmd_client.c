@@ -65,8 +65,9 @@ struct client_round {
     /* which connections */
     uint64_t *ids; /* NULL: any */
     size_t id_count;
-    struct buf addr, laddr;
-    bool has_addr, has_laddr, old_form, skip_me;
+    struct buf addr, laddr, user;
+    bool has_user, has_addr, has_laddr, old_form, skip_me;
+    bool any_user_exists;
     enum client_type type;
     /* what came of it */
     struct buf text;
@@ -86,6 +87,7 @@ static void round_free(struct client_round *r)
     mem_free(r->ids);
     buf_deinit(&r->addr);
     buf_deinit(&r->laddr);
+    buf_deinit(&r->user);
     buf_deinit(&r->text);
     mem_free(r);
 }
@@ -178,6 +180,7 @@ static void kill_each(struct client_round *r, struct resp_conn *c)
     bool me = c->id == r->me;
     if (r->has_addr && !bytes_equal(buf_view(&r->addr), bytes_str(env_stream_peer(c->stream)))) return;
     if (r->has_laddr && !bytes_equal(buf_view(&r->laddr), bytes_str(c->door->config.laddr))) return;
+    if (r->has_user && !bytes_equal(buf_view(&r->user), bytes_str(resp_access_user(c)))) return;
     if (!id_wanted(r, c->id) || !is_of_type(c, r->type) || (me && r->skip_me) || c->kill) return;
     r->killed++;
     r->enough = r->old_form;
@@ -229,7 +232,8 @@ static bool kill_parse(struct client_round *r, const struct bytes *argv, size_t 
         } else if (bytes_equal_nocase(argv[i], "laddr")) {
             want_text(&r->laddr, &r->has_laddr, value);
         } else if (bytes_equal_nocase(argv[i], "user")) {
-            if (bytes_equal(value, BYTES_LIT("default"))) continue;
+            want_text(&r->user, &r->has_user, value);
+            if (r->any_user_exists || bytes_equal(value, BYTES_LIT("default"))) continue;
             resp_put_errorf(out, "ERR No such user '%.*s'", (int)MIN(value.n, 128), (const char *)value.p);
             return false;
         } else if (bytes_equal_nocase(argv[i], "skipme")) {
@@ -251,6 +255,7 @@ void cmd_client_kill(struct resp_conn *c, const struct bytes *argv, size_t argc)
     bool good = true;
     r->each = kill_each;
     r->reply = kill_reply;
+    r->any_user_exists = resp_access_locked(c->door);
     r->old_form = argc == 3;
     r->skip_me = !r->old_form;
     if (r->old_form) want_text(&r->addr, &r->has_addr, argv[2]);

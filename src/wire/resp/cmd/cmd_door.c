@@ -44,8 +44,11 @@ bool resp_name_valid(struct bytes name)
     return name.n <= CLIENT_NAME_MAX;
 }
 
-/* There are no users: the default one needs no password, as in a Redis without configuration. */
-static bool user_known(struct bytes user) { return bytes_equal(user, BYTES_LIT("default")); }
+/* With users, resp_access_admit has checked the password. Without, the default user needs none, as in Redis. */
+static bool user_known(const struct resp_conn *c, struct bytes user)
+{
+    return bytes_equal(user, bytes_str(resp_access_user(c)));
+}
 
 #define WRONGPASS "WRONGPASS invalid username-password pair or user is disabled."
 #define BAD_NAME  "ERR Client names cannot contain spaces, newlines or special characters."
@@ -84,7 +87,7 @@ void cmd_hello(struct resp_conn *c, const struct bytes *argv, size_t argc)
     }
     for (size_t i = 2; i < argc; i++) {
         if (bytes_equal_nocase(argv[i], "auth") && i + 2 < argc) {
-            if (!user_known(argv[i + 1])) {
+            if (!user_known(c, argv[i + 1])) {
                 resp_put_errorf(resp_conn_out(c), WRONGPASS);
                 return;
             }
@@ -109,11 +112,12 @@ void cmd_auth(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);
     if (argc > 3) resp_put_errorf(out, "ERR syntax error");
+    else if (resp_access_locked(c->door)) resp_put_ok(out);
     else if (argc == 2)
         resp_put_errorf(out,
                         "ERR AUTH <password> called without any password configured for the default user. Are you sure "
                         "your configuration is correct?");
-    else if (user_known(argv[1])) resp_put_ok(out);
+    else if (user_known(c, argv[1])) resp_put_ok(out);
     else resp_put_errorf(out, WRONGPASS);
 }
 
@@ -130,6 +134,7 @@ void cmd_reset(struct resp_conn *c, const struct bytes *argv, size_t argc)
     resp_pubsub_drop(c);
     resp_conn_set_text(&c->name, bytes_of(NULL, 0));
     resp_conn_use_default(c);
+    resp_access_reset(c);
     c->session = (struct resp_session){0};
     c->reply_off = c->reply_skip = c->reply_skip_next = c->readonly = c->capa_redirect = false;
     c->proto = 2;

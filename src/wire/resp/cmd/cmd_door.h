@@ -21,6 +21,9 @@
     X("echo", 2, COMMAND_FAST, 0, 0, cmd_echo, false)                                  \
     X("hello", -1, COMMAND_FAST, 0, 0, cmd_hello, true)                                \
     X("auth", -2, COMMAND_FAST, 0, 0, cmd_auth, false)                                 \
+    X("acl", -2, 0, 0, 0, NULL, false)                                                 \
+    X("acl|whoami", 2, 0, 0, 0, cmd_acl_whoami, false)                                 \
+    X("acl|help", 2, 0, 0, 0, cmd_help, false)                                         \
     X("select", 2, COMMAND_FAST | COMMAND_NO_MULTI, 0, 0, cmd_select, true)            \
     X("move", 3, COMMAND_WRITE | COMMAND_NO_MULTI, 1, 1, cmd_move, false)              \
     X("swapdb", 3, COMMAND_WRITE | COMMAND_NO_MULTI, 0, 0, cmd_swapdb, false)          \
@@ -159,6 +162,8 @@ DOOR_HANDLER(cmd_asking);
 DOOR_HANDLER(cmd_time);
 DOOR_HANDLER(cmd_wait);
 DOOR_HANDLER(cmd_help);
+/* resp_access.c */
+DOOR_HANDLER(cmd_acl_whoami);
 /* cmd_client.c */
 DOOR_HANDLER(cmd_client_id);
 DOOR_HANDLER(cmd_client_info);

@@ -244,14 +244,28 @@ static const char *const memory_help[] = {
     NULL,
 };
 
+static const char *const acl_help[] = {
+    "WHOAMI", "    Return the name of the current user. Users are managed with 'cairn user'.",
+    "HELP",   "    Prints this help.",
+    NULL,
+};
+
 static const struct {
     const char *name, *upper;
     const char *const *lines;
-} containers[] = {
-    {"client", "CLIENT", client_help},    {"command", "COMMAND", command_help}, {"config", "CONFIG", config_help},
-    {"cluster", "CLUSTER", cluster_help}, {"object", "OBJECT", object_help},    {"table", "TABLE", table_help},
-    {"xgroup", "XGROUP", xgroup_help},    {"xinfo", "XINFO", xinfo_help},       {"pubsub", "PUBSUB", pubsub_help},
-    {"script", "SCRIPT", script_help},    {"slowlog", "SLOWLOG", slowlog_help}, {"memory", "MEMORY", memory_help}};
+} containers[] = {{"client", "CLIENT", client_help},
+                  {"command", "COMMAND", command_help},
+                  {"config", "CONFIG", config_help},
+                  {"cluster", "CLUSTER", cluster_help},
+                  {"object", "OBJECT", object_help},
+                  {"table", "TABLE", table_help},
+                  {"xgroup", "XGROUP", xgroup_help},
+                  {"xinfo", "XINFO", xinfo_help},
+                  {"pubsub", "PUBSUB", pubsub_help},
+                  {"script", "SCRIPT", script_help},
+                  {"slowlog", "SLOWLOG", slowlog_help},
+                  {"memory", "MEMORY", memory_help},
+                  {"acl", "ACL", acl_help}};
 
 void cmd_help(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

@@ -21,6 +21,9 @@ static void call_publish(struct script *s, const struct command *command, const 
 {
     enum topic_kind kind = command->name[0] == 's' ? TOPIC_SHARD_CHANNEL : TOPIC_CHANNEL;
     struct buf body = {0}, answers = {0};
+    if (!resp_access_allows(s->program->door, s->program->principal, (struct access_object){ON_CHANNELS}, MAY_WRITE,
+                            &s->reply))
+        return;
     if (!resp_program_publish(s->program, kind, argv[1], argv[2])) {
         resp_put_errorf(&s->reply, "ERR a transaction may publish at most 32 MiB");
         return;
@@ -46,6 +49,9 @@ static void call_select(struct script *s, struct bytes number)
         resp_put_errorf(&s->reply, "ERR a script can only select a database that a client has selected before");
         return;
     }
+    unsigned privileges = s->flags & SCRIPT_READ_ONLY ? MAY_READ : MAY_WRITE;
+    if (!resp_access_allows(p->door, p->principal, (struct access_object){ON_TABLE, t->is.name}, privileges, &s->reply))
+        return;
     p->table = t->id;
     p->context.by = definition_keys_by(&t->is);
     p->context.database = t->is.database;

@@ -1,0 +1,86 @@
+/* access.c - a shard's copy of the policy, and the check of permissions.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/diag.h"
+#include "base/mem.h"
+#include "data/access/access_internal.h"
+#include "data/data_internal.h"
+#include "env/tls.h"
+#include "model/catalog/catalog_access.h"
+
+struct access *access_new(struct data *data, struct access_options options)
+{
+    struct access *access = mem_zalloc(sizeof *access);
+    access->data = data;
+    access->env = data->env;
+    access->options = options;
+    access->locked = options.always_locked || options.expects_users;
+    data->access = access;
+    return access;
+}
+
+void access_free(struct access *access)
+{
+    if (access == NULL) return;
+    access_forget_passwords(access);
+    policy_deinit(&access->policy);
+    mem_free(access);
+}
+
+struct access *data_access(const struct data *data) { return data != NULL ? data->access : NULL; }
+const struct policy *access_policy(const struct access *access) { return &access->policy; }
+bool access_is_locked(const struct access *access) { return access != NULL && access->locked; }
+
+bool access_set_catalog(struct access *access, const struct catalog *catalog)
+{
+    if (catalog->epoch == 0 || (access->known && catalog_access_epoch(catalog) == access->epoch)) return false;
+    policy_deinit(&access->policy);
+    access_forget_passwords(access);
+    access->epoch = catalog_access_epoch(catalog);
+    access->known = policy_decode(catalog_access(catalog), &access->policy);
+    access->locked = !access->known || access->options.always_locked || policy_has_users(&access->policy);
+    if (access->locked) env_random(access->env, access->secret, sizeof access->secret);
+    if (!access->known) diag(DIAG_ERROR, "access.unreadable epoch=%llu", (unsigned long long)access->epoch);
+    return true;
+}
+
+struct principal access_principal_of(const struct env_stream *stream)
+{
+    return (struct principal){.is_node = stream != NULL && tls_stream_state(stream) == TLS_FROM_NODE};
+}
+
+const char *access_name(const struct access *access, struct principal principal)
+{
+    const struct role *role = access != NULL ? policy_role(&access->policy, principal.role_id) : NULL;
+    return role != NULL && role->can_log_in ? role->name : NULL;
+}
+
+bool access_is_logged_in(const struct access *access, struct principal principal)
+{
+    return !access_is_locked(access) || principal.is_node || access_name(access, principal) != NULL;
+}
+
+unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object)
+{
+    if (!access_is_locked(access) || principal.is_node) return MAY_ALL;
+    return access_name(access, principal) != NULL ? policy_privileges(&access->policy, principal.role_id, object) : 0;
+}
+
+enum status access_check(const struct access *access, struct principal principal, struct access_object object,
+                         unsigned privileges, struct error *err)
+{
+    if (!access_is_logged_in(access, principal)) {
+        if (!access->known) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
+        if (policy_has_users(&access->policy)) return error_set(err, ST_DENIED, "this cluster needs a login");
+        return error_set(err, ST_DENIED,
+                         "this cluster has no users yet: run 'cairn user create' with a node's --tls directory");
+    }
+    if (privileges == 0 || (access_privileges(access, principal, object) & privileges) == privileges) return ST_OK;
+    struct buf needed = {0};
+    privileges_describe(privileges, &needed);
+    bool named = object.name != NULL && object.name[0] != 0;
+    error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s", access_name(access, principal),
+              (int)needed.n, (const char *)needed.p, object_type_name(object.type), named ? " '" : "",
+              named ? object.name : "", named ? "'" : "");
+    buf_deinit(&needed);
+    return ST_DENIED;
+}

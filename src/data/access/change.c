@@ -1,0 +1,128 @@
+/* change.c - changes the policy in the catalog, by compare-and-set.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/diag.h"
+#include "data/access/access_internal.h"
+#include "data/data.h"
+#include "model/catalog/catalog_access.h"
+#include "model/result.h"
+#include "session/gate/gate.h"
+
+enum { ATTEMPTS_MAX = 100 };
+#define CATALOG_WAIT_NS (10 * NS_PER_S)
+
+/* Five random bits for each character. */
+static void random_text(struct access *access, char *out, size_t length)
+{
+    env_random(access->env, out, length);
+    for (size_t i = 0; i < length; i++) out[i] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[(uint8_t)out[i] % 32];
+    out[length] = 0;
+}
+
+struct access_key access_make_key(struct access *access)
+{
+    struct access_key key = {0};
+    random_text(access, key.id, ACCESS_KEY_ID_LENGTH);
+    random_text(access, key.secret, ACCESS_KEY_SECRET_LENGTH);
+    return key;
+}
+
+struct proposal {
+    struct request request;
+    struct fiber *fiber;
+    bool answered;
+    int64_t result;
+};
+
+static void on_answer(struct request *request)
+{
+    struct proposal *proposal = CONTAINER_OF(request, struct proposal, request);
+    struct reader in = reader_of(request->result);
+    struct result result;
+    if (request->status == ST_OK && result_next(&in, &result) && result.tag == 'i') proposal->result = result.number;
+    else if (request->status == ST_OK)
+        request->status = error_set(&request->err, ST_UNAVAILABLE, "the catalog is not ready for users");
+    proposal->answered = true;
+    fiber_wake(proposal->fiber);
+}
+
+/* Submits CATALOG_ACCESS, and waits until this shard has the policy that the catalog had afterwards. */
+static enum status propose(struct access *access, struct bytes encoded, bool *out_applied, struct error *err)
+{
+    struct proposal proposal = {
+        .request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_ACCESS, .done = on_answer},
+        .fiber = fiber_current()};
+    catalog_op_access(&proposal.request.body, access->epoch, encoded);
+    gate_submit(data_gate(access->data), &proposal.request);
+    while (!proposal.answered) fiber_suspend();
+    buf_deinit(&proposal.request.body);
+    enum status st = proposal.request.status;
+    if (st == ST_OUTCOME_UNKNOWN && encoded.n == 0) st = ST_UNAVAILABLE;
+    if (st != ST_OK) return error_set(err, st, "%s", proposal.request.err.text);
+    *out_applied = proposal.result > 0;
+    uint64_t epoch = (uint64_t)(*out_applied ? proposal.result : -proposal.result);
+    uint64_t deadline_ns = env_now_ns(access->env) + CATALOG_WAIT_NS;
+    while (access->epoch < epoch && env_now_ns(access->env) < deadline_ns && !data_stopping(access->data))
+        fiber_sleep(2 * NS_PER_MS);
+    if (*out_applied || (access->epoch >= epoch && access->known)) return ST_OK;
+    return error_set(err, ST_UNAVAILABLE, "this node's catalog is out of date");
+}
+
+static enum status authorize(struct access *access, struct principal principal, const struct policy_change *changes,
+                             size_t count, struct error *err)
+{
+    const char *self = access_name(access, principal);
+    bool own = self != NULL;
+    for (size_t i = 0; own && i < count; i++) {
+        enum policy_verb verb = changes[i].verb;
+        own = strcmp(changes[i].role, self) == 0 &&
+              (verb == POLICY_SET_PASSWORD || verb == POLICY_ADD_KEY || verb == POLICY_DROP_KEY);
+    }
+    return own ? ST_OK : access_check(access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, err);
+}
+
+static enum status encode_changed(struct access *access, const struct policy_change *changes, size_t count,
+                                  struct buf *out, struct error *err)
+{
+    struct policy policy;
+    buf_clear(out);
+    policy_encode(&access->policy, out);
+    bool copied = policy_decode(buf_view(out), &policy);
+    ASSERT(copied);
+    if (!policy_has_users(&policy)) random_text(access, policy.cluster_key, CLUSTER_KEY_LENGTH);
+    enum status st = policy_apply(&policy, changes, count, err);
+    buf_clear(out);
+    policy_encode(&policy, out);
+    policy_deinit(&policy);
+    if (st != ST_OK || out->n <= CATALOG_ACCESS_BYTES_MAX) return st;
+    return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
+}
+
+static void log_changes(const char *by, const struct policy_change *changes, size_t count)
+{
+    static const char *const verbs[] = {"create", "drop", "login", "password", "grant", "revoke", "key", "drop-key"};
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || changes[i].verb != changes[i - 1].verb || changes[i].role != changes[i - 1].role)
+            diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role, by);
+}
+
+enum status access_change(struct access *access, struct principal principal, const struct policy_change *changes,
+                          size_t count, struct error *err)
+{
+    struct buf encoded = {0}, by = {0};
+    bool applied = false;
+    const char *name = access_name(access, principal);
+    buf_printf(&by, "%s%c", name != NULL ? name : principal.is_node ? "(certificate)" : "(anybody)", 0);
+    enum status st = authorize(access, principal, changes, count, err);
+    if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
+    if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
+    for (int attempt = 0; st == ST_OK && !applied; attempt++) {
+        st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)
+                                    : error_set(err, ST_OVERLOADED, "too many changes of users at the same time");
+        if (st == ST_OK) st = encode_changed(access, changes, count, &encoded, err);
+        if (st == ST_OK) st = propose(access, buf_view(&encoded), &applied, err);
+    }
+    if (st == ST_OK) log_changes((const char *)by.p, changes, count);
+    buf_deinit(&encoded);
+    buf_deinit(&by);
+    return st;
+}

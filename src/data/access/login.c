@@ -1,0 +1,214 @@
+/* login.c - checks passwords and tokens, and slows those who guess.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A client host may fail FAILURES_FREE times for a user, and then once a second. Beyond that rate its attempts are
+ * refused without a look at the password. Every failure is answered after the same delay, which hides whether the user
+ * exists. */
+#include <openssl/crypto.h>
+
+#include "base/diag.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "data/access/access_internal.h"
+#include "data/data.h"
+
+enum { FAILURES_FREE = 10, DELAYED_MAX = 256 };
+#define FAILURE_NS NS_PER_S
+#define DELAY_NS   (250 * NS_PER_MS)
+
+uint64_t access_failed_logins(const struct access *access) { return access->failures; }
+
+void access_forget_passwords(struct access *access)
+{
+    uint64_t role_id;
+    void *digest;
+    for (size_t at = 0; map_each(&access->verified, &at, &role_id, &digest);) mem_free(digest);
+    map_deinit(&access->verified);
+    access->verified = (struct map){0};
+}
+
+/* ---- failures ---- */
+
+static uint64_t *failure_slot(struct access *access, const struct login *login, struct principal principal)
+{
+    const char *colon = strrchr(login->peer, ':');
+    struct bytes host = bytes_of(login->peer, colon != NULL ? (size_t)(colon - login->peer) : 0);
+    uint64_t hash = hash64(login->user, hash64(host, get_u64(access->secret)));
+    return &access->forgiven_ns[principal.role_id != 0][hash % FAILURE_SLOTS];
+}
+
+static bool is_throttled(struct access *access, const struct login *login, struct principal principal)
+{
+    return *failure_slot(access, login, principal) > env_now_ns(access->env) + FAILURES_FREE * FAILURE_NS;
+}
+
+/* An unknown name is not logged: it may be a password that was typed into the wrong field. */
+static void log_failure(struct access *access, const struct login *login, struct principal principal)
+{
+    uint64_t now = env_now_ns(access->env);
+    const char *name = access_name(access, principal);
+    access->failures++;
+    if (access->logged_ns != 0 && now - access->logged_ns < NS_PER_S / 10) return;
+    diag(DIAG_WARN, "login.failed protocol=%s address=%s user=%s more_like_it=%llu", login->protocol, login->peer,
+         name != NULL ? name : "(unknown)", (unsigned long long)(access->failures - access->failures_logged - 1));
+    access->logged_ns = now;
+    access->failures_logged = access->failures;
+}
+
+static enum status finish(struct access *access, const struct login *login, struct principal principal, bool proven,
+                          uint64_t began_ns, struct error *err)
+{
+    if (!access->known) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
+    bool throttled = is_throttled(access, login, principal);
+    if (proven && !throttled && access_name(access, principal) != NULL) return ST_OK;
+    uint64_t now = env_now_ns(access->env), *forgiven_ns = failure_slot(access, login, principal);
+    if (!throttled) *forgiven_ns = MAX(*forgiven_ns, now) + FAILURE_NS;
+    log_failure(access, login, principal);
+    if (access->delayed < DELAYED_MAX && now < began_ns + DELAY_NS) {
+        access->delayed++;
+        fiber_sleep(began_ns + DELAY_NS - now);
+        access->delayed--;
+    }
+    if (throttled) return error_set(err, ST_OVERLOADED, "too many failed logins: try again in a few seconds");
+    return error_set(err, ST_DENIED, "the user name or the password is wrong");
+}
+
+enum status access_login_finish(struct access *access, const struct login *login, struct principal principal,
+                                bool proven, struct error *err)
+{
+    return finish(access, login, principal, proven, env_now_ns(access->env), err);
+}
+
+/* ---- passwords ---- */
+
+struct derivation {
+    struct scram_verifier *verifier;
+    struct bytes password;
+};
+
+static void derive_on_worker(void *ctx)
+{
+    const struct derivation *derivation = ctx;
+    scram_derive(derivation->verifier, derivation->password);
+}
+
+static enum status derive(struct access *access, struct scram_verifier *verifier, struct bytes password,
+                          struct error *err)
+{
+    struct data_session *session = data_session_open(access->data);
+    enum status st = data_offload(session, derive_on_worker, &(struct derivation){verifier, password}, err);
+    data_session_close(session);
+    return st;
+}
+
+enum status access_hash_password(struct access *access, struct bytes password, struct scram_verifier *out,
+                                 struct error *err)
+{
+    if (password.n == 0 || password.n > PASSWORD_BYTES_MAX || memchr(password.p, 0, password.n) != NULL)
+        return error_set(err, ST_INVALID, "a password has 1 to %d bytes, and no zero byte", PASSWORD_BYTES_MAX);
+    *out = (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
+    env_random(access->env, out->salt, SCRAM_SALT_BYTES);
+    return derive(access, out, password, err);
+}
+
+void access_find_verifier(const struct access *access, struct bytes user, struct scram_verifier *out,
+                          struct principal *out_principal)
+{
+    const struct role *role = policy_role_named(&access->policy, user);
+    bool usable = role != NULL && role->can_log_in && role->password.iterations != 0;
+    *out_principal = (struct principal){.role_id = usable ? role->id : 0};
+    *out = usable ? role->password
+                  : (struct scram_verifier){.iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_BYTES};
+    if (!usable) secret_hmac(bytes_str(access->policy.cluster_key), user, out->salt);
+}
+
+/* HTTP sends the password with every request, so one that was right is remembered by a keyed digest. */
+static bool was_verified(struct access *access, uint64_t role_id, struct bytes password)
+{
+    uint8_t digest[SCRAM_KEY_BYTES];
+    const uint8_t *kept = map_get(&access->verified, role_id);
+    if (kept == NULL) return false;
+    secret_hmac(bytes_of(access->secret, sizeof access->secret), password, digest);
+    return secret_equal(bytes_of(kept, SCRAM_KEY_BYTES), bytes_of(digest, sizeof digest));
+}
+
+static void remember(struct access *access, uint64_t role_id, struct bytes password)
+{
+    uint8_t *digest = mem_alloc(SCRAM_KEY_BYTES);
+    secret_hmac(bytes_of(access->secret, sizeof access->secret), password, digest);
+    mem_free(map_remove(&access->verified, role_id));
+    map_set(&access->verified, role_id, digest);
+}
+
+static enum status check_password(struct access *access, const struct login *login, struct bytes password,
+                                  struct principal *out, bool *out_proven, struct error *err)
+{
+    struct scram_verifier stored, derived;
+    for (;;) {
+        access_find_verifier(access, login->user, &stored, out);
+        *out_proven = out->role_id != 0 && was_verified(access, out->role_id, password);
+        if (*out_proven || out->role_id == 0 || is_throttled(access, login, *out)) return ST_OK;
+        if (access->hashing) {
+            fiber_sleep(5 * NS_PER_MS);
+            continue;
+        }
+        uint64_t epoch = access->epoch;
+        derived = stored;
+        access->hashing = true;
+        enum status st = derive(access, &derived, password, err);
+        access->hashing = false;
+        if (st != ST_OK) return st;
+        if (epoch == access->epoch) break; /* else the password may have changed meanwhile */
+    }
+    *out_proven = secret_equal(bytes_of(stored.stored_key, SCRAM_KEY_BYTES),
+                               bytes_of(derived.stored_key, SCRAM_KEY_BYTES));
+    if (*out_proven) remember(access, out->role_id, password);
+    return ST_OK;
+}
+
+enum status access_login_password(struct access *access, const struct login *login, struct bytes password,
+                                  struct principal *out, struct error *err)
+{
+    uint64_t began_ns = env_now_ns(access->env);
+    struct principal principal;
+    bool proven;
+    enum status st = check_password(access, login, password, &principal, &proven, err);
+    if (st == ST_OK) st = finish(access, login, principal, proven, began_ns, err);
+    if (st == ST_OK) *out = principal;
+    return st;
+}
+
+/* ---- HTTP ---- */
+
+static bool split(struct bytes text, char separator, struct bytes *out_before, struct bytes *out_after)
+{
+    const uint8_t *at = text.n != 0 ? memchr(text.p, separator, text.n) : NULL;
+    if (at == NULL) return false;
+    *out_before = bytes_of(text.p, (size_t)(at - text.p));
+    *out_after = bytes_of(at + 1, text.n - out_before->n - 1);
+    return true;
+}
+
+enum status access_login_http(struct access *access, const char *peer, struct bytes header, struct principal *out,
+                              struct error *err)
+{
+    struct login login = {.protocol = "http", .peer = peer};
+    struct bytes scheme = {0}, value = {0}, secret = {0};
+    uint8_t decoded[SCRAM_MESSAGE_BYTES_MAX];
+    size_t size = 0;
+    (void)split(header, ' ', &scheme, &value);
+    if (bytes_equal_nocase(scheme, "basic") && secret_base64_get(value, decoded, sizeof decoded, &size) &&
+        split(bytes_of(decoded, size), ':', &login.user, &secret)) {
+        enum status st = access_login_password(access, &login, secret, out, err);
+        OPENSSL_cleanse(decoded, size);
+        return st;
+    }
+    if (!bytes_equal_nocase(scheme, "bearer") || !split(value, '.', &login.user, &secret))
+        return error_set(err, ST_DENIED, "the Authorization header must hold a basic login or a bearer token");
+    const struct access_key *key = policy_key(&access->policy, login.user);
+    struct principal principal = {.role_id = key != NULL ? key->role_id : 0};
+    bool proven = key != NULL && secret_equal(bytes_str(key->secret), secret);
+    enum status st = access_login_finish(access, &login, principal, proven, err);
+    if (st == ST_OK) *out = principal;
+    return st == ST_DENIED ? error_set(err, st, "the token is wrong") : st;
+}

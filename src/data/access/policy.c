@@ -1,0 +1,335 @@
+/* policy.c - what a role may do, and how the policy changes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/policy.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+
+void policy_deinit(struct policy *policy)
+{
+    mem_free(policy->roles);
+    mem_free(policy->grants);
+    mem_free(policy->keys);
+    *policy = (struct policy){0};
+}
+
+/* ---- words ---- */
+
+static const struct {
+    const char *word;
+    unsigned privileges;
+    bool is_level; /* a word of `cairn user` */
+} words[] = {
+    {"admin", MAY_ALL, true},       {"write", MAY_WRITE, true},       {"read", MAY_READ, true},
+    {"insert", MAY_INSERT, false},  {"update", MAY_UPDATE, false},    {"delete", MAY_DELETE, false},
+    {"monitor", MAY_MONITOR, true}, {"admin", MAY_ADMINISTER, false}, {"connect", MAY_CONNECT, false},
+};
+
+unsigned privileges_named(const char *word)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++)
+        if (words[i].is_level && strcmp(words[i].word, word) == 0) return words[i].privileges;
+    return 0;
+}
+
+void privileges_describe(unsigned privileges, struct buf *out)
+{
+    const char *separator = "";
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        if ((privileges & words[i].privileges) != words[i].privileges) continue;
+        buf_printf(out, "%s%s", separator, words[i].word);
+        privileges &= ~words[i].privileges;
+        separator = ", ";
+    }
+}
+
+const char *object_type_name(enum object_type type)
+{
+    static const char *const names[OBJECT_TYPE_COUNT] = {"cluster", "table",    "database", "relation",
+                                                         "bucket",  "channels", "role"};
+    return names[type];
+}
+
+/* ---- questions ---- */
+
+bool policy_has_users(const struct policy *policy)
+{
+    for (size_t i = 0; i < policy->role_count; i++)
+        if (policy->roles[i].can_log_in) return true;
+    return false;
+}
+
+const struct role *policy_role(const struct policy *policy, uint64_t id)
+{
+    size_t low = 0, high = policy->role_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (policy->roles[middle].id < id) low = middle + 1;
+        else high = middle;
+    }
+    return low < policy->role_count && policy->roles[low].id == id ? &policy->roles[low] : NULL;
+}
+
+const struct role *policy_role_named(const struct policy *policy, struct bytes name)
+{
+    for (size_t i = 0; i < policy->role_count; i++)
+        if (bytes_equal(bytes_str(policy->roles[i].name), name)) return &policy->roles[i];
+    return NULL;
+}
+
+const struct access_key *policy_key(const struct policy *policy, struct bytes id)
+{
+    for (size_t i = 0; i < policy->key_count; i++)
+        if (bytes_equal(bytes_str(policy->keys[i].id), id)) return &policy->keys[i];
+    return NULL;
+}
+
+static int compare(const struct grant *grant, uint64_t role_id, struct access_object object)
+{
+    if (grant->role_id != role_id) return grant->role_id < role_id ? -1 : 1;
+    if (grant->type != object.type) return grant->type < object.type ? -1 : 1;
+    int by_name = strcmp(grant->name, object.name != NULL ? object.name : "");
+    return by_name != 0 ? by_name : (grant->object_id > object.id) - (grant->object_id < object.id);
+}
+
+/* The place of the first grant that is not before this one. */
+static size_t grant_place(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    size_t low = 0, high = policy->grant_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (compare(&policy->grants[middle], role_id, object) < 0) low = middle + 1;
+        else high = middle;
+    }
+    return low;
+}
+
+static unsigned granted(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    size_t at = grant_place(policy, role_id, object);
+    bool found = at < policy->grant_count && compare(&policy->grants[at], role_id, object) == 0;
+    return found ? policy->grants[at].privileges : 0;
+}
+
+const struct grant *policy_grants_of(const struct policy *policy, uint64_t role_id, size_t *out_count)
+{
+    size_t first = grant_place(policy, role_id, (struct access_object){ON_CLUSTER});
+    *out_count = grant_place(policy, role_id, (struct access_object){OBJECT_TYPE_COUNT}) - first;
+    return *out_count != 0 ? &policy->grants[first] : NULL;
+}
+
+static bool contains(const uint64_t *ids, size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == id) return true;
+    return false;
+}
+
+/* The role and all that it is a member of. A count above ROLE_REACH_MAX means that there are too many. */
+static size_t reach(const struct policy *policy, uint64_t role_id, uint64_t out[ROLE_REACH_MAX + 1])
+{
+    size_t count = 1;
+    out[0] = role_id;
+    for (size_t i = 0; i < count; i++) {
+        size_t at = grant_place(policy, out[i], (struct access_object){ON_ROLE});
+        for (; at < policy->grant_count && policy->grants[at].role_id == out[i] && count <= ROLE_REACH_MAX; at++)
+            if (!contains(out, count, policy->grants[at].object_id)) out[count++] = policy->grants[at].object_id;
+    }
+    return count;
+}
+
+static bool has_relation_in(const struct policy *policy, uint64_t role_id, const char *database)
+{
+    size_t at = grant_place(policy, role_id, (struct access_object){ON_RELATION, database});
+    if (at == policy->grant_count) return false;
+    const struct grant *next = &policy->grants[at];
+    return next->role_id == role_id && next->type == ON_RELATION && strcmp(next->name, database) == 0;
+}
+
+unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct access_object object)
+{
+    uint64_t roles[ROLE_REACH_MAX + 1];
+    unsigned privileges = 0;
+    for (size_t i = 0, count = reach(policy, role_id, roles); i < count; i++) {
+        privileges |= granted(policy, roles[i], (struct access_object){ON_CLUSTER}) | granted(policy, roles[i], object);
+        if (object.type == ON_RELATION)
+            privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
+        if (object.type == ON_DATABASE && has_relation_in(policy, roles[i], object.name)) privileges |= MAY_CONNECT;
+    }
+    if (object.type == ON_CLUSTER && privileges & MAY_READ) privileges |= MAY_MONITOR;
+    return privileges & (MAY_WRITE | MAY_ADMINISTER) ? privileges | MAY_CONNECT : privileges;
+}
+
+/* ---- changes ---- */
+
+/* Names appear in logs, in Redis's client lists and before the colon of HTTP's basic login. */
+static bool is_role_name(const char *name)
+{
+    size_t length = strlen(name);
+    return length != 0 && length <= ROLE_NAME_MAX && name[0] != '-' &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.@$+") == length;
+}
+
+static enum status create_role(struct policy *policy, const char *name, struct error *err)
+{
+    if (policy_role_named(policy, bytes_str(name)) != NULL)
+        return error_set(err, ST_EXISTS, "role \"%s\" already exists", name);
+    if (policy->role_count == ROLES_MAX)
+        return error_set(err, ST_TOO_LARGE, "a cluster has at most %d users and roles", ROLES_MAX);
+    policy->roles = mem_realloc(policy->roles, (policy->role_count + 1) * sizeof *policy->roles);
+    struct role *role = &policy->roles[policy->role_count++];
+    *role = (struct role){.id = ++policy->last_role_id};
+    snprintf(role->name, sizeof role->name, "%s", name);
+    return ST_OK;
+}
+
+static void drop_role(struct policy *policy, uint64_t id)
+{
+    size_t roles = 0, grants = 0, keys = 0;
+    for (size_t i = 0; i < policy->role_count; i++)
+        if (policy->roles[i].id != id) policy->roles[roles++] = policy->roles[i];
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if (grant->role_id != id && (grant->type != ON_ROLE || grant->object_id != id))
+            policy->grants[grants++] = *grant;
+    }
+    for (size_t i = 0; i < policy->key_count; i++)
+        if (policy->keys[i].role_id != id) policy->keys[keys++] = policy->keys[i];
+    policy->role_count = roles;
+    policy->grant_count = grants;
+    policy->key_count = keys;
+}
+
+static bool is_object_name(const char *name)
+{
+    for (const char *c = name; *c != 0; c++)
+        if ((uint8_t)*c < ' ' || *c == 127 || *c == '*') return false;
+    return name[0] != 0 && strlen(name) <= OBJECT_NAME_MAX;
+}
+
+/* Completes the object of a grant or a revocation. */
+static enum status resolve(const struct policy *policy, uint64_t role_id, const struct policy_change *change,
+                           struct access_object *out, struct error *err)
+{
+    uint64_t reached[ROLE_REACH_MAX + 1];
+    *out = change->object;
+    if (out->type == ON_CLUSTER || out->type == ON_CHANNELS) out->name = "";
+    else if (!is_object_name(out->name))
+        return error_set(err, ST_INVALID, "the name of a %s has 1 to %d printable bytes, and no wildcard",
+                         object_type_name(out->type), OBJECT_NAME_MAX);
+    if (out->type != ON_ROLE) return ST_OK;
+    const struct role *group = policy_role_named(policy, bytes_str(out->name));
+    if (group == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", out->name);
+    out->id = group->id;
+    if (change->verb == POLICY_GRANT && contains(reached, reach(policy, group->id, reached), role_id))
+        return error_set(err, ST_INVALID, "role \"%s\" would be a member of itself", change->role);
+    return ST_OK;
+}
+
+/* Taking read or write away takes admin too, which would allow both again. */
+static void revoke(struct policy *policy, size_t at, unsigned privileges)
+{
+    struct grant *grant = &policy->grants[at];
+    if (grant->privileges == MAY_ALL) grant->privileges = MAY_WRITE;
+    grant->privileges &= (uint8_t)~privileges;
+    if (grant->privileges == 0) memmove(grant, grant + 1, (--policy->grant_count - at) * sizeof *grant);
+}
+
+static enum status change_grant(struct policy *policy, uint64_t role_id, const struct policy_change *change,
+                                struct error *err)
+{
+    struct access_object object;
+    enum status st = resolve(policy, role_id, change, &object, err);
+    if (st != ST_OK) return st;
+    unsigned privileges = object.type == ON_ROLE ? MAY_ALL : change->privileges;
+    size_t at = grant_place(policy, role_id, object);
+    bool exists = granted(policy, role_id, object) != 0;
+    if (change->verb == POLICY_REVOKE) {
+        if (exists) revoke(policy, at, privileges);
+        return ST_OK;
+    }
+    if (!exists) {
+        if (policy->grant_count == GRANTS_MAX)
+            return error_set(err, ST_TOO_LARGE, "a cluster has at most %d grants", GRANTS_MAX);
+        policy->grants = mem_realloc(policy->grants, (policy->grant_count + 1) * sizeof *policy->grants);
+        struct grant *grant = &policy->grants[at];
+        memmove(grant + 1, grant, (policy->grant_count++ - at) * sizeof *grant);
+        *grant = (struct grant){.role_id = role_id, .type = object.type, .object_id = object.id};
+        snprintf(grant->name, sizeof grant->name, "%s", object.name);
+        snprintf(grant->label, sizeof grant->label, "%s", change->label != NULL ? change->label : "");
+    }
+    ASSERT(privileges != 0);
+    policy->grants[at].privileges |= (uint8_t)privileges;
+    return ST_OK;
+}
+
+static enum status add_key(struct policy *policy, const struct role *role, struct access_key key, struct error *err)
+{
+    if (!role->can_log_in) return error_set(err, ST_INVALID, "role \"%s\" can't log in, so it has no keys", role->name);
+    if (policy->key_count == ACCESS_KEYS_MAX)
+        return error_set(err, ST_TOO_LARGE, "a cluster has at most %d access keys", ACCESS_KEYS_MAX);
+    key.role_id = role->id;
+    policy->keys = mem_realloc(policy->keys, (policy->key_count + 1) * sizeof *policy->keys);
+    policy->keys[policy->key_count++] = key;
+    return ST_OK;
+}
+
+static enum status drop_key(struct policy *policy, const struct role *role, const char *id, struct error *err)
+{
+    const struct access_key *key = policy_key(policy, bytes_str(id));
+    if (key == NULL || key->role_id != role->id)
+        return error_set(err, ST_NOT_FOUND, "user \"%s\" has no such key", role->name);
+    policy->keys[key - policy->keys] = policy->keys[--policy->key_count];
+    return ST_OK;
+}
+
+static enum status apply_one(struct policy *policy, const struct policy_change *change, struct error *err)
+{
+    if (!is_role_name(change->role))
+        return error_set(err, ST_INVALID, "the name of a user or role has 1 to %d letters, digits and _ - . @ $ +",
+                         ROLE_NAME_MAX);
+    if (change->verb == POLICY_CREATE_ROLE) return create_role(policy, change->role, err);
+    const struct role *found = policy_role_named(policy, bytes_str(change->role));
+    if (found == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", change->role);
+    struct role *role = &policy->roles[found - policy->roles];
+    switch (change->verb) {
+    case POLICY_DROP_ROLE: drop_role(policy, role->id); return ST_OK;
+    case POLICY_SET_LOGIN: role->can_log_in = change->can_log_in; return ST_OK;
+    case POLICY_SET_PASSWORD: role->password = change->password; return ST_OK;
+    case POLICY_ADD_KEY: return add_key(policy, role, change->key, err);
+    case POLICY_DROP_KEY: return drop_key(policy, role, change->key.id, err);
+    default: return change_grant(policy, role->id, change, err);
+    }
+}
+
+static bool has_administrator(const struct policy *policy)
+{
+    for (size_t i = 0; i < policy->role_count; i++) {
+        const struct role *role = &policy->roles[i];
+        if (role->can_log_in && role->password.iterations != 0 &&
+            policy_privileges(policy, role->id, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER)
+            return true;
+    }
+    return false;
+}
+
+enum status policy_apply(struct policy *policy, const struct policy_change *changes, size_t count, struct error *err)
+{
+    uint64_t reached[ROLE_REACH_MAX + 1];
+    bool had_users = policy_has_users(policy), may_unlock = false;
+    for (size_t i = 0; i < count; i++) {
+        enum status st = apply_one(policy, &changes[i], err);
+        if (st != ST_OK) return st;
+        may_unlock = may_unlock || changes[i].may_unlock;
+    }
+    for (size_t i = 0; i < policy->role_count; i++)
+        if (reach(policy, policy->roles[i].id, reached) > ROLE_REACH_MAX)
+            return error_set(err, ST_TOO_LARGE, "role \"%s\" would be a member of more than %d roles",
+                             policy->roles[i].name, ROLE_REACH_MAX - 1);
+    if (policy_has_users(policy) ? has_administrator(policy) : !had_users || may_unlock) return ST_OK;
+    return error_set(err, ST_CONFLICT,
+                     had_users ? "the cluster must keep an administrator with a password"
+                               : "the first user locks the cluster, so it must be an administrator with a password "
+                                 "(--role admin, or SUPERUSER)");
+}

@@ -1,0 +1,200 @@
+/* scram.c - password verifiers, and both sides of SCRAM-SHA-256.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/access/scram.h"
+
+#include <openssl/crypto.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+static struct bytes key_view(const uint8_t *key) { return bytes_of(key, SCRAM_KEY_BYTES); }
+
+void secret_hmac(struct bytes key, struct bytes data, uint8_t out[SCRAM_KEY_BYTES])
+{
+    bool done = HMAC(EVP_sha256(), key.p, (int)key.n, data.p, data.n, out, NULL) != NULL;
+    ASSERT(done);
+}
+
+bool secret_equal(struct bytes a, struct bytes b) { return a.n == b.n && CRYPTO_memcmp(a.p, b.p, a.n) == 0; }
+
+void secret_base64_put(struct buf *out, struct bytes data)
+{
+    EVP_EncodeBlock(buf_extend(out, (data.n + 2) / 3 * 4 + 1), data.p, (int)data.n);
+    out->n--; /* its terminating zero */
+}
+
+bool secret_base64_get(struct bytes text, uint8_t *out, size_t max, size_t *out_size)
+{
+    uint8_t decoded[SCRAM_MESSAGE_BYTES_MAX];
+    if (text.n == 0 || text.n % 4 != 0 || text.n > sizeof decoded) return false;
+    int size = EVP_DecodeBlock(decoded, text.p, (int)text.n);
+    size -= (text.p[text.n - 1] == '=') + (text.p[text.n - 2] == '=');
+    if (size <= 0 || (size_t)size > max) return false;
+    memcpy(out, decoded, (size_t)size);
+    *out_size = (size_t)size;
+    return true;
+}
+
+/* ---- verifiers ---- */
+
+static void derive_keys(struct scram_verifier *verifier, struct bytes password, uint8_t client_key[SCRAM_KEY_BYTES])
+{
+    uint8_t salted[SCRAM_KEY_BYTES];
+    int done = PKCS5_PBKDF2_HMAC((const char *)password.p, (int)password.n, verifier->salt, verifier->salt_size,
+                                 (int)verifier->iterations, EVP_sha256(), sizeof salted, salted);
+    ASSERT(done == 1);
+    secret_hmac(key_view(salted), BYTES_LIT("Client Key"), client_key);
+    secret_hmac(key_view(salted), BYTES_LIT("Server Key"), verifier->server_key);
+    SHA256(client_key, SCRAM_KEY_BYTES, verifier->stored_key);
+    OPENSSL_cleanse(salted, sizeof salted);
+}
+
+void scram_derive(struct scram_verifier *verifier, struct bytes password)
+{
+    uint8_t client_key[SCRAM_KEY_BYTES];
+    derive_keys(verifier, password, client_key);
+    OPENSSL_cleanse(client_key, sizeof client_key);
+}
+
+/* Takes "PREFIX…SEPARATOR" off the text, and gives what lies between. The text's end counts as a separator. */
+static bool take(struct bytes *text, const char *prefix, char separator, struct bytes *out)
+{
+    size_t start = strlen(prefix), end = start;
+    if (text->n == 0 || text->n < start || memcmp(text->p, prefix, start) != 0) return false;
+    while (end < text->n && text->p[end] != (uint8_t)separator) end++;
+    *out = bytes_of(text->p + start, end - start);
+    end += end < text->n;
+    *text = bytes_of(text->p + end, text->n - end);
+    return true;
+}
+
+static bool get_key(struct bytes text, uint8_t out[SCRAM_KEY_BYTES])
+{
+    size_t size;
+    return secret_base64_get(text, out, SCRAM_KEY_BYTES, &size) && size == SCRAM_KEY_BYTES;
+}
+
+static bool get_parameters(struct bytes salt, struct bytes iterations, struct scram_verifier *out)
+{
+    uint64_t count;
+    size_t size;
+    if (!bytes_to_u64(iterations, &count) || count == 0 || count > SCRAM_ITERATIONS_MAX ||
+        !secret_base64_get(salt, out->salt, sizeof out->salt, &size))
+        return false;
+    out->iterations = (uint32_t)count;
+    out->salt_size = (uint8_t)size;
+    return true;
+}
+
+bool scram_verifier_parse(struct bytes text, struct scram_verifier *out)
+{
+    struct bytes iterations, salt, stored_key;
+    *out = (struct scram_verifier){0};
+    return take(&text, "SCRAM-SHA-256$", ':', &iterations) && take(&text, "", '$', &salt) &&
+           take(&text, "", ':', &stored_key) && get_parameters(salt, iterations, out) &&
+           get_key(stored_key, out->stored_key) && get_key(text, out->server_key);
+}
+
+/* ---- the exchange ---- */
+
+void scram_deinit(struct scram *exchange)
+{
+    buf_deinit(&exchange->transcript);
+    buf_deinit(&exchange->nonce);
+}
+
+static void record(struct scram *exchange, struct bytes message)
+{
+    if (exchange->transcript.n != 0) buf_put_u8(&exchange->transcript, ',');
+    buf_put_bytes(&exchange->transcript, message);
+}
+
+/* Turns the client's key into its proof, or the proof back into the key. */
+static void mask_with_signature(const struct scram *exchange, const struct scram_verifier *verifier, uint8_t *key)
+{
+    uint8_t signature[SCRAM_KEY_BYTES];
+    secret_hmac(key_view(verifier->stored_key), buf_view(&exchange->transcript), signature);
+    for (size_t i = 0; i < SCRAM_KEY_BYTES; i++) key[i] ^= signature[i];
+}
+
+enum status scram_server_first(struct scram *exchange, const struct scram_verifier *verifier,
+                               const uint8_t random[SCRAM_NONCE_BYTES], struct bytes message, struct buf *out)
+{
+    struct bytes name, nonce;
+    if (message.n < 3 || message.n > SCRAM_MESSAGE_BYTES_MAX / 2 ||
+        (memcmp(message.p, "n,,", 3) != 0 && memcmp(message.p, "y,,", 3) != 0))
+        return ST_INVALID;
+    struct bytes bare = bytes_of(message.p + 3, message.n - 3), rest = bare;
+    if (!take(&rest, "n=", ',', &name) || !take(&rest, "r=", ',', &nonce) || nonce.n == 0) return ST_INVALID;
+    exchange->binding = (char)message.p[0];
+    buf_put_bytes(&exchange->nonce, nonce);
+    secret_base64_put(&exchange->nonce, bytes_of(random, SCRAM_NONCE_BYTES));
+    size_t begun = out->n;
+    buf_printf(out, "r=");
+    buf_put_bytes(out, buf_view(&exchange->nonce));
+    buf_printf(out, ",s=");
+    secret_base64_put(out, bytes_of(verifier->salt, verifier->salt_size));
+    buf_printf(out, ",i=%u", verifier->iterations);
+    record(exchange, bare);
+    record(exchange, bytes_of(out->p + begun, out->n - begun));
+    return ST_OK;
+}
+
+enum status scram_server_final(struct scram *exchange, const struct scram_verifier *verifier, struct bytes message,
+                               struct buf *out)
+{
+    struct bytes rest = message, binding, nonce, proof;
+    uint8_t key[SCRAM_KEY_BYTES], digest[SCRAM_KEY_BYTES];
+    if (!take(&rest, "c=", ',', &binding) || !take(&rest, "r=", ',', &nonce)) return ST_INVALID;
+    size_t proof_at = message.n - rest.n;
+    if (!take(&rest, "p=", ',', &proof) || rest.n != 0 || !get_key(proof, key) ||
+        !bytes_equal(binding, bytes_str(exchange->binding == 'n' ? "biws" : "eSws")) || /* "n,," and "y,," */
+        !bytes_equal(nonce, buf_view(&exchange->nonce)))
+        return ST_INVALID;
+    record(exchange, bytes_of(message.p, proof_at - 1));
+    mask_with_signature(exchange, verifier, key);
+    SHA256(key, sizeof key, digest);
+    if (!secret_equal(key_view(digest), key_view(verifier->stored_key))) return ST_DENIED;
+    secret_hmac(key_view(verifier->server_key), buf_view(&exchange->transcript), digest);
+    buf_printf(out, "v=");
+    secret_base64_put(out, key_view(digest));
+    return ST_OK;
+}
+
+void scram_client_first(struct scram *exchange, const uint8_t random[SCRAM_NONCE_BYTES], struct buf *out)
+{
+    secret_base64_put(&exchange->nonce, bytes_of(random, SCRAM_NONCE_BYTES));
+    buf_printf(&exchange->transcript, "n=,r="); /* the name is in PostgreSQL's start-up message */
+    buf_put_bytes(&exchange->transcript, buf_view(&exchange->nonce));
+    buf_printf(out, "n,,");
+    buf_put_bytes(out, buf_view(&exchange->transcript));
+}
+
+enum status scram_client_final(struct scram *exchange, struct bytes password, struct bytes message, struct buf *out)
+{
+    struct bytes rest = message, nonce, salt, iterations;
+    struct scram_verifier verifier;
+    uint8_t key[SCRAM_KEY_BYTES];
+    if (!take(&rest, "r=", ',', &nonce) || !take(&rest, "s=", ',', &salt) || !take(&rest, "i=", ',', &iterations) ||
+        !get_parameters(salt, iterations, &verifier) || nonce.n <= exchange->nonce.n ||
+        !bytes_equal(bytes_of(nonce.p, exchange->nonce.n), buf_view(&exchange->nonce)))
+        return ST_INVALID;
+    derive_keys(&verifier, password, key);
+    size_t begun = out->n;
+    buf_printf(out, "c=biws,r=");
+    buf_put_bytes(out, nonce);
+    record(exchange, message);
+    record(exchange, bytes_of(out->p + begun, out->n - begun));
+    mask_with_signature(exchange, &verifier, key);
+    buf_printf(out, ",p=");
+    secret_base64_put(out, key_view(key));
+    secret_hmac(key_view(verifier.server_key), buf_view(&exchange->transcript), exchange->expected);
+    return ST_OK;
+}
+
+enum status scram_client_verify(const struct scram *exchange, struct bytes message)
+{
+    struct bytes text;
+    uint8_t signature[SCRAM_KEY_BYTES];
+    if (!take(&message, "v=", ',', &text) || !get_key(text, signature)) return ST_INVALID;
+    return secret_equal(key_view(signature), key_view(exchange->expected)) ? ST_OK : ST_DENIED;
+}

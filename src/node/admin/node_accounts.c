@@ -1,0 +1,268 @@
+/* node_accounts.c - users, roles, grants and keys over HTTP: /api/users. docs/reference/users.md has the routes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <jansson.h>
+
+#include "node/admin/node_login.h"
+#include "node/admin/node_pages.h"
+
+#define ROUTE_PREFIX "/api/users/"
+enum { CHANGES_MAX = ROLE_REACH_MAX + 4 };
+
+static void answer_object(struct http_exchange *x, struct json *j)
+{
+    json_end_object(j);
+    buf_put_u8(j->out, '\n');
+    http_header(x, "Cache-Control", "no-store");
+    http_answer(x, 200, JSON_TYPE, buf_view(j->out));
+    buf_deinit(j->out);
+}
+
+/* ---- reading ---- */
+
+static void put_grant(struct json *j, const struct grant *grant)
+{
+    struct buf privileges = {0};
+    privileges_describe(grant->privileges, &privileges);
+    json_begin_object(j, NULL);
+    json_put_bytes(j, "level", buf_view(&privileges));
+    json_put_text(j, "on", object_type_name(grant->type));
+    if (grant->name[0] != 0) json_put_text(j, grant->type == ON_RELATION ? "database" : "name", grant->name);
+    if (grant->type == ON_RELATION) json_put_text(j, "name", grant->label);
+    json_end_object(j);
+    buf_deinit(&privileges);
+}
+
+static void put_role(struct json *j, const struct policy *policy, const struct role *role)
+{
+    size_t count;
+    const struct grant *grants = policy_grants_of(policy, role->id, &count);
+    json_put_text(j, "name", role->name);
+    json_put_bool(j, "login", role->can_log_in);
+    json_put_bool(j, "has_password", role->password.iterations != 0);
+    json_begin_array(j, "roles");
+    for (size_t i = 0; i < count; i++)
+        if (grants[i].type == ON_ROLE) json_put_text(j, NULL, grants[i].name);
+    json_end_array(j);
+    json_begin_array(j, "grants");
+    for (size_t i = 0; i < count; i++)
+        if (grants[i].type != ON_ROLE) put_grant(j, &grants[i]);
+    json_end_array(j);
+    json_begin_array(j, "keys");
+    for (size_t i = 0; i < policy->key_count; i++)
+        if (policy->keys[i].role_id == role->id) json_put_text(j, NULL, policy->keys[i].id);
+    json_end_array(j);
+}
+
+void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    const struct policy *policy = access_policy(s->access);
+    struct buf body = {0};
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    json_begin_array(&j, "users");
+    for (size_t i = 0; i < policy->role_count; i++) {
+        json_begin_object(&j, NULL);
+        put_role(&j, policy, &policy->roles[i]);
+        json_end_object(&j);
+    }
+    json_end_array(&j);
+    answer_object(x, &j);
+}
+
+void accounts_self(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    const struct policy *policy = access_policy(s->access);
+    const struct role *role = policy_role(policy, r->principal.role_id);
+    struct buf body = {0};
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    if (role != NULL) put_role(&j, policy, role);
+    else json_put_null(&j, "name");
+    json_put_bool(&j, "node_certificate", r->principal.is_node);
+    answer_object(x, &j);
+}
+
+void accounts_cluster_key(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    const struct policy *policy = access_policy(s->access);
+    if (!policy_has_users(policy) || s->options.tls != NULL) {
+        answer_error(x, 404, "only a cluster with users and without TLS has a cluster key");
+        return;
+    }
+    struct buf body = {0};
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "cluster_key", policy->cluster_key);
+    answer_object(x, &j);
+}
+
+/* ---- changing ---- */
+
+struct account_request {
+    struct access *access;
+    json_t *body;
+    const char *name;
+    struct policy_change changes[CHANGES_MAX];
+    size_t count;
+    struct error err;
+};
+
+static struct policy_change *add_change(struct account_request *request, enum policy_verb verb)
+{
+    ASSERT(request->count < CHANGES_MAX);
+    request->changes[request->count] = (struct policy_change){.verb = verb, .role = request->name};
+    return &request->changes[request->count++];
+}
+
+/* A field that is misspelt or of the wrong type is an error: ignoring it could grant more than was meant. */
+static enum status unpacked(struct account_request *request, int result, const json_error_t *error)
+{
+    return result == 0 ? ST_OK : error_set(&request->err, ST_INVALID, "the body is not as expected: %s", error->text);
+}
+
+/* The names of the levels are built-in roles: that level on the whole cluster. */
+static void add_role(struct account_request *request, enum policy_verb verb, const char *role)
+{
+    struct policy_change *change = add_change(request, verb);
+    change->privileges = privileges_named(role);
+    if (change->privileges == 0) change->object = (struct access_object){ON_ROLE, role};
+}
+
+static enum status add_password(struct account_request *request, const char *password)
+{
+    return access_hash_password(request->access, bytes_str(password),
+                                &add_change(request, POLICY_SET_PASSWORD)->password, &request->err);
+}
+
+static enum status read_create(struct account_request *request)
+{
+    const char *password = NULL;
+    json_t *roles = NULL;
+    json_error_t error;
+    int can_log_in = true;
+    enum status st = unpacked(request,
+                              json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?s, s?b, s?o}", "name",
+                                             &request->name, "password", &password, "login", &can_log_in, "roles",
+                                             &roles),
+                              &error);
+    if (st != ST_OK) return st;
+    if (!can_log_in && privileges_named(request->name) != 0)
+        return error_set(&request->err, ST_EXISTS, "role \"%s\" is built in", request->name);
+    bool listed = roles == NULL || (json_is_array(roles) && json_array_size(roles) < ROLE_REACH_MAX);
+    add_change(request, POLICY_CREATE_ROLE);
+    add_change(request, POLICY_SET_LOGIN)->can_log_in = can_log_in;
+    for (size_t i = 0; listed && i < json_array_size(roles); i++) {
+        listed = json_is_string(json_array_get(roles, i));
+        if (listed) add_role(request, POLICY_GRANT, json_string_value(json_array_get(roles, i)));
+    }
+    if (!listed) return error_set(&request->err, ST_INVALID, "'roles' is a list of up to %d names", ROLE_REACH_MAX - 1);
+    return password != NULL ? add_password(request, password) : ST_OK;
+}
+
+static enum status read_grant(struct account_request *request, enum policy_verb verb)
+{
+    static const enum object_type types[] = {ON_TABLE, ON_DATABASE, ON_FILES, ON_CHANNELS};
+    const char *role = NULL, *level = NULL, *names[ARRAY_COUNT(types)] = {0};
+    json_error_t error;
+    int channels = false;
+    enum status st = unpacked(request,
+                              json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?s, s?s, s?s, s?s, s?s, s?b}",
+                                             "name", &request->name, "role", &role, "level", &level, "table", &names[0],
+                                             "database", &names[1], "bucket", &names[2], "channels", &channels),
+                              &error);
+    if (st != ST_OK) return st;
+    names[3] = channels ? "" : NULL;
+    struct access_object object = {0};
+    size_t named = role != NULL;
+    for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
+        if (names[i] == NULL) continue;
+        object = (struct access_object){types[i], names[i]};
+        named++;
+    }
+    unsigned privileges = level != NULL ? privileges_named(level) : 0;
+    if (named != 1 || (role != NULL ? level != NULL : !(privileges & MAY_READ)))
+        return error_set(&request->err, ST_INVALID,
+                         "give either a role, or a level (read, write, admin) and one of table, database, bucket and "
+                         "channels");
+    if (role != NULL) {
+        add_role(request, verb, role);
+    } else {
+        struct policy_change *change = add_change(request, verb);
+        change->object = object;
+        change->privileges = privileges;
+    }
+    return ST_OK;
+}
+
+static enum status read_changes(struct account_request *request, struct bytes verb)
+{
+    const char *text = NULL;
+    json_error_t error;
+    int unlock = false;
+    if (bytes_equal(verb, BYTES_LIT("create"))) return read_create(request);
+    if (bytes_equal(verb, BYTES_LIT("grant"))) return read_grant(request, POLICY_GRANT);
+    if (bytes_equal(verb, BYTES_LIT("revoke"))) return read_grant(request, POLICY_REVOKE);
+    int result;
+    if (bytes_equal(verb, BYTES_LIT("drop"))) {
+        result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?b}", "name", &request->name, "unlock",
+                                &unlock);
+        add_change(request, POLICY_DROP_ROLE)->may_unlock = unlock;
+    } else if (bytes_equal(verb, BYTES_LIT("password"))) {
+        result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s:s}", "name", &request->name, "password",
+                                &text);
+        if (result == 0) return add_password(request, text);
+    } else if (bytes_equal(verb, BYTES_LIT("key"))) {
+        result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s}", "name", &request->name);
+        add_change(request, POLICY_ADD_KEY)->key = access_make_key(request->access);
+    } else {
+        result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s:s}", "name", &request->name, "key", &text);
+        struct policy_change *change = add_change(request, POLICY_DROP_KEY);
+        if (result == 0 && strlen(text) == ACCESS_KEY_ID_LENGTH) memcpy(change->key.id, text, ACCESS_KEY_ID_LENGTH);
+    }
+    return unpacked(request, result, &error);
+}
+
+static int status_of(enum status st)
+{
+    switch (st) {
+    case ST_INVALID: return 400;
+    case ST_DENIED: return 403;
+    case ST_NOT_FOUND: return 404;
+    case ST_EXISTS:
+    case ST_CONFLICT:
+    case ST_TOO_LARGE:
+    case ST_UNSUPPORTED: return 409;
+    case ST_OUTCOME_UNKNOWN: return 504;
+    default: return 503;
+    }
+}
+
+static void answer_changed(struct http_exchange *x, const struct account_request *request)
+{
+    const struct access_key *key = &request->changes[0].key;
+    struct buf body = {0}, token = {0};
+    struct json j = {&body, false};
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "name", request->name);
+    if (request->changes[0].verb == POLICY_ADD_KEY) {
+        buf_printf(&token, "%s.%s", key->id, key->secret);
+        json_put_text(&j, "key", key->id);
+        json_put_text(&j, "secret", key->secret);
+        json_put_bytes(&j, "token", buf_view(&token));
+    }
+    answer_object(x, &j);
+    buf_deinit(&token);
+}
+
+void accounts_post(struct shard *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct bytes verb = bytes_of(r->path.p + strlen(ROUTE_PREFIX), r->path.n - strlen(ROUTE_PREFIX));
+    struct account_request request = {
+        .access = s->access, .body = json_loadb((const char *)r->body.p, r->body.n, JSON_REJECT_DUPLICATES, NULL)};
+    enum status st = request.body != NULL ? read_changes(&request, verb)
+                                          : error_set(&request.err, ST_INVALID, "the body must be a JSON object");
+    if (st == ST_OK) st = access_change(s->access, r->principal, request.changes, request.count, &request.err);
+    if (st == ST_OK) answer_changed(x, &request);
+    else answer_error(x, status_of(st), request.err.text);
+    json_decref(request.body);
+}

@@ -1,0 +1,27 @@
+/* node_login.h - finds out who sent an HTTP request, and answers those who may not have what they ask for.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the shard. */
+#ifndef CAIRN_NODE_NODE_LOGIN_H
+#define CAIRN_NODE_NODE_LOGIN_H
+
+#include "node/node_internal.h"
+
+#define HTTP_CHALLENGE "Basic realm=\"cairn\", charset=\"UTF-8\""
+
+/* Calls `proceed` with the request's principal set, unless its login fails: then it answers. With a login to check, or if
+ * `needs_fiber`, that happens later and on a fiber. */
+void node_http_login(struct shard *s, struct http_exchange *x, const struct http_request *r, bool needs_fiber,
+                     void (*proceed)(struct shard *s, struct http_exchange *x, const struct http_request *r));
+/* If it returns false, it has answered. */
+bool node_http_allows(struct shard *s, struct http_exchange *x, const struct http_request *r,
+                      struct access_object object, unsigned privileges);
+int node_http_login_status(enum status st); /* for an error of a login */
+
+/* node_accounts.c: /api/users/…; the POSTs block */
+void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void accounts_self(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void accounts_cluster_key(struct shard *s, struct http_exchange *x, const struct http_request *r);
+void accounts_post(struct shard *s, struct http_exchange *x, const struct http_request *r);
+
+#endif

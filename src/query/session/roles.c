@@ -1,0 +1,303 @@
+/* roles.c - CREATE, ALTER and DROP ROLE, GRANT and REVOKE, as changes of the cluster's one set of users.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "query/ddl/ddl.h"
+#include "query/session/privileges.h"
+#include "query/session/session_internal.h"
+
+#define OBJECT_TYPE(kind) PG_QUERY__OBJECT_TYPE__OBJECT_##kind
+
+struct role_statement {
+    struct sql_session *session;
+    struct access *access;
+    struct buf changes; /* of struct policy_change */
+    const char *tag;
+    struct sql_error *err;
+};
+
+static bool add(struct role_statement *statement, struct policy_change change)
+{
+    if (BUF_COUNT(statement->changes, struct policy_change) == GRANTS_MAX)
+        return sql_fail(statement->err, "54000", "a statement can change at most %d grants", GRANTS_MAX);
+    buf_put(&statement->changes, &change, sizeof change);
+    return true;
+}
+
+static bool failed(struct role_statement *statement, enum status st, const struct error *cause)
+{
+    static const struct {
+        enum status st;
+        const char *sqlstate;
+    } rows[] = {{ST_DENIED, "42501"},      {ST_EXISTS, "42710"},         {ST_NOT_FOUND, "42704"},
+                {ST_INVALID, "22023"},     {ST_CONFLICT, "55000"},       {ST_TOO_LARGE, "54000"},
+                {ST_UNSUPPORTED, "0A000"}, {ST_OUTCOME_UNKNOWN, "40003"}};
+    const char *sqlstate = "57P03";
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
+        if (rows[i].st == st) sqlstate = rows[i].sqlstate;
+    return sql_fail(statement->err, sqlstate, "%s%s", st == ST_DENIED ? "permission denied: " : "", cause->text);
+}
+
+/* NULL, with an error, for PUBLIC. */
+static const char *role_name(struct role_statement *statement, const PgQuery__RoleSpec *role)
+{
+    if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING) return role->rolename;
+    if (role->roletype != PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) return statement->session->user;
+    sql_unsupported(statement->err, "a grant to PUBLIC");
+    return NULL;
+}
+
+/* PostgreSQL's predefined roles are grants on the cluster. */
+static bool add_membership(struct role_statement *statement, bool grant, const char *member, const char *group)
+{
+    if (member == NULL || group == NULL) return false;
+    struct policy_change change = {.verb = grant ? POLICY_GRANT : POLICY_REVOKE, .role = member};
+    if (strcmp(group, "pg_read_all_data") == 0) change.privileges = MAY_READ;
+    else if (strcmp(group, "pg_write_all_data") == 0) change.privileges = MAY_INSERT | MAY_UPDATE | MAY_DELETE;
+    else if (strcmp(group, "pg_monitor") == 0) change.privileges = MAY_MONITOR;
+    else change.object = (struct access_object){ON_ROLE, group};
+    return add(statement, change);
+}
+
+/* ---- roles ---- */
+
+static bool add_password(struct role_statement *statement, const char *role, const char *password)
+{
+    struct policy_change change = {.verb = POLICY_SET_PASSWORD, .role = role};
+    struct error cause;
+    if (password == NULL || scram_verifier_parse(bytes_str(password), &change.password)) return add(statement, change);
+    if (strncmp(password, "md5", 3) == 0 && strlen(password) == 35)
+        return sql_unsupported(statement->err, "a password hashed with MD5");
+    enum status st = access_hash_password(statement->access, bytes_str(password), &change.password, &cause);
+    return st == ST_OK ? add(statement, change) : failed(statement, st, &cause);
+}
+
+static bool add_members(struct role_statement *statement, const char *role, const PgQuery__DefElem *option, bool grant)
+{
+    bool joins = strcmp(option->defname, "addroleto") == 0, ok = true;
+    for (size_t i = 0; ok && i < option->arg->list->n_items; i++) {
+        const char *other = role_name(statement, option->arg->list->items[i]->role_spec);
+        ok = add_membership(statement, grant, joins ? role : other, joins ? other : role);
+    }
+    return ok;
+}
+
+static bool add_option(struct role_statement *statement, const char *role, const PgQuery__DefElem *option, bool grant)
+{
+    static const char *const lacking[] = {"createdb", "createrole", "isreplication", "bypassrls"};
+    const char *name = option->defname;
+    bool is_flag = option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_BOOLEAN;
+    bool on = is_flag && option->arg->boolean->boolval;
+    if (strcmp(name, "password") == 0)
+        return add_password(statement, role, option->arg != NULL ? option->arg->string->sval : NULL);
+    if (strcmp(name, "addroleto") == 0 || strcmp(name, "rolemembers") == 0)
+        return add_members(statement, role, option, grant);
+    if (strcmp(name, "canlogin") == 0)
+        return add(statement, (struct policy_change){.verb = POLICY_SET_LOGIN, .role = role, .can_log_in = on});
+    if (strcmp(name, "superuser") == 0) /* NOSUPERUSER leaves lesser grants on the cluster alone */
+        return add(statement, (struct policy_change){.verb = on ? POLICY_GRANT : POLICY_REVOKE,
+                                                     .role = role,
+                                                     .privileges = on ? MAY_ALL : MAY_ADMINISTER});
+    if (strcmp(name, "inherit") == 0 && on) return true;
+    for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
+        if (strcmp(name, lacking[i]) == 0 && !on) return true;
+    sql_error_set(statement->err, "0A000", "the role option %s%s is not supported", is_flag && !on ? "no" : "", name);
+    return sql_hint(statement->err, "A role can have LOGIN, PASSWORD, SUPERUSER, IN ROLE and ROLE.");
+}
+
+static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,
+                        bool grant)
+{
+    bool ok = role != NULL;
+    for (size_t i = 0; ok && i < count; i++) ok = add_option(statement, role, options[i]->def_elem, grant);
+    return ok;
+}
+
+static bool create_role(struct role_statement *statement, const PgQuery__CreateRoleStmt *node)
+{
+    bool is_user = node->stmt_type == PG_QUERY__ROLE_STMT_TYPE__ROLESTMT_USER;
+    statement->tag = "CREATE ROLE";
+    if (strncmp(node->role, "pg_", 3) == 0)
+        return sql_fail(statement->err, "42939", "role name \"%s\" is reserved", node->role);
+    return add(statement, (struct policy_change){.verb = POLICY_CREATE_ROLE, .role = node->role}) &&
+           add(statement,
+               (struct policy_change){.verb = POLICY_SET_LOGIN, .role = node->role, .can_log_in = is_user}) &&
+           add_options(statement, node->role, node->options, node->n_options, true);
+}
+
+static bool drop_roles(struct role_statement *statement, const PgQuery__DropRoleStmt *node)
+{
+    statement->tag = "DROP ROLE";
+    if (!privileges_check_cluster(statement->session, MAY_ADMINISTER, statement->err)) return false;
+    for (size_t i = 0; i < node->n_roles; i++) {
+        const char *role = role_name(statement, node->roles[i]->role_spec);
+        if (role == NULL) return false;
+        if (node->missing_ok && policy_role_named(access_policy(statement->access), bytes_str(role)) == NULL)
+            session_notice(statement->session, "NOTICE", "00000", "role \"%s\" does not exist, skipping", role);
+        else if (!add(statement, (struct policy_change){.verb = POLICY_DROP_ROLE, .role = role})) return false;
+    }
+    return true;
+}
+
+static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRoleStmt *node)
+{
+    statement->tag = node->is_grant ? "GRANT ROLE" : "REVOKE ROLE";
+    if (node->admin_opt) return sql_unsupported(statement->err, "ADMIN OPTION");
+    for (size_t i = 0; i < node->n_granted_roles; i++)
+        for (size_t k = 0; k < node->n_grantee_roles; k++)
+            if (!add_membership(statement, node->is_grant, role_name(statement, node->grantee_roles[k]->role_spec),
+                                node->granted_roles[i]->access_priv->priv_name))
+                return false;
+    return true;
+}
+
+/* ---- privileges ---- */
+
+static bool read_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node, unsigned *out)
+{
+    static const struct {
+        const char *name; /* "": ALL */
+        PgQuery__ObjectType type;
+        unsigned privileges;
+    } rows[] = {
+        {"", OBJECT_TYPE(TABLE), MAY_WRITE},
+        {"select", OBJECT_TYPE(TABLE), MAY_READ},
+        {"insert", OBJECT_TYPE(TABLE), MAY_INSERT},
+        {"update", OBJECT_TYPE(TABLE), MAY_UPDATE},
+        {"delete", OBJECT_TYPE(TABLE), MAY_DELETE},
+        {"", OBJECT_TYPE(SEQUENCE), MAY_WRITE},
+        {"select", OBJECT_TYPE(SEQUENCE), MAY_READ},
+        {"usage", OBJECT_TYPE(SEQUENCE), MAY_INSERT},
+        {"update", OBJECT_TYPE(SEQUENCE), MAY_UPDATE},
+        {"", OBJECT_TYPE(DATABASE), MAY_ALL},
+        {"connect", OBJECT_TYPE(DATABASE), MAY_CONNECT},
+        {"usage", OBJECT_TYPE(SCHEMA), MAY_CONNECT},
+    };
+    *out = 0;
+    for (size_t i = 0; i < MAX(node->n_privileges, (size_t)1); i++) {
+        const PgQuery__AccessPriv *named = node->n_privileges != 0 ? node->privileges[i]->access_priv : NULL;
+        const char *name = named != NULL ? named->priv_name : "";
+        size_t row = 0;
+        if (named != NULL && named->n_cols != 0) return sql_unsupported(statement->err, "a privilege on columns");
+        while (row < ARRAY_COUNT(rows) && (rows[row].type != node->objtype || strcmp(rows[row].name, name) != 0)) row++;
+        if (row == ARRAY_COUNT(rows) || (node->objtype == OBJECT_TYPE(SCHEMA) && !node->is_grant)) {
+            sql_error_set(statement->err, "0A000", "%s of the privilege %s on this kind of object is not supported",
+                          statement->tag, name[0] != 0 ? name : "all");
+            return sql_hint(statement->err, "Tables have SELECT, INSERT, UPDATE and DELETE. ALL ON DATABASE allows "
+                                            "everything in a database, including DDL.");
+        }
+        *out |= rows[row].privileges;
+    }
+    return true;
+}
+
+static bool add_for_grantees(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                             struct policy_change change)
+{
+    for (size_t i = 0; i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        if (!node->is_grant && grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) continue; /* has none */
+        change.role = role_name(statement, grantee);
+        if (change.role == NULL || !add(statement, change)) return false;
+    }
+    return true;
+}
+
+static bool add_for_relation(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                             const struct relation *relation, struct policy_change change)
+{
+    struct sql_session *session = statement->session;
+    if (relation->oid < OID_FIRST_USER) return sql_unsupported(statement->err, "a grant on a system relation");
+    change.object = privileges_object(session, relation);
+    change.label = arena_printf(&session->arena, "%s.%s", schema_namespace_name(session, relation->namespace_oid),
+                                relation->name);
+    return add_for_grantees(statement, node, change);
+}
+
+static bool add_for_object(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                           const PgQuery__Node *object, struct policy_change change)
+{
+    struct sql_session *session = statement->session;
+    const struct relation *relation;
+    if (object->node_case == PG_QUERY__NODE__NODE_RANGE_VAR)
+        return ddl_find_relation(session, object->range_var, false, &relation, statement->err) &&
+               add_for_relation(statement, node, relation, change);
+    bool is_database = node->objtype == OBJECT_TYPE(DATABASE);
+    uint32_t schema = schema_find_namespace(session, object->string->sval);
+    if (!is_database && schema == 0)
+        return sql_fail(statement->err, "3F000", "schema \"%s\" does not exist", object->string->sval);
+    if (node->targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_OBJECT) { /* who may connect may use all schemas */
+        change.object = (struct access_object){ON_DATABASE,
+                                               is_database ? object->string->sval : session->database_name};
+        return add_for_grantees(statement, node, change);
+    }
+    size_t count;
+    const struct relation *const *all = schema_objects(session, &count);
+    for (size_t i = 0; i < count; i++) {
+        bool meant = node->objtype == OBJECT_TYPE(SEQUENCE)
+                         ? all[i]->kind == OBJECT_SEQUENCE
+                         : all[i]->kind == OBJECT_TABLE || all[i]->kind == OBJECT_VIEW;
+        if (meant && all[i]->namespace_oid == schema && !add_for_relation(statement, node, all[i], change))
+            return false;
+    }
+    return true;
+}
+
+static bool grant_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node)
+{
+    struct policy_change change = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE};
+    statement->tag = node->is_grant ? "GRANT" : "REVOKE";
+    if (node->grant_option) return sql_unsupported(statement->err, "GRANT OPTION");
+    bool ok = privileges_check_cluster(statement->session, MAY_ADMINISTER, statement->err) &&
+              read_privileges(statement, node, &change.privileges) &&
+              catalog_refresh(statement->session, statement->err);
+    for (size_t i = 0; ok && i < node->n_objects; i++) ok = add_for_object(statement, node, node->objects[i], change);
+    return ok;
+}
+
+/* ---- dispatch ---- */
+
+bool roles_handles(const PgQuery__Node *node)
+{
+    return node->node_case == PG_QUERY__NODE__NODE_CREATE_ROLE_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_ALTER_ROLE_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT;
+}
+
+static bool read_statement(struct role_statement *statement, const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATE_ROLE_STMT: return create_role(statement, node->create_role_stmt);
+    case PG_QUERY__NODE__NODE_DROP_ROLE_STMT: return drop_roles(statement, node->drop_role_stmt);
+    case PG_QUERY__NODE__NODE_GRANT_ROLE_STMT: return grant_roles(statement, node->grant_role_stmt);
+    case PG_QUERY__NODE__NODE_GRANT_STMT: return grant_privileges(statement, node->grant_stmt);
+    default:
+        statement->tag = "ALTER ROLE";
+        return add_options(statement, role_name(statement, node->alter_role_stmt->role), node->alter_role_stmt->options,
+                           node->alter_role_stmt->n_options, node->alter_role_stmt->action >= 0);
+    }
+}
+
+bool roles_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
+    struct error cause;
+    if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
+    bool ok = read_statement(&statement, portal->statement->node) &&
+              transaction_check_writable(session, statement.tag, err);
+    size_t count = BUF_COUNT(statement.changes, struct policy_change);
+    if (ok && count != 0) {
+        session->run.irrevocable = true;
+        enum status st = access_change(statement.access, session->principal,
+                                       BUF_ITEMS(statement.changes, struct policy_change), count, &cause);
+        ok = st == ST_OK || failed(&statement, st, &cause);
+    }
+    if (ok && session->transaction.block != BLOCK_NONE)
+        session_notice(session, "WARNING", "01000", "%s takes effect at once, and ROLLBACK does not undo it",
+                       statement.tag);
+    if (ok) snprintf(portal->tag, sizeof portal->tag, "%s", statement.tag);
+    buf_deinit(&statement.changes);
+    return ok;
+}

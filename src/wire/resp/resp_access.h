@@ -1,0 +1,36 @@
+/* resp_access.h - logins of Redis clients, and the grant that each command needs.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    every command passes resp_access_admit before it is queued or run. A command that has no rule here and no
+ *             keys needs an administrator.
+ * Threading:  the shard. */
+#ifndef CAIRN_WIRE_RESP_RESP_ACCESS_H
+#define CAIRN_WIRE_RESP_RESP_ACCESS_H
+
+#include "data/access/access.h"
+#include "wire/resp/command.h"
+
+struct resp_conn;
+struct resp_door;
+struct resp_login;
+
+struct resp_identity {
+    struct principal principal;
+    struct resp_login *login; /* the one that is being checked, or whose command is about to come again */
+    /* What it may do, as of its last command. */
+    bool current;
+    uint32_t table;
+    unsigned on_table, on_channels, on_cluster;
+};
+
+enum resp_admission { RESP_ADMITTED, RESP_ANSWERED, RESP_WAITS /* the command comes again */ };
+enum resp_admission resp_access_admit(struct resp_conn *c, const struct command *command, const struct bytes *argv,
+                                      size_t argc);
+void resp_access_reset(struct resp_conn *c); /* as it was before any login; also before it is freed */
+const char *resp_access_user(const struct resp_conn *c);
+bool resp_access_locked(const struct resp_door *d);
+/* For what a script does beyond its own table. If it returns false, it has appended the error reply. */
+bool resp_access_allows(const struct resp_door *d, struct principal principal, struct access_object object,
+                        unsigned privileges, struct buf *out);
+
+#endif
