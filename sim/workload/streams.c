@@ -21,7 +21,7 @@
 
 enum client_role { PRODUCER, READER, CONSUMER, AUDITOR, COUNTER, OWNER, PLAIN_OWNER, OPERATOR };
 static const enum client_role roles[] = {AUDITOR,  PRODUCER, PRODUCER, READER, CONSUMER,    CONSUMER,
-                                  CONSUMER, COUNTER,  COUNTER,  OWNER,  PLAIN_OWNER, OPERATOR};
+                                         CONSUMER, COUNTER,  COUNTER,  OWNER,  PLAIN_OWNER, OPERATOR};
 
 /* The tables whose keys lie in all partitions. */
 enum { DEALT_TABLE, COUNTERS_TABLE, SETS_TABLE, TABLES };

@@ -68,6 +68,8 @@ int cli_http(const char *address, const char *method, const char *path, struct b
 /* Prints why such a request has failed. */
 void cli_refusal(const char *address, int status, struct bytes body, const struct error *err);
 
+int alerts_main(int argc, char **argv);
+void alerts_help(void);
 int user_main(int argc, char **argv);
 void user_help(void);
 int serve_main(int argc, char **argv);

@@ -253,6 +253,7 @@ int serve_main(int argc, char **argv)
         env_real_loop_poll(s.loops[i], s.settings.node.idle_poll_ns);
     }
     env_timer_init(s.loops[0], &s.stop_timer, on_stop_timer);
+    s.settings.node.alerts = true;
     s.settings.node.ready = on_ready;
     s.settings.node.failed = on_failed;
     s.settings.node.stopped = on_stopped;

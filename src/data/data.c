@@ -69,6 +69,14 @@ void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx) { fiber_start
 bool data_stopping(const struct data *d) { return d->stopping; }
 void data_stats(const struct data *d, struct data_stats *out) { *out = d->stats; }
 
+uint64_t data_oldest_transaction_ns(const struct data *d)
+{
+    uint64_t now = env_now_ns(d->env), began_ns = now;
+    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k))
+        began_ns = MIN(began_ns, CONTAINER_OF(k, struct txn, in_beating)->began_ns);
+    return now - began_ns;
+}
+
 const char *txn_abort_cause_name(enum txn_abort_cause cause)
 {
     static const char *const names[ABORT_CAUSES] = {"conflict",         "deadlock",    "lock_timeout",

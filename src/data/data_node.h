@@ -46,6 +46,7 @@ struct data_stats {
     uint64_t aborts[ABORT_CAUSES];
     uint64_t recovered, spilled_bytes;
 };
+uint64_t data_oldest_transaction_ns(const struct data *d); /* the age of the oldest that holds locks or a snapshot */
 void data_stats(const struct data *d, struct data_stats *out);
 
 #endif

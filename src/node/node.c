@@ -6,6 +6,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "node/alert/alert.h"
 #include "node/anti_entropy.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
@@ -387,6 +388,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
         env_timer_init(loops[0], &n->ready_timer, on_ready_timer);
         env_timer_start(&n->ready_timer, NS_PER_MS);
         node_found_or_join(n);
+        if (options->alerts) alerts_start(&n->shards[0]);
         *out = n;
     } else {
         n->shard_count = made;

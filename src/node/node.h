@@ -53,6 +53,7 @@ struct node_options {
     uint8_t log_level;       /* enum diag_level; told to the process's sink only when it is changed while running */
     struct tls_context *tls; /* NULL: the port is not encrypted */
     const char *cluster_key; /* shown to peers until the catalog has one; NULL: none */
+    bool alerts;             /* are watched for; off in the simulator, whose runs they would disturb */
     bool always_locked;      /* access_options.always_locked */
     struct host_limits limits;
     struct blob_limits files;

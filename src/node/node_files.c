@@ -86,6 +86,7 @@ static void serve(void *ctx)
     snprintf(peer, sizeof peer, "%s", http_transfer_request(t).peer);
     struct error err = {0};
     bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
+    uint64_t began_ns = env_now_ns(s->node->env);
     mem_free(request);
     /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
     http_transfer_header(t, "Content-Security-Policy", "sandbox");
@@ -93,6 +94,9 @@ static void serve(void *ctx)
     if (guard(s, t, &err) == ST_OK) (hdfs ? serve_hdfs : serve_s3)(s, t, peer);
     else if (hdfs) hdfs_refuse(t, 403, err.text);
     else s3_refuse(t, err.text);
+    uint64_t now = env_now_ns(s->node->env);
+    latency_record(hdfs ? PROTOCOL_WEBHDFS : PROTOCOL_S3, http_transfer_head(t)->method, (now - began_ns) / NS_PER_US,
+                   now);
     http_transfer_end(t);
 }
 

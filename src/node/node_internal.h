@@ -4,9 +4,11 @@
 #define CAIRN_NODE_NODE_INTERNAL_H
 
 #include "base/id_queue.h"
+#include "base/latency.h"
 #include "cluster/control/control.h"
 #include "data/data_node.h"
 #include "mesh/mesh.h"
+#include "node/alert/rules.h"
 #include "node/identity.h"
 #include "node/node.h"
 #include "node/peers.h"
@@ -22,6 +24,10 @@ struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
     struct data_stats data;
+    struct latencies latencies;
+    uint64_t failed_logins, oldest_transaction_ns;
+    uint64_t alerts[ALERT_KINDS]; /* that fire and are not silenced; shard 0 has them */
+    bool engine_damaged;
     struct port_stats port;
     struct budget_stats budget;
     struct host_stats hosts;         /* added up over the shard's stores */
@@ -108,6 +114,7 @@ struct node {
     struct repartitioner *repartitioner; /* likewise */
     struct salter *salter;               /* likewise */
     struct anti_entropy *anti_entropy;   /* likewise */
+    struct alerts *alerts;               /* likewise; NULL while they are not watched for */
     struct upgrade upgrade;              /* likewise */
     struct peers *peers;                 /* likewise */
     uint16_t port;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "node/node_internal.h"
+#include "node/alert/alert.h"
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
 {
@@ -52,6 +52,7 @@ static void add_condition(struct shard_stats *t, struct host *h, size_t store)
 {
     struct host_condition is = host_condition(h);
     t->clock_ahead_ms = MAX(t->clock_ahead_ms, is.ahead_ms);
+    t->engine_damaged = t->engine_damaged || is.damage != NULL;
     if (is.damage != NULL)
         snprintf(t->store_trouble, sizeof t->store_trouble,
                  "the engine of store %zu is damaged. It is repaired once other replicas have all its rows; if there "
@@ -144,6 +145,10 @@ void shard_tell_stats(struct shard *s)
     news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
     resp_door_stats(s->resp, &news.stats.resp);
     data_stats(s->data, &news.stats.data);
+    news.stats.latencies = *latencies_of_thread();
+    news.stats.failed_logins = access_failed_logins(s->access);
+    news.stats.oldest_transaction_ns = data_oldest_transaction_ns(s->data);
+    if (s->index == 0) alerts_count(s->node, news.stats.alerts);
     port_stats(s->port, &news.stats.port);
     budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);
     news.stats.mistaken_for = mesh_mistaken_for(s->mesh);

@@ -26,7 +26,8 @@ ROUTES = {
     "GET /health": ANYBODY,
     **dict.fromkeys(["GET /api/tables", "GET /api/users/self"], LOGIN),
     **dict.fromkeys(["GET /metrics", "GET /status.json", "GET /hot.json", "GET /moves.json", "GET /api/rebalance",
-                     "GET /api/settings", "GET /api/tenants", "GET /api/checkpoints", "GET /api/locks"], MONITOR),
+                     "GET /api/settings", "GET /api/tenants", "GET /api/checkpoints", "GET /api/locks",
+                     "GET /api/alerts", "GET /api/alerts/history"], MONITOR),
     **dict.fromkeys(["GET /api/key", "GET /api/tables/default/changes"], READ),
     **dict.fromkeys(["POST /api/tables", "PATCH /api/tables", "DELETE /api/tables", "POST /api/repartition",
                      "DELETE /api/repartition", "POST /api/tenants", "DELETE /api/tenants", "POST /api/salted",
@@ -34,7 +35,8 @@ ROUTES = {
     **dict.fromkeys([f"POST /api/{name}" for name in """
         nodes/decommission nodes/drain nodes/undrain moves/pause moves/resume moves/cancel moves/rate recover/meta
         recover settings partitions/split partitions/unsplit partitions/merge partitions/unmerge checkpoints
-        users/create users/drop users/grant users/revoke users/password users/key users/drop-key""".split()], ADMIN),
+        users/create users/drop users/grant users/revoke users/password users/key users/drop-key
+        alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key"], ADMIN),
 }
 BODIES = {  # well-formed, and without effect

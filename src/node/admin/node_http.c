@@ -18,6 +18,7 @@
  * POST /api/partitions/merge?id=N, POST /api/partitions/unmerge?id=N
  * GET  /api/checkpoints, POST /api/checkpoints   lists them, makes one
  * GET  /api/settings, POST /api/settings?name=…&value=…
+ * /api/users…   node_accounts.c; /api/alerts…   alert/alert_http.c
  * Requests that may come from a web page of another site are refused (http_guard.h), except for /health and /metrics.
  * Errors are {"error": "…"}: what is wrong and what to do. */
 #include <stdio.h>
@@ -29,6 +30,7 @@
 #include "model/result.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
+#include "node/alert/alert.h"
 #include "node/recover/checkpoint.h"
 #include "node/settings.h"
 #include "table/place.h"
@@ -531,6 +533,10 @@ static const struct route {
     {"/api/partitions/unmerge", "POST", post_unmerge, NEEDS_ADMIN},
     {"/api/checkpoints", "POST", post_checkpoint, NEEDS_ADMIN},
     {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR},
+    {"/api/alerts", "GET", alerts_get, NEEDS_MONITOR},
+    {"/api/alerts/history", "GET", alerts_get, NEEDS_MONITOR},
+    {"/api/alerts/silence", "POST", alerts_silence, NEEDS_ADMIN},
+    {"/api/alerts/settings", "POST", alerts_configure, NEEDS_ADMIN},
     {"/api/users", "GET", accounts_list, NEEDS_ADMIN},
     {"/api/users/self", "GET", accounts_self, NEEDS_LOGIN},
     {"/api/users/cluster-key", "GET", accounts_cluster_key, NEEDS_ADMIN},

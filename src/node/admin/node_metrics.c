@@ -46,6 +46,7 @@ static const struct sum sums[] = {
     {"cairn_client_memory_bytes", GAUGE, AT(budget.bytes), "what Redis and HTTP connections hold, of client-memory"},
     {"cairn_client_evicted_total", COUNTER, AT(budget.evicted),
      "connections closed because client-memory was exceeded"},
+    {"cairn_login_failures_total", COUNTER, AT(failed_logins), "logins that failed, in any protocol"},
     {"cairn_commands_total", COUNTER, AT(resp.commands), "Redis commands"},
     {"cairn_command_errors_total", COUNTER, AT(resp.errors), "error replies to Redis commands"},
     {"cairn_client_received_bytes_total", COUNTER, AT(resp.bytes_in), "bytes from Redis clients"},
@@ -382,11 +383,43 @@ static void put_losses(struct shard *s, struct buf *out)
     put(out, "cairn_losses", "{state=\"confirmed\"}", confirmed);
 }
 
+static void put_latencies(const struct shard *s, enum protocol protocol, struct buf *out)
+{
+    char labels[80], bound[24];
+    uint64_t count = 0, sum_us = 0;
+    for (unsigned bucket = 0; bucket <= LATENCY_BOUNDS; bucket++) {
+        for (uint16_t i = 0; i < s->node->shard_count; i++)
+            count += s->stats->shards[i].latencies.buckets[protocol][bucket];
+        if (bucket == LATENCY_BOUNDS) snprintf(bound, sizeof bound, "+Inf");
+        else snprintf(bound, sizeof bound, "%g", (double)latency_bounds_us[bucket] / 1e6);
+        snprintf(labels, sizeof labels, "{protocol=\"%s\",le=\"%s\"}", protocol_name(protocol), bound);
+        put(out, "cairn_request_duration_seconds_bucket", labels, count);
+    }
+    for (uint16_t i = 0; i < s->node->shard_count; i++) sum_us += s->stats->shards[i].latencies.sum_us[protocol];
+    snprintf(labels, sizeof labels, "{protocol=\"%s\"}", protocol_name(protocol));
+    put_seconds(out, "cairn_request_duration_seconds_sum", labels, sum_us * NS_PER_US);
+    put(out, "cairn_request_duration_seconds_count", labels, count);
+}
+
+static void put_latencies_and_alerts(const struct shard *s, struct buf *out)
+{
+    char labels[96];
+    head(out, "cairn_request_duration_seconds", "histogram", "the time that requests took, by protocol");
+    for (enum protocol protocol = 0; protocol < PROTOCOL_COUNT; protocol++) put_latencies(s, protocol, out);
+    head(out, "cairn_alerts_firing", "gauge", "built-in alerts of the whole cluster that fire and are not silenced");
+    for (unsigned kind = 0; kind < ALERT_KINDS; kind++) {
+        snprintf(labels, sizeof labels, "{name=\"%s\",severity=\"%s\"}", alert_rules[kind].name,
+                 alert_rules[kind].severity);
+        put(out, "cairn_alerts_firing", labels, s->stats->shards[0].alerts[kind]);
+    }
+}
+
 void page_metrics(struct shard *s, const struct node_report *r, struct buf *out)
 {
     put_process(s, r, out);
     put_losses(s, out);
     put_sums(s, out);
+    put_latencies_and_alerts(s, out);
     put_stores(r, out);
     put_replicas(r, out);
     put_loads(r, out);

@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "base/diag.h"
+#include "base/latency.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "wire/http/http_internal.h"
@@ -92,6 +93,7 @@ struct http_conn {
 struct http_exchange {
     struct http_conn *conn; /* NULL: the client is gone */
     bool head;              /* the method was HEAD */
+    uint64_t began_ns;
     struct buf headers;
     const struct http_stream_events *events; /* STREAMING */
     void *ctx;
@@ -499,6 +501,7 @@ static void handle(struct http_conn *c)
     r.peer = env_stream_peer(c->stream);
     r.principal = access_principal_of(c->stream);
     x->conn = c;
+    x->began_ns = now_ns(c);
     x->head = c->parser.method == HTTP_HEAD;
     c->exchange = x;
     c->state = HANDLING;
@@ -729,6 +732,8 @@ void http_answer(struct http_exchange *x, int status, const char *type, struct b
     struct http_conn *c = x->conn;
     if (c != NULL) {
         ASSERT(c->state == HANDLING && c->exchange == x);
+        uint64_t now = now_ns(c);
+        latency_record(PROTOCOL_HTTP, llhttp_method_name(c->parser.method), (now - x->began_ns) / NS_PER_US, now);
         write_answer(c, status, type, buf_view(&x->headers), body, x->head, c->keep_alive);
         c->exchange = NULL;
         if (c->keep_alive) next_request(c);

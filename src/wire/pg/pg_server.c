@@ -1,5 +1,6 @@
 /* pg_server.c - the connections of the PostgreSQL front end: their buffers, their fibers and their end.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/latency.h"
 #include "base/mem.h"
 #include "wire/pg/pg_internal.h"
 
@@ -118,6 +119,16 @@ bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err)
 
 /* ---- the fiber ---- */
 
+static void handle_and_time(struct pg_connection *connection, const struct pg_message *message)
+{
+    struct env *env = env_loop_env(connection->server->options.engine.loop);
+    const char *operation = message->type == 'Q' ? "Query" : message->type == 'E' ? "Execute" : NULL;
+    uint64_t began_ns = env_now_ns(env);
+    pg_handle_message(connection, message);
+    uint64_t now = env_now_ns(env);
+    if (operation != NULL) latency_record(PROTOCOL_POSTGRESQL, operation, (now - began_ns) / NS_PER_US, now);
+}
+
 static void connection_free(struct pg_connection *connection)
 {
     ASSERT(connection->stream == NULL);
@@ -148,7 +159,7 @@ static void work(void *ctx)
     struct pg_message message;
     for (fiber_yield(); !is_backed_up(connection) && pg_next_message(connection, &message); fiber_yield()) {
         if (connection->session == NULL) pg_handle_startup(connection, message.body);
-        else pg_handle_message(connection, &message);
+        else handle_and_time(connection, &message);
         if (connection->output.n >= SEND_AT_BYTES) pg_flush(connection);
     }
     pg_flush(connection);

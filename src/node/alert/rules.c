@@ -1,0 +1,92 @@
+/* rules.c - which alerts follow from the state of a cluster.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "node/alert/rules.h"
+
+const struct alert_rule alert_rules[ALERT_KINDS] = {
+    [ALERT_MAJORITY_LOST] = {"MajorityLost", "critical", 2,
+                             "Some partitions have lost a majority of their replicas, and serve no requests.",
+                             "Start the nodes that are down, or mend the network. If they are gone for good, run "
+                             "'cairn recover'."},
+    [ALERT_NODE_DOWN] = {"NodeDown", "critical", 2, "The node does not answer.",
+                         "Start it, or mend the network. If it is gone for good, run 'cairn node decommission'."},
+    [ALERT_TOO_FEW_REPLICAS] =
+        {"TooFewReplicas", "warning", 10, "Some partitions have fewer replicas than wanted, and none is being copied.",
+         "Run 'cairn rebalance --explain' to see why, and 'cairn moves resume' if moves are paused."},
+    [ALERT_DISK_DAMAGED] =
+        {"DiskDamaged", "critical", 0, "The node has found damaged data on its disk.",
+         "'cairn status' shows the repair. Check the disk, and replace the node if it happens again."},
+    [ALERT_DISK_FILLING] = {"DiskFilling", "critical", 0,
+                            "The node's free disk space is below four times disk-reserve, at which writes are refused.",
+                            "Free some space, enlarge the disk, or add a node."},
+    [ALERT_DISK_SLOW] = {"DiskSlow", "warning", 2, "Writes to the node's disk stall.",
+                         "Check the disk and what else uses it. 'cairn node drain' moves the replicas away."},
+    [ALERT_CLOCK_OFF] = {"ClockOff", "warning", 2, "The node's clock differs from those of the other nodes.",
+                         "Check its time synchronization."},
+    [ALERT_REPLICA_DIVERGED] = {"ReplicaDiverged", "critical", 0,
+                                "A replica on the node has stopped, or holds other data than its peers.",
+                                "'cairn status' names it. It is rebuilt by itself; if it stays, replace the node."},
+    [ALERT_REPLICA_LAGGING] = {"ReplicaLagging", "warning", 2, "A replica on the node is behind and does not catch up.",
+                               "Check the node's load, disk and network. 'cairn status' names the partition."},
+    [ALERT_ASYNCHRONOUS_LOSS] =
+        {"AsynchronousLoss", "warning", 5,
+         "A failover within the last day may have lost acknowledged writes of an asynchronous table.",
+         "'cairn status' names the entries. Have the application repeat them."},
+    [ALERT_HOT_KEY] = {"HotKey", "warning", 2, "One key takes over half of the node's load.",
+                       "'cairn hot' names the key, and says what helps."},
+    [ALERT_LONG_TRANSACTION] =
+        {"LongTransaction", "warning", 0,
+         "A transaction of one of the node's clients has held locks or a snapshot for a long time.",
+         "Look for it in the SQL relation cairn.locks, and end its client."},
+    [ALERT_CERTIFICATE_EXPIRING] = {"CertificateExpiring", "warning", 0,
+                                    "The node's certificate, or its authority, expires within 30 days.",
+                                    "Renew it with 'cairn cert'. The node needs no restart."},
+};
+
+/* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
+static const struct {
+    enum alert_kind cause;
+    unsigned explains;
+} explanations[] = {
+    {ALERT_DISK_DAMAGED,
+     ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_DIVERGED) | ALERT_BIT(ALERT_REPLICA_LAGGING)},
+    {ALERT_DISK_FILLING, ALERT_BIT(ALERT_DISK_SLOW) | ALERT_BIT(ALERT_REPLICA_LAGGING)},
+    {ALERT_DISK_SLOW, ALERT_BIT(ALERT_REPLICA_LAGGING)},
+    {ALERT_CLOCK_OFF, ALERT_BIT(ALERT_REPLICA_LAGGING) | ALERT_BIT(ALERT_CERTIFICATE_EXPIRING)},
+    {ALERT_REPLICA_DIVERGED, ALERT_BIT(ALERT_REPLICA_LAGGING)},
+};
+
+static void add(struct buf *out, enum alert_kind kind, uint64_t node, unsigned consequences)
+{
+    struct finding finding = {kind, node, consequences};
+    buf_put(out, &finding, sizeof finding);
+}
+
+static void evaluate_node(const struct node_facts *node, struct buf *out)
+{
+    unsigned faults = node->faults, consequences[ALERT_KINDS] = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(explanations); i++) {
+        if (!(faults & ALERT_BIT(explanations[i].cause))) continue;
+        consequences[explanations[i].cause] = faults & explanations[i].explains;
+        faults &= ~explanations[i].explains;
+    }
+    for (enum alert_kind kind = 0; kind < ALERT_KINDS; kind++)
+        if (faults & ALERT_BIT(kind)) add(out, kind, node->id, consequences[kind]);
+}
+
+void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
+{
+    unsigned of_outage = ALERT_BIT(ALERT_TOO_FEW_REPLICAS) |
+                         (facts->lost_writes ? ALERT_BIT(ALERT_ASYNCHRONOUS_LOSS) : 0);
+    unsigned anywhere = 0;
+    for (size_t i = 0; i < facts->node_count; i++) {
+        const struct node_facts *node = &facts->nodes[i];
+        anywhere |= node->faults;
+        if (!(node->faults & ALERT_BIT(ALERT_NODE_DOWN))) evaluate_node(node, out_findings);
+        else if (facts->without_majority == 0) add(out_findings, ALERT_NODE_DOWN, node->id, of_outage);
+    }
+    if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
+    if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
+    if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);
+    bool repairing = anywhere & (ALERT_BIT(ALERT_DISK_DAMAGED) | ALERT_BIT(ALERT_DISK_FILLING));
+    if (facts->short_of_replicas != 0 && !repairing) add(out_findings, ALERT_TOO_FEW_REPLICAS, 0, 0);
+}

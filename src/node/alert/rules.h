@@ -1,0 +1,56 @@
+/* rules.h - which alerts follow from the state of a cluster.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: pure. */
+#ifndef CAIRN_NODE_ALERT_RULES_H
+#define CAIRN_NODE_ALERT_RULES_H
+
+#include "base/bytes.h"
+
+/* These numbers are stored, as bits. Append only. */
+enum alert_kind {
+    ALERT_MAJORITY_LOST,
+    ALERT_NODE_DOWN,
+    ALERT_TOO_FEW_REPLICAS,
+    ALERT_DISK_DAMAGED,
+    ALERT_DISK_FILLING,
+    ALERT_DISK_SLOW,
+    ALERT_CLOCK_OFF,
+    ALERT_REPLICA_DIVERGED,
+    ALERT_REPLICA_LAGGING,
+    ALERT_ASYNCHRONOUS_LOSS,
+    ALERT_HOT_KEY,
+    ALERT_LONG_TRANSACTION,
+    ALERT_CERTIFICATE_EXPIRING,
+    ALERT_KINDS,
+};
+#define ALERT_BIT(kind) (1u << (kind))
+
+struct alert_rule {
+    const char *name, *severity;
+    unsigned hold_s; /* for how long its condition must hold before it fires */
+    const char *cause, *action;
+};
+extern const struct alert_rule alert_rules[ALERT_KINDS];
+
+struct node_facts {
+    uint64_t id;
+    unsigned faults; /* ALERT_BIT of each condition that holds there */
+};
+
+struct cluster_facts {
+    const struct node_facts *nodes;
+    size_t node_count;
+    size_t without_majority, short_of_replicas; /* partitions */
+    bool lost_writes;
+};
+
+struct finding {
+    enum alert_kind kind;
+    uint64_t node;         /* 0: of the whole cluster */
+    unsigned consequences; /* ALERT_BIT of what is folded under it */
+};
+
+void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings); /* appends struct finding */
+
+#endif

@@ -1,0 +1,311 @@
+/* watcher.c - gathers the facts that alerts rest on, once a second, and keeps the alerts.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "cluster/control/move.h"
+#include "data/data.h"
+#include "env/tls.h"
+#include "model/catalog/catalog_loss.h"
+#include "node/admin/node_pages.h"
+#include "node/alert/alert.h"
+
+enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
+#define LAG_NS              (8 * NS_PER_S)
+#define REMEMBERED_NS       (60 * NS_PER_S) /* of a fault that is over as soon as it is found */
+#define LONG_TRANSACTION_MS 300000u
+#define EXPIRY_WARNING_MS   (UINT64_C(30) * 24 * 3600 * 1000)
+
+struct alerts {
+    struct shard *shard;
+    struct data_session *session;
+    struct webhook *webhook;
+    struct alert *current;
+    size_t count;
+    struct alert history[HISTORY_MAX]; /* a ring */
+    size_t resolved;
+
+    /* What this node sees of itself, and of the followers of the partitions that it leads. */
+    unsigned faults;
+    uint64_t laggard;
+    uint64_t free_bytes, records_damaged, damaged_until_ns;
+    struct fiber *fiber;
+    bool reported;
+};
+
+/* ---- this node ---- */
+
+static uint64_t setting_number(const struct catalog *catalog, const char *name)
+{
+    return strtoull(catalog_setting(catalog, name), NULL, 10);
+}
+
+static void inspect_replica(struct alerts *alerts, const struct report_replica *replica)
+{
+    if (replica->stopped || replica->fenced) alerts->faults |= ALERT_BIT(ALERT_REPLICA_DIVERGED);
+    for (size_t i = 0; i < replica->follower_count; i++) {
+        const struct report_follower *follower = &replica->followers[i];
+        bool answers = follower->active_ns < LAG_NS / 2; /* else the failure detector has the word */
+        if (follower->roles & RAFT_VOTER && follower->stalled_ns > LAG_NS && answers && !follower->snapshotting)
+            alerts->laggard = MAX(alerts->laggard, store_addr_node(follower->store));
+    }
+}
+
+static void on_report(void *ctx, struct shard *s, const struct node_report *report)
+{
+    struct alerts *alerts = ctx;
+    uint64_t rate = 0;
+    for (uint16_t i = 0; i < report->shard_count; i++) {
+        rate += report->shards[i].rates.reads + report->shards[i].rates.writes;
+        for (size_t k = 0; k < report->shards[i].replica_count; k++)
+            inspect_replica(alerts, &report->shards[i].replicas[k]);
+    }
+    if (rate >= HOT_KEY_RATE_MIN && hottest_permille(report) > HOT_KEY_PERMILLE)
+        alerts->faults |= ALERT_BIT(ALERT_HOT_KEY);
+    alerts->reported = true;
+    fiber_wake(alerts->fiber);
+}
+
+static void measure_disk(void *ctx)
+{
+    struct alerts *alerts = ctx;
+    const struct node *n = alerts->shard->node;
+    if (env_disk_free(n->env, n->dir, &alerts->free_bytes, NULL) != ST_OK) alerts->free_bytes = UINT64_MAX;
+}
+
+static void inspect_counters(struct alerts *alerts)
+{
+    struct shard *s = alerts->shard;
+    uint64_t now = env_now_ns(s->node->env), records_damaged = 0;
+    uint64_t long_ms = setting_number(s->catalog, ALERT_LONG_TRANSACTION_SETTING);
+    for (uint16_t i = 0; i < s->node->shard_count; i++) {
+        const struct shard_stats *stats = &s->stats->shards[i];
+        records_damaged += stats->hosts.log.records_damaged;
+        if (stats->lost != 0 || stats->engine_damaged) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
+        if (stats->oldest_transaction_ns / NS_PER_MS > (long_ms != 0 ? long_ms : LONG_TRANSACTION_MS))
+            alerts->faults |= ALERT_BIT(ALERT_LONG_TRANSACTION);
+    }
+    if (records_damaged > alerts->records_damaged) alerts->damaged_until_ns = now + REMEMBERED_NS;
+    alerts->records_damaged = records_damaged;
+    if (now < alerts->damaged_until_ns) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
+    if (alerts->free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes)
+        alerts->faults |= ALERT_BIT(ALERT_DISK_FILLING);
+    if (s->options.tls != NULL && tls_context_expiry_ms(s->options.tls) < env_wall_ms(s->node->env) + EXPIRY_WARNING_MS)
+        alerts->faults |= ALERT_BIT(ALERT_CERTIFICATE_EXPIRING);
+}
+
+/* False: the node is stopping. */
+static bool inspect_node(struct alerts *alerts)
+{
+    struct error err;
+    if (data_offload(alerts->session, measure_disk, alerts, &err) != ST_OK || !node_enter(alerts->shard->node))
+        return false;
+    alerts->faults = 0;
+    alerts->laggard = 0;
+    alerts->reported = false;
+    node_report(alerts->shard, REPORT_METRICS, on_report, alerts);
+    while (!alerts->reported) fiber_suspend();
+    node_leave(alerts->shard->node);
+    inspect_counters(alerts);
+    return !alerts->shard->node->stopping;
+}
+
+/* The setting "alerts-NODE" holds "FAULTS LAGGARD" in decimal. */
+static const char *published(const struct catalog *catalog, uint64_t node, char out_name[ALERT_SETTING_NAME_BYTES])
+{
+    snprintf(out_name, ALERT_SETTING_NAME_BYTES, "alerts-%" PRIu64, node);
+    const char *value = catalog_setting(catalog, out_name);
+    return value[0] != 0 ? value : "0 0";
+}
+
+static void publish(struct alerts *alerts)
+{
+    struct shard *s = alerts->shard;
+    char name[ALERT_SETTING_NAME_BYTES], value[48];
+    snprintf(value, sizeof value, "%u %" PRIu64, alerts->faults, alerts->laggard);
+    if (s->catalog->cluster_version < CLUSTER_VERSION_2 || strcmp(value, published(s->catalog, s->node_id, name)) == 0)
+        return;
+    struct buf op = {0};
+    catalog_op_setting(&op, name, value);
+    shard_propose(s, CATALOG_SETTING, buf_view(&op), NS_PER_S);
+    buf_deinit(&op);
+}
+
+/* ---- the cluster ---- */
+
+/* The facts are in the order of the catalog's nodes. */
+static struct node_facts *facts_of(const struct catalog *catalog, struct node_facts *nodes, uint64_t id)
+{
+    const struct catalog_node *node = catalog_node(catalog, id);
+    return &nodes[node != NULL ? (size_t)(node - catalog->nodes) : catalog->node_count];
+}
+
+static bool is_down(const struct node_facts *node) { return node->faults & ALERT_BIT(ALERT_NODE_DOWN); }
+
+static void gather_nodes(struct alerts *alerts, struct node_facts *nodes)
+{
+    struct shard *s = alerts->shard;
+    for (size_t i = 0; i < s->catalog->node_count; i++) {
+        struct swim_health health;
+        char name[ALERT_SETTING_NAME_BYTES], *rest = NULL;
+        uint64_t id = nodes[i].id = s->catalog->nodes[i].id;
+        if (s->catalog->nodes[i].state == NODE_REMOVED || !control_health(s->node->control, id, &health)) continue;
+        unsigned faults = (unsigned)strtoul(published(s->catalog, id, name), &rest, 10);
+        uint64_t laggard = id == s->node_id ? alerts->laggard : strtoull(rest, NULL, 10);
+        nodes[i].faults |= health.state == SWIM_DOWN ? ALERT_BIT(ALERT_NODE_DOWN)
+                           : id == s->node_id        ? alerts->faults
+                                                     : faults;
+        if (health.troubles & SWIM_DISK) nodes[i].faults |= ALERT_BIT(ALERT_DISK_SLOW);
+        if (health.troubles & SWIM_CLOCK) nodes[i].faults |= ALERT_BIT(ALERT_CLOCK_OFF);
+        if (!is_down(&nodes[i])) facts_of(s->catalog, nodes, laggard)->faults |= ALERT_BIT(ALERT_REPLICA_LAGGING);
+    }
+}
+
+static void gather_partitions(const struct shard *s, struct node_facts *nodes, struct cluster_facts *facts)
+{
+    const struct catalog *catalog = s->catalog;
+    struct catalog_partition partition;
+    for (struct catalog_at at = {0}; catalog_each(catalog, &at, &partition);) {
+        const struct catalog_table *table = catalog_table_of_rows(catalog, partition.table);
+        unsigned voters = 0, down = 0, members = 0;
+        for (size_t i = 0; i < partition.count; i++) {
+            bool votes = partition.replicas[i].roles == RAFT_VOTER;
+            members += partition.replicas[i].roles != 0;
+            voters += votes;
+            down += votes && is_down(facts_of(catalog, nodes, store_addr_node(partition.replicas[i].store)));
+        }
+        bool needs_majority = table == NULL || table->is.by.kind != EVERYWHERE;
+        facts->without_majority += needs_majority && down != 0 && 2 * down >= voters;
+        facts->short_of_replicas += members < plan_voters(catalog, &partition);
+    }
+    if (s->copying != 0) facts->short_of_replicas = 0; /* the others wait for their turn */
+    struct catalog_loss loss;
+    for (uint64_t number = 0; catalog_each_loss(catalog, &number, &loss);)
+        if (loss.at_ms + CATALOG_LOSS_RECENT_MS > env_wall_ms(s->node->env)) facts->lost_writes = true;
+}
+
+/* ---- the alerts ---- */
+
+void alert_silence_setting(enum alert_kind kind, uint64_t node, char out[ALERT_SETTING_NAME_BYTES])
+{
+    snprintf(out, ALERT_SETTING_NAME_BYTES, "silence-%s-%" PRIu64, alert_rules[kind].name, node);
+}
+
+static bool is_silenced(const struct catalog *catalog, const struct finding *finding, uint64_t wall_ms)
+{
+    char here[ALERT_SETTING_NAME_BYTES], everywhere[ALERT_SETTING_NAME_BYTES];
+    alert_silence_setting(finding->kind, finding->node, here);
+    alert_silence_setting(finding->kind, 0, everywhere);
+    return MAX(setting_number(catalog, here), setting_number(catalog, everywhere)) > wall_ms;
+}
+
+static void resolve(struct alerts *alerts, struct alert *alert, uint64_t wall_ms)
+{
+    alert->ends_ms = wall_ms;
+    alerts->history[alerts->resolved++ % HISTORY_MAX] = *alert;
+    diag(DIAG_INFO, "alert.resolved name=%s node=%" PRIu64, alert_rules[alert->finding.kind].name, alert->finding.node);
+    if (alert->delivered) webhook_queue(alerts->webhook, alert);
+}
+
+/* Replaces the current alerts by those of the findings. One that was there before keeps its state. */
+static void update(struct alerts *alerts, const struct finding *findings, size_t count, bool delivers)
+{
+    struct shard *s = alerts->shard;
+    uint64_t now = env_now_ns(s->node->env), wall_ms = env_wall_ms(s->node->env);
+    struct alert *next = mem_zalloc((count + 1) * sizeof *next);
+    for (size_t i = 0; i < count; i++) {
+        struct alert *alert = &next[i];
+        alert->found_ns = now;
+        for (size_t k = 0; k < alerts->count; k++) {
+            if (alerts->current[k].finding.kind != findings[i].kind ||
+                alerts->current[k].finding.node != findings[i].node)
+                continue;
+            *alert = alerts->current[k];
+            alerts->current[k] = alerts->current[--alerts->count];
+            break;
+        }
+        alert->finding = findings[i];
+        alert->silenced = is_silenced(s->catalog, &findings[i], wall_ms);
+        if (alert->starts_ms == 0 && now - alert->found_ns >= alert_rules[findings[i].kind].hold_s * NS_PER_S) {
+            alert->starts_ms = wall_ms;
+            diag(DIAG_WARN, "alert.firing name=%s node=%" PRIu64, alert_rules[findings[i].kind].name, findings[i].node);
+        }
+        if (alert->starts_ms == 0 || alert->delivered || alert->silenced || !delivers) continue;
+        alert->delivered = true;
+        webhook_queue(alerts->webhook, alert);
+    }
+    for (size_t k = 0; k < alerts->count; k++)
+        if (alerts->current[k].starts_ms != 0) resolve(alerts, &alerts->current[k], wall_ms);
+    mem_free(alerts->current);
+    alerts->current = next;
+    alerts->count = count;
+}
+
+/* Of the nodes that are up, the one with the lowest id delivers. */
+static void evaluate(struct alerts *alerts)
+{
+    struct shard *s = alerts->shard;
+    const struct catalog *catalog = s->catalog;
+    struct node_facts *nodes = mem_zalloc((catalog->node_count + 1) * sizeof *nodes); /* the last is for unknown ids */
+    struct cluster_facts facts = {nodes, catalog->node_count};
+    struct buf findings = {0};
+    gather_nodes(alerts, nodes);
+    gather_partitions(s, nodes, &facts);
+    alert_evaluate(&facts, &findings);
+    size_t first = 0;
+    while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))
+        first++;
+    bool delivers = nodes[first].id == s->node_id && catalog_setting(catalog, ALERT_WEBHOOK_SETTING)[0] != 0;
+    update(alerts, (const struct finding *)(void *)findings.p, findings.n / sizeof(struct finding), delivers);
+    buf_deinit(&findings);
+    mem_free(nodes);
+}
+
+static void watch(void *ctx)
+{
+    struct shard *s = ctx;
+    struct alerts *alerts = s->node->alerts = mem_zalloc(sizeof *alerts);
+    struct error err;
+    char url[CATALOG_NAME_MAX + 1];
+    alerts->shard = s;
+    alerts->fiber = fiber_current();
+    alerts->session = data_session_open(s->data);
+    alerts->webhook = webhook_new(s->loop);
+    while (data_sleep(alerts->session, NS_PER_S, &err) == ST_OK) {
+        if (s->catalog == NULL || s->node->control == NULL || !s->opened) continue;
+        if (!inspect_node(alerts)) break;
+        publish(alerts);
+        evaluate(alerts);
+        snprintf(url, sizeof url, "%s", catalog_setting(s->catalog, ALERT_WEBHOOK_SETTING));
+        webhook_step(alerts->webhook, url, alerts->session);
+    }
+    s->node->alerts = NULL;
+    webhook_free(alerts->webhook);
+    data_session_close(alerts->session);
+    mem_free(alerts->current);
+    mem_free(alerts);
+}
+
+void alerts_start(struct shard *s) { data_spawn(s->data, watch, s); }
+
+void alerts_put(const struct node *n, bool history, struct json *j)
+{
+    const struct alerts *alerts = n->alerts;
+    json_begin_array(j, NULL);
+    for (size_t i = 0; alerts != NULL && i < alerts->count; i++)
+        if (alerts->current[i].starts_ms != 0) alert_put(&alerts->current[i], j);
+    for (size_t i = 0; alerts != NULL && history && i < MIN(alerts->resolved, (size_t)HISTORY_MAX); i++)
+        alert_put(&alerts->history[(alerts->resolved - 1 - i) % HISTORY_MAX], j);
+    json_end_array(j);
+}
+
+void alerts_count(const struct node *n, uint64_t out_firing[ALERT_KINDS])
+{
+    for (size_t i = 0; n->alerts != NULL && i < n->alerts->count; i++) {
+        const struct alert *alert = &n->alerts->current[i];
+        out_firing[alert->finding.kind] += alert->starts_ms != 0 && !alert->silenced;
+    }
+}
