@@ -204,11 +204,11 @@ def cluster_without_tls():
 
 
 def beyond_loopback_it_is_locked_from_the_start():
-    """127.1 is loopback, but the node does not know that."""
+    """LOCALHOST is loopback, but in capitals the node takes it for a name of somewhere else."""
     cluster = Cluster(CAIRN, nodes=0, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", "certs/node"])
     with cluster:
         node = cluster.new_node()
-        node.options += ["--listen", f"127.1:{node.port}"]
+        node.options += ["--listen", f"LOCALHOST:{node.port}"]
         node.start()
         node.wait_ready()
         nobody = Client(node, None, AUTHORITY)
