@@ -63,8 +63,8 @@ enum catalog_opcode {
     CATALOG_SALT_STEP,
     CATALOG_FOUND, /* catalog_version.h */
     CATALOG_RAISE_VERSION,
-    CATALOG_ACCESS, /* catalog_access.h */
     CATALOG_REJOIN, /* as CATALOG_JOIN, of a member: it may take the address of another, which has moved or is lost */
+    CATALOG_ACCESS, /* catalog_access.h */
 };
 
 /* What people may want of the moves of a partition's copies. */

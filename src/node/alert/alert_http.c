@@ -70,7 +70,7 @@ void alerts_silence(struct shard *s, struct http_exchange *x, const struct http_
     } else {
         alert_silence_setting(kind, node, name);
         snprintf(text, sizeof text, "%" PRIu64,
-                 duration_ns != 0 ? env_wall_ms(s->node->env) + duration_ns / NS_PER_MS : 0);
+                 duration_ns != 0 ? env_wall_ms(s->node->env) + (uint64_t)(duration_ns / NS_PER_MS) : 0);
         change_setting(s, x, name, text);
     }
 }

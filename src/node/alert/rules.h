@@ -6,6 +6,7 @@
 #define CAIRN_NODE_ALERT_RULES_H
 
 #include "base/bytes.h"
+#include "base/status.h"
 
 /* These numbers are stored, as bits. Append only. */
 enum alert_kind {
