@@ -11,6 +11,9 @@ const uint64_t latency_bounds_us[LATENCY_BOUNDS] = {100,   250,   500,    1000, 
 
 static _Thread_local struct latencies counted;
 static _Thread_local uint64_t logged_ns, unlogged;
+static bool logs_slow_requests;
+
+void latency_log_slow_requests(void) { logs_slow_requests = true; }
 
 const char *protocol_name(enum protocol protocol)
 {
@@ -26,7 +29,7 @@ void latency_record(enum protocol protocol, const char *operation, uint64_t took
     while (bucket < LATENCY_BOUNDS && took_us > latency_bounds_us[bucket]) bucket++;
     counted.buckets[protocol][bucket]++;
     counted.sum_us[protocol] += took_us;
-    if (took_us < LATENCY_SLOW_US) return;
+    if (took_us < LATENCY_SLOW_US || !logs_slow_requests) return;
     if (now_ns >= logged_ns && now_ns - logged_ns < NS_PER_S / 10) {
         unlogged++;
         return;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/diag.h"
+#include "base/latency.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "cli/cli.h"
@@ -245,6 +246,7 @@ int serve_main(int argc, char **argv)
     if (s.settings.shards == 0) s.settings.shards = (uint16_t)MIN(cli_cores(), 256u);
     if (s.settings.node.stores == 0) s.settings.node.stores = MIN(s.settings.shards, STORES_DEFAULT_MAX);
     env_real_diag_stderr(s.settings.node.log_level);
+    latency_log_slow_requests();
     raise_files(&s.settings);
     uint16_t count = s.settings.shards;
     s.loops = mem_zalloc(count * sizeof(struct env_loop *));

@@ -259,6 +259,12 @@ static bool negotiate_tls(struct unidentified *u, struct bytes first, enum port_
     return true;
 }
 
+/* libpq sends it without TLS, on a connection of its own. It carries a session's secret, and ends the connection. */
+static bool is_cancel_request(struct bytes first)
+{
+    return first.n >= 8 && memcmp(first.p, "\0\0\0\20\x04\xd2\x16\x2e", 8) == 0;
+}
+
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct unidentified *u = ctx;
@@ -281,7 +287,7 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     struct buf kept = u->first; /* first may lie in it */
     u->first = (struct buf){0};
     unidentified_end(u);
-    if (!refuse_insecure(p, s, verdict)) decide(p, s, first, verdict);
+    if (is_cancel_request(first) || !refuse_insecure(p, s, verdict)) decide(p, s, first, verdict);
     buf_deinit(&kept);
 }
 

@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -45,6 +46,18 @@ def clients_are_served(cluster):
     expect('"ok"', "curl", "-sS", "--noproxy", "*", "--cacert", "certs/ca.crt", f"https://{third.address}/health")
     expect("3000000", CAIRN, "query", "--tls", "certs", "--address", third.address, "STRLEN", "large")
     expect(third.address, CAIRN, "node", "list", "--tls", "certs", "--address", first.address)
+
+
+def a_statement_is_cancelled(node):
+    """libpq sends its cancel request without TLS."""
+    target = f"host=127.0.0.1 port={node.port} dbname=cairn sslmode=verify-full sslrootcert=certs/ca.crt"
+    with subprocess.Popen(["psql", "-X", target, "-c", r"\warn connected", "-c", "SELECT pg_sleep(1000)"],
+                          stderr=subprocess.PIPE, text=True) as client:
+        assert client.stderr.readline() == "connected\n"
+        try:
+            wait_until(lambda: client.send_signal(signal.SIGINT) or client.poll() is not None, "psql has ended")
+        finally:
+            client.kill()
 
 
 def plain_text_is_refused(node):
@@ -110,6 +123,7 @@ def main():
         with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as unfinished:
             unfinished.sendall(b"\x16\x03\x01\x02\x00\x01")
             clients_are_served(cluster)
+            a_statement_is_cancelled(node)
             plain_text_is_refused(node)
             strangers_do_not_join(cluster)
             expect("expired", CAIRN, "status", "--tls", "expired", "--address", node.address)

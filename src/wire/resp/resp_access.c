@@ -246,8 +246,9 @@ static bool find_credentials(const struct command *command, const struct bytes *
 static enum resp_admission log_in(struct resp_conn *c, struct bytes user, struct bytes password)
 {
     struct resp_login *login = c->identity.login;
-    if (c->txn != NULL) {
-        resp_put_errorf(resp_conn_out(c), "ERR a login is not allowed inside MULTI");
+    if (c->txn != NULL || c->subscriber != NULL) { /* what it has begun was allowed to the former user */
+        resp_put_errorf(resp_conn_out(c),
+                        "ERR a login is not allowed inside MULTI, or after a subscription: RESET first");
         return RESP_ANSWERED;
     }
     if (login == NULL && resp_conn_quiet(c) && !data_stopping(c->door->config.data)) {
