@@ -130,8 +130,8 @@ says 'cairn [0-9]+\.[0-9]+\.[0-9]+' version
 says 'cairn [0-9]' --version
 says '--value-max SIZE.*16MiB' help serve
 says '--pipeline' bench --help
-says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*--tls DIR [^-]*$' table salt --help
-says '^cairn table unsalt NAME KEY.*--no-wait [^-]*--tls DIR [^-]*$' help table unsalt
+says '^cairn table salt NAME KEY.*--parts N .*--as TYPE [^-]*$' table salt --help
+says '^cairn table unsalt NAME KEY.*--no-wait [^-]*$' help table unsalt
 expect 2 "no command 'sevre'.*Did you mean 'cairn serve'" sevre
 expect 2 "no command 'xyzzy'.*cairn help" xyzzy
 expect 2 "no command 'xyzzy'" help xyzzy
@@ -287,7 +287,8 @@ CAIRN_CLIENTS_MAX=9 start --data data --config good.conf --value-max 2MiB && {
     # The text format of Prometheus: each sample belongs to the TYPE before it, and stands there once.
     http GET /metrics >metrics
     if awk 'NR == 1 { next } /^# HELP / { next } /^# TYPE / { if ($3 in type) bad = 1; type[$3] = $4; now = $3; next }
-            { name = $1; sub(/\{.*/, "", name); if (name != now || $1 in seen || $2 !~ /^[0-9.]+$/ || NF != 2) { print; bad = 1 }
+            { name = $1; sub(/\{.*/, "", name); if (type[now] == "histogram") sub(/_(bucket|sum|count)$/, "", name)
+              if (name != now || $1 in seen || $2 !~ /^[0-9.]+$/ || NF != 2) { print; bad = 1 }
               seen[$1] = 1; n++ } END { exit bad || n < 100 }' metrics; then good; else bad metrics "$(head -50 metrics)"; fi
 
     # two nodes, one thing

@@ -198,6 +198,7 @@ static void test_commands_cover_the_door(void **state)
                                        "client|capa",
                                        "config|set",
                                        "monitor" /* it never ends */,
+                                       "acl",
                                        "pubsub",
                                        "script",
                                        "function",
