@@ -61,7 +61,7 @@ target_include_directories(llhttp SYSTEM PUBLIC ${LLHTTP_INCLUDE})
 target_compile_options(llhttp PRIVATE -w)
 
 # Lowest first. A layer links all layers before it.
-set(LAYERS base env mesh consensus store table model replica cluster session data blob query wire node sim cli)
+set(LAYERS base env mesh consensus store table model replica cluster session data blob query job wire node sim cli)
 set(BELOW "")
 foreach(layer IN LISTS LAYERS)
   if(layer STREQUAL sim)

@@ -1,4 +1,4 @@
-/* rows.h - the table of files through the data API, with a client's session and error. For blob/ alone.
+/* rows.h - the table of files through the data API, with a client's session and error. For blob/ and job/.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: a fiber. */

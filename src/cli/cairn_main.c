@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 
 #include "cli/cli.h"
+#include "cli/job.h"
 #include "node/settings.h"
 #include "sim/command.h"
 #include "sim/demo.h"
@@ -111,6 +112,10 @@ static const struct cli_command commands[] = {
      fs_main, fs_help},
     {"bucket", "create NAME [--replicas N | --erasure K+M] | list | show NAME | drop NAME [--force]",
      "creates, lists, shows and drops buckets of files", NULL, bucket_main, bucket_help},
+    {"job", "mapreduce --input PATH --output PATH --mapper COMMAND … | list | show ID | logs ID | cancel ID",
+     "runs MapReduce jobs on the cluster's files, and follows them",
+     "The programs keep the contract of Hadoop Streaming. They run on the nodes that were started with --job-programs.",
+     job_main, job_help},
     {"bench", "[--address HOST:PORT,…] [--clients N] [--rate R] …", "measures throughput and latency",
      "By default, each connection keeps --pipeline requests in flight (a closed loop). With --rate, "
      "requests start\n"

@@ -1,4 +1,4 @@
-/* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends.
+/* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends, and those for jobs to node_jobs.c.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
@@ -6,6 +6,7 @@
 #include "blob/files/names.h"
 #include "data/data.h"
 #include "node/admin/node_login.h"
+#include "node/node_jobs.h"
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
@@ -25,7 +26,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
 {
     const struct shard *s = ctx;
     if (head->path[0] != '/') return false;
-    if (hdfs_is_route(head->path)) return true;
+    if (hdfs_is_route(head->path) || node_is_job_route(head->path)) return true;
     struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
     if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
     if (comes_from_s3_client(head)) return true;
@@ -88,6 +89,10 @@ static void serve(void *ctx)
     bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
     uint64_t began_ns = env_now_ns(s->node->env);
     mem_free(request);
+    if (node_is_job_route(http_transfer_head(t)->path)) {
+        node_serve_jobs(s, t, peer);
+        return;
+    }
     /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
     http_transfer_header(t, "Content-Security-Policy", "sandbox");
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");

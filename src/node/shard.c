@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "data/data_node.h"
+#include "job/runner.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
@@ -515,6 +516,13 @@ static void drive_salter(struct shard *s)
     if (s->index == 0 && n->control != NULL) salter_drive(n->salter, s->catalog, control_term(n->control) != 0);
 }
 
+static void start_job_runner(struct shard *s)
+{
+    if (s->index != 0 || !s->options.job_programs || data_stopping(s->data)) return;
+    unsigned slots = s->options.job_tasks != 0 ? s->options.job_tasks : s->node->shard_count;
+    job_runner_start((struct job_runner_options){s->data, s->blobs, s->node->dir, slots});
+}
+
 /* Until its groups have left it behind its copies count: entries may be on it and on one more only. So do fragments of files. */
 static void end_if_removed(struct shard *s)
 {
@@ -547,6 +555,7 @@ void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
+    if (s->catalog == NULL) start_job_runner(s);
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
     s->catalog = c;

@@ -49,7 +49,7 @@ def matches(expected, printed):
 
 
 def check(page, binary):
-    with Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s")) as cluster:
+    with Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs")) as cluster:
         def with_ports(text):
             return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
 

@@ -220,6 +220,21 @@ enum status tree_create(struct blob_client *c, struct file_name name, struct fil
     return blob_transact(c, BLOB_SNAPSHOT, create_body, &change);
 }
 
+enum status tree_add_directory(struct blob_client *c, struct file_name name)
+{
+    enum kind kind = ABSENT;
+    enum status st = bucket_check(c, name.bucket);
+    if (st == ST_OK) st = kind_of(c, name, &kind);
+    if (st == ST_OK && kind != ABSENT) return already_exists(c, name, names_directory(kind));
+    return st == ST_OK ? ensure_markers(c, name, NULL, false, true) : st;
+}
+
+enum status tree_add_file(struct blob_client *c, struct file_name name, struct file *file)
+{
+    file->modified_ms = blob_wall_ms(c);
+    return file_write_rows(c, name, file);
+}
+
 static enum status edit_body(struct blob_client *c, void *ctx)
 {
     struct change *change = ctx;

@@ -28,6 +28,11 @@ enum status tree_prepare(struct blob_client *c, struct file_name name, bool over
 enum status tree_create(struct blob_client *c, struct file_name name, struct file *file, bool overwrite);
 enum status tree_edit(struct blob_client *c, struct file_name name, struct file_editor editor);
 
+/* Within a transaction (blob/rows.h), so that a directory and its files appear together. The directory must not exist. A file
+ * goes into that directory, and takes over blobs that have been adopted already. */
+enum status tree_add_directory(struct blob_client *c, struct file_name name);
+enum status tree_add_file(struct blob_client *c, struct file_name name, struct file *file);
+
 /* Appending: tree_append_begin gives a writer; write to it; then tree_append_commit; then content_writer_free. `before` is the
  * file as it was read. ST_BUSY: it has changed since. */
 enum status tree_append_begin(struct blob_client *c, const struct tree_entry *before, struct content_writer **out);

@@ -1,0 +1,123 @@
+/* report.c - jobs, running tasks and attempts as JSON.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "job/report.h"
+
+#include "base/json.h"
+
+static void put_summary(struct json *j, const struct job *job)
+{
+    json_put_u64(j, "id", job->id);
+    json_put_text(j, "state", job_state_name(job->state));
+    json_put_u64(j, "submitted_ms", job->submitted_ms);
+    if (job->state != JOB_RUNNING) json_put_u64(j, "ended_ms", job->ended_ms);
+    json_put_text(j, "input", job->spec.input);
+    json_put_text(j, "output", job->spec.output);
+    json_begin_array(j, "stages");
+    for (enum job_stage stage = STAGE_MAP; stage <= job_last_stage(job); stage++) {
+        json_begin_object(j, NULL);
+        json_put_text(j, "name", job_stage_name(stage));
+        json_put_u64(j, "tasks", job->stages[stage].tasks);
+        json_put_u64(j, "done", job->stages[stage].done);
+        json_end_object(j);
+    }
+    json_end_array(j);
+}
+
+static enum status put_listed_job(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct job job;
+    if (!job_decode(row->value, &job)) return job_row_corrupt(s);
+    json_begin_object(ctx, NULL);
+    put_summary(ctx, &job);
+    json_end_object(ctx);
+    return ST_OK;
+}
+
+static void put_attempt_id(struct json *j, struct task_id task, uint64_t attempt, uint64_t node)
+{
+    json_put_text(j, "stage", job_stage_name(task.stage));
+    json_put_u64(j, "task", task.index);
+    json_put_u64(j, "attempt", attempt);
+    json_put_u64(j, "node", node);
+}
+
+static enum status put_running_task(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct task task;
+    if (!task_decode(row->value, &task)) return job_row_corrupt(s);
+    if (task.node == 0) return ST_OK;
+    json_begin_object(ctx, NULL);
+    put_attempt_id(ctx, task.id, task.attempt, task.node);
+    json_end_object(ctx);
+    return ST_OK;
+}
+
+static enum status put_attempt(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct attempt attempt;
+    if (!attempt_decode(row->value, &attempt)) return job_row_corrupt(s);
+    json_begin_object(ctx, NULL);
+    put_attempt_id(ctx, attempt.task, attempt.number, attempt.node);
+    json_put_text(ctx, "outcome", attempt_outcome_name(attempt.outcome));
+    json_put_text(ctx, "error", attempt.error);
+    json_put_text(ctx, "stderr", attempt.error_output);
+    json_end_object(ctx);
+    return ST_OK;
+}
+
+static void put_details(struct json *j, const struct job *job)
+{
+    json_put_text(j, "mapper", job->spec.mapper);
+    json_put_text(j, "combiner", job->spec.combiner);
+    json_put_text(j, "reducer", job->spec.reducer);
+    json_put_text(j, "error", job->error);
+    json_put_text(j, "stderr", job->error_output);
+    json_begin_array(j, "counters");
+    for (size_t i = 0; i < job->counters.count; i++) {
+        json_begin_object(j, NULL);
+        json_put_text(j, "name", job->counters.items[i].name);
+        json_put_i64(j, "value", job->counters.items[i].value);
+        json_end_object(j);
+    }
+    json_end_array(j);
+}
+
+struct report {
+    struct job_store *store;
+    enum job_report kind;
+    uint64_t id;
+    struct buf *out;
+};
+
+static enum status report_body(struct data_session *session, void *ctx, struct error *err)
+{
+    const struct report *report = ctx;
+    struct job_store *s = report->store;
+    struct json j = {report->out};
+    struct job job;
+    enum status st = report->kind == REPORT_ALL_JOBS ? ST_OK : job_get(s, report->id, DATA_NO_LOCK, &job);
+    if (st != ST_OK) return st;
+    buf_clear(report->out);
+    json_begin_object(&j, NULL);
+    if (report->kind == REPORT_ALL_JOBS) {
+        json_begin_array(&j, "jobs");
+        st = job_row_scan(s, job_key_of_kind(JOB_ROW_JOB), put_listed_job, &j);
+    } else if (report->kind == REPORT_ATTEMPTS) {
+        json_begin_array(&j, "attempts");
+        st = job_row_scan(s, job_key_of_job(JOB_ROW_ATTEMPT, job.id), put_attempt, &j);
+    } else {
+        put_summary(&j, &job);
+        put_details(&j, &job);
+        json_begin_array(&j, "running");
+        st = job_row_scan(s, job_key_of_job(JOB_ROW_TASK, job.id), put_running_task, &j);
+    }
+    json_end_array(&j);
+    json_end_object(&j);
+    return st;
+}
+
+enum status job_report(struct job_store *s, enum job_report kind, uint64_t id, struct buf *out)
+{
+    return txn_run(s->client.session, TXN_READ_COMMITTED, report_body, &(struct report){s, kind, id, out},
+                   &s->client.err);
+}

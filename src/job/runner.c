@@ -1,0 +1,106 @@
+/* runner.c - claims tasks, runs them and renews their leases.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "job/runner.h"
+
+#include "base/mem.h"
+#include "env/program.h"
+#include "job/mapreduce.h"
+#include "job/scheduler.h"
+#include "session/gate/gate.h"
+
+#define POLL_NS  (250 * NS_PER_MS)
+#define RENEW_NS NS_PER_S /* also how soon an attempt learns that its job has ended */
+
+struct slot {
+    struct runner *runner;
+    bool busy;
+    atomic_bool stop;
+    uint64_t renewed_ns;
+    struct task task;
+};
+
+struct runner {
+    struct job_runner_options options;
+    struct env *env;
+    struct fiber *fiber;
+    struct task_host host;
+    struct job_store store;
+    unsigned busy;
+    bool waiting; /* the fiber is between two rounds, and may be woken */
+    struct slot slots[];
+};
+
+static void run_attempt(void *ctx)
+{
+    struct slot *slot = ctx;
+    struct runner *r = slot->runner;
+    mapreduce_run(&r->host, &slot->task, &slot->stop);
+    slot->busy = false;
+    r->busy--;
+    if (r->waiting) fiber_wake(r->fiber);
+}
+
+static void renew_leases(struct runner *r)
+{
+    for (unsigned i = 0; i < r->options.slots; i++) {
+        struct slot *slot = &r->slots[i];
+        if (!slot->busy || env_now_ns(r->env) - slot->renewed_ns < RENEW_NS) continue;
+        if (task_renew(&r->store, slot->task.id, slot->task.attempt) == ST_STALE) atomic_store(&slot->stop, true);
+        slot->renewed_ns = env_now_ns(r->env);
+    }
+}
+
+/* Returns true if it is worth trying again at once. */
+static bool claim_task(struct runner *r)
+{
+    if (r->busy == r->options.slots) return false;
+    struct slot *slot = r->slots;
+    while (slot->busy) slot++;
+    enum status st = task_claim(&r->store, gate_self(data_gate(r->options.data)), &slot->task);
+    if (st != ST_OK) return st == ST_STALE; /* another node was quicker */
+    slot->runner = r;
+    slot->busy = true;
+    slot->renewed_ns = env_now_ns(r->env);
+    atomic_store(&slot->stop, false);
+    r->busy++;
+    data_spawn(r->options.data, run_attempt, slot);
+    return true;
+}
+
+static void pause_runner(struct runner *r)
+{
+    r->waiting = true;
+    fiber_suspend_for(POLL_NS);
+    r->waiting = false;
+}
+
+static void remove_stale_sandboxes(void *ctx) { sandbox_remove_stale(((const struct runner *)ctx)->options.dir); }
+
+static void run(void *ctx)
+{
+    struct runner *r = ctx;
+    r->fiber = fiber_current();
+    r->host = (struct task_host){r->options.files, env_worker_new(r->env, "job", r->options.slots), r->options.dir};
+    job_store_open(&r->store, r->options.files);
+    fiber_offload(r->host.worker, remove_stale_sandboxes, r);
+    while (!data_stopping(r->options.data)) {
+        /* The first submission creates the table. Until then a runner sends nothing. */
+        bool has_table = data_internal_table_find(r->options.data, JOB_TABLE, &r->store.table) == ST_OK;
+        renew_leases(r);
+        if (!has_table || !claim_task(r)) pause_runner(r);
+    }
+    for (unsigned i = 0; i < r->options.slots; i++) atomic_store(&r->slots[i].stop, true);
+    while (r->busy > 0) pause_runner(r);
+    job_store_close(&r->store);
+    env_worker_free(r->host.worker);
+    mem_free(r);
+}
+
+void job_runner_start(struct job_runner_options options)
+{
+    ASSERT(options.slots > 0);
+    struct runner *r = mem_zalloc(sizeof *r + options.slots * sizeof r->slots[0]);
+    r->options = options;
+    r->env = env_loop_env(data_loop(options.data));
+    data_spawn(options.data, run, r);
+}

@@ -1,0 +1,237 @@
+/* node_jobs.c - the HTTP routes of jobs.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * GET  /api/jobs, /api/jobs/ID, /api/jobs/ID/logs
+ * POST /api/jobs, /api/jobs/ID/cancel */
+#include "node/node_jobs.h"
+
+#include <jansson.h>
+
+#include "base/json.h"
+#include "job/report.h"
+#include "job/scheduler.h"
+#include "job/submit.h"
+#include "node/admin/node_login.h"
+#include "wire/http/http_guard.h"
+
+#define PREFIX "/api/jobs"
+
+enum { BODY_BYTES_MAX = 3 * JOB_FILES_BYTES_MAX };
+
+bool node_is_job_route(const char *path)
+{
+    return strcmp(path, PREFIX) == 0 || strncmp(path, PREFIX "/", strlen(PREFIX "/")) == 0;
+}
+
+/* ---- the body of a submission ---- */
+
+static enum status read_body(struct http_transfer *t, json_t **out, struct error *err)
+{
+    struct buf body = {0};
+    struct bytes piece;
+    json_error_t problem;
+    enum status st;
+    while ((st = http_transfer_read(t, &piece, err)) == ST_OK && piece.n != 0 && body.n <= BODY_BYTES_MAX) {
+        buf_put_bytes(&body, piece);
+        http_transfer_hold(t, body.n);
+    }
+    if (st == ST_OK && body.n > BODY_BYTES_MAX)
+        st = error_set(err, ST_TOO_LARGE, "the request is larger than %d MiB", BODY_BYTES_MAX >> 20);
+    if (st == ST_OK) *out = json_loadb((const char *)body.p, body.n, JSON_REJECT_DUPLICATES, &problem);
+    if (st == ST_OK && !json_is_object(*out)) st = error_set(err, ST_INVALID, "the body must be a JSON object");
+    buf_deinit(&body);
+    return st;
+}
+
+static bool put_hex(const char *hex, struct buf *out)
+{
+    static const char digits[] = "0123456789abcdef";
+    size_t length = strlen(hex);
+    if (length % 2 != 0 || strspn(hex, digits) != length) return false;
+    buf_put_varint(out, length / 2);
+    for (size_t i = 0; i < length; i += 2)
+        buf_put_u8(out, (uint8_t)((strchr(digits, hex[i]) - digits) << 4 | (strchr(digits, hex[i + 1]) - digits)));
+    return true;
+}
+
+static enum status take_files(const json_t *list, struct buf *out, struct error *err)
+{
+    bool good = json_is_array(list);
+    for (size_t i = 0; good && i < json_array_size(list); i++) {
+        const json_t *file = json_array_get(list, i);
+        const char *name = json_string_value(json_object_get(file, "name"));
+        const char *text = json_string_value(json_object_get(file, "text"));
+        const char *hex = json_string_value(json_object_get(file, "hex"));
+        good = name != NULL && json_object_size(file) == 2;
+        if (good) buf_put_lp(out, bytes_str(name));
+        if (good && text != NULL) buf_put_lp(out, bytes_str(text));
+        else good = good && hex != NULL && put_hex(hex, out);
+    }
+    if (good) return ST_OK;
+    return error_set(err, ST_INVALID, "'files' must be a list of objects with 'name', and 'text' or lower-case 'hex'");
+}
+
+static enum status take_field(const char *name, const json_t *value, struct job_spec *spec, struct error *err)
+{
+    const struct {
+        const char *name;
+        char *text;
+        size_t size;
+        uint64_t *number;
+    } fields[] = {
+        {"input", spec->input, sizeof spec->input},
+        {"output", spec->output, sizeof spec->output},
+        {"mapper", spec->mapper, sizeof spec->mapper},
+        {"combiner", spec->combiner, sizeof spec->combiner},
+        {"reducer", spec->reducer, sizeof spec->reducer},
+        {"reducers", .number = &spec->reducers},
+        {"split_bytes", .number = &spec->split_bytes},
+        {"task_memory_bytes", .number = &spec->task_memory_bytes},
+        {"task_output_bytes", .number = &spec->task_output_bytes},
+        {"task_time_ms", .number = &spec->task_time_ms},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
+        if (strcmp(name, fields[i].name) != 0) continue;
+        if (fields[i].number != NULL) {
+            if (!json_is_integer(value) || json_integer_value(value) < 0)
+                return error_set(err, ST_INVALID, "'%s' must be a whole number, 0 or more", name);
+            *fields[i].number = (uint64_t)json_integer_value(value);
+        } else {
+            if (!json_is_string(value) || json_string_length(value) >= fields[i].size)
+                return error_set(err, ST_INVALID, "'%s' must be a text of at most %zu bytes", name, fields[i].size - 1);
+            memcpy(fields[i].text, json_string_value(value), json_string_length(value) + 1);
+        }
+        return ST_OK;
+    }
+    return error_set(err, ST_INVALID, "a job has no field '%.60s'", name);
+}
+
+static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *files, struct error *err)
+{
+    const char *type = json_string_value(json_object_get(body, "type"));
+    enum status st = ST_OK;
+    if (type == NULL || strcmp(type, "mapreduce") != 0)
+        return error_set(err, ST_UNSUPPORTED, "'type' must be \"mapreduce\": no other kind of job is supported");
+    job_spec_default(spec);
+    for (void *at = json_object_iter(body); st == ST_OK && at != NULL; at = json_object_iter_next(body, at)) {
+        const char *name = json_object_iter_key(at);
+        if (strcmp(name, "files") == 0) st = take_files(json_object_iter_value(at), files, err);
+        else if (strcmp(name, "type") != 0) st = take_field(name, json_object_iter_value(at), spec, err);
+    }
+    if (json_object_get(body, "reducers") == NULL) spec->reducers = spec->reducer[0] != 0;
+    return st;
+}
+
+/* ---- routes ---- */
+
+static enum status submit(struct http_transfer *t, struct job_store *store, uint64_t *out_id)
+{
+    struct job_spec spec;
+    struct buf files = {0};
+    json_t *body = NULL;
+    enum status st = read_body(t, &body, &store->client.err);
+    if (st == ST_OK) st = take_spec(body, &spec, &files, &store->client.err);
+    json_decref(body);
+    if (st == ST_OK) st = job_store_attach(store);
+    if (st == ST_OK) st = job_submit(store, &spec, buf_view(&files), out_id);
+    buf_deinit(&files);
+    return st;
+}
+
+static enum status route_collection(struct shard *s, struct http_transfer *t, struct job_store *store, bool is_post,
+                                    struct buf *out)
+{
+    uint64_t id = 0;
+    if (!is_post) {
+        enum status st = job_store_attach(store);
+        return st == ST_OK ? job_report(store, REPORT_ALL_JOBS, 0, out) : st;
+    }
+    if (!s->options.job_programs)
+        return error_set(
+            &store->client.err, ST_DENIED,
+            "this node does not run programs: send the job to a node that was started with --job-programs");
+    enum status st = submit(t, store, &id);
+    buf_printf(out, "{\"id\":%llu}", (unsigned long long)id);
+    return st;
+}
+
+static enum status route(struct shard *s, struct http_transfer *t, struct job_store *store, struct buf *out)
+{
+    const struct http_head *head = http_transfer_head(t);
+    const char *rest = head->path + strlen(PREFIX);
+    bool is_post = strcmp(head->method, "POST") == 0, is_get = strcmp(head->method, "GET") == 0;
+    uint64_t id = 0;
+    if (rest[0] == 0 && (is_get || is_post)) return route_collection(s, t, store, is_post, out);
+    rest += rest[0] == '/';
+    const char *action = rest + strcspn(rest, "/");
+    bool is_known = is_post ? strcmp(action, "/cancel") == 0
+                            : is_get && (action[0] == 0 || strcmp(action, "/logs") == 0);
+    if (!is_known || !bytes_to_u64(bytes_of(rest, (size_t)(action - rest)), &id))
+        return error_set(&store->client.err, ST_NOT_FOUND, "there is no route %s %.100s", head->method, head->path);
+    enum status st = job_store_attach(store);
+    if (st == ST_OK && is_post) st = job_cancel(store, id);
+    return st == ST_OK ? job_report(store, is_get && action[0] != 0 ? REPORT_ATTEMPTS : REPORT_JOB, id, out) : st;
+}
+
+static int http_status_of(enum status st)
+{
+    switch (st) {
+    case ST_OK: return 200;
+    case ST_INVALID:
+    case ST_UNSUPPORTED: return 400;
+    case ST_DENIED: return 403;
+    case ST_NOT_FOUND: return 404;
+    case ST_EXISTS: return 409;
+    case ST_TOO_LARGE: return 413;
+    case ST_CORRUPT: return 500;
+    case ST_OUTCOME_UNKNOWN: return 504;
+    default: return 503;
+    }
+}
+
+/* Keeps web pages of other sites from starting jobs through a browser. Returns an HTTP status. */
+static int admit(struct shard *s, struct http_transfer *t, struct error *err)
+{
+    struct http_request request = http_transfer_request(t);
+    const char *type = pairs_get(http_transfer_head(t)->headers, "content-type");
+    if (type != NULL) request.content_type = (struct http_field){bytes_str(type), 1};
+    enum status st = http_guard(&request, node_knows_host, s, err);
+    return st == ST_INVALID ? 415 : http_status_of(st);
+}
+
+/* Returns an HTTP status. */
+static int authorize(struct shard *s, struct http_transfer *t, const char *peer, struct error *err)
+{
+    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
+    const struct access_object cluster = {ON_CLUSTER};
+    struct principal principal = http_transfer_request(t).principal;
+    enum status st = ST_OK;
+    if (authorization != NULL && access_is_locked(s->access))
+        st = access_login_http(s->access, peer, bytes_str(authorization), &principal, err);
+    if (st == ST_OK) st = access_check(s->access, principal, cluster, 0, err);
+    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st != ST_OK) return node_http_login_status(st);
+    return http_status_of(access_check(s->access, principal, cluster, MAY_ADMINISTER, err));
+}
+
+void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    struct job_store store;
+    struct buf answer = {0};
+    job_store_open(&store, s->blobs);
+    int status = admit(s, t, &store.client.err);
+    if (status == 200) status = authorize(s, t, peer, &store.client.err);
+    if (status == 200) status = http_status_of(route(s, t, &store, &answer));
+    if (status != 200) {
+        struct json j = {&answer};
+        buf_clear(&answer);
+        json_begin_object(&j, NULL);
+        json_put_text(&j, "error", store.client.err.text);
+        json_end_object(&j);
+    }
+    job_store_close(&store);
+    buf_put_u8(&answer, '\n');
+    http_transfer_answer(t, status, "application/json", buf_view(&answer));
+    buf_deinit(&answer);
+    http_transfer_end(t);
+}
