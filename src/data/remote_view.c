@@ -89,7 +89,7 @@ static enum status keep_key(struct remote_view *v, const struct fetched *fetched
     buf_put_bytes(&key.key, fetched->key);
     buf_put_bytes(&key.head, value->value);
     size_t incarnation_at = txn_head_incarnation_at(value->value);
-    if (incarnation_at != 0) put_u64(key.head.p + incarnation_at, index + 1);
+    if (incarnation_at != 0 && key.head.p != NULL) put_u64(key.head.p + incarnation_at, index + 1);
     buf_put(&v->keys, &key, sizeof key);
     row_tree_put(&v->by_key, fetched->key, BYTES_LIT(""))->number = index;
     for (struct reader in = reader_of(fetched->elements.rows); txn_element_get(&in, &element);) {

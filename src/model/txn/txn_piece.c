@@ -166,13 +166,14 @@ enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commi
     struct history_writer writer;
     view.commit_ts = commit_ts;
     run->kv.view = &view;
-    if (view.keep_history) {
+    bool keeps_history = view.keep_history;
+    if (keeps_history) {
         history_writer_init(&writer, &view);
         run->kv.view = &writer.view;
     }
     enum status st = write_items(&run->kv, items);
     run->kv.view = base;
-    if (!view.keep_history) return st;
+    if (!keeps_history) return st;
     if (st == ST_OK && !(flags & TXN_FLAG_NO_FEED)) history_writer_end(&writer);
     if (writer.status != ST_OK) st = writer.status;
     history_writer_deinit(&writer);
