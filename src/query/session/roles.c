@@ -90,7 +90,7 @@ static bool add_option(struct role_statement *statement, const char *role, const
     bool on = is_flag && option->arg->boolean->boolval;
     if (strcmp(name, "password") == 0)
         return add_password(statement, role, option->arg != NULL ? option->arg->string->sval : NULL);
-    if (strcmp(name, "addroleto") == 0 || strcmp(name, "rolemembers") == 0)
+    if (option->arg != NULL && (strcmp(name, "addroleto") == 0 || strcmp(name, "rolemembers") == 0))
         return add_members(statement, role, option, grant);
     if (strcmp(name, "canlogin") == 0)
         return add(statement, (struct policy_change){.verb = POLICY_SET_LOGIN, .role = role, .can_log_in = on});
