@@ -13,6 +13,7 @@
 #include "node/recover/salvage.h"
 #include "session/admin/repartition.h"
 #include "table/place.h"
+#include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
 
 #define TICK_NS              (50 * NS_PER_MS)
@@ -113,6 +114,11 @@ static void on_postgres(void *ctx, struct env_stream *stream, struct bytes first
     pg_server_accept(((struct shard *)ctx)->postgres, stream, first);
 }
 
+static void on_mongo(void *ctx, struct env_stream *stream, struct bytes first)
+{
+    mongo_server_accept(((struct shard *)ctx)->mongo, stream, first);
+}
+
 static void on_mesh(void *ctx, struct env_stream *stream, struct bytes first)
 {
     struct shard *s = ctx;
@@ -165,6 +171,20 @@ static void signal_sql(void *ctx, const struct sql_signal *signal)
     struct node *n = ((struct shard *)ctx)->node;
     for (uint16_t i = 0; i < n->shard_count && node_enter(n); i++)
         node_on_shard(n, i, signal_sql_here, mem_copy(signal, sizeof *signal));
+}
+
+static void receive_mongo_job(struct shard *s, void *job)
+{
+    mongo_server_receive(s->mongo, job);
+    node_leave(s->node);
+}
+
+static bool send_mongo_job(void *ctx, uint16_t shard, struct mongo_job *job)
+{
+    struct node *n = ((struct shard *)ctx)->node;
+    if (!node_enter(n)) return false;
+    node_on_shard(n, shard, receive_mongo_job, job);
+    return true;
 }
 
 static void resp_left(void *ctx) { left(ctx, PORT_RESP); }
@@ -685,6 +705,13 @@ void shard_open_doors(struct shard *s)
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
+    s->mongo = mongo_server_new(&(struct mongo_server_options){.data = s->data,
+                                                               .shard = s->index,
+                                                               .shard_count = n->shard_count,
+                                                               .budget = resp.budget,
+                                                               .send = send_mongo_job,
+                                                               .left = resp_left,
+                                                               .ctx = s});
 }
 
 static void data_stopped(void *ctx) { node_leave(((struct shard *)ctx)->node); }
@@ -771,6 +798,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .mesh = on_mesh,
                                 .admits_peer = admits_peer,
                                 .postgres = on_postgres,
+                                .mongo = on_mongo,
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
@@ -791,6 +819,7 @@ void shard_close(struct shard *s)
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
     if (s->postgres != NULL) pg_server_close_all(s->postgres);
+    if (s->mongo != NULL) mongo_server_close_all(s->mongo);
     s->opened = false; /* a catalog that is still on its way here opens no replicas */
     for (size_t i = 0; i < s->host_count; i++) host_stop(s->hosts[i]);
     gate_stop(s->gate);
@@ -803,6 +832,7 @@ void shard_free(struct shard *s)
     http_door_free(s->http);
     blob_service_free(s->blobs);
     pg_server_free(s->postgres);
+    mongo_server_free(s->mongo);
     data_free(s->data);
     access_free(s->access);
     gate_free(s->gate);

@@ -35,6 +35,20 @@ static enum match is_keyed_peer(struct bytes b)
     return magic == YES && b.n < PORT_KEY_PREFIX_BYTES + strlen(MESH_MAGIC) ? SO_FAR : magic;
 }
 
+/* A MongoDB header: length, request id, 0, opcode; all little-endian. The first byte of the length can be anything, so this
+ * is tested before the other protocols. The second byte is below '\n', so that no inline command has to wait. */
+static enum match is_mongo(struct bytes b)
+{
+    for (size_t i = 1; i < MIN(b.n, (size_t)16); i++) {
+        bool fits = i == 1    ? b.p[i] < '\n'
+                    : i == 12 ? b.p[i] == 0xd4 || b.p[i] == 0xdd
+                    : i == 13 ? b.p[i] == 0x07
+                              : b.p[i] == 0 || (i >= 4 && i < 8);
+        if (!fits) return NO;
+    }
+    return b.n >= 16 ? YES : SO_FAR;
+}
+
 /* "GET /…": letters, a blank, a slash. */
 static bool looks_like_request(struct bytes b)
 {
@@ -60,7 +74,8 @@ static enum port_verdict by_line(struct bytes b)
 
 enum port_verdict port_detect(struct bytes first)
 {
-    if (first.n == 0) return DETECT_MORE;
+    enum match mongo = is_mongo(first);
+    if (mongo != NO) return mongo == YES ? DETECT_MONGO : DETECT_MORE;
     if (first.p[0] == '*') return DETECT_RESP;
     const struct {
         enum match match;

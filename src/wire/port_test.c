@@ -20,11 +20,14 @@ static const struct {
     enum port_verdict verdict;
     size_t after; /* bytes after which it is known */
 } rows[] = {
-    {BYTES_LIT("*1\r\n$4\r\nPING\r\n"), DETECT_RESP, 1},
+    {BYTES_LIT("*1\r\n$4\r\nPING\r\n"), DETECT_RESP, 2},
     {BYTES_LIT("PING\r\n"), DETECT_RESP, 6},
     {BYTES_LIT("PING\n"), DETECT_RESP, 5},
     {BYTES_LIT("\r\n"), DETECT_RESP, 2},
-    {BYTES_LIT("\n"), DETECT_RESP, 1},
+    {BYTES_LIT("\n\n"), DETECT_RESP, 2},
+    {BYTES_LIT("*\1\0\0abcd\0\0\0\0\xdd\7\0\0"), DETECT_MONGO, 16},
+    {BYTES_LIT("\n\1\0\0abcd\0\0\0\0\xd4\7\0\0"), DETECT_MONGO, 16},
+    {BYTES_LIT("\x16\3\0\0abcd\0\0\0\0\xdd\7\0\0"), DETECT_MONGO, 16},
     {BYTES_LIT("SET a \" HTTP/1.1\"\r\n"), DETECT_RESP, 19},
     {BYTES_LIT("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), DETECT_HTTP, 16},
     {BYTES_LIT("GET / HTTP/1.0\n\n"), DETECT_HTTP, 15},
@@ -37,7 +40,7 @@ static const struct {
     {BYTES_LIT("PRICE\r\n"), DETECT_RESP, 7},
     {BYTES_LIT("PRI\r\n"), DETECT_RESP, 5},
     {BYTES_LIT("PUT /a HTTP/1.1\r\n"), DETECT_HTTP, 17},
-    {BYTES_LIT("\x16\x03\x01\x02\x00\x01"), DETECT_TLS, 2},
+    {BYTES_LIT("\x16\x03\x01\x02\x00\x01"), DETECT_TLS, 3},
     {BYTES_LIT("\x16\x04\n"), DETECT_RESP, 3},
     {BYTES_LIT("\0\0\0\x08\x04\xd2\x16\x2f"), DETECT_POSTGRES, 8},
     {BYTES_LIT("\0\0\0\x08\x04\xd2\x16\x30"), DETECT_POSTGRES, 8},
@@ -353,13 +356,13 @@ static void test_the_log_is_not_flooded(void **state)
     size_t lines = 0;
     for (int i = 0; i < 1000; i++) {
         fake_client_connect(&c, b->loop, "p:1");
-        env_stream_write(c.s, BYTES_LIT("\x16\x03"));
+        env_stream_write(c.s, BYTES_LIT("\x16\x03\x01"));
         fake_run(b->f);
         fake_client_free(&c);
     }
     fake_advance(b->f, 2 * NS_PER_S);
     fake_client_connect(&c, b->loop, "p:1");
-    env_stream_write(c.s, BYTES_LIT("\x16\x03"));
+    env_stream_write(c.s, BYTES_LIT("\x16\x03\x01"));
     fake_run(b->f);
     fake_client_free(&c);
     for (size_t i = 0; i < b->log.n; i++) lines += b->log.p[i] == '\n';
@@ -374,7 +377,7 @@ static void test_close_keeps_what_was_handed_over(void **state)
     struct bench *b = bench_new();
     struct fake_client taken, waiting, after;
     fake_client_connect(&taken, b->loop, "p:1");
-    env_stream_write(taken.s, BYTES_LIT("*"));
+    env_stream_write(taken.s, BYTES_LIT("*1"));
     fake_client_connect(&waiting, b->loop, "p:1");
     fake_run(b->f);
     port_close(b->port);

@@ -3,17 +3,21 @@
     redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
     cairn COMMAND [ARGUMENT …]          the command line; $address stands for the node's address
     http METHOD PATH [BODY]             a request to the node's port
+    mongo DATABASE JSON                 a MongoDB command
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
 """
 # SPDX-License-Identifier: Apache-2.0
+import json
 import re
 import shlex
 import socket
+import struct
 import subprocess
 from dataclasses import dataclass
 from typing import Any, BinaryIO
 
+import bson
 from cluster import PATIENCE_SECONDS, Node
 
 
@@ -75,6 +79,19 @@ def run_http(node: Node, method: str, path: str, body: str | None = None) -> Out
     return Outcome(f"http {code}", code >= 400, answer.decode("latin-1"))
 
 
+def run_mongo(node: Node, database: str, command: str) -> Outcome:
+    body = bson.encode({**json.loads(command), "$db": database})
+    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as connection:
+        connection.sendall(struct.pack("<iiiiIB", 21 + len(body), 1, 0, 2013, 0, 0) + body)  # OP_MSG
+        with connection.makefile("rb") as stream:
+            size, = struct.unpack("<i", stream.read(4))
+            reply = bson.decode(stream.read(size - 4)[17:])
+    error = reply.get("writeErrors", [reply])[0]
+    if "code" in error:
+        return Outcome(f"error {error['code']}", True, error["errmsg"])
+    return Outcome("ok", False, json.dumps(reply))
+
+
 def expand(word: str) -> str:
     repeated = re.fullmatch(r"(.+)\*(\d{4,})", word)
     return repeated[1] * int(repeated[2]) if repeated else word
@@ -86,7 +103,9 @@ def run_step(node: Node, step: str) -> Outcome:
         return run_redis(node, *words)
     if kind == "cairn":
         return run_cairn(node, *words)
-    assert kind == "http", f"a step begins with redis, cairn or http: {step}"
+    if kind == "mongo":
+        return run_mongo(node, *words)
+    assert kind == "http", f"a step begins with redis, cairn, mongo or http: {step}"
     return run_http(node, *words)
 
 

@@ -1,0 +1,240 @@
+/* collection.c - the descriptors of collections: opening, creating, indexing and dropping.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collection_internal.h"
+
+enum { DATABASE_NAME_MAX = 63, COLLECTION_NAME_MAX = 255, INDEX_FIELDS_MAX = 32 };
+
+/* ---- keys ---- */
+
+struct bytes stored_key_join(struct doc_context *context, struct bytes a, struct bytes b)
+{
+    uint8_t *key = arena_alloc(&context->arena, a.n + b.n);
+    if (a.n != 0) memcpy(key, a.p, a.n);
+    if (b.n != 0) memcpy(key + a.n, b.p, b.n);
+    return bytes_of(key, a.n + b.n);
+}
+
+struct bytes stored_key(struct doc_context *context, const struct collection_index *index, enum index_space space,
+                        struct bytes suffix)
+{
+    uint8_t prefix[10] = {'i', [9] = (uint8_t)space};
+    put_be64(prefix + 1, index->id);
+    return stored_key_join(context, bytes_of(prefix, sizeof prefix), suffix);
+}
+
+struct data_range stored_range(struct doc_context *context, struct bytes prefix)
+{
+    return (struct data_range){prefix, stored_key_join(context, prefix, BYTES_LIT("\xff"))};
+}
+
+static struct data_range index_range(struct doc_context *context, const struct collection_index *index)
+{
+    struct bytes prefix = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""));
+    return stored_range(context, bytes_of(prefix.p, prefix.n - 1));
+}
+
+bool stored_each(struct doc_context *context, uint32_t table, struct data_range range, unsigned flags,
+                 bool (*visit)(void *ctx, const struct data_row *row), void *ctx)
+{
+    if (!doc_ok(context)) return false;
+    struct data_cursor *cursor = data_scan(context->session, table, range, flags, 128);
+    const struct data_row *rows = NULL;
+    struct error err;
+    bool going = true;
+    for (size_t count = 1; going && count != 0;) {
+        going = doc_check_status(context, data_next(cursor, &rows, &count, &err), &err);
+        for (size_t i = 0; going && i < count; i++) going = visit(ctx, &rows[i]) && doc_poll(context);
+    }
+    data_cursor_close(cursor);
+    return going;
+}
+
+/* ---- descriptors ---- */
+
+static struct bytes descriptor_key(struct doc_context *context, const char *database, const char *name)
+{
+    return bytes_str(arena_printf(&context->arena, "c%s.%s", database, name));
+}
+
+static struct collection_index parse_index(struct doc_context *context, uint64_t id, struct bson definition)
+{
+    struct bson partial = bson_get(definition, "partialFilterExpression");
+    return (struct collection_index){.id = id,
+                                     .definition = definition,
+                                     .pattern = bson_get(definition, "key"),
+                                     .unique = bson_is_true(bson_get(definition, "unique")),
+                                     .sparse = bson_is_true(bson_get(definition, "sparse")),
+                                     .partial = partial.type != BSON_MISSING ? filter_parse(context, partial) : NULL};
+}
+
+struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
+                                   bool writing)
+{
+    struct collection *collection = ARENA_NEW(&context->arena, struct collection);
+    *collection = (struct collection){.context = context, .table = table, .database = database, .name = name};
+    if (*database == 0 || strlen(database) > DATABASE_NAME_MAX || strpbrk(database, "/\\. \"$") != NULL || *name == 0 ||
+        strlen(name) > COLLECTION_NAME_MAX || strchr(name, '$') != NULL)
+        doc_fail(context, DOC_INVALID_NAMESPACE, "Invalid namespace specified '%s.%s'", database, name);
+    struct bytes key = descriptor_key(context, database, name);
+    struct data_value stored;
+    struct error err;
+    if (!doc_ok(context)) return collection;
+    enum status st = data_get(context->session, table, &key, 1, DATA_NO_LOCK, writing ? DATA_VALIDATE : 0, &stored,
+                              &err);
+    if (!doc_check_status(context, st, &err) || !stored.found) return collection;
+    collection->exists = true;
+    struct bson indexes = bson_get(doc_copy(context, (struct bson){BSON_DOCUMENT, stored.value}), "indexes");
+    for (struct bson_field field = bson_fields(indexes); bson_next(&field);) {
+        ASSERT(collection->index_count < COLLECTION_INDEXES_MAX);
+        uint64_t id = (uint64_t)(int64_t)bson_number(bson_get(field.value, "id"));
+        collection->indexes[collection->index_count++] = parse_index(context, id, bson_get(field.value, "definition"));
+    }
+    return collection;
+}
+
+static void save(struct collection *collection)
+{
+    struct doc_context *context = collection->context;
+    struct doc_builder descriptor = doc_begin(context, BSON_DOCUMENT), indexes = doc_begin(context, BSON_ARRAY);
+    for (size_t i = 0; i < collection->index_count; i++) {
+        struct doc_builder index = doc_begin(context, BSON_DOCUMENT);
+        doc_put(&index, "id", doc_wide(context, BSON_INT64, (int64_t)collection->indexes[i].id));
+        doc_put(&index, "definition", collection->indexes[i].definition);
+        doc_put(&indexes, "", doc_end(&index));
+    }
+    doc_put_text(&descriptor, "database", collection->database);
+    doc_put_text(&descriptor, "name", collection->name);
+    doc_put(&descriptor, "indexes", doc_end(&indexes));
+    struct bytes key = descriptor_key(context, collection->database, collection->name);
+    struct data_value old;
+    struct error err;
+    if (!doc_ok(context)) return;
+    enum status st = data_get(context->session, collection->table, &key, 1, DATA_EXCLUSIVE, 0, &old, &err);
+    if (st == ST_OK && collection->exists)
+        st = data_put(context->session, collection->table, key, doc_end(&descriptor).data, &err);
+    else if (st == ST_OK) st = data_delete(context->session, collection->table, key, &err);
+    doc_check_status(context, st, &err);
+}
+
+static uint64_t new_index_id(struct doc_context *context)
+{
+    return env_random_u64(env_loop_env(data_loop(data_of(context->session))));
+}
+
+void collection_create(struct collection *collection)
+{
+    struct doc_context *context = collection->context;
+    if (collection->exists || !doc_ok(context)) return;
+    struct doc_builder definition = doc_begin(context, BSON_DOCUMENT);
+    doc_put_integer(&definition, "v", 2);
+    doc_put(&definition, "key", doc_of(context, "_id", doc_integer(context, 1)));
+    doc_put_text(&definition, "name", "_id_");
+    collection->indexes[0] = parse_index(context, new_index_id(context), doc_end(&definition));
+    collection->index_count = 1;
+    collection->exists = true;
+    save(collection);
+}
+
+struct listing {
+    struct doc_context *context;
+    struct doc_list descriptors;
+};
+
+static bool list_one(void *ctx, const struct data_row *row)
+{
+    struct listing *listing = ctx;
+    doc_list_add(listing->context, &listing->descriptors,
+                 doc_copy(listing->context, (struct bson){BSON_DOCUMENT, row->value}));
+    return true;
+}
+
+struct doc_list collection_list(struct doc_context *context, uint32_t table, const char *database)
+{
+    struct listing listing = {context};
+    struct bytes prefix = database != NULL ? descriptor_key(context, database, "") : BYTES_LIT("c");
+    stored_each(context, table, stored_range(context, prefix), 0, list_one, &listing);
+    return listing.descriptors;
+}
+
+/* ---- indexes ---- */
+
+static struct bson check_definition(struct doc_context *context, struct bson given)
+{
+    struct bson pattern = bson_get(given, "key");
+    doc_check_fields(context, given, "an index", "key name unique sparse partialFilterExpression background v ns");
+    if (pattern.type != BSON_DOCUMENT || bson_count(pattern) == 0 || bson_count(pattern) > INDEX_FIELDS_MAX ||
+        *bson_text(bson_get(given, "name")) == 0)
+        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "an index needs a name, and a key of 1 to %d fields",
+                 INDEX_FIELDS_MAX);
+    for (struct bson_field field = bson_fields(pattern); bson_next(&field) && doc_check_path(context, field.name);)
+        if (bson_number(field.value) == 0) doc_unsupported(context, "index type", bson_text(field.value));
+    struct doc_builder definition = doc_begin(context, BSON_DOCUMENT);
+    doc_put_integer(&definition, "v", 2);
+    doc_put(&definition, "key", pattern);
+    doc_put(&definition, "name", bson_get(given, "name"));
+    if (bson_is_true(bson_get(given, "unique"))) doc_put(&definition, "unique", bson_bool(true));
+    if (bson_is_true(bson_get(given, "sparse"))) doc_put(&definition, "sparse", bson_bool(true));
+    doc_put(&definition, "partialFilterExpression", bson_get(given, "partialFilterExpression"));
+    return doc_end(&definition);
+}
+
+static bool is_new_index(struct collection *collection, const struct collection_index *index)
+{
+    struct doc_context *context = collection->context;
+    struct bson name = bson_get(index->definition, "name");
+    if (bson_compare(index->pattern, collection->indexes[0].pattern) == 0) return false;
+    for (size_t i = 0; i < collection->index_count; i++) {
+        struct bson other = collection->indexes[i].definition, other_name = bson_get(other, "name");
+        if (bson_compare(other, index->definition) == 0) return false;
+        if (bson_compare(other_name, name) == 0)
+            return doc_fail(context, DOC_INDEX_KEY_CONFLICT, "A different index is already named %s", bson_text(name));
+        if (bson_compare(doc_path_set(context, other, "name", name), index->definition) == 0)
+            return doc_fail(context, DOC_INDEX_OPTIONS_CONFLICT, "Index already exists with a different name: %s",
+                            bson_text(other_name));
+    }
+    return collection->index_count < COLLECTION_INDEXES_MAX ||
+           doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a collection has at most %d indexes", COLLECTION_INDEXES_MAX);
+}
+
+void collection_add_index(struct collection *collection, struct bson definition)
+{
+    struct doc_context *context = collection->context;
+    struct collection_index index = parse_index(context, new_index_id(context), check_definition(context, definition));
+    if (!doc_ok(context) || !is_new_index(collection, &index)) return;
+    collection->indexes[collection->index_count++] = index;
+    save(collection);
+    collection_build_index(collection, &index);
+}
+
+void collection_drop_index(struct collection *collection, size_t position, struct doc_list *garbage)
+{
+    struct collection_index *index = &collection->indexes[position];
+    doc_list_add(collection->context, garbage, doc_wide(collection->context, BSON_INT64, (int64_t)index->id));
+    memmove(index, index + 1, (--collection->index_count - position) * sizeof *index);
+    collection->exists = collection->index_count != 0;
+    if (position != 0 || !collection->exists) save(collection);
+}
+
+void collection_drop(struct collection *collection, struct doc_list *garbage)
+{
+    while (collection->index_count != 0) collection_drop_index(collection, 0, garbage);
+}
+
+void collection_purge(struct doc_context *context, uint32_t table, struct doc_list garbage)
+{
+    struct error err;
+    for (size_t i = 0; i < garbage.count && doc_ok(context); i++) {
+        struct collection_index index = {.id = get_u64(garbage.entries[i].value.data.p)};
+        doc_check_status(context, data_delete_range(context->session, table, index_range(context, &index), &err), &err);
+    }
+}
+
+void collection_rename(struct collection *from, struct collection *to)
+{
+    memcpy(to->indexes, from->indexes, sizeof to->indexes);
+    to->index_count = from->index_count;
+    to->exists = true;
+    from->exists = false;
+    save(from);
+    save(to);
+}

@@ -1,0 +1,246 @@
+/* collection_write.c - writes documents, and keeps their index entries.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collection_internal.h"
+
+enum { ENTRIES_PER_DOCUMENT_MAX = 100000, INDEX_KEY_BYTES_MAX = 16 << 10, LOCK_BATCH = 256 };
+
+struct bson collection_prepare(struct doc_context *context, struct bson document)
+{
+    if (!doc_expect(context, document, BSON_DOCUMENT, "a document")) return BSON_EMPTY;
+    struct bson id = bson_get(document, "_id");
+    if (id.type == BSON_MISSING) {
+        uint8_t *made = arena_alloc(&context->arena, 12);
+        put_be32(made, (uint32_t)(context->now_ms / 1000));
+        env_random(env_loop_env(data_loop(data_of(context->session))), made + 4, 8);
+        id = (struct bson){BSON_OBJECT_ID, {made, 12}};
+    }
+    if (id.type == BSON_ARRAY || id.type == BSON_REGEX || id.type == BSON_UNDEFINED)
+        doc_fail(context, DOC_BAD_VALUE, "The '_id' value cannot be of type %s", bson_type_name(id.type));
+    if (strcmp(bson_first(document).name, "_id") != 0) {
+        struct doc_builder ordered = doc_begin(context, BSON_DOCUMENT);
+        doc_put(&ordered, "_id", id);
+        for (struct bson_field field = bson_fields(document); bson_next(&field);)
+            if (strcmp(field.name, "_id") != 0) doc_put(&ordered, field.name, field.value);
+        document = doc_end(&ordered);
+    }
+    if (document.data.n > BSON_BYTES_MAX)
+        doc_fail(context, DOC_TOO_LARGE, "the document is larger than %d bytes", BSON_BYTES_MAX);
+    if (!bson_check(document.data, BSON_DEPTH_MAX))
+        doc_fail(context, DOC_BAD_VALUE, "the document is nested deeper than %d levels", BSON_DEPTH_MAX);
+    return document;
+}
+
+/* ---- index entries ---- */
+
+static bool is_indexed(struct doc_context *context, const struct collection_index *index, struct bson document)
+{
+    if (document.type == BSON_MISSING) return false;
+    if (index->partial != NULL && !filter_match(context, index->partial, document, NULL)) return false;
+    for (struct bson_field field = bson_fields(index->pattern); index->sparse && bson_next(&field);) {
+        struct filter exists = {.kind = FILTER_EXISTS, .path = field.name};
+        if (filter_match(context, &exists, document, NULL)) return true;
+    }
+    return !index->sparse;
+}
+
+/* Two fields may both have several values only inside one array. All their combinations are indexed, which finds too
+ * much rather than too little, and so cannot enforce uniqueness. */
+static void check_arrays(struct doc_context *context, const struct collection_index *index, const char *first,
+                         const char *second)
+{
+    if (!bytes_equal(doc_path_head(first), doc_path_head(second)))
+        doc_fail(context, DOC_PARALLEL_ARRAYS, "cannot index parallel arrays [%s] [%s]", second, first);
+    if (index->unique) doc_unsupported(context, "a unique index on several fields inside the array of", first);
+}
+
+/* The sorted keys of a document in an index. Each entry's value is a document of the indexed values. */
+static struct doc_list index_entries(struct doc_context *context, const struct collection_index *index,
+                                     struct bson document, struct bytes id_key)
+{
+    struct doc_list entries = {0};
+    const char *array_path = NULL;
+    if (!is_indexed(context, index, document)) return entries;
+    doc_list_add(context, &entries, BSON_EMPTY)->key = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""));
+    for (struct bson_field field = bson_fields(index->pattern); bson_next(&field) && doc_ok(context);) {
+        struct doc_list values = doc_set_of(context, doc_path_elements(context, document, field.name)), longer = {0};
+        if (values.count > 1 && array_path != NULL) check_arrays(context, index, array_path, field.name);
+        if (values.count > 1) array_path = field.name;
+        if (entries.count * values.count > ENTRIES_PER_DOCUMENT_MAX)
+            doc_fail(context, DOC_TOO_LARGE, "a document has at most %d entries in an index", ENTRIES_PER_DOCUMENT_MAX);
+        for (size_t i = 0; i < entries.count * values.count && doc_poll(context); i++) {
+            const struct doc_entry *entry = &entries.entries[i / values.count],
+                                   *value = &values.entries[i % values.count];
+            struct doc_builder shown = doc_begin(context, BSON_DOCUMENT);
+            for (struct bson_field known = bson_fields(entry->value); bson_next(&known);)
+                doc_put(&shown, known.name, known.value);
+            doc_put(&shown, field.name, value->value);
+            doc_list_add(context, &longer, doc_end(&shown))->key = stored_key_join(context, entry->key, value->key);
+            if (entry->key.n + value->key.n > INDEX_KEY_BYTES_MAX)
+                doc_fail(context, DOC_TOO_LARGE, "the index key for '%s' is larger than %d bytes", field.name,
+                         INDEX_KEY_BYTES_MAX);
+        }
+        entries = longer;
+    }
+    for (size_t i = 0; !index->unique && i < entries.count; i++)
+        entries.entries[i].key = stored_key_join(context, entries.entries[i].key, id_key);
+    return entries;
+}
+
+/* ---- writing ---- */
+
+struct key_write {
+    struct bytes key, value;                  /* a NULL value deletes */
+    const struct collection_index *unique_in; /* the key must not exist */
+    struct bson shown;                        /* for the error, if it does */
+};
+
+struct key_writes {
+    struct key_write *items;
+    size_t count;
+};
+
+static void add_write(struct doc_context *context, struct key_writes *writes, struct key_write write)
+{
+    writes->items = arena_grow(&context->arena, writes->items, writes->count, sizeof write);
+    writes->items[writes->count++] = write;
+}
+
+static void add_index_writes(struct doc_context *context, const struct collection_index *index, struct bson before,
+                             struct bson after, struct bytes id_key, struct key_writes *writes)
+{
+    struct doc_list old = index_entries(context, index, before, id_key);
+    struct doc_list fresh = index_entries(context, index, after, id_key);
+    for (size_t i = 0; i < old.count; i++)
+        if (!doc_list_has(&fresh, old.entries[i].key))
+            add_write(context, writes, (struct key_write){old.entries[i].key});
+    for (size_t i = 0; i < fresh.count; i++) {
+        const struct doc_entry *entry = &fresh.entries[i];
+        if (!doc_list_has(&old, entry->key))
+            add_write(context, writes,
+                      (struct key_write){entry->key, id_key, index->unique ? index : NULL, entry->value});
+    }
+    if ((old.count > 1) != (fresh.count > 1))
+        add_write(context, writes,
+                  (struct key_write){stored_key(context, index, INDEX_MULTIKEY_MARKS, id_key),
+                                     fresh.count > 1 ? id_key : (struct bytes){0}});
+}
+
+static void fail_duplicate(struct collection *collection, const struct key_write *write)
+{
+    struct doc_context *context = collection->context;
+    struct buf shown = {0};
+    ASSERT(write->unique_in != NULL);
+    for (struct bson_field field = bson_fields(write->shown); bson_next(&field);) {
+        buf_printf(&shown, "%s%s: ", shown.n != 0 ? ", " : "", field.name);
+        if (field.value.type == BSON_STRING) buf_printf(&shown, "\"%s\"", bson_text(field.value));
+        else if (bson_is_number(field.value)) buf_printf(&shown, "%.19Lg", bson_number(field.value));
+        else buf_printf(&shown, "%s", bson_type_name(field.value.type));
+    }
+    doc_fail(context, DOC_DUPLICATE_KEY, "E11000 duplicate key error collection: %s.%s index: %s dup key: { %s }",
+             collection->database, collection->name, bson_text(bson_get(write->unique_in->definition, "name")),
+             arena_string(&context->arena, buf_view(&shown)));
+    context->duplicate_pattern = write->unique_in->pattern;
+    context->duplicate_value = write->shown;
+    buf_deinit(&shown);
+}
+
+static void check_unique(struct collection *collection, struct key_writes writes)
+{
+    struct doc_context *context = collection->context;
+    struct bytes *keys = ARENA_ARRAY(&context->arena, struct bytes, writes.count);
+    struct data_value *found = ARENA_ARRAY(&context->arena, struct data_value, writes.count);
+    size_t count = 0;
+    struct error err;
+    for (size_t i = 0; i < writes.count; i++)
+        if (writes.items[i].unique_in != NULL) keys[count++] = writes.items[i].key;
+    if (count == 0) return;
+    enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE, 0, found, &err);
+    doc_check_status(context, st, &err);
+    for (size_t i = 0; i < writes.count && doc_ok(context); i++)
+        if (writes.items[i].unique_in != NULL && found++->found) fail_duplicate(collection, &writes.items[i]);
+}
+
+static void perform(struct collection *collection, struct key_writes writes, bool deferred)
+{
+    struct doc_context *context = collection->context;
+    struct error err;
+    if (!deferred && doc_ok(context)) check_unique(collection, writes);
+    for (size_t i = 0; i < writes.count && doc_ok(context); i++) {
+        const struct key_write *write = &writes.items[i];
+        enum status st;
+        if (write->value.p == NULL) st = data_delete(context->session, collection->table, write->key, &err);
+        else if (deferred && write->unique_in != NULL)
+            st = data_insert(context->session, collection->table, write->key, write->value, &err);
+        else st = data_put(context->session, collection->table, write->key, write->value, &err);
+        doc_check_status(context, st, &err);
+    }
+}
+
+void collection_write(struct collection *collection, struct bson before, struct bson after, bool deferred)
+{
+    struct doc_context *context = collection->context;
+    if (!doc_ok(context)) return;
+    struct bson id = bson_get(after.type != BSON_MISSING ? after : before, "_id");
+    struct bytes id_key = doc_key(context, id);
+    struct key_writes writes = {0};
+    if (id_key.n > INDEX_KEY_BYTES_MAX)
+        doc_fail(context, DOC_TOO_LARGE, "_id is larger than %d bytes", INDEX_KEY_BYTES_MAX);
+    add_write(context, &writes,
+              (struct key_write){stored_key(context, collection->indexes, INDEX_ENTRIES, id_key), after.data,
+                                 before.type == BSON_MISSING ? collection->indexes : NULL, doc_of(context, "_id", id)});
+    for (size_t i = 1; i < collection->index_count; i++)
+        add_index_writes(context, &collection->indexes[i], before, after, id_key, &writes);
+    perform(collection, writes, deferred);
+}
+
+void collection_lock(struct collection *collection, struct doc_list documents)
+{
+    struct doc_context *context = collection->context;
+    struct bytes keys[LOCK_BATCH];
+    struct data_value found[LOCK_BATCH];
+    struct error err;
+    for (size_t done = 0; done < documents.count && doc_ok(context);) {
+        size_t count = 0;
+        for (; count < LOCK_BATCH && done < documents.count; count++, done++)
+            keys[count] = stored_key(context, collection->indexes, INDEX_ENTRIES,
+                                     doc_key(context, bson_get(documents.entries[done].value, "_id")));
+        enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE, 0, found, &err);
+        doc_check_status(context, st, &err);
+    }
+}
+
+struct index_build {
+    struct collection *collection;
+    const struct collection_index *index;
+};
+
+/* No other transaction knows the new index, so a duplicate can only be among this one's writes, and shows at once. */
+static bool index_row(void *ctx, const struct data_row *row)
+{
+    struct index_build *build = ctx;
+    struct doc_context *context = build->collection->context;
+    struct arena_mark mark = arena_mark(&context->arena);
+    struct bson document = doc_copy(context, (struct bson){BSON_DOCUMENT, row->value});
+    struct key_writes writes = {0};
+    add_index_writes(context, build->index, BSON_NONE, document, doc_key(context, bson_get(document, "_id")), &writes);
+    for (size_t i = 0; i < writes.count && doc_ok(context); i++) {
+        perform(build->collection, (struct key_writes){&writes.items[i], 1}, true);
+        if (context->status != ST_EXISTS) continue;
+        doc_clear_error(context);
+        fail_duplicate(build->collection, &writes.items[i]);
+    }
+    if (doc_ok(context)) arena_release(&context->arena, mark);
+    return true;
+}
+
+void collection_build_index(struct collection *collection, const struct collection_index *index)
+{
+    struct doc_context *context = collection->context;
+    struct data_range range = stored_range(context,
+                                           stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT("")));
+    struct error err;
+    if (doc_ok(context))
+        doc_check_status(context, data_lock_range(context->session, collection->table, range, 0, &err), &err);
+    stored_each(context, collection->table, range, DATA_LATEST | DATA_VALIDATE, index_row,
+                &(struct index_build){collection, index});
+}

@@ -1,0 +1,138 @@
+/* document.h - the context of one command on documents: its memory, its error, and the values that it builds.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: every result lives in the context's arena.
+ * Errors:    the first error stays in the context. Later calls are safe but their results mean nothing, so a caller checks
+ *            doc_ok before it stores or returns a result, and doc_poll in each loop that can be long. */
+#ifndef CAIRN_QUERY_DOCUMENT_DOCUMENT_H
+#define CAIRN_QUERY_DOCUMENT_DOCUMENT_H
+
+#include "data/data.h"
+#include "query/document/bson.h"
+#include "query/value/arena.h"
+
+enum { DOC_MEMORY_BYTES_MAX = 256 << 20 };
+
+/* MongoDB's error codes. */
+enum doc_code {
+    DOC_INTERNAL_ERROR = 1,
+    DOC_BAD_VALUE = 2,
+    DOC_FAILED_TO_PARSE = 9,
+    DOC_UNAUTHORIZED = 13,
+    DOC_TYPE_MISMATCH = 14,
+    DOC_AUTHENTICATION_FAILED = 18,
+    DOC_INVALID_BSON = 22,
+    DOC_NAMESPACE_NOT_FOUND = 26,
+    DOC_INDEX_NOT_FOUND = 27,
+    DOC_PATH_NOT_VIABLE = 28,
+    DOC_CONFLICTING_UPDATE = 40,
+    DOC_CURSOR_NOT_FOUND = 43,
+    DOC_NAMESPACE_EXISTS = 48,
+    DOC_TIME_EXPIRED = 50,
+    DOC_COMMAND_NOT_FOUND = 59,
+    DOC_OUTCOME_UNKNOWN = 64,
+    DOC_IMMUTABLE_FIELD = 66,
+    DOC_CANNOT_CREATE_INDEX = 67,
+    DOC_INVALID_OPTIONS = 72,
+    DOC_INVALID_NAMESPACE = 73,
+    DOC_INDEX_OPTIONS_CONFLICT = 85,
+    DOC_INDEX_KEY_CONFLICT = 86,
+    DOC_OPERATION_FAILED = 96,
+    DOC_WRITE_CONFLICT = 112,
+    DOC_MEMORY_EXCEEDED = 146,
+    DOC_PARALLEL_ARRAYS = 171,
+    DOC_NOT_IMPLEMENTED = 238,
+    DOC_NO_SUCH_TRANSACTION = 251,
+    DOC_NOT_IN_TRANSACTION = 263,
+    DOC_TOO_LARGE = 10334,
+    DOC_DUPLICATE_KEY = 11000,
+};
+
+struct doc_context {
+    struct arena arena;
+    struct data_session *session; /* NULL where nothing is stored, as in a fuzz target */
+    uint64_t now_ms;
+    enum doc_code code; /* 0: no error */
+    enum status status; /* of the data API, if the error came from there */
+    char message[512];
+    struct bson duplicate_pattern, duplicate_value; /* with DOC_DUPLICATE_KEY */
+};
+
+static inline bool doc_ok(const struct doc_context *context) { return context->code == 0; }
+/* These three return false. */
+bool doc_fail(struct doc_context *context, enum doc_code code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+bool doc_unsupported(struct doc_context *context, const char *kind, const char *name);
+bool doc_check_status(struct doc_context *context, enum status st, const struct error *err); /* unless st is ST_OK */
+void doc_clear_error(struct doc_context *context);
+const char *doc_code_name(enum doc_code code);
+/* Lets other fibers run, and checks the memory limit and the deadline. Returns doc_ok. */
+bool doc_poll(struct doc_context *context);
+/* Fails unless the value is a document whose fields are all among the names, which are separated by spaces. */
+bool doc_check_fields(struct doc_context *context, struct bson document, const char *what, const char *names);
+bool doc_name_in(const char *name, const char *names);
+/* Fails unless the value has this type. */
+bool doc_expect(struct doc_context *context, struct bson value, enum bson_type type, const char *what);
+/* A whole number that is not negative; 0 if the value is missing. */
+size_t doc_size(struct doc_context *context, struct bson value, const char *what);
+
+/* ---- making values ---- */
+
+struct bson doc_copy(struct doc_context *context, struct bson value);
+struct bson doc_integer(struct doc_context *context, int64_t number);                   /* 32 bits wide if it fits */
+struct bson doc_wide(struct doc_context *context, enum bson_type type, int64_t number); /* a long, date or timestamp */
+struct bson doc_double(struct doc_context *context, double number);
+struct bson doc_string(struct doc_context *context, struct bytes text);
+struct bytes doc_key(struct doc_context *context, struct bson value);
+/* `operation` is one of + - * %. The result has the wider type of the two numbers, or a wider one if it overflows. */
+struct bson doc_arithmetic(struct doc_context *context, char operation, struct bson a, struct bson b);
+
+struct doc_builder {
+    struct doc_context *context;
+    enum bson_type type; /* BSON_DOCUMENT or BSON_ARRAY */
+    uint8_t *data;
+    size_t size, capacity, count;
+};
+struct doc_builder doc_begin(struct doc_context *context, enum bson_type type);
+/* A missing value adds nothing. An array ignores the name. */
+void doc_put(struct doc_builder *builder, const char *name, struct bson value);
+void doc_put_integer(struct doc_builder *builder, const char *name, int64_t number);
+void doc_put_text(struct doc_builder *builder, const char *name, const char *text);
+struct bson doc_end(struct doc_builder *builder);
+struct bson doc_of(struct doc_context *context, const char *name, struct bson value); /* with this one field */
+
+/* ---- lists ---- */
+
+struct doc_entry {
+    struct bson value;
+    struct bytes key; /* for sorting and grouping */
+    size_t position;  /* breaks ties in a sort; from doc_path_values, 1 + the index in the first array passed, or 0 */
+    bool is_element;  /* from doc_path_values: the path ended in an array index, so a query does not look inside */
+};
+struct doc_list {
+    struct doc_entry *entries;
+    size_t count;
+};
+struct doc_entry *doc_list_add(struct doc_context *context, struct doc_list *list, struct bson value);
+void doc_list_sort(struct doc_list *list);   /* by key; stable */
+void doc_list_unique(struct doc_list *list); /* sorts, and keeps the first entry of each key */
+bool doc_list_has(const struct doc_list *sorted, struct bytes key);
+struct doc_list doc_list_of(struct doc_context *context, struct bson array);
+struct doc_list doc_set_of(struct doc_context *context, struct doc_list values); /* keyed by value, and unique */
+struct bson doc_array_of(struct doc_context *context, struct doc_list list);
+
+/* ---- dotted paths ---- */
+
+struct bytes doc_path_head(const char *path);
+const char *doc_path_tail(const char *path); /* NULL after the last part */
+bool doc_check_path(struct doc_context *context, const char *path);
+/* Every value at the path, as a query sees them: through arrays, and with missing values. A NULL path is the value itself. */
+struct doc_list doc_path_values(struct doc_context *context, struct bson root, const char *path);
+/* The same as an index sees them: an array gives its elements, and a missing value is null. Never empty. */
+struct doc_list doc_path_elements(struct doc_context *context, struct bson root, const char *path);
+/* The one value at the path; numbers select the elements of arrays. */
+struct bson doc_path_get(struct bson root, const char *path);
+/* A copy of the document with the value at the path. A missing value removes the field. */
+struct bson doc_path_set(struct doc_context *context, struct bson root, const char *path, struct bson value);
+
+#endif

@@ -1,0 +1,94 @@
+/* language.h - MongoDB's query language: filters, updates, expressions, projections, sorts and pipelines.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose: each part is parsed or checked first, so that a mistake is reported even if no document is read.
+ * Errors:  in the context (document.h). What failed to parse must not be run. */
+#ifndef CAIRN_QUERY_DOCUMENT_LANGUAGE_H
+#define CAIRN_QUERY_DOCUMENT_LANGUAGE_H
+
+#include "query/document/document.h"
+
+/* ---- filter.c ---- */
+
+enum filter_kind {
+    FILTER_AND,
+    FILTER_OR,
+    FILTER_NOR,
+    FILTER_EXPRESSION,
+    FILTER_EQ,
+    FILTER_GT,
+    FILTER_GTE,
+    FILTER_LT,
+    FILTER_LTE,
+    FILTER_IN,
+    FILTER_REGEX,
+    FILTER_EXISTS,
+    FILTER_TYPE,
+    FILTER_MOD,
+    FILTER_SIZE,
+    FILTER_ELEMENT_VALUE,    /* $elemMatch with operators */
+    FILTER_ELEMENT_DOCUMENT, /* $elemMatch with fields */
+};
+
+struct filter {
+    enum filter_kind kind;
+    const char *path; /* NULL: the value itself */
+    struct bson operand;
+    struct doc_list set; /* of FILTER_IN, whose regular expressions are its children */
+    void *regex;
+    struct filter *children, *last_child, *next;
+};
+
+struct filter *filter_parse(struct doc_context *context, struct bson query); /* a missing query matches all */
+/* A condition on an element of an array, as $pull takes it. */
+struct filter *filter_parse_element(struct doc_context *context, struct bson condition);
+/* out_position may be NULL. It is set to 1 + the index of the array element that matched, if one did. */
+bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value, size_t *out_position);
+/* The conditions that must all hold. */
+void filter_each_conjunct(const struct filter *filter, void (*each)(void *ctx, const struct filter *), void *ctx);
+
+/* ---- update.c ---- */
+
+struct update;
+/* The change is a replacement, a document of operators or a pipeline. */
+struct update *update_parse(struct doc_context *context, struct bson change, struct bson array_filters);
+bool update_is_replacement(const struct update *update);
+struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
+                         struct bson document);
+struct bson update_make_upsert(struct doc_context *context, const struct update *update, const struct filter *filter);
+
+/* ---- expression.c ---- */
+
+struct variable {
+    const char *name;
+    struct bson value;
+    const struct variable *outer;
+};
+bool expression_check(struct doc_context *context, struct bson expression);
+struct bson expression_run(struct doc_context *context, struct bson expression, struct bson root,
+                           const struct variable *variables);
+#define ACCUMULATORS "$sum $avg $min $max $first $last $push $addToSet $mergeObjects $count"
+struct bson expression_accumulate(struct doc_context *context, const char *accumulator, struct doc_list values);
+
+/* ---- projection.c ---- */
+
+enum projection_use { PROJECT_FIND, PROJECT_STAGE, PROJECT_ADD_FIELDS };
+struct projection;
+struct projection *projection_parse(struct doc_context *context, struct bson fields, enum projection_use use);
+struct bson projection_apply(struct doc_context *context, const struct projection *projection, struct bson document);
+bool sort_check(struct doc_context *context, struct bson order);
+struct bytes sort_key(struct doc_context *context, struct bson order, struct bson document);
+void sort_list(struct doc_context *context, struct bson order, struct doc_list *documents);
+
+/* ---- pipeline.c ---- */
+
+/* How $lookup reads another collection. */
+struct pipeline_source {
+    struct doc_list (*find)(void *ctx, const char *collection, struct bson query);
+    void *ctx;
+};
+/* Running a pipeline on no documents checks it. */
+struct doc_list pipeline_run(struct doc_context *context, struct bson stages, struct doc_list documents,
+                             const struct pipeline_source *source);
+
+#endif

@@ -1,0 +1,183 @@
+/* projection.c - projections and sort orders.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/language.h"
+
+enum action { DESCEND, INCLUDE, EXCLUDE, COMPUTE, SLICE, FIRST_MATCH };
+
+/* A tree with a node for each part of each path. */
+struct projection {
+    const char *name;
+    enum action action;
+    struct bson operand;
+    const struct filter *condition; /* of FIRST_MATCH */
+    bool computes;                  /* it, or a node below it */
+    bool includes, excludes;        /* of the root: what fields other than _id ask for */
+    enum projection_use use;        /* of the root */
+    struct projection *children, *next;
+};
+
+static struct projection *find_child(const struct projection *node, struct bytes name)
+{
+    struct projection *child = node->children;
+    while (child != NULL && !bytes_equal(bytes_str(child->name), name)) child = child->next;
+    return child;
+}
+
+static struct projection *add_path(struct doc_context *context, struct projection *node, const char *path,
+                                   enum action action)
+{
+    for (const char *rest = path; rest != NULL; rest = doc_path_tail(rest)) {
+        struct projection *child = find_child(node, doc_path_head(rest)), **end = &node->children;
+        if (child != NULL && (child->action != DESCEND || doc_path_tail(rest) == NULL))
+            doc_fail(context, DOC_BAD_VALUE, "Path collision at %s", path);
+        if (child == NULL) {
+            while (*end != NULL) end = &(*end)->next;
+            child = *end = ARENA_NEW(&context->arena, struct projection);
+            child->name = arena_string(&context->arena, doc_path_head(rest));
+        }
+        node = child;
+        node->computes |= action == COMPUTE;
+    }
+    node->action = action;
+    return node;
+}
+
+static void check_slice(struct doc_context *context, struct bson operand)
+{
+    int64_t number = 0;
+    if (!bson_whole(operand, &number) && (bson_count(operand) != 2 || !bson_whole(bson_get(operand, "0"), &number) ||
+                                          !bson_whole(bson_get(operand, "1"), &number) || number <= 0))
+        doc_fail(context, DOC_BAD_VALUE, "$slice takes a number, or a number to skip and a positive limit");
+}
+
+static void add_field(struct doc_context *context, struct projection *root, const char *path, struct bson value)
+{
+    struct bson_field first = bson_first(value);
+    if (!doc_check_path(context, path)) return;
+    if (value.type == BSON_DOCUMENT && *first.name != '$' && (*first.name != 0 || root->use != PROJECT_ADD_FIELDS)) {
+        if (*first.name == 0) doc_fail(context, DOC_BAD_VALUE, "the projection of '%s' is empty", path);
+        for (struct bson_field field = bson_fields(value); bson_next(&field) && doc_poll(context);)
+            add_field(context, root, arena_printf(&context->arena, "%s.%s", path, field.name), field.value);
+    } else if (root->use != PROJECT_ADD_FIELDS && (bson_is_number(value) || value.type == BSON_BOOL)) {
+        add_path(context, root, path, bson_is_true(value) ? INCLUDE : EXCLUDE);
+        if (strcmp(path, "_id") != 0) *(bson_is_true(value) ? &root->includes : &root->excludes) = true;
+    } else if (root->use == PROJECT_FIND && strcmp(first.name, "$slice") == 0) {
+        check_slice(context, first.value);
+        add_path(context, root, path, SLICE)->operand = first.value;
+    } else if (root->use == PROJECT_FIND && strcmp(first.name, "$elemMatch") == 0) {
+        add_path(context, root, path, FIRST_MATCH)->condition = filter_parse_element(context, first.value);
+        root->includes = true;
+    } else if (expression_check(context, value)) {
+        add_path(context, root, path, COMPUTE)->operand = value;
+        root->includes |= root->use != PROJECT_ADD_FIELDS;
+    }
+}
+
+struct projection *projection_parse(struct doc_context *context, struct bson fields, enum projection_use use)
+{
+    struct projection *root = ARENA_NEW(&context->arena, struct projection);
+    root->use = use;
+    if (use != PROJECT_FIND || !bson_is_nullish(fields)) doc_expect(context, fields, BSON_DOCUMENT, "a projection");
+    for (struct bson_field field = bson_fields(fields); bson_next(&field) && doc_poll(context);)
+        add_field(context, root, field.name, field.value);
+    if (root->includes && root->excludes)
+        doc_fail(context, DOC_BAD_VALUE, "a projection cannot both include and exclude fields other than _id");
+    const struct projection *id = find_child(root, BYTES_LIT("_id"));
+    if (id != NULL && id->action == INCLUDE && !root->excludes) root->includes = true;
+    if (id == NULL && root->includes) add_path(context, root, "_id", INCLUDE);
+    return root;
+}
+
+static struct bson select_elements(struct doc_context *context, const struct projection *node, struct bson array)
+{
+    if (array.type != BSON_ARRAY) return node->action == SLICE ? array : BSON_NONE;
+    long double skip = 0, limit = node->action == SLICE ? bson_number(node->operand) : 1;
+    if (node->operand.type == BSON_ARRAY) {
+        skip = bson_number(bson_get(node->operand, "0"));
+        limit = bson_number(bson_get(node->operand, "1"));
+    } else if (limit < 0) {
+        skip = limit;
+        limit = -limit;
+    }
+    if (skip < 0) skip += bson_count(array);
+    struct doc_builder kept = doc_begin(context, BSON_ARRAY);
+    size_t index = 0;
+    for (struct bson_field element = bson_fields(array); kept.count < limit && bson_next(&element); index++)
+        if (index >= skip && (node->condition == NULL || filter_match(context, node->condition, element.value, NULL)))
+            doc_put(&kept, "", element.value);
+    return kept.count != 0 || node->action == SLICE ? doc_end(&kept) : BSON_NONE;
+}
+
+static struct bson project(struct doc_context *context, const struct projection *node, bool includes, struct bson value,
+                           struct bson document)
+{
+    switch (node->action) {
+    case INCLUDE: return value;
+    case EXCLUDE: return BSON_NONE;
+    case COMPUTE: return expression_run(context, node->operand, document, NULL);
+    case SLICE:
+    case FIRST_MATCH: return select_elements(context, node, value);
+    case DESCEND: break;
+    }
+    if (!bson_is_container(value) && !node->computes) return includes ? BSON_NONE : value;
+    struct doc_builder result = doc_begin(context, value.type == BSON_ARRAY ? BSON_ARRAY : BSON_DOCUMENT);
+    for (struct bson_field field = bson_fields(value); bson_next(&field) && doc_poll(context);) {
+        const struct projection *child = value.type == BSON_ARRAY ? node : find_child(node, bytes_str(field.name));
+        if (child == NULL) doc_put(&result, field.name, includes ? BSON_NONE : field.value);
+        else if (!includes || child->action != COMPUTE || strcmp(field.name, "_id") == 0)
+            doc_put(&result, field.name, project(context, child, includes, field.value, document));
+    }
+    for (const struct projection *child = node->children; child != NULL && value.type != BSON_ARRAY;
+         child = child->next) {
+        bool postponed = includes && child->action == COMPUTE && strcmp(child->name, "_id") != 0;
+        if (child->computes && (postponed || bson_get(value, child->name).type == BSON_MISSING) && doc_poll(context))
+            doc_put(&result, child->name, project(context, child, includes, BSON_NONE, document));
+    }
+    return doc_end(&result);
+}
+
+struct bson projection_apply(struct doc_context *context, const struct projection *projection, struct bson document)
+{
+    if (projection->children == NULL) return document;
+    return project(context, projection, projection->includes, document, document);
+}
+
+/* ---- sorting ---- */
+
+bool sort_check(struct doc_context *context, struct bson order)
+{
+    if (!bson_is_nullish(order)) doc_expect(context, order, BSON_DOCUMENT, "a sort order");
+    if (bson_count(order) > 32) return doc_fail(context, DOC_BAD_VALUE, "a sort order has at most 32 keys");
+    for (struct bson_field field = bson_fields(order); bson_next(&field) && doc_check_path(context, field.name);)
+        if (bson_number(field.value) != 1 && bson_number(field.value) != -1)
+            doc_fail(context, DOC_BAD_VALUE, "the sort order of '%s' must be 1 or -1", field.name);
+    return doc_ok(context);
+}
+
+/* An array sorts by its least element going up, and by its greatest going down. */
+struct bytes sort_key(struct doc_context *context, struct bson order, struct bson document)
+{
+    struct buf key = {0};
+    struct arena_mark mark = arena_mark(&context->arena);
+    for (struct bson_field field = bson_fields(order); bson_next(&field);) {
+        bool descending = bson_number(field.value) < 0;
+        struct doc_list values = doc_path_elements(context, document, field.name);
+        struct bson best = values.entries[0].value;
+        for (size_t i = 1; i < values.count; i++)
+            if ((bson_compare(values.entries[i].value, best) > 0) == descending) best = values.entries[i].value;
+        size_t start = key.n;
+        bson_put_key(&key, best);
+        for (size_t i = start; descending && i < key.n; i++) key.p[i] ^= 0xff;
+    }
+    arena_release(&context->arena, mark);
+    struct bytes kept = bytes_of(arena_copy(&context->arena, key.p, key.n), key.n);
+    buf_deinit(&key);
+    return kept;
+}
+
+void sort_list(struct doc_context *context, struct bson order, struct doc_list *documents)
+{
+    for (size_t i = 0; i < documents->count && doc_poll(context); i++)
+        documents->entries[i].key = sort_key(context, order, documents->entries[i].value);
+    if (doc_ok(context)) doc_list_sort(documents);
+}

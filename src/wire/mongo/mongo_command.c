@@ -1,0 +1,244 @@
+/* mongo_command.c - the table of commands, what is checked before one runs, and the handshake.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
+#include "wire/mongo/mongo_internal.h"
+
+enum { WIRE_VERSION = 17, SESSION_TIMEOUT_MINUTES = 30 }; /* MongoDB 6.0 */
+
+/* Every read is linearizable and every write is on a majority, so read and write concerns ask for nothing more. */
+#define COMMON_FIELDS                                                                                        \
+    "$db lsid $clusterTime $readPreference readConcern writeConcern maxTimeMS comment txnNumber autocommit " \
+    "startTransaction apiVersion apiStrict apiDeprecationErrors"
+
+/* ---- commands that touch no data ---- */
+
+static void hello(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct doc_builder *reply = &command->reply;
+    doc_put(reply, strcmp(command->name, "hello") == 0 ? "isWritablePrimary" : "ismaster", bson_bool(true));
+    doc_put(reply, "helloOk", bson_bool(true));
+    doc_put_integer(reply, "maxBsonObjectSize", BSON_BYTES_MAX);
+    doc_put_integer(reply, "maxMessageSizeBytes", MONGO_MESSAGE_BYTES_MAX);
+    doc_put_integer(reply, "maxWriteBatchSize", MONGO_BATCH_MAX);
+    doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
+    doc_put_integer(reply, "logicalSessionTimeoutMinutes", SESSION_TIMEOUT_MINUTES);
+    doc_put_integer(reply, "minWireVersion", 0);
+    doc_put_integer(reply, "maxWireVersion", WIRE_VERSION);
+    doc_put(reply, "readOnly", bson_bool(false));
+    if (command_field(command, "saslSupportedMechs").type == BSON_MISSING) return;
+    struct doc_builder mechanisms = doc_begin(context, BSON_ARRAY);
+    doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
+    doc_put(reply, "saslSupportedMechs", doc_end(&mechanisms));
+}
+
+static void build_info(struct mongo_command *command)
+{
+    struct doc_builder version = doc_begin(&command->context, BSON_ARRAY);
+    for (size_t i = 0; i < 4; i++) doc_put_integer(&version, "", i == 0 ? 6 : 0);
+    doc_put_text(&command->reply, "version", "6.0.0");
+    doc_put(&command->reply, "versionArray", doc_end(&version));
+    doc_put_text(&command->reply, "cairnVersion", CAIRN_VERSION);
+    doc_put_integer(&command->reply, "maxBsonObjectSize", BSON_BYTES_MAX);
+}
+
+/* A session holds nothing but its transaction, which drivers abort themselves and which expires otherwise. */
+static void acknowledge(struct mongo_command *command) {}
+
+/* ---- the table ---- */
+
+enum trait {
+    ANONYMOUS = 1,     /* needs no login */
+    STORED = 2,        /* reads or writes data */
+    TRANSACTIONAL = 4, /* may be part of a client's transaction */
+    DATA = STORED | TRANSACTIONAL,
+};
+
+static const struct command_kind {
+    const char *names;
+    void (*run)(struct mongo_command *command);
+    unsigned traits;
+    unsigned privileges; /* on the command's database */
+    const char *fields;  /* beside the common ones; NULL: any, since drivers probe with them */
+} kinds[] = {
+    {"find", mongo_find, DATA, MAY_READ, "filter sort projection skip limit batchSize singleBatch allowDiskUse"},
+    {"insert", mongo_insert, DATA, MAY_INSERT, "documents ordered bypassDocumentValidation"},
+    {"update", mongo_update, DATA, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation"},
+    {"delete", mongo_delete, DATA, MAY_READ | MAY_DELETE, "deletes ordered"},
+    {"findAndModify findandmodify", mongo_find_and_modify, DATA, MAY_WRITE,
+     "query sort remove update new fields upsert arrayFilters bypassDocumentValidation"},
+    {"getMore", mongo_get_more, DATA, MAY_READ, "collection batchSize"},
+    {"killCursors", mongo_kill_cursors, TRANSACTIONAL, 0, "cursors"},
+    {"aggregate", mongo_aggregate, DATA, MAY_READ, "pipeline cursor allowDiskUse bypassDocumentValidation"},
+    {"count", mongo_count, DATA, MAY_READ, "query skip limit"},
+    {"distinct", mongo_distinct, DATA, MAY_READ, "key query"},
+    {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
+    {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
+    {"create", mongo_create, DATA, MAY_ADMINISTER, ""},
+    {"drop", mongo_drop, STORED, MAY_ADMINISTER, ""},
+    {"dropDatabase", mongo_drop_database, STORED, MAY_ADMINISTER, ""},
+    {"renameCollection", mongo_rename_collection, STORED, 0, "to dropTarget"},
+    {"createIndexes", mongo_create_indexes, STORED, MAY_ADMINISTER, "indexes"},
+    {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED, MAY_ADMINISTER, "index"},
+    {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
+    {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
+    {"listDatabases", mongo_list_databases, STORED, 0, "filter nameOnly authorizedDatabases"},
+    {"hello isMaster ismaster", hello, ANONYMOUS, 0, NULL},
+    {"buildInfo buildinfo", build_info, ANONYMOUS, 0, ""},
+    {"ping endSessions", acknowledge, ANONYMOUS, 0, ""},
+    {"saslStart", mongo_sasl_start, ANONYMOUS, 0, "mechanism payload autoAuthorize options"},
+    {"saslContinue", mongo_sasl_continue, ANONYMOUS, 0, "conversationId payload"},
+};
+
+static const struct command_kind *find_kind(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
+        if (doc_name_in(name, kinds[i].names)) return &kinds[i];
+    return NULL;
+}
+
+static bool names_transaction(const struct mongo_command *command)
+{
+    return command_field(command, "autocommit").type != BSON_MISSING;
+}
+
+uint16_t mongo_command_shard(const struct mongo_command *command)
+{
+    const struct mongo_server_options *options = &command->server->options;
+    struct bson_field first = bson_first(command->message.body);
+    const struct command_kind *kind = find_kind(first.name);
+    int64_t cursor_id = 0;
+    if (kind == NULL || (kind->traits & TRANSACTIONAL) == 0) return options->shard;
+    if (names_transaction(command)) return hash64(command_field(command, "lsid").data, 0) % options->shard_count;
+    if (kind->run == mongo_kill_cursors) first = bson_first(command_field(command, "cursors"));
+    return bson_whole(first.value, &cursor_id) ? (uint64_t)cursor_id % options->shard_count : options->shard;
+}
+
+static void check_options(struct mongo_command *command, const struct command_kind *kind)
+{
+    struct doc_context *context = &command->context;
+    const char *sequence = command->message.sequence_name;
+    struct bson_field field = bson_first(command->message.body);
+    while (kind->fields != NULL && bson_next(&field))
+        if (!doc_name_in(field.name, COMMON_FIELDS) && !doc_name_in(field.name, kind->fields))
+            doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
+                     command->name);
+    if (sequence != NULL && (kind->fields == NULL || !doc_name_in(sequence, kind->fields) ||
+                             !doc_name_in(sequence, "documents updates deletes")))
+        doc_unsupported(context, "document sequence", sequence);
+    struct bson concern = command_field(command, "readConcern");
+    if (concern.type != BSON_MISSING) doc_check_fields(context, concern, "readConcern", "level afterClusterTime");
+    if (!names_transaction(command)) {
+        if (command_field(command, "txnNumber").type != BSON_MISSING)
+            doc_fail(context, DOC_NOT_IMPLEMENTED, "retryable writes are not supported: set retryWrites=false");
+        if (strcmp(bson_text(bson_get(concern, "level")), "snapshot") == 0)
+            doc_unsupported(context, "outside a transaction, read concern", "snapshot");
+        if (doc_name_in(command->name, "commitTransaction abortTransaction"))
+            doc_fail(context, DOC_INVALID_OPTIONS, "%s must be run within a transaction", command->name);
+    } else if ((kind->traits & TRANSACTIONAL) == 0) {
+        doc_fail(context, DOC_NOT_IN_TRANSACTION, "Cannot run '%s' in a multi-document transaction", command->name);
+    }
+}
+
+static void run_with_session(struct mongo_command *command, const struct command_kind *kind)
+{
+    struct doc_context *context = &command->context;
+    struct error err;
+    size_t limit_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
+    data_set_deadline(context->session, MIN(limit_ms, (size_t)INT32_MAX) * NS_PER_MS);
+    doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
+    if (doc_ok(context)) kind->run(command);
+}
+
+void mongo_command_run(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    command->name = bson_first(command->message.body).name;
+    command->reply = doc_begin(context, BSON_DOCUMENT);
+    context->now_ms = env_wall_ms(command->server->env);
+    const struct command_kind *kind = find_kind(command->name);
+    if (kind == NULL) {
+        doc_fail(context, DOC_COMMAND_NOT_FOUND, "no such command: '%s'", command->name);
+        return;
+    }
+    if ((kind->traits & ANONYMOUS) == 0 && !mongo_require(command, command->message.database, kind->privileges)) return;
+    check_options(command, kind);
+    if (!doc_ok(context)) return;
+    if (names_transaction(command)) {
+        struct mongo_transaction *transaction = mongo_transaction_enter(command);
+        if (transaction == NULL) return;
+        run_with_session(command, kind);
+        bool failed = !doc_ok(context) || bson_get(doc_end(&command->reply), "writeErrors").type != BSON_MISSING;
+        mongo_transaction_leave(command, transaction, failed);
+    } else if ((kind->traits & STORED) != 0) {
+        context->session = data_session_open(command->server->options.data);
+        run_with_session(command, kind);
+        data_session_close(context->session);
+    } else {
+        kind->run(command);
+    }
+    context->session = NULL;
+}
+
+/* ---- replies ---- */
+
+void mongo_put_error(struct doc_builder *into, const struct doc_context *context)
+{
+    doc_put_integer(into, "code", context->code);
+    doc_put_text(into, "codeName", doc_code_name(context->code));
+    doc_put_text(into, "errmsg", context->message);
+    doc_put(into, "keyPattern", context->duplicate_pattern);
+    doc_put(into, "keyValue", context->duplicate_value);
+}
+
+struct bson mongo_command_reply(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    if (doc_ok(context)) doc_put(&command->reply, "ok", doc_double(context, 1));
+    if (doc_ok(context)) return doc_end(&command->reply);
+    struct doc_builder reply = doc_begin(context, BSON_DOCUMENT), labels = doc_begin(context, BSON_ARRAY);
+    doc_put(&reply, "ok", doc_double(context, 0));
+    mongo_put_error(&reply, context);
+    if (context->code == DOC_WRITE_CONFLICT || context->code == DOC_NO_SUCH_TRANSACTION ||
+        context->status == ST_UNAVAILABLE)
+        doc_put_text(&labels, "", "TransientTransactionError");
+    if (command->in_transaction && labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
+    return doc_end(&reply);
+}
+
+/* ---- running on data ---- */
+
+struct attempt {
+    struct mongo_command *command;
+    void (*body)(struct mongo_command *command, void *ctx);
+    void *ctx;
+    struct arena_mark mark;
+};
+
+static enum status run_attempt(struct data_session *session, void *ctx, struct error *err)
+{
+    struct attempt *attempt = ctx;
+    struct doc_context *context = &attempt->command->context;
+    doc_clear_error(context);
+    arena_release(&context->arena, attempt->mark);
+    attempt->body(attempt->command, attempt->ctx);
+    if (doc_ok(context)) return ST_OK;
+    return error_set(err, context->status != ST_OK ? context->status : ST_INVALID, "%s", context->message);
+}
+
+bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx)
+{
+    struct doc_context *context = &command->context;
+    struct attempt attempt = {command, body, ctx, arena_mark(&context->arena)};
+    struct error err;
+    if (!doc_ok(context)) return false;
+    if (command->in_transaction) body(command, ctx);
+    else doc_check_status(context, txn_run(context->session, TXN_REPEATABLE_READ, run_attempt, &attempt, &err), &err);
+    return doc_ok(context);
+}
+
+struct collection *mongo_open_target(struct mongo_command *command, bool writing)
+{
+    return collection_open(&command->context, command->table, command->message.database,
+                           bson_text(bson_first(command->message.body).value), writing);
+}

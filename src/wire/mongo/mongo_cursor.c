@@ -1,0 +1,261 @@
+/* mongo_cursor.c - find, and the cursors that hand out results in batches.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A find without a sort order holds only its place, and reads on from there for each batch. Other cursors hold their
+ * remaining documents. */
+#include "base/mem.h"
+#include "wire/mongo/mongo_internal.h"
+
+enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
+#define IDLE_NS (600 * NS_PER_S)
+
+struct cursor {
+    uint64_t id, role_id, used_ns;
+    char *database, *collection;
+    struct buf held; /* documents, one after the other; or the find command */
+    size_t held_at;
+    /* Of a find that reads on: */
+    bool reads_on;
+    uint64_t collection_id;
+    struct buf place; /* a document with the last _id */
+    size_t remaining;
+};
+
+struct batch {
+    struct doc_builder documents;
+    size_t count_max;
+};
+
+static struct batch batch_begin(struct mongo_command *command, struct bson size, bool is_first)
+{
+    size_t count = doc_size(&command->context, size, "batchSize");
+    if (is_first && bson_is_nullish(size)) count = FIRST_BATCH_COUNT;
+    return (struct batch){doc_begin(&command->context, BSON_ARRAY), count == 0 && !is_first ? SIZE_MAX : count};
+}
+
+static bool batch_add(struct batch *batch, struct bson document)
+{
+    const struct doc_builder *documents = &batch->documents;
+    if (documents->count == batch->count_max ||
+        (documents->count != 0 && documents->size + document.data.n > BATCH_BYTES))
+        return false;
+    if (document.data.n > BSON_BYTES_MAX)
+        return doc_fail(documents->context, DOC_TOO_LARGE, "a result is larger than %d bytes", BSON_BYTES_MAX);
+    doc_put(&batch->documents, "", document);
+    return true;
+}
+
+/* ---- keeping cursors ---- */
+
+static struct cursor *cursor_new(struct mongo_command *command)
+{
+    struct cursor *cursor = mem_zalloc(sizeof *cursor);
+    const struct mongo_server_options *options = &command->server->options;
+    const char *collection = bson_text(bson_first(command->message.body).value);
+    cursor->id = ((env_random_u64(command->server->env) >> 18) + 1) * options->shard_count + options->shard;
+    cursor->role_id = command->principal.role_id;
+    cursor->database = mem_strdup(command->message.database);
+    cursor->collection = mem_strdup(*collection != 0 ? collection : "$cmd.listCollections");
+    return cursor;
+}
+
+static void cursor_free(struct cursor *cursor)
+{
+    mem_free(cursor->database);
+    mem_free(cursor->collection);
+    buf_deinit(&cursor->held);
+    buf_deinit(&cursor->place);
+    mem_free(cursor);
+}
+
+/* While a command uses a cursor, the server does not list it. */
+static struct cursor *cursor_take(struct mongo_command *command, struct bson id)
+{
+    int64_t number = 0;
+    struct cursor *cursor = bson_whole(id, &number) ? map_get(&command->server->cursors, (uint64_t)number) : NULL;
+    if (cursor == NULL || cursor->role_id != command->principal.role_id ||
+        strcmp(cursor->database, command->message.database) != 0)
+        return NULL;
+    command->server->cursor_bytes -= cursor->held.cap;
+    return map_remove(&command->server->cursors, cursor->id);
+}
+
+/* Keeps the cursor if it has more, and frees it otherwise. */
+static void reply_batch(struct mongo_command *command, struct cursor *cursor, struct batch *batch, bool has_more)
+{
+    struct doc_context *context = &command->context;
+    struct mongo_server *server = command->server;
+    has_more &= !bson_is_true(command_field(command, "singleBatch"));
+    if (has_more &&
+        (server->cursors.count >= CURSORS_MAX || server->cursor_bytes + cursor->held.cap > CURSOR_BYTES_MAX ||
+         map_get(&server->cursors, cursor->id) != NULL))
+        doc_fail(context, DOC_MEMORY_EXCEEDED, "too many cursors are open, or they hold too much");
+    struct doc_builder reply = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&reply, "id", doc_wide(context, BSON_INT64, has_more ? (int64_t)cursor->id : 0));
+    doc_put_text(&reply, "ns", arena_printf(&context->arena, "%s.%s", cursor->database, cursor->collection));
+    doc_put(&reply, strcmp(command->name, "getMore") == 0 ? "nextBatch" : "firstBatch", doc_end(&batch->documents));
+    doc_put(&command->reply, "cursor", doc_end(&reply));
+    if (!has_more || !doc_ok(context)) {
+        cursor_free(cursor);
+        return;
+    }
+    cursor->used_ns = env_now_ns(server->env);
+    server->cursor_bytes += cursor->held.cap;
+    map_set(&server->cursors, cursor->id, cursor);
+    mongo_sweep_later(server);
+}
+
+void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
+{
+    if (server->cursors.count == 0) return;
+    struct map all = map_copy(&server->cursors);
+    uint64_t id;
+    void *value;
+    for (size_t at = 0; map_each(&all, &at, &id, &value);) {
+        struct cursor *cursor = value;
+        if (now_ns - cursor->used_ns < IDLE_NS) continue;
+        server->cursor_bytes -= cursor->held.cap;
+        cursor_free(map_remove(&server->cursors, id));
+    }
+    map_deinit(&all);
+}
+
+static void reply_held(struct mongo_command *command, struct cursor *cursor, struct batch batch)
+{
+    while (cursor->held_at < cursor->held.n) {
+        const uint8_t *next = cursor->held.p + cursor->held_at;
+        if (!batch_add(&batch, (struct bson){BSON_DOCUMENT, bytes_of(next, get_u32(next))})) break;
+        cursor->held_at += get_u32(next);
+    }
+    reply_batch(command, cursor, &batch, cursor->held_at < cursor->held.n);
+}
+
+void mongo_reply_documents(struct mongo_command *command, struct doc_list documents, struct bson batch_size)
+{
+    struct cursor *cursor = cursor_new(command);
+    for (size_t i = 0; i < documents.count && doc_poll(&command->context); i++) {
+        buf_put_bytes(&cursor->held, documents.entries[i].value.data);
+        if (cursor->held.n > DOC_MEMORY_BYTES_MAX)
+            doc_fail(&command->context, DOC_MEMORY_EXCEEDED, "the result is larger than %d bytes",
+                     DOC_MEMORY_BYTES_MAX);
+    }
+    reply_held(command, cursor, batch_begin(command, batch_size, true));
+}
+
+/* ---- find ---- */
+
+struct page {
+    struct mongo_command *command;
+    struct cursor *cursor;
+    const struct projection *projection;
+    struct batch batch;
+    size_t skip, remaining;
+    struct bson last_id;
+    bool has_more;
+};
+
+static bool add_to_page(void *ctx, struct bson document)
+{
+    struct page *page = ctx;
+    struct doc_context *context = &page->command->context;
+    if (page->skip > 0) {
+        page->skip--;
+        if (page->skip != 0) return true;
+    } else {
+        page->has_more = !batch_add(&page->batch, projection_apply(context, page->projection, document));
+        if (page->has_more) return false;
+        page->remaining--;
+    }
+    page->last_id = doc_copy(context, bson_get(document, "_id"));
+    return page->remaining != 0;
+}
+
+static void read_page(struct mongo_command *command, void *ctx)
+{
+    struct page *page = ctx;
+    struct cursor *cursor = page->cursor;
+    struct doc_context *context = &command->context;
+    struct bson find = {BSON_DOCUMENT, buf_view(&cursor->held)};
+    bool is_first = strcmp(command->name, "getMore") != 0;
+    *page = (struct page){command, cursor, projection_parse(context, bson_get(find, "projection"), PROJECT_FIND),
+                          batch_begin(command, command_field(command, "batchSize"), is_first),
+                          .remaining = cursor->remaining};
+    if (cursor->place.n != 0) page->last_id = bson_get((struct bson){BSON_DOCUMENT, buf_view(&cursor->place)}, "_id");
+    if (page->last_id.type == BSON_MISSING) page->skip = doc_size(context, bson_get(find, "skip"), "skip");
+    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
+    struct collection *collection = collection_open(context, command->table, cursor->database,
+                                                    bson_text(bson_first(find).value), false);
+    if (is_first) cursor->collection_id = collection->indexes[0].id;
+    if (cursor->collection_id != collection->indexes[0].id)
+        doc_fail(context, DOC_CURSOR_NOT_FOUND, "the collection of this cursor was dropped");
+    collection_scan(collection, filter, page->last_id, add_to_page, page);
+}
+
+static void reply_page(struct mongo_command *command, struct cursor *cursor)
+{
+    struct page page = {.cursor = cursor};
+    if (!mongo_atomically(command, read_page, &page)) {
+        cursor_free(cursor);
+        return;
+    }
+    struct bson place = doc_of(&command->context, "_id", page.last_id);
+    buf_clear(&cursor->place);
+    buf_put_bytes(&cursor->place, place.data);
+    cursor->remaining = page.remaining;
+    reply_batch(command, cursor, &page.batch, page.has_more);
+}
+
+static void read_sorted(struct mongo_command *command, void *ctx)
+{
+    struct doc_list *results = ctx;
+    struct doc_context *context = &command->context;
+    size_t skip = doc_size(context, command_field(command, "skip"), "skip");
+    size_t limit = doc_size(context, command_field(command, "limit"), "limit");
+    const struct projection *projection = projection_parse(context, command_field(command, "projection"), PROJECT_FIND);
+    const struct filter *filter = filter_parse(context, command_field(command, "filter"));
+    struct doc_list found = collection_find(mongo_open_target(command, false), filter, command_field(command, "sort"),
+                                            limit != 0 ? skip + limit : 0);
+    *results = (struct doc_list){0};
+    for (size_t i = skip; i < found.count && doc_poll(context); i++)
+        doc_list_add(context, results, projection_apply(context, projection, found.entries[i].value));
+}
+
+void mongo_find(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct bson order = command_field(command, "sort");
+    if (!sort_check(context, order)) return;
+    if (bson_count(order) > (bson_number(bson_get(order, "_id")) == 1 ? 1 : 0)) {
+        struct doc_list results = {0};
+        if (mongo_atomically(command, read_sorted, &results))
+            mongo_reply_documents(command, results, command_field(command, "batchSize"));
+        return;
+    }
+    struct cursor *cursor = cursor_new(command);
+    size_t limit = doc_size(context, command_field(command, "limit"), "limit");
+    cursor->reads_on = true;
+    cursor->remaining = limit != 0 ? limit : SIZE_MAX;
+    buf_put_bytes(&cursor->held, command->message.body.data);
+    reply_page(command, cursor);
+}
+
+void mongo_get_more(struct mongo_command *command)
+{
+    struct cursor *cursor = cursor_take(command, bson_first(command->message.body).value);
+    if (cursor == NULL) doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found");
+    else if (cursor->reads_on) reply_page(command, cursor);
+    else reply_held(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
+}
+
+void mongo_kill_cursors(struct mongo_command *command)
+{
+    struct doc_builder killed = doc_begin(&command->context, BSON_ARRAY);
+    struct doc_builder not_found = doc_begin(&command->context, BSON_ARRAY);
+    for (struct bson_field id = bson_fields(command_field(command, "cursors")); bson_next(&id);) {
+        struct cursor *cursor = cursor_take(command, id.value);
+        doc_put(cursor != NULL ? &killed : &not_found, "", id.value);
+        if (cursor != NULL) cursor_free(cursor);
+    }
+    doc_put(&command->reply, "cursorsKilled", doc_end(&killed));
+    doc_put(&command->reply, "cursorsNotFound", doc_end(&not_found));
+}

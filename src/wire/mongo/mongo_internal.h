@@ -1,0 +1,112 @@
+/* mongo_internal.h - a command being run, and what the files of the MongoDB front end share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_WIRE_MONGO_MONGO_INTERNAL_H
+#define CAIRN_WIRE_MONGO_MONGO_INTERNAL_H
+
+#include "base/map.h"
+#include "data/access/access.h"
+#include "query/document/collection.h"
+#include "wire/mongo/mongo_message.h"
+#include "wire/mongo/mongo_server.h"
+
+struct mongo_server {
+    struct mongo_server_options options;
+    struct env *env;
+    struct list connections;
+    struct map cursors;      /* by id */
+    struct map transactions; /* by a hash of the session's id and the user */
+    size_t cursor_bytes;
+    struct env_timer sweep_timer;
+    bool sweeping, closed;
+};
+
+/* What a connection knows of its client. */
+struct mongo_login {
+    struct principal principal;
+    char peer[64];
+    bool under_way; /* between saslStart and the proof */
+    bool proven;    /* the client has yet to send an empty last message */
+    bool skips_last_message;
+    char user[ROLE_NAME_MAX + 1];
+    struct scram scram;
+    struct scram_verifier verifier;
+};
+
+struct mongo_command {
+    struct doc_context context;
+    struct mongo_message message;
+    struct mongo_server *server; /* of the shard that runs it */
+    struct principal principal;
+    struct mongo_login *login; /* NULL away from the connection's shard, where only data commands run */
+    const char *name;
+    uint32_t table;
+    bool in_transaction; /* one of the client's */
+    struct doc_builder reply;
+};
+
+static inline struct bson command_field(const struct mongo_command *command, const char *name)
+{
+    return bson_get(command->message.body, name);
+}
+
+/* ---- mongo_server.c ---- */
+
+void mongo_sweep_later(struct mongo_server *server);
+
+/* ---- mongo_command.c ---- */
+
+uint16_t mongo_command_shard(const struct mongo_command *command); /* where it has to run */
+void mongo_command_run(struct mongo_command *command);
+struct bson mongo_command_reply(struct mongo_command *command);
+void mongo_put_error(struct doc_builder *into, const struct doc_context *context);
+/* Runs the body in the client's transaction, or else in one of its own, which is repeated after a conflict. */
+bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx);
+/* Opens the collection that the command's first field names. */
+struct collection *mongo_open_target(struct mongo_command *command, bool writing);
+
+/* ---- mongo_transaction.c ---- */
+
+struct mongo_transaction;
+/* Starts or continues the transaction that the command names, and lends its session to the command. NULL: it failed. */
+struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command);
+/* Commits or aborts if the command says so, and aborts if the command failed. */
+void mongo_transaction_leave(struct mongo_command *command, struct mongo_transaction *transaction, bool failed);
+void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns);
+
+/* ---- mongo_cursor.c ---- */
+
+/* Replies with the first batch, and keeps the rest in a cursor. */
+void mongo_reply_documents(struct mongo_command *command, struct doc_list documents, struct bson batch_size);
+void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns);
+void mongo_find(struct mongo_command *command);
+void mongo_get_more(struct mongo_command *command);
+void mongo_kill_cursors(struct mongo_command *command);
+
+/* ---- mongo_read.c, mongo_write.c, mongo_schema.c, mongo_login.c ---- */
+
+void mongo_aggregate(struct mongo_command *command);
+void mongo_count(struct mongo_command *command);
+void mongo_distinct(struct mongo_command *command);
+void mongo_explain(struct mongo_command *command);
+
+void mongo_insert(struct mongo_command *command);
+void mongo_update(struct mongo_command *command);
+void mongo_delete(struct mongo_command *command);
+void mongo_find_and_modify(struct mongo_command *command);
+
+void mongo_create(struct mongo_command *command);
+void mongo_drop(struct mongo_command *command);
+void mongo_drop_database(struct mongo_command *command);
+void mongo_rename_collection(struct mongo_command *command);
+void mongo_create_indexes(struct mongo_command *command);
+void mongo_drop_indexes(struct mongo_command *command);
+void mongo_list_indexes(struct mongo_command *command);
+void mongo_list_collections(struct mongo_command *command);
+void mongo_list_databases(struct mongo_command *command);
+
+void mongo_sasl_start(struct mongo_command *command);
+void mongo_sasl_continue(struct mongo_command *command);
+bool mongo_require(struct mongo_command *command, const char *database, unsigned privileges);
+bool mongo_may_see(const struct mongo_command *command, const char *database);
+
+#endif

@@ -1,0 +1,121 @@
+/* mongo_login.c - logins by SCRAM-SHA-256, and privileges on databases.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/mongo/mongo_internal.h"
+
+static struct access *access_of(const struct mongo_command *command)
+{
+    return data_access(command->server->options.data);
+}
+
+bool mongo_require(struct mongo_command *command, const char *database, unsigned privileges)
+{
+    struct error err;
+    enum status st = access_check(access_of(command), command->principal, (struct access_object){ON_DATABASE, database},
+                                  privileges, &err);
+    return doc_check_status(&command->context, st, &err);
+}
+
+bool mongo_may_see(const struct mongo_command *command, const char *database)
+{
+    struct error ignored;
+    return access_check(access_of(command), command->principal, (struct access_object){ON_DATABASE, database}, MAY_READ,
+                        &ignored) == ST_OK;
+}
+
+static struct bytes payload_of(const struct mongo_command *command)
+{
+    struct bson payload = command_field(command, "payload");
+    return payload.type == BSON_BINARY ? bytes_of(payload.data.p + 5, payload.data.n - 5) : bson_string(payload);
+}
+
+static void put_step(struct mongo_command *command, struct bytes payload, bool done)
+{
+    struct buf binary = {0};
+    buf_put_u32(&binary, (uint32_t)payload.n);
+    buf_put_u8(&binary, 0);
+    buf_put_bytes(&binary, payload);
+    doc_put_integer(&command->reply, "conversationId", 1);
+    doc_put(&command->reply, "done", bson_bool(done));
+    doc_put(&command->reply, "payload", (struct bson){BSON_BINARY, buf_view(&binary)});
+    buf_deinit(&binary);
+}
+
+static void refuse(struct mongo_command *command)
+{
+    doc_fail(&command->context, DOC_AUTHENTICATION_FAILED, "Authentication failed.");
+}
+
+/* The first message is "n,,n=USER,r=NONCE", where "=2C" in the name stands for a comma and "=3D" for "=". */
+static bool read_user(struct bytes message, char out[ROLE_NAME_MAX + 1])
+{
+    size_t at = 5, length = 0;
+    for (; at < message.n && message.p[at] != ',' && message.p[at] != 0 && length < ROLE_NAME_MAX; at++) {
+        bool escaped = message.p[at] == '=' && at + 2 < message.n;
+        out[length++] = (char)(escaped && message.p[at + 1] == '2' ? ',' : message.p[at]);
+        if (escaped) at += 2;
+    }
+    out[length] = 0;
+    return at < message.n && message.p[at] == ',';
+}
+
+void mongo_sasl_start(struct mongo_command *command)
+{
+    struct mongo_login *login = command->login;
+    const char *mechanism = bson_text(command_field(command, "mechanism"));
+    login->under_way = login->proven = false;
+    if (strcmp(mechanism, "SCRAM-SHA-256") != 0) {
+        doc_unsupported(&command->context, "authentication mechanism", mechanism);
+        return;
+    }
+    if (access_of(command) == NULL || !read_user(payload_of(command), login->user)) {
+        refuse(command);
+        return;
+    }
+    struct principal claimed;
+    struct buf answer = {0};
+    uint8_t random[SCRAM_NONCE_BYTES];
+    env_random(command->server->env, random, sizeof random);
+    access_find_verifier(access_of(command), bytes_str(login->user), &login->verifier, &claimed);
+    scram_deinit(&login->scram);
+    login->scram = (struct scram){0};
+    login->skips_last_message = bson_is_true(bson_get(command_field(command, "options"), "skipEmptyExchange"));
+    login->under_way = scram_server_first(&login->scram, &login->verifier, random, payload_of(command), &answer) ==
+                       ST_OK;
+    if (login->under_way) put_step(command, buf_view(&answer), false);
+    else refuse(command);
+    buf_deinit(&answer);
+}
+
+static void check_proof(struct mongo_command *command)
+{
+    struct mongo_login *login = command->login;
+    struct scram_verifier newest;
+    struct principal claimed;
+    struct buf answer = {0};
+    struct error err;
+    access_find_verifier(access_of(command), bytes_str(login->user), &newest, &claimed);
+    bool proven = scram_server_final(&login->scram, &login->verifier, payload_of(command), &answer) == ST_OK &&
+                  memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
+    enum status st = access_login_finish(
+        access_of(command), &(struct login){"mongodb", login->peer, bytes_str(login->user)}, claimed, proven, &err);
+    if (st == ST_OK) {
+        login->principal = claimed;
+        login->proven = !login->skips_last_message;
+        put_step(command, buf_view(&answer), login->skips_last_message);
+    } else if (st == ST_DENIED) {
+        refuse(command);
+    } else {
+        doc_check_status(&command->context, st, &err);
+    }
+    buf_deinit(&answer);
+}
+
+void mongo_sasl_continue(struct mongo_command *command)
+{
+    struct mongo_login *login = command->login;
+    bool under_way = login->under_way, proven = login->proven;
+    login->under_way = login->proven = false;
+    if (under_way) check_proof(command);
+    else if (proven) put_step(command, BYTES_LIT(""), true);
+    else refuse(command);
+}

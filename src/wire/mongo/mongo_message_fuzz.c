@@ -1,0 +1,43 @@
+/* mongo_message_fuzz.c - any message is parsed or refused, and its parts are safe to run as the query language.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/language.h"
+#include "wire/mongo/mongo_message.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_result(struct doc_context *context, struct bson result)
+{
+    ASSERT(!doc_ok(context) || bson_check(result.data, 1000));
+    doc_clear_error(context);
+}
+
+static void run_language(struct doc_context *context, struct bson body)
+{
+    struct bson document = bson_get(body, "d");
+    if (document.type != BSON_DOCUMENT) return;
+    const struct filter *filter = filter_parse(context, bson_get(body, "q"));
+    if (!doc_ok(context)) return;
+    filter_match(context, filter, document, NULL);
+
+    const struct update *update = update_parse(context, bson_get(body, "u"), bson_get(body, "f"));
+    if (doc_ok(context)) update_make_upsert(context, update, filter);
+    check_result(context, doc_ok(context) ? update_apply(context, update, filter, document) : document);
+
+    const struct projection *projection = projection_parse(context, bson_get(body, "p"), PROJECT_FIND);
+    check_result(context, doc_ok(context) ? projection_apply(context, projection, document) : document);
+
+    struct doc_list input = {0};
+    doc_list_add(context, &input, document);
+    doc_list_add(context, &input, body);
+    check_result(context, doc_array_of(context, pipeline_run(context, bson_get(body, "a"), input, NULL)));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct doc_context context = {0};
+    struct mongo_message message;
+    if (size >= MONGO_HEADER_BYTES && mongo_message_parse(&context, bytes_of(data, size), &message))
+        run_language(&context, message.body);
+    arena_deinit(&context.arena);
+    return 0;
+}

@@ -1,0 +1,173 @@
+/* mongo_schema.c - the commands for databases, collections and indexes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/mongo/mongo_internal.h"
+
+static bool require_existing(const struct collection *collection)
+{
+    return collection->exists || doc_fail(collection->context, DOC_NAMESPACE_NOT_FOUND, "ns not found: %s.%s",
+                                          collection->database, collection->name);
+}
+
+static bool require_absent(const struct collection *collection)
+{
+    return !collection->exists || doc_fail(collection->context, DOC_NAMESPACE_EXISTS,
+                                           "Collection %s.%s already exists.", collection->database, collection->name);
+}
+
+/* ---- creating ---- */
+
+static void create(struct mongo_command *command, void *ctx)
+{
+    struct collection *collection = mongo_open_target(command, true);
+    if (require_absent(collection)) collection_create(collection);
+}
+
+void mongo_create(struct mongo_command *command) { mongo_atomically(command, create, NULL); }
+
+static void create_indexes(struct mongo_command *command, void *ctx)
+{
+    size_t *counts = ctx;
+    struct collection *collection = mongo_open_target(command, true);
+    collection_create(collection);
+    counts[0] = collection->index_count;
+    for (struct bson_field index = bson_fields(command_field(command, "indexes"));
+         bson_next(&index) && doc_poll(&command->context);)
+        collection_add_index(collection, index.value);
+    counts[1] = collection->index_count;
+}
+
+void mongo_create_indexes(struct mongo_command *command)
+{
+    size_t counts[2] = {0};
+    doc_expect(&command->context, command_field(command, "indexes"), BSON_ARRAY, "indexes");
+    mongo_atomically(command, create_indexes, counts);
+    doc_put_integer(&command->reply, "numIndexesBefore", (int64_t)counts[0]);
+    doc_put_integer(&command->reply, "numIndexesAfter", (int64_t)counts[1]);
+}
+
+/* ---- dropping: each body fills a list of garbage ---- */
+
+static void drop_then_purge(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx))
+{
+    struct doc_list garbage = {0};
+    if (mongo_atomically(command, body, &garbage)) collection_purge(&command->context, command->table, garbage);
+}
+
+static void drop(struct mongo_command *command, void *garbage)
+{
+    *(struct doc_list *)garbage = (struct doc_list){0};
+    collection_drop(mongo_open_target(command, true), garbage);
+}
+
+void mongo_drop(struct mongo_command *command) { drop_then_purge(command, drop); }
+
+static void drop_database(struct mongo_command *command, void *garbage)
+{
+    const char *database = command->message.database;
+    struct doc_list all = collection_list(&command->context, command->table, database);
+    *(struct doc_list *)garbage = (struct doc_list){0};
+    for (size_t i = 0; i < all.count; i++) {
+        const char *name = bson_text(bson_get(all.entries[i].value, "name"));
+        collection_drop(collection_open(&command->context, command->table, database, name, true), garbage);
+    }
+}
+
+void mongo_drop_database(struct mongo_command *command) { drop_then_purge(command, drop_database); }
+
+static void drop_indexes(struct mongo_command *command, void *garbage)
+{
+    struct collection *collection = mongo_open_target(command, true);
+    struct bson wanted = command_field(command, "index");
+    bool all = strcmp(bson_text(wanted), "*") == 0;
+    *(struct doc_list *)garbage = (struct doc_list){0};
+    if (!require_existing(collection)) return;
+    if (wanted.type != BSON_DOCUMENT) doc_expect(&command->context, wanted, BSON_STRING, "index");
+    for (size_t i = collection->index_count; i-- > (all ? 1 : 0);) {
+        struct bson name = bson_get(collection->indexes[i].definition, wanted.type == BSON_STRING ? "name" : "key");
+        if (!all && bson_compare(name, wanted) != 0) continue;
+        if (i == 0) doc_fail(&command->context, DOC_INVALID_OPTIONS, "cannot drop _id index");
+        else collection_drop_index(collection, i, garbage);
+    }
+    if (!all && ((struct doc_list *)garbage)->count == 0)
+        doc_fail(&command->context, DOC_INDEX_NOT_FOUND, "index not found with name [%s]", bson_text(wanted));
+}
+
+void mongo_drop_indexes(struct mongo_command *command) { drop_then_purge(command, drop_indexes); }
+
+static struct collection *open_namespace(struct mongo_command *command, const char *field)
+{
+    const char *name = bson_text(command_field(command, field)), *tail = doc_path_tail(name);
+    const char *database = arena_string(&command->context.arena, doc_path_head(name));
+    mongo_require(command, database, MAY_ADMINISTER);
+    return collection_open(&command->context, command->table, database, tail != NULL ? tail : "", true);
+}
+
+static void rename_collection(struct mongo_command *command, void *garbage)
+{
+    struct collection *from = open_namespace(command, "renameCollection"), *to = open_namespace(command, "to");
+    *(struct doc_list *)garbage = (struct doc_list){0};
+    if (!require_existing(from)) return;
+    if (bson_is_true(command_field(command, "dropTarget")) && from->indexes[0].id != to->indexes[0].id)
+        collection_drop(to, garbage);
+    if (require_absent(to)) collection_rename(from, to);
+}
+
+void mongo_rename_collection(struct mongo_command *command) { drop_then_purge(command, rename_collection); }
+
+/* ---- listing: each body fills a list of documents ---- */
+
+static void reply_list(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx))
+{
+    struct doc_list list = {0};
+    if (mongo_atomically(command, body, &list))
+        mongo_reply_documents(command, list, bson_get(command_field(command, "cursor"), "batchSize"));
+}
+
+static void list_indexes(struct mongo_command *command, void *list)
+{
+    struct collection *collection = mongo_open_target(command, false);
+    *(struct doc_list *)list = (struct doc_list){0};
+    require_existing(collection);
+    for (size_t i = 0; i < collection->index_count; i++)
+        doc_list_add(&command->context, list, collection->indexes[i].definition);
+}
+
+void mongo_list_indexes(struct mongo_command *command) { reply_list(command, list_indexes); }
+
+static void list_collections(struct mongo_command *command, void *list)
+{
+    struct doc_context *context = &command->context;
+    const struct filter *filter = filter_parse(context, command_field(command, "filter"));
+    struct doc_list all = collection_list(context, command->table, command->message.database);
+    *(struct doc_list *)list = (struct doc_list){0};
+    for (size_t i = 0; i < all.count && doc_poll(context); i++) {
+        struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
+        doc_put(&entry, "name", bson_get(all.entries[i].value, "name"));
+        doc_put_text(&entry, "type", "collection");
+        doc_put(&entry, "options", BSON_EMPTY);
+        doc_put(&entry, "info", doc_of(context, "readOnly", bson_bool(false)));
+        if (filter_match(context, filter, doc_end(&entry), NULL)) doc_list_add(context, list, doc_end(&entry));
+    }
+}
+
+void mongo_list_collections(struct mongo_command *command) { reply_list(command, list_collections); }
+
+static void list_databases(struct mongo_command *command, void *list)
+{
+    struct doc_context *context = &command->context;
+    const struct filter *filter = filter_parse(context, command_field(command, "filter"));
+    struct doc_list all = collection_list(context, command->table, NULL), visible = {0};
+    for (size_t i = 0; i < all.count && doc_poll(context); i++) {
+        struct bson name = bson_get(all.entries[i].value, "database"), entry = doc_of(context, "name", name);
+        if (mongo_may_see(command, bson_text(name)) && filter_match(context, filter, entry, NULL))
+            doc_list_add(context, &visible, entry);
+    }
+    *(struct doc_list *)list = doc_set_of(context, visible);
+}
+
+void mongo_list_databases(struct mongo_command *command)
+{
+    struct doc_list list = {0};
+    if (mongo_atomically(command, list_databases, &list))
+        doc_put(&command->reply, "databases", doc_array_of(&command->context, list));
+}

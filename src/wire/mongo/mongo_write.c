@@ -1,0 +1,222 @@
+/* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/mongo/mongo_internal.h"
+
+enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */
+
+struct batch {
+    struct doc_list statements;
+    struct doc_builder errors;
+    bool ordered;
+};
+
+static struct batch batch_begin(struct mongo_command *command, const char *name)
+{
+    struct doc_context *context = &command->context;
+    struct bson ordered = command_field(command, "ordered");
+    struct batch batch = {command->message.sequence, doc_begin(context, BSON_ARRAY),
+                          ordered.type == BSON_MISSING || bson_is_true(ordered) || command->in_transaction};
+    if (command->message.sequence_name == NULL && doc_expect(context, command_field(command, name), BSON_ARRAY, name))
+        batch.statements = doc_list_of(context, command_field(command, name));
+    if (batch.statements.count == 0 || batch.statements.count > MONGO_BATCH_MAX)
+        doc_fail(context, DOC_BAD_VALUE, "Write batch sizes must be between 1 and %d", MONGO_BATCH_MAX);
+    return batch;
+}
+
+/* Moves a statement's error into the reply, and returns whether the batch goes on. An error of the cluster fails the
+ * whole command. */
+static bool batch_goes_on(struct batch *batch, size_t index)
+{
+    struct doc_context *context = batch->errors.context;
+    if (doc_ok(context)) return true;
+    if (context->status != ST_OK || context->code == DOC_MEMORY_EXCEEDED) return false;
+    struct doc_builder error = doc_begin(context, BSON_DOCUMENT);
+    if (batch->errors.count >= ERRORS_IN_FULL) {
+        context->message[0] = 0;
+        context->duplicate_pattern = context->duplicate_value = BSON_NONE;
+    }
+    doc_put_integer(&error, "index", (int64_t)index);
+    mongo_put_error(&error, context);
+    doc_clear_error(context);
+    doc_put(&batch->errors, "", doc_end(&error));
+    return !batch->ordered;
+}
+
+static void batch_end(struct mongo_command *command, struct batch *batch, size_t count)
+{
+    doc_put_integer(&command->reply, "n", (int64_t)count);
+    if (batch->errors.count != 0) doc_put(&command->reply, "writeErrors", doc_end(&batch->errors));
+}
+
+/* ---- insert ---- */
+
+struct insertion {
+    struct batch batch;
+    bool deferred;
+    size_t count;
+};
+
+static void insert_all(struct mongo_command *command, void *ctx)
+{
+    struct insertion *insertion = ctx;
+    struct doc_context *context = &command->context;
+    struct collection *collection = mongo_open_target(command, true);
+    collection_create(collection);
+    insertion->batch.errors = doc_begin(context, BSON_ARRAY);
+    insertion->count = 0;
+    for (size_t i = 0; i < insertion->batch.statements.count && doc_poll(context); i++) {
+        struct arena_mark mark = arena_mark(&context->arena);
+        struct bson document = collection_prepare(context, insertion->batch.statements.entries[i].value);
+        collection_write(collection, BSON_NONE, document, insertion->deferred);
+        if (doc_ok(context)) {
+            insertion->count++;
+            arena_release(&context->arena, mark);
+        }
+        if (!batch_goes_on(&insertion->batch, i)) return;
+    }
+}
+
+/* The first attempt leaves duplicates for the commit to find. If there is one, the second checks each document. */
+void mongo_insert(struct mongo_command *command)
+{
+    struct insertion insertion = {batch_begin(command, "documents"), !command->in_transaction};
+    if (!mongo_atomically(command, insert_all, &insertion) && command->context.status == ST_EXISTS &&
+        insertion.deferred) {
+        doc_clear_error(&command->context);
+        insertion.deferred = false;
+        mongo_atomically(command, insert_all, &insertion);
+    }
+    if (doc_ok(&command->context)) batch_end(command, &insertion.batch, insertion.count);
+}
+
+/* ---- one change to the documents that match ---- */
+
+struct change {
+    struct bson query, order, array_filters;
+    struct bson update; /* missing: delete */
+    struct bson fields; /* of the document that findAndModify returns */
+    bool many, upsert, returns_document, returns_new;
+    /* Results: */
+    size_t matched, modified;
+    struct bson upserted_id, returned;
+};
+
+static void apply_change(struct mongo_command *command, void *ctx)
+{
+    struct change *change = ctx;
+    struct doc_context *context = &command->context;
+    const struct filter *filter = filter_parse(context, change->query);
+    const struct projection *projection = projection_parse(context, change->fields, PROJECT_FIND);
+    const struct update *update = NULL;
+    if (change->update.type != BSON_MISSING) update = update_parse(context, change->update, change->array_filters);
+    if (update != NULL && change->many && update_is_replacement(update))
+        doc_fail(context, DOC_FAILED_TO_PARSE, "multi update is not supported for replacement-style update");
+    sort_check(context, change->order);
+    struct collection *collection = mongo_open_target(command, true);
+    struct doc_list found = collection_find(collection, filter, change->order, change->many ? 0 : 1);
+    collection_lock(collection, found);
+    change->matched = found.count;
+    change->modified = 0;
+    change->upserted_id = change->returned = BSON_NONE;
+    for (size_t i = 0; i < found.count && doc_poll(context); i++) {
+        struct arena_mark mark = arena_mark(&context->arena);
+        struct bson before = found.entries[i].value, after = BSON_NONE;
+        if (update != NULL) after = collection_prepare(context, update_apply(context, update, filter, before));
+        if (!bytes_equal(before.data, after.data)) {
+            collection_write(collection, before, after, false);
+            change->modified++;
+        }
+        if (change->returns_document) change->returned = change->returns_new ? after : before;
+        else if (doc_ok(context)) arena_release(&context->arena, mark);
+    }
+    if (found.count == 0 && change->upsert && doc_ok(context)) {
+        struct bson document = collection_prepare(context, update_make_upsert(context, update, filter));
+        collection_create(collection);
+        collection_write(collection, BSON_NONE, document, false);
+        change->upserted_id = bson_get(document, "_id");
+        if (change->returns_new) change->returned = document;
+    }
+    if (change->returned.type != BSON_MISSING && doc_ok(context))
+        change->returned = projection_apply(context, projection, change->returned);
+}
+
+static struct change parse_update(struct mongo_command *command, struct bson statement)
+{
+    struct change change = {.query = bson_get(statement, "q"),
+                            .update = bson_or_null(bson_get(statement, "u")),
+                            .array_filters = bson_get(statement, "arrayFilters"),
+                            .many = bson_is_true(bson_get(statement, "multi")),
+                            .upsert = bson_is_true(bson_get(statement, "upsert"))};
+    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert");
+    if (change.upsert) mongo_require(command, command->message.database, MAY_INSERT);
+    return change;
+}
+
+static struct change parse_delete(struct mongo_command *command, struct bson statement)
+{
+    int64_t limit = 0;
+    doc_check_fields(&command->context, statement, "delete", "q limit");
+    if (!bson_whole(bson_get(statement, "limit"), &limit) || limit < 0 || limit > 1)
+        doc_fail(&command->context, DOC_FAILED_TO_PARSE, "The limit field in delete objects must be 0 or 1");
+    return (struct change){.query = bson_get(statement, "q"), .many = limit == 0};
+}
+
+static void run_changes(struct mongo_command *command, bool updates)
+{
+    struct doc_context *context = &command->context;
+    struct batch batch = batch_begin(command, updates ? "updates" : "deletes");
+    struct doc_builder upserted = doc_begin(context, BSON_ARRAY);
+    size_t matched = 0, modified = 0;
+    for (size_t i = 0; i < batch.statements.count && doc_poll(context); i++) {
+        struct arena_mark mark = arena_mark(&context->arena);
+        struct bson statement = batch.statements.entries[i].value;
+        struct change change = updates ? parse_update(command, statement) : parse_delete(command, statement);
+        doc_expect(context, change.query, BSON_DOCUMENT, "q");
+        if (!mongo_atomically(command, apply_change, &change)) {
+            if (!batch_goes_on(&batch, i)) break;
+            continue;
+        }
+        matched += change.matched;
+        modified += change.modified;
+        struct buf id = {0}; /* it outlives the statement's memory */
+        buf_put_bytes(&id, change.upserted_id.data);
+        arena_release(&context->arena, mark);
+        if (change.upserted_id.type != BSON_MISSING) {
+            struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
+            doc_put_integer(&entry, "index", (int64_t)i);
+            doc_put(&entry, "_id", (struct bson){change.upserted_id.type, buf_view(&id)});
+            doc_put(&upserted, "", doc_end(&entry));
+        }
+        buf_deinit(&id);
+    }
+    batch_end(command, &batch, matched + upserted.count);
+    if (updates) doc_put_integer(&command->reply, "nModified", (int64_t)modified);
+    if (upserted.count != 0) doc_put(&command->reply, "upserted", doc_end(&upserted));
+}
+
+void mongo_update(struct mongo_command *command) { run_changes(command, true); }
+
+void mongo_delete(struct mongo_command *command) { run_changes(command, false); }
+
+void mongo_find_and_modify(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct change change = {.query = command_field(command, "query"),
+                            .order = command_field(command, "sort"),
+                            .array_filters = command_field(command, "arrayFilters"),
+                            .update = command_field(command, "update"),
+                            .fields = command_field(command, "fields"),
+                            .upsert = bson_is_true(command_field(command, "upsert")),
+                            .returns_document = true,
+                            .returns_new = bson_is_true(command_field(command, "new"))};
+    bool removes = bson_is_true(command_field(command, "remove"));
+    if (removes != (change.update.type == BSON_MISSING) || (removes && (change.upsert || change.returns_new)))
+        doc_fail(context, DOC_FAILED_TO_PARSE, "give either an update, or remove=true without new and upsert");
+    if (!mongo_atomically(command, apply_change, &change)) return;
+    struct doc_builder outcome = doc_begin(context, BSON_DOCUMENT);
+    doc_put_integer(&outcome, "n", change.matched != 0 || change.upserted_id.type != BSON_MISSING);
+    if (!removes) doc_put(&outcome, "updatedExisting", bson_bool(change.matched != 0));
+    doc_put(&outcome, "upserted", change.upserted_id);
+    doc_put(&command->reply, "lastErrorObject", doc_end(&outcome));
+    doc_put(&command->reply, "value", bson_or_null(change.returned));
+}

@@ -1,0 +1,112 @@
+"""pymongo, the Node.js driver and mongoose on three nodes of two shards each."""
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import struct
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import bson
+from cluster import PATIENT, Cluster
+from language import CHECKS, fails, same
+from pymongo import MongoClient
+
+
+def connect(node):
+    return MongoClient(f"mongodb://{node.address}", serverSelectionTimeoutMS=120000, connectTimeoutMS=120000)
+
+
+def check_refusals(db):
+    for name, action in [
+        ("$graphLookup", lambda: db.c.aggregate([{"$graphLookup": {}}])),
+        ("$zip", lambda: db.c.aggregate([{"$project": {"a": {"$zip": []}}}])),
+        ("collation", lambda: db.c.find_one({}, collation={"locale": "fr"})),
+        ("expireAfterSeconds", lambda: db.c.create_index("a", expireAfterSeconds=1)),
+        ("text", lambda: db.c.create_index([("a", "text")])),
+        ("capped", lambda: db.create_collection("log", capped=True)),
+    ]:
+        assert name in str(fails(238, action)), name
+    assert "mapReduce" in str(fails(59, db.command, "mapReduce"))
+    db.c.create_index("a")
+    same(db.c.find({"a": 1}).explain()["queryPlanner"]["winningPlan"]["inputStage"]["indexName"], "a_1")
+
+
+def check_transactions(client, other):
+    mine, theirs = client.bank.accounts, other.bank.accounts
+    mine.insert_many([{"_id": 1, "n": 10}, {"_id": 2, "n": 0}])
+    with client.start_session() as session:
+        with session.start_transaction():
+            mine.update_one({"_id": 1}, {"$inc": {"n": -3}}, session=session)
+            mine.update_one({"_id": 2}, {"$inc": {"n": 3}}, session=session)
+            same([account["n"] for account in mine.find(session=session).batch_size(1)], [7, 3])
+            same(theirs.distinct("n"), [0, 10])
+        session.commit_transaction()  # drivers repeat a commit whose reply was lost
+        same(theirs.distinct("n"), [3, 7])
+        session.start_transaction()
+        mine.delete_one({"_id": 2}, session=session)
+        theirs.update_one({"_id": 1}, {"$inc": {"n": 1}})
+        conflict = fails(112, mine.update_one, {"_id": 1}, {"$set": {"n": 0}}, session=session)
+        assert conflict.has_error_label("TransientTransactionError")
+        fails(251, session.commit_transaction)
+    same(theirs.distinct("n"), [3, 8])
+
+
+def check_concurrent_upserts(clients):
+    def add(client):
+        return [client.race.counters.find_one_and_update({"_id": 1}, {"$inc": {"n": 1}}, upsert=True) or {"n": 0}
+                for _ in range(8)]
+
+    with ThreadPoolExecutor(len(clients)) as pool:
+        seen = [before["n"] for results in pool.map(add, clients) for before in results]
+    same(sorted(seen), list(range(8 * len(clients))))
+
+
+def check_bad_messages(node):
+    def send(stream, body):
+        stream.write(struct.pack("<iiiiIB", 21 + len(body), 1, 0, 2013, 0, 0) + body)
+        stream.flush()
+        size, = struct.unpack("<i", stream.read(4))
+        return bson.decode(stream.read(size - 4)[17:])
+
+    deep = {}
+    for _ in range(130):
+        deep = {"a": deep}
+    with socket.create_connection(("127.0.0.1", node.port)) as connection, connection.makefile("rwb") as stream:
+        same(send(stream, b"\x09\0\0\0\x02a\0\xff\0")["code"], 22)
+        same(send(stream, bson.encode(deep))["code"], 22)
+        same(send(stream, bson.encode({"ping": 1, "$db": "a"}))["ok"], 1)
+        connection.sendall(struct.pack("<iiii", 2**31 - 1, 1, 0, 2013))
+        same(stream.read(1), b"")
+
+
+def main():
+    with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
+        clients = [connect(node) for node in cluster.nodes]
+        for i, check in enumerate([*CHECKS, check_refusals]):
+            check(clients[i % 3][check.__name__])
+            assert check.__name__ in clients[0].list_database_names()
+            clients[1].drop_database(check.__name__)
+        same(clients[2].list_database_names(), [])
+        check_transactions(clients[0], clients[1])
+        check_concurrent_upserts(clients)
+        check_bad_messages(cluster.nodes[0])
+        subprocess.run(["node", Path(__file__).with_name("drivers.mjs"), cluster.nodes[1].address], check=True)
+
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        cluster.wait_healthy()
+        same(connect(cluster.nodes[0]).bank.accounts.distinct("n"), [3, 8])
+
+        session = clients[2].start_session()  # a node stops cleanly with a transaction and a cursor open
+        session.start_transaction()
+        cursor = clients[2].bank.accounts.find(session=session).batch_size(1)
+        next(cursor)
+        cluster.nodes[2].stop()
+        cluster.nodes[2].start()
+        cluster.wait_healthy()
+        cursor.close()
+        session.end_session()
+
+
+main()

@@ -1,0 +1,179 @@
+"""Checks of the query language, each given an empty database. They hold for MongoDB too."""
+# SPDX-License-Identifier: Apache-2.0
+import datetime
+import random
+import re
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from bson import Decimal128, Int64, MaxKey, MinKey, ObjectId
+from pymongo import DeleteOne, InsertOne, ReturnDocument, UpdateOne
+from pymongo.errors import BulkWriteError, OperationFailure
+
+
+def same(got: object, expected: object, what: object = "") -> None:
+    assert got == expected, f"{what}\n  expected {expected!r}\n  got      {got!r}"
+
+
+def fails(code: int, action: Callable[..., object], *arguments: object, **options: object) -> Any:
+    try:
+        action(*arguments, **options)
+    except OperationFailure as error:
+        same(error.code, code, str(error))
+        return error
+    raise AssertionError(f"no error {code} for {arguments}")
+
+
+def ids(documents: Iterable[Any]) -> list[Any]:
+    return [document["_id"] for document in documents]
+
+
+def check_filters(db: Any) -> None:
+    values: list[object] = [1, 2.5, "abc", None, [1, 5], [], {"b": 1}, [{"b": 1, "c": 2}, {"b": 2, "c": 1}], [[1]]]
+    db.c.insert_many([{"_id": i, "a": value} for i, value in enumerate(values)] + [{"_id": 9}])
+    cases: list[tuple[object, list[int]]] = [
+        ({"a": 1.0}, [0, 4]), ({"a": None}, [3, 9]), ({"a": [1]}, [8]), ({"a": []}, [5]),
+        ({"a": {"$gt": 1}}, [1, 4]), ({"a": {"$gt": 2, "$lt": 3}}, [1, 4]), ({"a": {"$lte": "b"}}, [2]),
+        ({"a": {"$elemMatch": {"$gt": 2, "$lt": 3}}}, []), ({"a": {"$ne": 1}}, [1, 2, 3, 5, 6, 7, 8, 9]),
+        ({"a": {"$in": [5, None, re.compile("^a")]}}, [2, 3, 4, 9]), ({"a": {"$exists": False}}, [9]),
+        ({"a": {"$nin": [1, None]}}, [1, 2, 5, 6, 7, 8]), ({"a": {"$size": 2}}, [4, 7]), ({"a": {"$all": [5, 1]}}, [4]),
+        ({"a.b": 1}, [6, 7]), ({"a.b": 1, "a.c": 1}, [7]), ({"a": {"$elemMatch": {"b": 1, "c": 1}}}, []),
+        ({"a.1": 5}, [4]), ({"a.0": 1}, [4]), ({"a.1.b": 2}, [7]), ({"a": {"$type": "number"}}, [0, 1, 4]),
+        ({"a": {"$regex": "B", "$options": "i"}}, [2]), ({"a": {"$mod": [2, 0]}}, [1]),
+        ({"$or": [{"a": 2.5}, {"_id": 9}]}, [1, 9]), ({"_id": {"$not": {"$gt": 1}}}, [0, 1]),
+        ({"$expr": {"$eq": [{"$add": ["$_id", 1]}, "$a"]}}, [0]), ({"_id": {"$in": [7, 3, 30]}}, [3, 7]),
+    ]
+    for indexed in (False, True):
+        if indexed:
+            db.c.create_index("a")
+            db.c.create_index([("a.b", 1), ("a.c", -1)])
+        for query, expected in cases:
+            same(sorted(ids(db.c.find(query))), expected, query)
+    assert "$bogus" in str(fails(2, db.absent.find_one, {"a": {"$bogus": 1}}))
+
+
+def check_order_and_cursors(db: Any) -> None:
+    ordered = [MinKey(), None, -1.5, 1, Decimal128("1.5"), float(2**53), Int64(2**53 + 1), "", "a", "a\0", {"a": 1},
+               b"x", ObjectId(), False, True, datetime.datetime(1960, 1, 1), datetime.datetime(2020, 1, 1), MaxKey()]
+    db.mixed.insert_many([{"_id": -i, "v": value} for i, value in enumerate(ordered)])
+    same([document["v"] for document in db.mixed.find().sort("v")], ordered)
+    db.c.insert_many([{"_id": i, "group": i % 3} for i in range(400)])
+    same(ids(db.c.find().sort("_id").skip(5).limit(250).batch_size(100)), list(range(5, 255)))
+    same(ids(db.c.find().sort("_id", -1).batch_size(150)), list(range(399, -1, -1)))
+    same(ids(db.c.find().sort([("group", -1), ("_id", -1)]).skip(1).limit(2)), [395, 392])
+    same((db.c.count_documents({"group": 0}), db.c.estimated_document_count()), (134, 400))
+    same(db.c.distinct("group"), [0, 1, 2])
+    cursor = db.c.find().batch_size(2)
+    next(cursor)
+    cursor_id = Int64(cursor.cursor_id)
+    cursor.close()
+    fails(43, db.command, "getMore", cursor_id, collection="c")
+
+
+def check_projections(db: Any) -> None:
+    db.c.insert_one({"_id": 1, "a": [{"b": 1, "c": 2}, {"b": 3}, 4], "n": 2})
+    for fields, expected in [
+        ({"a.b": 1}, {"_id": 1, "a": [{"b": 1}, {"b": 3}]}), ({"a.b": 0, "_id": 0}, {"a": [{"c": 2}, {}, 4], "n": 2}),
+        ({"_id": 1}, {"_id": 1}), ({"a": {"$slice": -1}}, {"_id": 1, "a": [4], "n": 2}),
+        ({"a": {"$elemMatch": {"b": 3}}}, {"_id": 1, "a": [{"b": 3}]}),
+        ({"x": {"$multiply": ["$n", 3]}, "_id": 0}, {"x": 6}),
+    ]:
+        same(db.c.find_one({}, fields), expected, fields)
+
+
+def check_updates(db: Any) -> None:
+    start: dict[str, object] = {"n": 1, "list": [1, 2, 3]}
+    cases: list[tuple[object, dict[str, object]]] = [
+        ({"$set": {"a.b": 1, "list.4": 9}}, {"a": {"b": 1}, "list": [1, 2, 3, None, 9]}),
+        ({"$inc": {"n": 1.5}, "$mul": {"z": 2}}, {"n": 2.5, "z": 0}),
+        ({"$unset": {"list.0": 1}}, {"list": [None, 2, 3]}), ({"$min": {"n": 0}, "$max": {"m": 3}}, {"n": 0, "m": 3}),
+        ({"$push": {"list": {"$each": [0, 7], "$sort": -1, "$slice": 3}}}, {"list": [7, 3, 2]}),
+        ({"$push": {"list": {"$each": [9], "$position": -1}}}, {"list": [1, 2, 9, 3]}),
+        ({"$addToSet": {"list": {"$each": [5, 2, 4, 5]}}}, {"list": [1, 2, 3, 5, 4]}),
+        ({"$pull": {"list": {"$gte": 2}}}, {"list": [1]}), ({"$pullAll": {"list": [1, 3]}}, {"list": [2]}),
+        ({"$pop": {"list": -1}}, {"list": [2, 3]}), ({"$set": {"list.$": 0}}, {"list": [1, 0, 3]}),
+        ({"$inc": {"list.$[]": 1}}, {"list": [2, 3, 4]}), ([{"$set": {"n": {"$sum": "$list"}}}], {"n": 6}),
+    ]
+    for update, changed in cases:
+        db.c.replace_one({"_id": 1}, start, upsert=True)
+        got = db.c.find_one_and_update({"list": 2}, update, return_document=ReturnDocument.AFTER)
+        same(got, dict(start, _id=1, **changed), update)
+    db.c.update_one({}, {"$set": {"list.$[big]": 0}, "$rename": {"n": "m"}}, array_filters=[{"big": {"$gt": 1}}])
+    same(db.c.find_one(), {"_id": 1, "m": 6, "list": [1, 0, 0]})
+    same(db.c.update_many({}, {"$set": {"m": 6}}).modified_count, 0)
+    for code, update in [(66, {"$set": {"_id": 2}}), (14, {"$inc": {"list": 1}}), (28, {"$set": {"m.x": 1}}),
+                         (40, {"$set": {"a": 1}, "$inc": {"a.b": 1}}), (9, {"$bogus": {"a": 1}}),
+                         (28, {"$pop": {"m.x": 1}}), (2, {"$rename": {"list.0": "x"}})]:
+        fails(code, db.c.update_one, {}, update)
+    made = db.c.update_one({"k.x": 1, "z": {"$gt": 1}}, {"$setOnInsert": {"new": True}}, upsert=True).upserted_id
+    same(db.c.find_one_and_delete({"new": True}), {"_id": made, "k": {"x": 1}, "new": True})
+    result = db.c.bulk_write([InsertOne({"_id": 2}), UpdateOne({"_id": 3}, {"$set": {"a": 1}}, upsert=True),
+                              DeleteOne({"_id": 1})])
+    same((result.inserted_count, result.upserted_ids, result.deleted_count), (1, {1: 3}, 1))
+
+
+def check_unique_indexes(db: Any) -> None:
+    db.c.insert_many([{"_id": 1, "tags": ["a", "b", "a"], "x": 1}, {"_id": 2, "tags": "c", "x": 1}])
+    fails(11000, db.c.create_index, "x", unique=True)
+    db.c.create_index("tags", unique=True, sparse=True)
+    db.c.create_index("email", unique=True, partialFilterExpression={"live": True})
+    same(sorted(db.c.index_information()), ["_id_", "email_1", "tags_1"])
+    same(fails(11000, db.c.insert_one, {"tags": ["z", "b"]}).details["keyValue"], {"tags": "b"})
+    fails(11000, db.c.update_one, {"_id": 2}, {"$set": {"tags": "a"}})
+    db.c.update_one({"_id": 1}, {"$pull": {"tags": "a"}})
+    db.c.insert_many([{"tags": "a"}, {"email": "e"}, {"email": "e", "live": True}])
+    fails(11000, db.c.insert_one, {"email": "e", "live": True})
+    for ordered, inserted in ((True, 1), (False, 2)):
+        try:
+            db.c.insert_many([{}, {"_id": 1.0}, {}], ordered=ordered)
+            raise AssertionError("a duplicate _id was accepted")
+        except BulkWriteError as error:
+            same((error.details["nInserted"], error.details["writeErrors"][0]["index"]), (inserted, 1))
+    db.c.drop_index("tags_1")
+    db.c.insert_one({"tags": "b"})
+    db.c.rename("d")
+    same((db.list_collection_names(), db.d.count_documents({"tags": "b"})), (["d"], 2))
+
+
+def check_indexes_change_no_result(db: Any) -> None:
+    rng = random.Random(1)
+
+    def scalar() -> object:
+        return rng.choice([None, "x", "y", 1.5, *range(5)])
+
+    documents = [{"_id": i, "a": rng.choice([scalar(), [scalar(), scalar()], []]), "b": scalar()} for i in range(60)]
+    db.indexed.create_index([("a", 1), ("b", 1)])
+    db.indexed.create_index("b")
+    for collection in (db.plain, db.indexed):
+        collection.insert_many(documents)
+        collection.update_many({"b": 1}, {"$set": {"a": [0, 4], "b": 2}})
+        collection.delete_many({"a": "y"})
+    for _ in range(60):
+        query = {field: rng.choice([scalar(), {"$in": [scalar(), scalar()]}, {"$lt": scalar()},
+                                    {"$gte": scalar(), "$lte": scalar()}])
+                 for field in rng.sample(["a", "b", "_id"], rng.randint(1, 2))}
+        same(sorted(ids(db.indexed.find(query))), sorted(ids(db.plain.find(query))), query)
+
+
+def check_aggregation(db: Any) -> None:
+    db.people.insert_many([{"_id": "ann", "city": "Oslo"}, {"_id": "bob", "city": "Rome"}])
+    db.orders.insert_many([{"_id": 1, "who": "ann", "items": [2, 3]}, {"_id": 2, "who": "bob", "items": [10]},
+                           {"_id": 3, "who": "ann", "items": []}])
+    same(list(db.orders.aggregate([
+        {"$match": {"_id": {"$gt": 0}}}, {"$unwind": "$items"},
+        {"$group": {"_id": "$who", "total": {"$sum": "$items"}, "mean": {"$avg": "$items"},
+                    "all": {"$push": "$items"}}},
+        {"$lookup": {"from": "people", "localField": "_id", "foreignField": "_id", "as": "person"}},
+        {"$set": {"city": {"$toUpper": {"$first": "$person.city"}}, "big": {"$cond": [{"$gt": ["$total", 5]}, 1, 0]}}},
+        {"$unset": "person"}, {"$sort": {"total": -1}},
+    ])), [{"_id": "bob", "total": 10, "mean": 10, "all": [10], "city": "ROME", "big": 1},
+          {"_id": "ann", "total": 5, "mean": 2.5, "all": [2, 3], "city": "OSLO", "big": 0}])
+    doubled = {"$map": {"input": "$items", "in": {"$multiply": ["$$this", 2]}}}
+    same(list(db.orders.aggregate([{"$facet": {
+        "count": [{"$count": "n"}],
+        "page": [{"$sort": {"_id": 1}}, {"$skip": 1}, {"$limit": 1}, {"$replaceRoot": {"newRoot": {"x": doubled}}}],
+    }}])), [{"count": [{"n": 3}], "page": [{"x": [20]}]}])
+
+
+CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
+          check_indexes_change_no_result, check_aggregation]
