@@ -422,7 +422,8 @@ static bool run_batch(struct batch *batch, struct sql_error *err)
     arena_deinit(&scratch);
     table_scan_close(scan);
     table_writer_close(writer);
-    return ok && pending_flush(batch->session, err);
+    /* Updated children are held back until the last batch, which would else take their new keys for old ones. */
+    return ok && (batch->kind == NOTE_PARENT_UPDATED || pending_flush(batch->session, err));
 }
 
 /* ---- running the notes ---- */
@@ -467,7 +468,7 @@ static bool run_first_group(struct sql_session *session, struct bytes notes, str
     }
     arena_deinit(&batch.arena);
     buf_deinit(&batch.key);
-    return ok;
+    return ok && pending_flush(session, err);
 }
 
 /* Takes the buffer. */

@@ -83,6 +83,17 @@ COMMIT;
 SELECT * FROM late;
 DROP TABLE parent CASCADE;
 INSERT INTO plain VALUES (77);
+
+-- Each child follows its own parent, also when more keys move than one batch holds and new keys equal old ones.
+CREATE TABLE shifted (id int PRIMARY KEY);
+CREATE TABLE follower (id int PRIMARY KEY, p int REFERENCES shifted ON UPDATE CASCADE);
+CREATE TABLE twin (p int PRIMARY KEY REFERENCES shifted ON UPDATE CASCADE);
+INSERT INTO shifted SELECT generate_series(1100, 1, -1);
+INSERT INTO follower SELECT id, id FROM shifted;
+INSERT INTO twin SELECT id FROM shifted;
+UPDATE shifted SET id = id + 1;
+SELECT * FROM follower WHERE p <> id + 1;
+SELECT min(p), max(p), count(*) FROM twin;
 -- refused
 CREATE TABLE d (a int UNIQUE DEFERRABLE);
 CREATE INDEX ON word USING gin (w);
