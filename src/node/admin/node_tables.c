@@ -363,8 +363,12 @@ static enum status read_body(struct table_change *c, struct bytes body, struct e
 static void submit_if_allowed(struct shard *s, struct http_exchange *x, const struct http_request *r,
                               struct table_change *c)
 {
-    if (node_http_allows(s, x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER))
+    if (node_http_allows(s, x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER)) {
         submit(s, x, c, false);
+    } else {
+        buf_deinit(&c->tenants);
+        borders_deinit(&c->borders);
+    }
 }
 
 static void change(struct shard *s, struct http_exchange *x, const struct http_request *r, enum table_verb verb)

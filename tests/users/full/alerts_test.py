@@ -109,8 +109,9 @@ def hot_key(node):
 
 def too_few_replicas(cluster):
     cairn(cluster.nodes[0], "moves", "pause")
-    cluster.new_node().start()
-    cluster.new_node().start()
+    for count in (2, 3):  # one after the other, so that their ids are in this order
+        cluster.new_node().start()
+        wait_until(lambda: len(cluster.nodes[0].status().get("nodes", [])) == count, "the node has joined")
     expect(cluster.nodes[0], ("TooFewReplicas", None))
     cairn(cluster.nodes[0], "moves", "resume")
     expect(cluster.nodes[0])
