@@ -103,7 +103,9 @@ SQL = {
                      "COMMENT ON TABLE gone IS ''", "DROP TABLE gone", "ALTER TABLE gone ADD y int",
                      "ALTER TABLE gone RENAME TO y", "ALTER TABLE gone SET SCHEMA public", "ANALYZE t",
                      "CREATE DATABASE cairn"], OWN),
-    "SELECT * FROM cairn.locks": CLUSTER_READ,
+    "SELECT * FROM cairn.entries('default')": READ,
+    **dict.fromkeys(["SELECT * FROM cairn.locks", "SELECT * FROM cairn.entries('bucket')", "TABLE other_entries"],
+                    CLUSTER_READ),
     **dict.fromkeys(["DROP DATABASE gone", "CREATE ROLE root", "ALTER ROLE gone PASSWORD 'x'", "DROP ROLE gone",
                      "GRANT SELECT ON t TO gone", "REVOKE SELECT ON t FROM gone", "GRANT root TO gone",
                      "SELECT pg_cancel_backend(1)"], ADMIN),
@@ -134,6 +136,11 @@ def walk_http(clients):
         method, path = route.split()
         target = f"{path}?name=absent&key=k&id=999&from=never"
         judge(route, allowed, clients, lambda c: c.http(method, target, BODIES.get(route))[0] in (401, 403))
+    for route in ("GET /api/jobs", "POST /api/jobs", "GET /api/jobs/9", "GET /api/jobs/9/logs",
+                  "POST /api/jobs/9/cancel"):  # where jobs are not allowed, an administrator gets 403 too
+        method, path = route.split()
+        judge(route, ADMIN, clients,
+              lambda c: bool(re.search(b"needs a login|lacks the grant", c.http(method, path, {})[1])))
     judge("an unknown route", LOGIN, clients, lambda c: c.http("GET", "/api/absent")[0] == 401)
 
 
@@ -190,6 +197,7 @@ def walk_files(clients):
 
 def walk_sql(clients):
     assert "CREATE VIEW" in clients["root"].psql("CREATE TABLE t (id serial, x int)", "CREATE VIEW v AS TABLE t")
+    assert "CREATE VIEW" in clients["root"].psql("CREATE VIEW other_entries AS SELECT key FROM cairn.entries('bucket')")
     for user, client in clients.items():
         output = client.psql(*(text for statement in SQL for text in (statement, "ROLLBACK", r"\warn ====")))
         answers = output.split("====")[:-1] if user in READ else ["42501"] * len(SQL)
@@ -197,6 +205,10 @@ def walk_sql(clients):
         assert len(answers) == len(SQL), output
         for (statement, allowed), answer in zip(SQL.items(), answers):
             judge(statement, allowed, {user: client}, lambda _: "42501" in answer)
+    root, guest = clients["root"], clients["watcher"]
+    root.psql("GRANT CONNECT ON DATABASE cairn TO watcher")
+    last_value = "SELECT last_value IS NOT NULL FROM pg_sequences"
+    assert (root.psql(last_value), guest.psql(last_value)) == ("t\n", "f\n")
 
 
 def create_users(node):

@@ -3,6 +3,7 @@
  *
  * The keys are listed first, and then read in pages. A page is read in a data session of its own, so that it takes no
  * locks and shows the newest values. */
+#include "data/access/access.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "query/func/func_internal.h"
@@ -33,10 +34,22 @@ static void add_key(void *ctx, struct bytes key)
     listing->keys[listing->key_count++] = bytes_of(arena_copy(listing->arena, key.p, key.n), key.n);
 }
 
+/* A key-value table belongs to no database, so the caller needs the grant itself, also through a view. */
+static bool may_read(struct call *call, struct bytes name)
+{
+    struct sql_session *session = call->context->session;
+    struct access_object table = {ON_TABLE, arena_printf(call->state_arena, "%.*s", (int)name.n, (const char *)name.p)};
+    struct error refusal;
+    enum status st = access_check(data_access(data_of(session->data)), session->principal, table, MAY_READ, &refusal);
+    return st == ST_OK ||
+           sql_fail(call->context->error, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", refusal.text);
+}
+
 static bool list_keys(struct call *call, const struct value *args, struct listing *listing)
 {
     struct sql_session *session = call->context->session;
     struct bytes name = value_view(args[0]), pattern = call->argument_count > 1 ? value_view(args[1]) : BYTES_LIT("*");
+    if (!may_read(call, name)) return false;
     *listing = (struct listing){.arena = call->state_arena, .error = call->context->error};
     listing->rows = ARENA_ARRAY(listing->arena, struct value, PAGE_KEYS * COLUMN_COUNT);
     enum status st = data_table(session->data, name, &listing->table, &session->data_error);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
 #include "query/func/func_internal.h"
+#include "query/session/privileges.h"
 #include "query/session/session.h"
 #include "query/system/system_internal.h"
 
@@ -457,6 +458,13 @@ bool pg_indexes_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+static bool may_see_last_value(struct system_scan *scan, const struct relation *sequence)
+{
+    struct sql_error ignored;
+    return privileges_check_relation(scan->session, sequence, MAY_READ, &ignored) ||
+           privileges_check_relation(scan->session, sequence, MAY_INSERT, &ignored);
+}
+
 bool pg_sequences_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
@@ -475,7 +483,7 @@ bool pg_sequences_rows(struct system_scan *scan)
         row_int(scan, "increment_by", sequence->increment);
         row_int(scan, "cycle", sequence->cycle);
         row_int(scan, "cache_size", sequence->cache);
-        if (called) row_int(scan, "last_value", last);
+        if (called && may_see_last_value(scan, object)) row_int(scan, "last_value", last);
         row_end(scan);
     }
     return !scan->failed;
