@@ -3,7 +3,6 @@
  *
  * Every step can be repeated, and two that resolve one transaction at the same time do no harm. */
 #include "base/mem.h"
-#include "base/mutation.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
@@ -46,7 +45,7 @@ bool resolution_run(struct resolution *r)
     bool reached = true;
     while (r->participants.n != 0) reached = resolve_round(r) && reached;
     buf_deinit(&r->participants);
-    if (!r->has_decision || (!reached && !MUTATION("txn_decision_forgotten_early"))) return reached;
+    if (!r->has_decision || !reached) return reached;
     struct call forget;
     call_init(&forget, &r->decider, TXN_OP_FORGET, header_of(r));
     call_send(r->data, &forget);

@@ -158,7 +158,6 @@ static hlc_t txn_above(const struct op *op)
 {
     struct reader body = reader_of(op->body);
     struct txn_header header;
-    if (op->opcode == TXN_OP_COMMIT && MUTATION("txn_commit_ts_too_low")) return 0;
     return txn_header_get(&body, &header) ? header.above : 0;
 }
 

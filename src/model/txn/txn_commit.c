@@ -8,6 +8,7 @@
  * SETTLE asks the decider for the outcome, and aborts the attempt if there is none. A COMMIT must not succeed after that, although
  * the abort is forgotten in the end. So a COMMIT names either its record at the decider (`opened`), which an abort destroys, or a
  * deadline (`not_after`), until which the abort is remembered. */
+#include "base/mutation.h"
 #include "model/txn/txn_internal.h"
 
 static struct txn_record new_record(const struct txn_run *run)
@@ -153,7 +154,8 @@ static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
         enum status st = view->get(view->ctx, row, &stored);
         if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
         buf_put_bytes(items, stored);
-        st = txn_piece_apply(run, buf_view(items), record->commit_ts, record->flags);
+        st = txn_piece_apply(run, buf_view(items),
+                             MUTATION("txn_commit_ts_too_low") ? record->prepare_ts : record->commit_ts, record->flags);
         if (st != ST_OK) return st;
     }
     view->del(view->ctx, row);

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 
-import redis
+import redis  # type: ignore[import]
 from celery import Celery
 
 URL = os.environ["REDIS_URL"]

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 
-import redis
+import redis  # type: ignore[import]
 from rq import Queue
 
 connection = redis.Redis.from_url(os.environ["REDIS_URL"])
