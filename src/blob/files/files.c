@@ -352,7 +352,7 @@ enum { DELETE_BATCH = 64 }; /* manifests read at a time */
 static enum status delete_batch(struct blob_client *c, const struct deletion *d, const char **paths, size_t count)
 {
     struct buf storage[DELETE_BATCH] = {0}, released = {0};
-    struct bytes keys[DELETE_BATCH];
+    struct bytes keys[DELETE_BATCH] = {{0}};
     struct data_value values[DELETE_BATCH];
     for (size_t i = 0; i < count; i++)
         keys[i] = name_key(ROW_FILE, (struct file_name){d->bucket, paths[i]}, "", &storage[i]);

@@ -14,7 +14,7 @@
 static enum status drop_unnamed(struct blob_client *c, const struct volume_record *records, size_t count)
 {
     uint8_t storage[PAGE_ROWS][CHUNK_KEY_BYTES];
-    struct bytes keys[PAGE_ROWS];
+    struct bytes keys[PAGE_ROWS] = {{0}};
     struct data_value values[PAGE_ROWS];
     bool uploading[PAGE_ROWS] = {0};
     for (size_t i = 0; i < count; i++) {
