@@ -4,18 +4,11 @@
 
 enum { PARTITION = 2 };
 
-/* Does the replica answer a read at once? The engine's twin says at times that a row is not in memory: so it is asked often. */
 static bool answers(struct rig *g, unsigned node, struct bytes body, struct consistency *c)
 {
     struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_EXISTS, .flags = OP_READ, .body = body};
     struct buf out = {0};
-    bool read = false;
-    for (unsigned i = 0; i < 20 && !read; i++) {
-        world_enter(g->c->servers[node].machine);
-        read = replica_read_now(host_replica(host_of(g, node), PARTITION), &op, c, &out);
-        world_leave(g->w);
-        if (!read) world_run(g->w, NS_PER_MS);
-    }
+    bool read = reads_at_once(g, &g->c->servers[node], host_replica(host_of(g, node), PARTITION), &op, c, &out);
     buf_deinit(&out);
     return read;
 }

@@ -223,6 +223,11 @@ static void test_very_slow_disks(void **state)
 #endif
 }
 
+static bool all_were_given(struct bed *b)
+{
+    return replica_on(b->driver, GIVER)->counters.handover.state == HANDOVER_GIVEN;
+}
+
 /* One stream gets `per_s` entries a second until the table names the writers. `before`: the entries that it has at first. */
 static void outrun(struct bed *b, uint64_t seed, unsigned before, unsigned per_s)
 {
@@ -233,6 +238,7 @@ static void outrun(struct bed *b, uint64_t seed, unsigned before, unsigned per_s
     run_until(b, all_added);
     syncs_take(b, 60 * NS_PER_MS);
     console_send(&b->d.at[1], ways[0][1], 1);
+    if (before == 1) run_until(b, all_were_given); /* so that the writer does not race the first pass */
     while (!names_the_writers(b)) {
         assert_true(b->sent < before + 25 * per_s);
         for (unsigned i = 0; i < per_s / 100; i++) add(b, 0, value);

@@ -64,6 +64,24 @@ static inline struct host *host_of(struct rig *g, unsigned node)
     return g->c->servers[node].node->shards[0].hosts[0];
 }
 
+/* Whether the replica answers a read at once. The engine's twin says at times that a row is not in memory: then it is fetched. */
+static inline bool reads_at_once(struct rig *g, struct sim_server *s, struct replica *r, const struct op *op,
+                                 struct consistency *c, struct buf *out)
+{
+    bool read = false;
+    for (unsigned i = 0; i < 200 && !read; i++) {
+        world_enter(s->machine);
+        buf_clear(&r->host->stage.missing);
+        read = replica_read_now(r, op, c, out);
+        bool missing = !read && r->host->stage.missing.n != 0;
+        if (missing) host_fetch(r, buf_view(&r->host->stage.missing), buf_view(&r->host->stage.missing_hi));
+        world_leave(g->w);
+        if (!read && !missing && i >= 20) break;
+        if (!read) world_run(g->w, NS_PER_MS);
+    }
+    return read;
+}
+
 static inline unsigned leader_of(struct rig *g, uint64_t partition_id)
 {
     for (unsigned i = 0; i < g->c->count; i++) {

@@ -25,14 +25,7 @@ static bool is_there(struct rig *g, const char *key)
     struct bytes name = bytes_str(key);
     kv_build_keys(&body, &name, 1);
     op.body = buf_view(&body);
-    bool read = false;
-    for (unsigned i = 0; i < 20 && !read; i++) { /* the engine's twin says at times that a row is not in memory */
-        world_enter(s->machine);
-        read = replica_read_now(replica_on(s, PARTITION), &op, &(struct consistency){0}, &out);
-        world_leave(g->w);
-        if (!read) world_run(g->w, NS_PER_MS);
-    }
-    assert_true(read);
+    assert_true(reads_at_once(g, s, replica_on(s, PARTITION), &op, &(struct consistency){0}, &out));
     struct reader in = reader_of(buf_view(&out));
     struct result value = {0};
     assert_true(result_next(&in, &value) && value.tag == 'i');
