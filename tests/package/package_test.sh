@@ -31,8 +31,9 @@ completions() { # WORD …
 }
 [[ $(completions rest) == restore && $(completions node dr) == drain && $(completions load x --pre) == --prefix ]]
 
-# With every example in it switched on, the configuration file is still valid. Flags move the node to this test.
-sed 's/^#\([a-z-]* = \)/\1/' root/etc/cairn/cairn.conf | grep -v -e '^join' -e '^advertise' >all.conf
+# With every example switched on that needs no other machine or file, the configuration is still valid.
+# Flags move the node to this test.
+sed 's/^#\([a-z-]* = \)/\1/' root/etc/cairn/cairn.conf | grep -v -e '^join' -e '^advertise' -e '^tls' >all.conf
 printf 'id,name\n1,Ada\n' >people.csv
 # shellcheck disable=SC2016 # the inner shell expands them
 CAIRN_CONFIG=$work/all.conf "$repository/tests/lib/cluster.py" "$cairn" bash -ec '
