@@ -43,7 +43,7 @@ def rate(report: str) -> float:
 
 
 def bench(cluster: Cluster, seconds: int, *options: object) -> float:
-    return rate(output(cluster.binary, "bench", "--address", addresses(cluster), "--route", "leader", "--clients", 64,
+    return rate(output(cluster.binary, "bench", "--address", addresses(cluster), "--clients", 64,
                        "--duration", f"{seconds}s", "--json", "--quiet", *options))
 
 
@@ -85,10 +85,15 @@ def transfers(arguments: argparse.Namespace) -> None:
 
 
 def uncached(arguments: argparse.Namespace) -> None:
-    options = ["--shards", "1", "--rows-memory", "208MiB", "--engine-cache", "32MiB", "--split-load", "0"]
-    with Cluster(arguments.cairn, 3, options) as cluster:
-        bench(cluster, 1, "--keys", arguments.keys, "--fill", "--pipeline", 64, "--read-percent", 100)
-        rounds = [[bench(cluster, arguments.seconds, "--keys", keys, "--read-percent", 100)
+    with Cluster(arguments.cairn, 3, ["--shards", "1", "--split-load", "0"]) as cluster:
+        bench(cluster, 1, "--keys", arguments.keys, "--route", "map", "--fill", "--read-percent", 100)
+        for node in cluster.nodes:  # only now the caches become small: filling with them takes far longer
+            node.stop()
+            node.options += ["--rows-memory", "208MiB", "--engine-cache", "32MiB"]
+            node.start()
+            node.wait_ready()
+            cluster.wait_healthy()
+        rounds = [[bench(cluster, arguments.seconds, "--keys", keys, "--route", "map", "--read-percent", 100)
                    for keys in (10000, arguments.keys)] for _ in range(ROUNDS)]
     cached, all_keys = (statistics.median(column) for column in zip(*rounds))
     print(f"GETs a second: cached {cached:,.0f}; "
