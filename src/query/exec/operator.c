@@ -24,6 +24,7 @@ static const struct operator_class *const classes[] = {
     [PLAN_UPDATE] = &change_operator,
     [PLAN_DELETE] = &change_operator,
     [PLAN_INSERT] = &insert_operator,
+    [PLAN_SOURCE] = &source_operator,
 };
 
 void execution_init(struct execution *execution, struct sql_session *session, const struct finished_plan *plan,

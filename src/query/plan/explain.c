@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "query/exec/split_source.h"
+
 struct printer {
     struct builder *builder;
     const struct explain_options *options;
@@ -154,6 +156,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     switch (plan->kind) {
     case PLAN_SCAN:
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
+    case PLAN_SOURCE: return plan->source->class->name;
     case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";
     case PLAN_AGGREGATE: return plan->keys.count == 0 ? "Aggregate" : "HashAggregate";
     case PLAN_SORT: return plan->exprs.count == 0 ? "Sort" : "Top-N Sort";
@@ -170,6 +173,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
 static const char *source_name(const struct plan *plan)
 {
     if (plan->kind == PLAN_SCAN) return plan->scan->relation->name;
+    if (plan->kind == PLAN_SOURCE) return plan->source->title;
     if (plan->kind == PLAN_CTE_SCAN || plan->kind == PLAN_WORK_SCAN) return plan->cte->name;
     return plan->target_count != 0 && plan->kind != PLAN_LOCK ? plan->targets[0].relation->name : NULL;
 }

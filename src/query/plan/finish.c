@@ -168,9 +168,9 @@ static void note_scan(struct finisher *finisher, struct plan *plan, struct colum
 {
     bool *wanted = ARENA_ARRAY(finisher->builder->arena, bool, plan->produces.count);
     for (size_t i = 0; i < plan->produces.count; i++) wanted[i] = column_set_has(needed, plan->produces.ids[i]);
-    plan->scan->wanted = wanted;
+    *(plan->kind == PLAN_SCAN ? &plan->scan->wanted : &plan->source->wanted) = wanted;
     finisher->scan_count++;
-    finisher->has_point_scan |= plan->scan->point;
+    finisher->has_point_scan |= plan->kind == PLAN_SCAN && plan->scan->point;
 }
 
 static struct plan *finish(struct finisher *finisher, struct plan *plan, struct column_set required)
@@ -183,7 +183,7 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
     struct column_set needed = needed_of_inputs(finisher, plan, required);
     for (size_t i = 0; i < plan->input_count; i++) plan->inputs[i] = finish(finisher, plan->inputs[i], needed);
     if (builder->failed) return plan;
-    if (plan->kind == PLAN_SCAN) note_scan(finisher, plan, needed);
+    if (plan->kind == PLAN_SCAN || plan->kind == PLAN_SOURCE) note_scan(finisher, plan, needed);
 
     struct column_list working = working_columns(builder->arena, plan);
     place_exprs(finisher, plan, working);

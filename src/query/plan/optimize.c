@@ -346,7 +346,8 @@ static struct plan *optimize_leaf(struct planner *planner, const struct plan *lo
         if (cte->finished == NULL) cte->finished = optimize(planner, cte->plan, no_conditions, no_goal);
         plan->rows = cte->finished->rows;
     }
-    plan->cost = plan->rows * COST_OPERATOR;
+    if (logical->kind == PLAN_SOURCE) plan->rows = estimate_clamp(logical->source->rows);
+    plan->cost = plan->rows * (logical->kind == PLAN_SOURCE ? 1 : COST_OPERATOR);
     return plan;
 }
 
@@ -381,6 +382,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         plan = optimize_leaf(planner, logical);
         break;
     case PLAN_VALUES:
+    case PLAN_SOURCE:
     case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
     case PLAN_EXPAND:
         plan = optimize_through(planner, logical, &conditions, logical->inputs[0]->outputs, no_goal);

@@ -106,6 +106,7 @@ struct plan *plan_copy(struct builder *builder, const struct plan *plan)
     copy->calls = copy_items(builder, plan->calls, plan->call_count, sizeof *plan->calls);
     for (size_t i = 0; i < plan->call_count; i++) copy->calls[i].args = copy_exprs(builder, plan->calls[i].args);
     copy->targets = copy_items(builder, plan->targets, plan->target_count, sizeof *plan->targets);
+    if (plan->source != NULL) copy->source = arena_copy(builder->arena, plan->source, sizeof *plan->source);
     if (plan->scan != NULL) {
         copy->scan = arena_copy(builder->arena, plan->scan, sizeof *plan->scan);
         copy->scan->keys = copy_items(builder, plan->scan->keys, plan->scan->key_count, sizeof *plan->scan->keys);

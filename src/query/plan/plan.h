@@ -38,6 +38,7 @@ enum plan_kind {
     /* exprs: the new row, then for ON CONFLICT DO UPDATE the updated row, whose condition is the filter. Produces the
      * stored row, then for DO UPDATE the row `excluded`. */
     PLAN_INSERT,
+    PLAN_SOURCE, /* produces the columns of `source` */
 };
 
 enum join_kind { JOIN_INNER, JOIN_LEFT, JOIN_RIGHT, JOIN_FULL, JOIN_SEMI, JOIN_ANTI };
@@ -112,6 +113,15 @@ struct scan {
     const bool *wanted;
 };
 
+/* See exec/split_source.h. */
+struct source_scan {
+    const struct split_source *class;
+    struct bytes description;
+    const char *title; /* for EXPLAIN */
+    double rows;       /* estimated */
+    const bool *wanted;
+};
+
 /* A table whose rows an operator locks or changes. */
 struct plan_target {
     const struct relation *relation;
@@ -146,6 +156,7 @@ struct plan {
     size_t call_count;
 
     struct scan *scan;
+    struct source_scan *source;
     struct cte *cte;
     enum join_kind join;
     enum join_method method;
