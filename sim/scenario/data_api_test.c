@@ -61,7 +61,7 @@ static void start(struct rig *g, uint64_t seed)
         world_run(g->w, NS_PER_S);
     }
     assert_int_equal(partition_count(g, a.table, &id), 2);
-    world_run(g->w, 20 * NS_PER_S); /* until the leaders are balanced: a transfer loses locks */
+    world_run(g->w, 20 * NS_PER_S); /* until the leaders are balanced */
 }
 
 static uint64_t records(struct rig *g)

@@ -93,23 +93,46 @@ void calls_run(struct data *d, struct call *calls, size_t count)
     for (struct call *c = calls; c < calls + count; c++) decode_answer(c);
 }
 
-static void on_sent_answered(struct request *r)
+struct sent_call {
+    struct data *data;
+    struct call call;
+    struct point end;
+};
+
+/* Sends the same op to the partition after the one that has answered. */
+static void send_on(struct sent_call *sent)
 {
-    struct call *c = CONTAINER_OF(r, struct call, request);
-    call_deinit(c);
-    mem_free(c);
+    const struct request *r = &sent->call.request;
+    struct reader in = reader_of(buf_view(&r->body));
+    struct txn_header header;
+    struct call next;
+    if (!txn_header_get(&in, &header) || point_compare(&r->seen_hi, &header.at) <= 0) return;
+    call_init(&next, &(struct txn_address){r->table, sent->call.rows, r->seen_hi}, r->opcode, header);
+    buf_put_bytes(&next.request.body, reader_bytes(&in, reader_left(&in)));
+    call_send_up_to(sent->data, &next, &sent->end);
 }
 
-void call_send(struct data *d, struct call *c)
+static void on_sent_answered(struct request *r)
+{
+    struct sent_call *sent = CONTAINER_OF(r, struct sent_call, call.request);
+    if (r->status == ST_OK && point_compare(&r->seen_hi, &sent->end) < 0) send_on(sent);
+    call_deinit(&sent->call);
+    mem_free(sent);
+}
+
+void call_send_up_to(struct data *d, struct call *c, const struct point *end)
 {
     if (d->stopping || table_is_gone(d, c)) {
         call_deinit(c);
         return;
     }
-    struct call *kept = mem_copy(c, sizeof *c);
-    kept->request.done = on_sent_answered;
-    gate_submit(d->gate, &kept->request);
+    struct sent_call *sent = mem_alloc(sizeof *sent);
+    *sent = (struct sent_call){d, *c, *end};
+    sent->call.request.done = on_sent_answered;
+    gate_submit(d->gate, &sent->call.request);
 }
+
+void call_send(struct data *d, struct call *c) { call_send_up_to(d, c, &c->request.at); }
 
 enum status call_error(const struct call *c, struct error *err)
 {

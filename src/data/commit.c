@@ -466,7 +466,9 @@ static void forget_sites_of_participants(struct commit *c, bool decider_too)
     size_t kept = 0;
     for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++) {
         size_t p = find_participant(c, sites[i].address.table, &sites[i].address.at);
-        if (p == NONE || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
+        bool is_whole = p != NONE && point_compare(&participant(c, p)->lo, &sites[i].lo) <= 0 &&
+                        point_compare(&participant(c, p)->hi, &sites[i].hi) >= 0; /* else it has been split */
+        if (!is_whole || !(participant(c, p)->sent || (decider_too && p == c->decider))) sites[kept++] = sites[i];
     }
     t->sites.n = kept * sizeof *sites;
 }

@@ -58,6 +58,7 @@ struct table_ref {
 struct site {
     struct txn_address address;
     uint64_t partition_id;
+    struct point lo, hi; /* its bounds when the locks were taken: they follow their keys in a split */
 };
 
 struct guard {
@@ -148,6 +149,8 @@ void call_deinit(struct call *c);
 void calls_run(struct data *d, struct call *calls, size_t count);
 /* Sends a call without waiting for its answer, and deinits it. Needs no fiber. */
 void call_send(struct data *d, struct call *c);
+/* The same, for the partition that it is addressed to and those that follow, up to `end`. */
+void call_send_up_to(struct data *d, struct call *c, const struct point *end);
 /* The status of a call that failed, or whose verdict the caller does not handle itself. */
 enum status call_error(const struct call *c, struct error *err);
 /* Runs one request of any kind, and waits for it; its result is appended to out_result. */

@@ -8,13 +8,18 @@
 #define PIN_AFTER_NS (2 * NS_PER_S)   /* a younger snapshot is covered by the table's retention */
 #define PIN_MAX_MS   (3600ull * 1000) /* an older one is not pinned any more, and soon too old */
 
-static void send_alive(struct txn *t, const struct txn_address *to, hlc_t pin)
+static void send_alive(struct txn *t, const struct txn_address *to, const struct point *end, hlc_t pin)
 {
     struct call c;
     call_init(&c, to, TXN_OP_ALIVE, (struct txn_header){.owner = t->owner});
     txn_waiter_put(&t->waiter, &c.request.body);
     buf_put_varint(&c.request.body, pin);
-    call_send(t->data, &c);
+    call_send_up_to(t->data, &c, end);
+}
+
+static struct txn_address site_start(const struct site *site)
+{
+    return (struct txn_address){site->address.table, site->address.rows, site->lo};
 }
 
 /* The oldest timestamp whose history the transaction needs; 0: none that it may pin. */
@@ -33,8 +38,11 @@ static hlc_t oldest_needed(const struct txn *t)
 void heartbeat_send(struct txn *t)
 {
     hlc_t pin = oldest_needed(t);
-    for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++)
-        send_alive(t, &ARRAY_OF(struct site, t->sites)[i].address, pin);
+    for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++) {
+        const struct site *site = &ARRAY_OF(struct site, t->sites)[i];
+        struct txn_address to = site_start(site);
+        send_alive(t, &to, &site->hi, pin);
+    }
 }
 
 static void send_pins(struct txn *t)
@@ -44,10 +52,10 @@ static void send_pins(struct txn *t)
         struct table_ref table;
         struct point at, end;
         if (txn_table(t, ARRAY_OF(uint32_t, t->pinning)[i], &table, NULL) != ST_OK) continue;
-        for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;
-             at = table_partition(t->data, &table, &at).hi) {
+        for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;) {
             struct txn_address to = table_address(&table, &at);
-            send_alive(t, &to, pin);
+            at = table_partition(t->data, &table, &at).hi;
+            send_alive(t, &to, &at, pin);
         }
     }
 }
@@ -79,13 +87,15 @@ static void start_beating(struct txn *t)
 
 void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)
 {
-    struct site site = {table_address(table, at), table_partition(t->data, table, at).id};
+    struct partition_ref partition = table_partition(t->data, table, at);
+    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi};
     struct site *sites = ARRAY_OF(struct site, t->sites);
     size_t count = LENGTH_OF(struct site, t->sites);
     start_beating(t);
     for (size_t i = count; i-- != 0;) {
         if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
         site = sites[i];
+        if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
         sites[i] = sites[count - 1];
         sites[count - 1] = site;
         return;
@@ -104,10 +114,11 @@ void heartbeat_add_pin(struct txn *t, uint32_t table)
 void heartbeat_release_sites(struct txn *t)
 {
     for (size_t i = 0; i < LENGTH_OF(struct site, t->sites); i++) {
+        const struct site *site = &ARRAY_OF(struct site, t->sites)[i];
+        struct txn_address to = site_start(site);
         struct call c;
-        call_init(&c, &ARRAY_OF(struct site, t->sites)[i].address, TXN_OP_RELEASE,
-                  (struct txn_header){.owner = t->owner});
-        call_send(t->data, &c);
+        call_init(&c, &to, TXN_OP_RELEASE, (struct txn_header){.owner = t->owner});
+        call_send_up_to(t->data, &c, &site->hi);
     }
     buf_clear(&t->sites);
 }

@@ -184,7 +184,7 @@ static bool queues_empty(const struct queues *qs)
     return qs->batch_count == 0 && list_empty(&qs->pending) && list_empty(&qs->flights) && list_empty(&qs->answers) &&
            qs->holds.count == 0 && qs->holds_at.n == 0 && qs->history_at.n == 0 && qs->reads_by_id.count == 0 &&
            qs->reads_out == 0 && list_empty(&qs->waits) && list_empty(&qs->awaits) && list_empty(&qs->prefetches) &&
-           qs->windows_dirty.count == 0 && qs->read_entries == NULL && qs->txn == NULL;
+           qs->windows_dirty.count == 0 && qs->read_entries == NULL && qs->txn == NULL && qs->handed_locks.n == 0;
 }
 
 static void queues_free(struct queues *qs)
@@ -202,6 +202,7 @@ static void queues_free(struct queues *qs)
     buf_deinit(&qs->history_at);
     buf_deinit(&qs->batch);
     buf_deinit(&qs->hints);
+    buf_deinit(&qs->handed_locks);
     mem_free(qs->batch_requests);
     mem_free(qs);
 }
@@ -739,8 +740,9 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
     struct raft_config next;
     if (now >= r->change_retry_ns && next_config(r, &view, wanted, &next)) {
         if (needs_unfit(r, &next, now)) return RECONCILED_NOT_YET;
+        if (!config_has_role(&next, r->replica_id, RAFT_VOTER) && !txn_leader_hand_over(r)) return RECONCILED_NOT_YET;
         spare_replay(r);
-        change_config(r, &view, &next, now);
+        change_config(r, &view, &next, host_now(r->host));
         return RECONCILED_NOT_YET;
     }
     bool fenced = r->host->liveness.clock_off && view.config->count > 1;
@@ -757,8 +759,9 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
         if (peer == NULL || peer->from_until_ns <= now || peer->clock_off ||
             !raft_peer_progress(r->raft, preferred, &p) || p.match < view.commit || !admit_try(r, now))
             return done;
+        if (!txn_leader_hand_over(r)) return RECONCILED_NOT_YET;
         r->transfer_retry_ns = now + TRANSFER_AGAIN_NS;
-        if (raft_transfer(r->raft, now, preferred, &err) == ST_OK) host_wake(r);
+        if (raft_transfer(r->raft, host_now(r->host), preferred, &err) == ST_OK) host_wake(r);
     }
     return done;
 }
@@ -779,8 +782,8 @@ bool replica_hand_over(struct replica *r)
     if (view.transferring) return true;
     uint64_t best = successor(r, view.config, now);
     if (registers && !is_fit_to_lead(r, view.config, best)) return false;
-    if (best != 0 && !admit_try(r, now)) return true;
-    if (best == 0 || raft_transfer(r->raft, now, best, &err) != ST_OK) return false;
+    if (best != 0 && (!admit_try(r, now) || !txn_leader_hand_over(r))) return true;
+    if (best == 0 || raft_transfer(r->raft, host_now(r->host), best, &err) != ST_OK) return false;
     host_wake(r);
     return true;
 }

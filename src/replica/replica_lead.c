@@ -127,7 +127,7 @@ enum status replica_submit(struct replica *r, struct replica_request *q)
     if (view.transferring) return ST_NOT_LEADER;
     if (!point_in(&q->at, &r->lo, replica_serves_to(r))) return ST_MOVED;
     if (loss_unknown_to_gate(r, &q->consistency)) return ST_BUSY;
-    if (q->op.n >= 3 && txn_leader_too_early(r, get_u16(q->op.p + 1))) return ST_BUSY;
+    if (q->op.n >= 3 && txn_leader_is_busy(r, get_u16(q->op.p + 1))) return ST_BUSY;
     enum status space = q->kind == REPLICA_WRITE ? space_admit(r, q) : ST_OK;
     if (space != ST_OK) return space;
     begin_request(r, q);
@@ -703,7 +703,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
 {
     uint64_t began, ended;
     c->generation = replica_generation(r);
-    if (txn_op_uses_locks(op->opcode) || txn_leader_too_early(r, op->opcode)) return false;
+    if (txn_op_uses_locks(op->opcode) || txn_leader_is_busy(r, op->opcode)) return false;
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);

@@ -21,6 +21,7 @@ enum entry_kind {
     ENTRY_SPLIT = 6, /* the partition ends at a slot from here on, and another begins there */
     ENTRY_CLOSE = 7, /* nothing is served from here on: its neighbour is to take it over (replica/merge.c) */
     ENTRY_MERGE = 8, /* the partition has its closed neighbour's places, too */
+    ENTRY_LOCKS = 9, /* the leader's row locks, for whoever serves the keys next (replica/txn/txn_leader.c) */
 };
 
 /* What budgets count for an entry beside its data. Fixed, so that they mean the same on every build. */

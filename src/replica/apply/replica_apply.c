@@ -12,6 +12,7 @@
 #include "model/result.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
+#include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
 /* What an entry has done so far, so that it can be undone. Running it touches nothing else of the replica but its outcome
@@ -499,7 +500,10 @@ static bool apply_entry(struct replica *r, const struct entry *e)
         host_takes_slots(r);
     }
     switch (e->kind) {
-    case ENTRY_NOOP: break;
+    case ENTRY_NOOP:
+        if (e->size != 0) txn_leader_term_begins(r, e->term);
+        break;
+    case ENTRY_LOCKS: txn_leader_apply_locks(r, entry_data(e)); break;
     case ENTRY_CONF: apply_config(r, e); break;
     case ENTRY_OPS: st = e->size > r->host->limits.put_bytes_per_turn ? run_large(r, e) : apply_ops(r, e); break;
     case ENTRY_SCRUB:

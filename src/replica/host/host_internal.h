@@ -170,7 +170,9 @@ struct queues {
     struct buf history_at;                        /* … and that for history rows */
     uint64_t history_seen, history_round_applied; /* in this round; applied at its beginning */
 
-    struct txn_leader *txn; /* NULL: it has seen no transaction lately */
+    struct txn_leader *txn;  /* NULL: it has seen no transaction lately */
+    struct buf handed_locks; /* the data of an ENTRY_LOCKS that the next leader has yet to take over */
+    uint64_t handed_ns;      /* when that was applied */
 
     struct list reads; /* waiting for raft_read, a fetch, or applied to catch up; by id */
     struct map reads_by_id;

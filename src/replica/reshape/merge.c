@@ -168,7 +168,7 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
     bool flushed = r->split_index == 0,
          ready = r->ready_epoch == epoch && host_now(r->host) < r->ready_ns + READY_FOR_NS;
     if (!flushed || !ready || r->closing || view.transferring || r->applied_term != view.term) return true;
-    if (!txn_leader_drained(r)) return true;
+    if (!txn_leader_drained(r) || !txn_leader_hand_over(r)) return true;
     buf_put_u64(&data, epoch);
     buf_put_u64(&data, left_id);
     r->closing = split_propose(r, ENTRY_CLOSE, &data);
@@ -289,6 +289,7 @@ static void take_over(struct replica *r, const struct entry *e, const struct mer
     diag(DIAG_INFO, "partition.merged partition=%llu replica=%llu index=%llu with=%llu",
          (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index,
          (unsigned long long)m->right_id);
+    if (right != NULL) txn_leader_merged(r, right);
     if (right != NULL) host_retire(right, r);
     host_flush_soon(h); /* the catalog is told once it is durable */
 }

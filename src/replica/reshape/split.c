@@ -324,7 +324,8 @@ bool replica_want_split(struct replica *r, const struct replica_split *wanted)
     if (point_compare(&r->hi, &wanted->at) <= 0) return false; /* it has happened */
     if (r->barrier != NULL || !members_fit(&view, &wanted->child)) return true;
     if (r->counting != NULL) {
-        if (r->counting->done && !r->counting->running && txn_leader_drained(r)) propose_split(r, wanted);
+        if (r->counting->done && !r->counting->running && txn_leader_drained(r) && txn_leader_hand_over(r))
+            propose_split(r, wanted);
     } else if (r->marked_term != view.term && propose_mark(r, wanted)) {
         r->marked_term = view.term;
     }
@@ -449,6 +450,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     else windows_copy(&begins.windows, &r->windows);
     struct replica *child = host_add_child(h, &spec, &begins, &err);
     if (child == NULL) return err.status;
+    txn_leader_split(r, child);
     if (replica_leads(r)) {
         child->born_ns = host_now(h);
         raft_campaign(child->raft, child->born_ns);

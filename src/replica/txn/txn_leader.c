@@ -13,20 +13,24 @@
 #include "replica/txn/txn_leader.h"
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
 #include "replica/host/host_internal.h"
 #include "replica/txn/lock_table.h"
 
-#define TICK_NS        (50 * NS_PER_MS)
-#define POLL_NS        (250 * NS_PER_MS)
-#define LEASE_NS       (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
-#define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
-#define IDLE_NS        NS_PER_S
-#define DRAIN_NS       (300 * NS_PER_MS)
-#define DRAIN_PAUSE_NS NS_PER_S
-#define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
-#define LISTED_MAX     1000u
+#define TICK_NS          (50 * NS_PER_MS)
+#define POLL_NS          (250 * NS_PER_MS)
+#define LEASE_NS         (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
+#define SUSPECT_NS       (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
+#define IDLE_NS          NS_PER_S
+#define DRAIN_NS         (300 * NS_PER_MS)
+#define DRAIN_PAUSE_NS   NS_PER_S
+#define CLAIMED_ITEMS    256u /* of a piece: later ones wait for others' locks, but take none */
+#define LISTED_MAX       1000u
+#define HOLD_NS          (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+#define HANDED_FOR_NS    (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
+#define HANDED_BYTES_MAX (8u << 20)
 
 /* A transaction that this leader has heard of. */
 struct holder {
@@ -49,6 +53,7 @@ struct txn_ticket {
     struct reader body;       /* … and what follows it */
     struct lock_owner plain;  /* of any other */
     bool makes_record;
+    bool held_back; /* it waits for the end of a drain or a hold, not for a lock */
     uint64_t deadline_ns;
     enum status status;
     struct buf result;
@@ -63,6 +68,7 @@ struct txn_leader {
     struct map suspects;    /* attempts whose record had no lease at the last look */
     uint64_t tick_ns, look_ns, used_ns;
     uint64_t drain_until_ns, drain_again_ns;
+    uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
 };
 
 static struct txn_leader *leader_of(const struct replica *r) { return r->queues != NULL ? r->queues->txn : NULL; }
@@ -97,6 +103,13 @@ static struct holder *holder_heard(struct txn_leader *l, uint64_t id)
     }
     h->lease_until_ns = l->used_ns + LEASE_NS;
     return h;
+}
+
+static bool serves_key(const struct replica *r, struct bytes key)
+{
+    struct point at;
+    place_of(r->by, key, &at);
+    return point_in(&at, &r->lo, replica_serves_to(r));
 }
 
 static void wake_if_needed(struct txn_leader *l)
@@ -258,12 +271,10 @@ static bool admit_lock(struct txn_ticket *t, bool expired)
         return false;
     }
     for (uint64_t i = 0; reader_left(&in) != 0; i++) {
-        struct point at;
         struct lock_request request = {.key = reader_lp(&in),
                                        .mode = (enum lock_mode)mode,
                                        .keeping = t->header.flags & TXN_FLAG_INSTANT ? LOCK_TEST : LOCK_KEEP};
-        place_of(r->by, request.key, &at);
-        if (!point_in(&at, &r->lo, replica_serves_to(r))) break;
+        if (!serves_key(r, request.key)) break;
         if (!acquire_or_wait(t, h, &request, i, expired)) return false;
     }
     h->locks.waiter.wait = 0;
@@ -298,6 +309,7 @@ static void answer_alive(struct txn_ticket *t)
 }
 
 struct listing {
+    const struct replica *replica;
     struct buf rows;
     uint64_t age_ms;
     unsigned count, count_of_owner;
@@ -306,6 +318,7 @@ struct listing {
 static bool list_lock(void *ctx, struct txn_lock_info *info)
 {
     struct listing *listing = ctx;
+    if (!info->is_range && !serves_key(listing->replica, info->key)) return true; /* it went with a split */
     info->age_ms = listing->age_ms;
     info->key.n = MIN(info->key.n, TXN_KEY_SHOWN);
     txn_lock_info_put(info, &listing->rows);
@@ -316,7 +329,7 @@ static bool list_lock(void *ctx, struct txn_lock_info *info)
 static void answer_locks(struct txn_ticket *t)
 {
     struct txn_leader *l = t->leader;
-    struct listing listing = {0};
+    struct listing listing = {.replica = l->replica};
     for (struct link *k = list_first(&l->locks.owners); k != NULL && listing.count < LISTED_MAX;
          k = list_next(&l->locks.owners, k)) {
         const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
@@ -339,13 +352,21 @@ static bool was_applied(const struct txn_ticket *t)
     return applied;
 }
 
+static bool must_hold_back(const struct txn_ticket *t, uint64_t now_ns)
+{
+    const struct txn_leader *l = t->leader;
+    if (t->header.flags & TXN_FLAG_CONTINUES) return false;
+    return now_ns < l->hold_until_ns || (t->makes_record && l->drain_until_ns != 0);
+}
+
 /* A commit claims the keys that it writes, so that the next holder of their locks reads what it wrote. It never waits for a lock:
  * it may be prepared elsewhere. */
 static bool admit_piece(struct txn_ticket *t)
 {
     struct txn_leader *l = t->leader;
     struct bytes items = txn_items_of(t->op.opcode, t->body, &t->makes_record);
-    if (t->makes_record && l->drain_until_ns != 0 && !(t->header.flags & TXN_FLAG_CONTINUES)) {
+    t->held_back = must_hold_back(t, l->used_ns);
+    if (t->held_back) {
         ticket_wait(t);
         return false;
     }
@@ -357,6 +378,7 @@ static bool admit_piece(struct txn_ticket *t)
                                        .mode = item.kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE,
                                        .keeping = index < CLAIMED_ITEMS ? LOCK_TEMPORARY : LOCK_TEST};
         if (!txn_item_writes(item.kind) || lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
         lock_release_temporary(&l->locks, &h->locks);
         if (was_applied(t)) return true; /* the log answers it from the outcome window */
         /* A status, not an outcome: the router knows whether another copy of the op may still be applied. */
@@ -400,9 +422,20 @@ static void ticket_pass(struct txn_ticket *t)
     t->request->done = on_logged;
 }
 
-bool txn_leader_too_early(const struct replica *r, uint16_t opcode)
+/* A new leader has the locks once it has applied its first entry. One that leaves has handed them over. */
+static bool locks_are_in_transit(const struct replica *r)
+{
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    const struct raft_member *self = raft_config_find(view.config, r->replica_id);
+    return r->applied_term != view.term || view.transferring || self == NULL || !(self->roles & RAFT_VOTER);
+}
+
+bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
 {
     const struct op_counters *c = &r->counters;
+    if ((txn_op_uses_locks(opcode) || txn_op_writes(opcode)) && locks_are_in_transit(r)) return true;
+    /* What a transaction wrote before the table keeps history, no snapshot could look behind. */
     if (c->retention_ms != 0 || !txn_is_op(opcode)) return false;
     bool never_written = c->keys == 0 && c->last_delete == 0;
     return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
@@ -453,6 +486,10 @@ static void admit_again(struct txn_ticket *t, bool expired)
         ticket_answer(t, ST_MOVED);
         return;
     }
+    if (!is_plain(t) && locks_are_in_transit(r)) {
+        ticket_answer(t, ST_BUSY);
+        return;
+    }
     if (!admit(t, expired)) return;
     ticket_pass(t);
     enum status st = replica_enqueue(r, q);
@@ -480,7 +517,7 @@ void txn_leader_turn(struct replica *r)
 
 /* ---- time ---- */
 
-/* Tickets wait in the order of their deadlines. One that waits for a drain stays, and is looked at again. */
+/* Tickets wait in the order of their deadlines. One that is held back has none. */
 static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
 {
     struct list due;
@@ -489,7 +526,7 @@ static void retry_waiting(struct txn_leader *l, uint64_t now_ns)
     for (struct link *k = list_first(&l->waiting); k != NULL; k = next) {
         struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
         next = list_next(&l->waiting, k);
-        if (t->makes_record ? l->drain_until_ns != 0 : t->deadline_ns > now_ns) continue;
+        if (t->held_back ? must_hold_back(t, now_ns) : t->deadline_ns > now_ns) continue;
         link_remove(k);
         list_push_back(&due, k);
     }
@@ -622,4 +659,138 @@ hlc_t txn_leader_pinned(const struct replica *r)
         if (h->pinned != 0) oldest = MIN(oldest, h->pinned);
     }
     return oldest;
+}
+
+/* ---- handing the locks over ----
+ *
+ * The leader logs its locks right before the change. Every replica keeps that entry's data in memory, and passes it on to the
+ * child of a split or the survivor of a merge. The next leader takes the locks, with new leases, before it grants any.
+ *
+ * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. */
+
+static bool put_granted(void *out, struct txn_lock_info *info)
+{
+    info->owner = info->node_id = 0;
+    if (info->granted) txn_lock_info_put(info, out);
+    return true;
+}
+
+static void encode_locks(const struct txn_leader *l, struct buf *out)
+{
+    struct buf locks = {0};
+    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
+        const struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        if (owner->id == 0) continue;
+        hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
+        buf_clear(&locks);
+        lock_owner_describe(&l->locks, owner, put_granted, &locks);
+        if ((locks.n == 0 && pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
+        buf_put_varint(out, owner->id);
+        buf_put_varint(out, owner->waiter.node_id);
+        buf_put_varint(out, pinned);
+        buf_put_lp(out, buf_view(&locks));
+    }
+    buf_deinit(&locks);
+}
+
+static void take_locks_of_one(struct replica *r, struct reader *in)
+{
+    uint64_t owner = reader_varint(in), node_id = reader_varint(in);
+    hlc_t pinned = reader_varint(in);
+    struct reader locks = reader_of(reader_lp(in));
+    struct txn_lock_info info;
+    if (in->failed || owner == 0) return;
+    struct txn_leader *l = leader_needed(r);
+    l->used_ns = host_now(r->host);
+    struct holder *h = holder_heard(l, owner);
+    h->locks.waiter.node_id = node_id;
+    if (pinned != 0) h->pinned = pinned;
+    while (txn_lock_info_get(&locks, &info)) {
+        struct lock_request request = {.key = info.key,
+                                       .range_hi = info.range_hi,
+                                       .is_range = info.is_range,
+                                       .mode = info.is_range ? LOCK_EXCLUSIVE : info.mode};
+        if (info.mode != LOCK_NONE && (info.is_range || serves_key(r, info.key)))
+            lock_acquire(&l->locks, &h->locks, &request, NULL);
+    }
+}
+
+static struct bytes handed_locks(const struct replica *r)
+{
+    bool recent = r->queues != NULL && host_now(r->host) < r->queues->handed_ns + HANDED_FOR_NS;
+    return recent ? buf_view(&r->queues->handed_locks) : (struct bytes){0};
+}
+
+static void take_locks(struct replica *r, struct bytes data)
+{
+    if (MUTATION("txn_locks_not_handed_over")) return;
+    for (struct reader in = reader_of(data); !in.failed && reader_left(&in) != 0;) take_locks_of_one(r, &in);
+}
+
+static void forget_handed_locks(struct replica *r)
+{
+    if (r->queues != NULL) buf_deinit(&r->queues->handed_locks);
+}
+
+/* Such a transaction would release its locks here, and the next leader would keep them until their lease ends. */
+static bool a_transaction_is_ending(const struct txn_leader *l)
+{
+    for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
+        uint16_t opcode = CONTAINER_OF(k, struct txn_ticket, link)->op.opcode;
+        if (opcode == TXN_OP_COMMIT || opcode == TXN_OP_RESOLVE) return true;
+    }
+    return false;
+}
+
+static bool propose_locks(struct txn_leader *l)
+{
+    struct buf data = {0};
+    encode_locks(l, &data);
+    bool done = data.n == 0 || split_propose(l->replica, ENTRY_LOCKS, &data);
+    buf_deinit(&data);
+    return done;
+}
+
+bool txn_leader_hand_over(struct replica *r)
+{
+    struct txn_leader *l = leader_of(r);
+    uint64_t now_ns = host_now(r->host);
+    bool locks_are_to_come = r->merge_term == r->led_term || (r->applied_term != r->led_term && handed_locks(r).n != 0);
+    if (locks_are_to_come && r->led_term != 0) return false;
+    if (l == NULL) return true;
+    /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
+    bool held_in_vain = l->hold_until_ns != 0 && now_ns >= l->hold_until_ns && now_ns < l->hold_until_ns + HOLD_NS;
+    if (((held_in_vain || !a_transaction_is_ending(l)) && propose_locks(l)) || held_in_vain) {
+        l->hold_until_ns = 0;
+        return true;
+    }
+    if (now_ns >= l->hold_until_ns) l->hold_until_ns = now_ns + HOLD_NS;
+    return false;
+}
+
+void txn_leader_apply_locks(struct replica *r, struct bytes data)
+{
+    if (data.n == 0) return;
+    forget_handed_locks(r);
+    buf_put_bytes(&queues(r)->handed_locks, data);
+    r->queues->handed_ns = host_now(r->host);
+}
+
+void txn_leader_term_begins(struct replica *r, uint64_t term)
+{
+    if (r->into != 0) return; /* they are for the neighbour */
+    if (r->led_term == term) take_locks(r, handed_locks(r));
+    forget_handed_locks(r);
+}
+
+void txn_leader_split(struct replica *parent, struct replica *child)
+{
+    txn_leader_apply_locks(child, handed_locks(parent));
+    forget_handed_locks(parent);
+}
+
+void txn_leader_merged(struct replica *left, struct replica *right)
+{
+    if (left->led_term != 0) take_locks(left, handed_locks(right));
+    forget_handed_locks(right);
 }

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    makes requests wait for locks, ends the locks of coordinators that have fallen silent, reports their prepared
- *             records, holds the watermark for long readers, and empties the directory before a split or merge.
+ *             records, holds the watermark for long readers, empties the directory before a split or merge, and hands the
+ *             locks over in a planned change of leader.
  * Lifetime:   its state exists only on a leader that has seen a transaction within the last second. Other partitions pay one
  *             test of a pointer for each request.
  * Threading:  the store's shard. */
@@ -13,8 +14,9 @@
 
 struct txn_leader;
 
-/* True for a transaction's op while a new table has yet to start keeping history: what it wrote now, no snapshot could look behind. */
-bool txn_leader_too_early(const struct replica *r, uint16_t opcode);
+/* True if a transaction's op has to be sent again later: a new table has yet to start keeping history, or the locks are on their
+ * way from one leader to the next. */
+bool txn_leader_is_busy(const struct replica *r, uint16_t opcode);
 /* Sees a request before it is queued. True: the request is accepted and kept here, to be answered or submitted again later. */
 bool txn_leader_holds_back(struct replica *r, struct replica_request *q);
 /* The request was refused after txn_leader_holds_back had let it pass: its done will not run. */
@@ -33,5 +35,14 @@ bool txn_leader_may_block(const struct replica *r);
 bool txn_leader_drained(struct replica *r);
 /* The oldest timestamp that a reader has pinned; UINT64_MAX: none. */
 hlc_t txn_leader_pinned(const struct replica *r);
+
+/* Logs the locks and pins, for whoever serves the keys next. After true, begin the transfer, split, merge or departure in the same
+ * call. False: commits are under way, and new ones are held back for a moment; ask again soon. */
+bool txn_leader_hand_over(struct replica *r);
+/* Every replica calls these as it applies ENTRY_LOCKS, a leader's first entry, ENTRY_SPLIT and ENTRY_MERGE. */
+void txn_leader_apply_locks(struct replica *r, struct bytes data);
+void txn_leader_term_begins(struct replica *r, uint64_t term);
+void txn_leader_split(struct replica *parent, struct replica *child);
+void txn_leader_merged(struct replica *left, struct replica *right);
 
 #endif

@@ -1,0 +1,232 @@
+/* lock_handover_test.c - planned changes of a partition keep its locks, and so fail no READ COMMITTED transaction.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
+#include "model/catalog/catalog.h"
+#include "sim/scenario/data_test_util.h"
+#include "sim/scenario/propose_test_util.h"
+
+enum { NODES = 4, CLIENT_NODE = 0, WORKERS = 6 };
+static const char *const keys[] = {"a", "b", "y", "z"};
+
+/* ---- the changes. Each returns once it has happened ---- */
+
+static struct catalog_partition partition_at(struct rig *g, uint32_t table, size_t position)
+{
+    struct catalog_partition p = {0};
+    for (struct catalog_at at = {0}; catalog_each_of(cluster_catalog(g->c), table, &at, &p);)
+        if (position-- == 0) return p;
+    return (struct catalog_partition){0};
+}
+
+static struct replica *leader_if_any(struct rig *g, uint64_t partition_id, unsigned *out_node)
+{
+    for (*out_node = 0; *out_node < NODES; ++*out_node) {
+        struct replica *r = g->c->servers[*out_node].node ? host_replica(host_of(g, *out_node), partition_id) : NULL;
+        if (r != NULL && replica_leads(r)) return r;
+    }
+    return NULL;
+}
+
+static struct replica *leader(struct rig *g, uint64_t partition_id, unsigned *out_node)
+{
+    for (int i = 0; i < 1000 && leader_if_any(g, partition_id, out_node) == NULL; i++) world_run(g->w, NS_PER_MS);
+    assert_non_null(leader_if_any(g, partition_id, out_node));
+    return leader_if_any(g, partition_id, out_node);
+}
+
+enum new_plan { OTHER_LEADER, LEADER_MOVES };
+
+static void propose_plan(struct rig *g, uint32_t table, uint64_t old, enum new_plan plan)
+{
+    struct catalog_partition p = partition_at(g, table, 0);
+    uint64_t unused_nodes = 0;
+    struct buf body = {0};
+    for (unsigned i = 0; i < NODES; i++) unused_nodes += g->c->servers[i].node_id;
+    for (size_t i = 0; i < p.count; i++) {
+        uint64_t node_id = store_addr_node(p.replicas[i].store);
+        unused_nodes -= node_id; /* leaves the id of the one node that has no replica */
+        if (p.replicas[i].replica_id != old && node_id != g->c->servers[CLIENT_NODE].node_id)
+            p.preferred = p.replicas[i].replica_id;
+        if (p.replicas[i].replica_id == old && plan == LEADER_MOVES) p.replicas[i].roles = 0;
+    }
+    if (plan == LEADER_MOVES)
+        p.replicas[p.count++] = (struct catalog_replica){.store = store_addr(unused_nodes, 0), .roles = RAFT_VOTER};
+    catalog_op_partition(&body, p.epoch, &p);
+    propose(g->c, &g->c->servers[CLIENT_NODE], CATALOG_PARTITION, &body);
+}
+
+/* The planner may take a plan back before it is followed. */
+static void replan(struct rig *g, uint32_t table, enum new_plan plan)
+{
+    unsigned node;
+    uint64_t id = partition_at(g, table, 0).id, old = leader(g, id, &node)->replica_id;
+    for (int i = 0; i < 3000 && leader(g, id, &node)->replica_id == old; i++) {
+        struct catalog_partition p = partition_at(g, table, 0);
+        if (p.count == 3 && (i == 0 || p.preferred == old)) propose_plan(g, table, old, plan);
+        world_run(g->w, 10 * NS_PER_MS);
+    }
+    assert_int_not_equal(leader(g, id, &node)->replica_id, old);
+}
+
+static void transfer(struct rig *g, uint32_t table) { replan(g, table, OTHER_LEADER); }
+static void move_leader(struct rig *g, uint32_t table) { replan(g, table, LEADER_MOVES); }
+
+static void split(struct rig *g, uint32_t table)
+{
+    for (int i = 0; i < 60 && partition_at(g, table, 1).id == 0; i++) {
+        admin_split_middle(g->c, partition_at(g, table, 0).id);
+        world_run(g->w, NS_PER_S);
+    }
+    assert_int_not_equal(partition_at(g, table, 1).id, 0);
+}
+
+static void merge(struct rig *g, uint32_t table)
+{
+    for (int i = 0; i < 60 && partition_at(g, table, 1).id != 0; i++) {
+        admin_merge_at(g->c, partition_at(g, table, 0).id, true);
+        world_run(g->w, NS_PER_S);
+    }
+    assert_int_equal(partition_at(g, table, 1).id, 0);
+}
+
+static void stop_node(void *server) { node_stop(((struct sim_server *)server)->node); }
+
+static void stop_leader(struct rig *g, uint32_t table)
+{
+    unsigned node;
+    transfer(g, table); /* away from the clients' node */
+    leader(g, partition_at(g, table, 0).id, &node);
+    world_call(world_loop(g->c->servers[node].machine, 0), stop_node, &g->c->servers[node]);
+    world_run(g->w, NS_PER_S);
+}
+
+static void (*const changes[])(struct rig *g, uint32_t table) = {transfer, split,       transfer,
+                                                                 merge,    move_leader, stop_leader};
+
+static void fill(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) put(a, keys[i], "0");
+    OK(txn_commit(a->s, &a->err));
+}
+
+static uint32_t start(struct rig *g, uint64_t seed)
+{
+    struct actor filler = {0};
+    *g = (struct rig){.w = world_new(seed)};
+    g->c = sim_cluster_new(g->w, &(struct sim_cluster_options){.nodes = NODES, .shards = 1, .partitions = 1});
+    world_run(g->w, 5 * NS_PER_S);
+    actor_run(g, CLIENT_NODE, &filler, fill);
+    world_run(g->w, 20 * NS_PER_S);
+    return filler.table;
+}
+
+/* ---- one long transaction ---- */
+
+static void lock_both_ends(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    OK(lock_key(a, "a", DATA_UPDATE, 0));
+    OK(lock_key(a, "z", DATA_SHARE, 0));
+    OK(data_lock_range(a->s, a->table, (struct data_range){K("x"), K("yy")}, 0, &a->err));
+}
+
+static void abort_it(struct actor *a) { txn_abort(a->s); }
+
+static void finds_them_locked(struct actor *a)
+{
+    EXPECT(ST_LOCKED, lock_key(a, "a", DATA_SHARE, DATA_NOWAIT));
+    EXPECT(ST_LOCKED, lock_key(a, "y", DATA_SHARE, DATA_NOWAIT));
+    EXPECT(ST_LOCKED, lock_key(a, "z", DATA_UPDATE, DATA_NOWAIT));
+    OK(lock_key(a, "z", DATA_SHARE, DATA_NOWAIT));
+    OK(lock_key(a, "b", DATA_UPDATE, DATA_NOWAIT));
+}
+
+static void lock_all(struct actor *a)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) OK(lock_key(a, keys[i], DATA_EXCLUSIVE, 0));
+}
+
+static void test_locks_outlast_each_change_and_end_with_their_transaction(void **state)
+{
+    struct rig g;
+    struct actor holder = {0}, other = {0};
+    uint32_t table = start(&g, 1);
+    for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
+        actor_run(&g, CLIENT_NODE, &holder, lock_both_ends);
+        changes[i](&g, table);
+        actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
+        world_run(g.w, 5 * NS_PER_S); /* longer than a lease */
+        actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
+        actor_run(&g, CLIENT_NODE, &holder, abort_it);
+        actor_start(&g, CLIENT_NODE, &other, lock_all);
+        assert_in_range(actor_wait(&other), 0, 500);
+    }
+    rig_deinit(&g);
+}
+
+/* ---- many short ones, on the same rows ---- */
+
+static struct {
+    bool ending;
+    unsigned commits;
+    uint64_t longest_ns;
+} load;
+
+static void increment(struct actor *a, const char *key)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%ld", strtol(value_of(a, key, DATA_UPDATE, 0), NULL, 10) + 1);
+    put(a, key, text);
+}
+
+static void work(struct actor *a)
+{
+    while (!load.ending) {
+        uint64_t began_ns = world_now_ns(a->rig->w);
+        txn_begin(a->s, (struct txn_options){0});
+        increment(a, "a");
+        OK(data_sleep(a->s, 10 * NS_PER_MS, &a->err));
+        increment(a, "z");
+        OK(txn_commit(a->s, &a->err));
+        load.commits++;
+        load.longest_ns = MAX(load.longest_ns, world_now_ns(a->rig->w) - began_ns);
+    }
+}
+
+static void check_sums(struct actor *a)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%u", load.commits);
+    HAS("a", text);
+    HAS("z", text);
+}
+
+static void test_no_transaction_fails_or_waits_for_a_lease(void **state)
+{
+    struct rig g;
+    struct actor workers[WORKERS] = {0};
+    uint32_t table = start(&g, 2);
+    for (size_t i = 0; i < WORKERS; i++) actor_start(&g, CLIENT_NODE, &workers[i], work);
+    for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
+        unsigned before = load.commits;
+        changes[i](&g, table);
+        world_run(g.w, 3 * NS_PER_S);
+        assert_true(load.commits > before + 50);
+    }
+    load.ending = true;
+    for (size_t i = 0; i < WORKERS; i++) actor_wait(&workers[i]);
+    assert_in_range(load.longest_ns / NS_PER_MS, 0, 1500);
+    actor_run(&g, CLIENT_NODE, &workers[0], check_sums);
+    rig_deinit(&g);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_locks_outlast_each_change_and_end_with_their_transaction),
+        cmocka_unit_test(test_no_transaction_fails_or_waits_for_a_lease),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
