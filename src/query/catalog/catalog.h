@@ -82,6 +82,7 @@ struct database_entry {
 };
 
 bool database_open(struct sql_session *session, const char *name, struct sql_database **out, struct sql_error *err);
+bool database_find_default(struct data *data, uint32_t *out_table); /* false until its first use; does not block */
 void database_free(struct sql_database *database);
 bool database_list(struct sql_session *session, struct arena *arena, struct database_entry **out, size_t *out_count,
                    struct sql_error *err);

@@ -74,6 +74,12 @@ bool database_open(struct sql_session *session, const char *name, struct sql_dat
     return true;
 }
 
+bool database_find_default(struct data *data, uint32_t *out_table)
+{
+    struct table_name name;
+    return data_internal_table_find(data, table_name(&name, OID_DEFAULT_DATABASE), out_table) == ST_OK;
+}
+
 void database_free(struct sql_database *database)
 {
     statistics_free(database);

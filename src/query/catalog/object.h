@@ -18,6 +18,7 @@ struct relation_cache {
     const struct table_expressions *expressions; /* bound by storage at their first use, in `arena` */
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
+    const void *dynamo_table; /* what the DynamoDB front end has read from the comment, in `arena` */
 };
 
 struct relation *object_new(enum object_kind kind, uint32_t oid, uint32_t namespace_oid, const char *name);

@@ -1,0 +1,126 @@
+/* embedded.c - SQL sessions for front ends that use SQL's tables without speaking SQL.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/session/embedded.h"
+
+#include "query/session/session_internal.h"
+
+enum { ATTEMPTS_MAX = 30 };
+
+/* ---- a front end that drops all results ---- */
+
+static void drop_description(void *ctx, const struct sql_result_shape *shape) {}
+static void drop_tag(void *ctx, const char *tag) {}
+static void drop_notice(void *ctx, const char *severity, const struct sql_error *notice) {}
+
+static bool drop_row(void *ctx, const struct sql_result_shape *shape, const struct value *values, struct sql_error *err)
+{
+    return true;
+}
+
+static const struct sql_frontend silent = {
+    .describe = drop_description, .row = drop_row, .complete = drop_tag, .notice = drop_notice};
+
+/* ---- the pool ---- */
+
+void embedded_pool_deinit(struct embedded_pool *pool)
+{
+    while (pool->idle_count > 0) sql_session_free(pool->idle[--pool->idle_count]);
+}
+
+bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_session **out,
+                   struct sql_error *err)
+{
+    bool reused = pool->idle_count > 0;
+    struct sql_session *session = reused ? pool->idle[--pool->idle_count]
+                                         : sql_session_new(pool->engine, &silent, NULL);
+    if (!reused) { /* it is no client's session, so SQL can neither list it nor signal it */
+        map_remove(&pool->engine->sessions, session->key.process_id);
+        session->key.process_id = 0;
+    }
+    session->principal = principal;
+    if (reused ? privileges_check_database(session, MAY_CONNECT, err)
+               : sql_session_start(session, "cairn", SQL_DEFAULT_DATABASE, err)) {
+        *out = session;
+        return true;
+    }
+    sql_session_free(session);
+    return false;
+}
+
+void embedded_give(struct embedded_pool *pool, struct sql_session *session)
+{
+    if (session == NULL) return;
+    sql_session_ready(session);
+    if (pool->idle_count < EMBEDDED_IDLE_MAX) pool->idle[pool->idle_count++] = session;
+    else sql_session_free(session);
+}
+
+/* ---- transactions ---- */
+
+void embedded_set_reads(struct sql_session *session, enum embedded_reads reads)
+{
+    session->run.read_latest = reads != EMBEDDED_SNAPSHOT;
+    data_set_level(session->data, (struct level){.kind = reads == EMBEDDED_EVENTUAL ? LEVEL_EVENTUAL : LEVEL_STRONG});
+}
+
+static bool lost_a_race(const struct sql_error *err)
+{
+    return strcmp(err->sqlstate, "40001") == 0 || strcmp(err->sqlstate, "40P01") == 0;
+}
+
+static bool back_off(struct sql_session *session, int attempt, struct sql_error *err)
+{
+    uint64_t pause_ns = 1 + env_random_u64(session->engine->env) % ((uint64_t)attempt * 2 * NS_PER_MS);
+    return session_data_ok(session, data_sleep(session->data, pause_ns, &session->data_error), err);
+}
+
+/* Any error may come of a view that is out of date, unless a read has passed the guards. */
+static bool view_has_changed(struct sql_session *session, bool checked, uint64_t version, const struct sql_error *err)
+{
+    struct sql_error ignored;
+    bool of_the_moment = err->sqlstate[0] == '5' || strncmp(err->sqlstate, "40", 2) == 0;
+    if (!session->run.stale && (checked || of_the_moment)) return false;
+    return catalog_refresh(session, &ignored) && session->catalog.version != version;
+}
+
+bool embedded_run(struct sql_session *session, bool (*body)(void *ctx, struct sql_error *err), void *ctx,
+                  struct sql_error *err)
+{
+    for (int attempt = 1;; attempt++) {
+        session_begin_message(session, err);
+        session->run.alone = true;
+        bool ok = transaction_enter(session, err) && catalog_begin_statement(session, err);
+        uint64_t version = session->catalog.version;
+        ok = ok && body(ctx, err) && storage_finish_statement(session, err);
+        bool checked = session->transaction.schema_checked;
+        if (ok && transaction_commit(session, err)) return true;
+        transaction_abort(session);
+        if (attempt == ATTEMPTS_MAX) return false;
+        if (view_has_changed(session, checked, version, err)) continue;
+        if (!(lost_a_race(err) || session->run.conflicted) || !back_off(session, attempt, err)) return false;
+    }
+}
+
+bool embedded_query(struct sql_session *session, struct bytes text, struct sql_error *err)
+{
+    for (int attempt = 1; !sql_session_query(session, text, err); attempt++) {
+        sql_session_fail(session);
+        if (attempt == ATTEMPTS_MAX || !lost_a_race(err) || !back_off(session, attempt, err)) return false;
+    }
+    return true;
+}
+
+/* ---- background work ---- */
+
+static void note_leader(void *ctx, struct data_range span, uint64_t leader_node) { *(uint64_t *)ctx = leader_node; }
+
+bool embedded_leads_database(const struct embedded_pool *pool)
+{
+    struct data *data = pool->engine->options.data;
+    struct catalog_key key;
+    uint32_t table;
+    uint64_t leader = 0;
+    if (!database_find_default(data, &table)) return false;
+    data_spans(data, table, catalog_range(&key, PREFIX_VERSION), note_leader, &leader);
+    return leader != 0 && leader == engine_node_id(pool->engine);
+}
