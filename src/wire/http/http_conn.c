@@ -83,7 +83,7 @@ struct http_conn {
     size_t name_n, value_n; /* as they came; what does not fit is not kept */
     bool name_has_space;
     struct kept_field fields[FIELD_COUNT];
-    bool expects_continue;
+    bool expects_continue, expects_other;
     int error_status; /* set by a callback that stops the parser */
     char error_text[400];
     struct http_exchange *exchange; /* HANDLING, STREAMING */
@@ -369,8 +369,8 @@ static int on_header_value_complete(llhttp_t *p)
     while (value.n > 0 && (value.p[value.n - 1] == ' ' || value.p[value.n - 1] == '\t')) value.n--;
     keep_field(c, value, whole);
     if (strcmp(c->name, "expect") == 0) {
-        if (!bytes_equal_nocase(value, "100-continue")) return stop(c, 417, "an expectation other than 100-continue");
-        c->expects_continue = true;
+        if (bytes_equal_nocase(value, "100-continue")) c->expects_continue = true;
+        else c->expects_other = true;
     }
     return 0;
 }
@@ -386,7 +386,8 @@ static int on_headers_complete(llhttp_t *p)
     if (c->fields[FIELD_HOST].count == 0 && p->http_minor > 0) return stop(c, 400, "a request needs one Host header");
     if (c->fields[FIELD_HOST].count > 1) return stop(c, 400, "a request needs one Host header");
     if (http_target(buf_view(&c->target), &c->path, &query, &err) != ST_OK) return stop(c, 400, err.text);
-    if (begin_transfer(c, query)) return 0;
+    if (begin_transfer(c, query)) return 0; /* as in S3, other expectations are passed over */
+    if (c->expects_other) return stop(c, 417, "an expectation other than 100-continue");
     if ((p->flags & F_CONTENT_LENGTH) && p->content_length > c->door->o.body_max)
         return stop(c, 413, "the body is larger than is allowed here");
     bool body = (p->flags & F_CHUNKED) || ((p->flags & F_CONTENT_LENGTH) && p->content_length > 0);
@@ -440,6 +441,7 @@ static void next_request(struct http_conn *c)
     c->state = READING;
     llhttp_init(&c->parser, HTTP_REQUEST, &settings);
     c->begun = c->head_done = c->complete = c->expects_continue = c->sent_continue = c->name_has_space = false;
+    c->expects_other = false;
     c->head_bytes = c->body_step = c->name_n = c->value_n = 0;
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         buf_clear(&c->fields[i].value);
