@@ -37,6 +37,7 @@ enum object_kind {
     OBJECT_NAMESPACE = 'n',
     OBJECT_TABLE = 'r',
     OBJECT_VIEW = 'v',
+    OBJECT_MATERIALIZED_VIEW = 'm', /* only from relation_shown_kind: it is stored as a table that has view_sql */
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
     OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
@@ -149,6 +150,7 @@ struct relation {
     const char *view_sql; /* a SELECT whose output columns are `columns`, by position */
     uint32_t *depends_on; /* of a view: the relations that it names */
     size_t depends_on_count;
+    bool unpopulated; /* of a materialized view: WITH NO DATA */
 
     struct sequence sequence;
 
@@ -161,6 +163,12 @@ struct relation {
 
     struct relation_cache *cache; /* catalog's and storage's own */
 };
+
+/* The kind as users see it. */
+static inline enum object_kind relation_shown_kind(const struct relation *relation)
+{
+    return relation->kind == OBJECT_TABLE && relation->view_sql != NULL ? OBJECT_MATERIALIZED_VIEW : relation->kind;
+}
 
 /* ---- finding objects; none of these waits ---- */
 

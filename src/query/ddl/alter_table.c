@@ -317,9 +317,9 @@ static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQu
 static bool run_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command)
 {
     if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
-    if (found->kind != OBJECT_TABLE)
-        return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported", ddl_kind_name(found->kind),
-                        found->name);
+    if (relation_shown_kind(found) != OBJECT_TABLE)
+        return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
+                        ddl_kind_name(relation_shown_kind(found)), found->name);
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
     ddl->cascade = command->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;

@@ -291,7 +291,7 @@ static bool begin_table(struct ddl *ddl, const PgQuery__RangeVar *name, bool if_
     return true;
 }
 
-static bool check_placement(struct ddl *ddl, const char *tablespace, const char *access_method)
+bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *access_method)
 {
     if (*tablespace != 0 && strcmp(tablespace, "pg_default") != 0) return sql_unsupported(ddl->err, "TABLESPACE");
     return *access_method == 0 || strcmp(access_method, "heap") == 0 ||
@@ -305,7 +305,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     if (node->n_inh_relations > 0) return sql_unsupported(ddl->err, "table inheritance");
     if (node->of_typename != NULL) return sql_unsupported(ddl->err, "a typed table");
     struct relation *table;
-    if (!check_placement(ddl, node->tablespacename, node->access_method) ||
+    if (!table_check_placement(ddl, node->tablespacename, node->access_method) ||
         !ddl_check_storage_options(ddl, node->options, node->n_options) ||
         !begin_table(ddl, node->relation, node->if_not_exists, node->oncommit, &table))
         return false;
@@ -331,7 +331,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     return constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts);
 }
 
-static bool fill_table(struct ddl *ddl, const struct relation *table, struct portal *query, uint64_t *out_rows)
+bool table_fill(struct ddl *ddl, const struct relation *table, struct portal *query, uint64_t *out_rows)
 {
     struct sql_session *session = ddl->session;
     struct table_writer *writer;
@@ -354,7 +354,7 @@ static bool create_from_query(struct ddl *ddl, struct portal *portal, PgQuery__N
 {
     struct relation *table;
     struct portal *query;
-    if (!check_placement(ddl, into->table_space_name, into->access_method) ||
+    if (!table_check_placement(ddl, into->table_space_name, into->access_method) ||
         !ddl_check_storage_options(ddl, into->options, into->n_options) ||
         !begin_table(ddl, into->rel, if_not_exists, into->on_commit, &table))
         return false;
@@ -368,7 +368,7 @@ static bool create_from_query(struct ddl *ddl, struct portal *portal, PgQuery__N
                            column->type, column->typmod) != NULL;
     }
     uint64_t rows = 0;
-    ok = ok && ddl_store(ddl, table) && (into->skip_data || fill_table(ddl, table, query, &rows));
+    ok = ok && ddl_store(ddl, table) && (into->skip_data || table_fill(ddl, table, query, &rows));
     if (!into->skip_data) snprintf(portal->tag, sizeof portal->tag, "SELECT %" PRIu64, rows);
     portal_free(ddl->session, query);
     return ok;
@@ -379,7 +379,7 @@ bool create_table_as(struct ddl *ddl, struct portal *portal)
     PgQuery__Node *node = portal->statement->node;
     if (NODE_IS(node, CREATE_TABLE_AS_STMT)) {
         const PgQuery__CreateTableAsStmt *create = node->create_table_as_stmt;
-        if (create->objtype != OBJECT_TYPE(TABLE)) return sql_unsupported(ddl->err, "CREATE MATERIALIZED VIEW");
+        if (create->objtype != OBJECT_TYPE(TABLE)) return create_materialized_view(ddl, portal);
         return create_from_query(ddl, portal, create->query, create->into, create->if_not_exists);
     }
     PgQuery__SelectStmt *first = node->select_stmt; /* SELECT INTO is a query while its clause is taken off */

@@ -57,6 +57,7 @@ const char *ddl_kind_name(enum object_kind kind)
     switch (kind) {
     case OBJECT_NAMESPACE: return "schema";
     case OBJECT_VIEW: return "view";
+    case OBJECT_MATERIALIZED_VIEW: return "materialized view";
     case OBJECT_SEQUENCE: return "sequence";
     case OBJECT_ENUM: return "type";
     default: return "table";
@@ -109,7 +110,7 @@ bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind k
     if (*out == NULL) return true;
     if ((*out)->cache == NULL)
         return sql_fail(ddl->err, "42501", "permission denied: \"%s\" is a system catalog", name->relname);
-    return kind == 0 || (*out)->kind == kind ||
+    return kind == 0 || relation_shown_kind(*out) == kind ||
            sql_fail(ddl->err, "42809", "\"%s\" is not a %s", name->relname, ddl_kind_name(kind));
 }
 
@@ -334,6 +335,7 @@ static const char *object_word(PgQuery__ObjectType type)
     case OBJECT_TYPE(TABCONSTRAINT): return "TABLE";
     case OBJECT_TYPE(INDEX): return "INDEX";
     case OBJECT_TYPE(VIEW): return "VIEW";
+    case OBJECT_TYPE(MATVIEW): return "MATERIALIZED VIEW";
     case OBJECT_TYPE(SEQUENCE): return "SEQUENCE";
     case OBJECT_TYPE(SCHEMA): return "SCHEMA";
     case OBJECT_TYPE(TYPE): return "TYPE";
@@ -394,7 +396,10 @@ static const char *tag_of(struct ddl *ddl, const struct statement *statement)
     const PgQuery__Node *node = statement->node;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
-    case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT: return "CREATE TABLE AS";
+    case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
+        return node->create_table_as_stmt->objtype == OBJECT_TYPE(MATVIEW) ? "CREATE MATERIALIZED VIEW"
+                                                                           : "CREATE TABLE AS";
+    case PG_QUERY__NODE__NODE_REFRESH_MAT_VIEW_STMT: return "REFRESH MATERIALIZED VIEW";
     case PG_QUERY__NODE__NODE_SELECT_STMT: return "SELECT INTO";
     case PG_QUERY__NODE__NODE_INDEX_STMT: return "CREATE INDEX";
     case PG_QUERY__NODE__NODE_VIEW_STMT: return "CREATE VIEW";
@@ -434,6 +439,7 @@ static bool dispatch(struct ddl *ddl, struct portal *portal)
     case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
     case PG_QUERY__NODE__NODE_SELECT_STMT: return create_table_as(ddl, portal);
+    case PG_QUERY__NODE__NODE_REFRESH_MAT_VIEW_STMT: return refresh_materialized_view(ddl, node->refresh_mat_view_stmt);
     case PG_QUERY__NODE__NODE_INDEX_STMT: return create_index(ddl, node->index_stmt);
     case PG_QUERY__NODE__NODE_VIEW_STMT: return create_view(ddl, node->view_stmt);
     case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: return create_sequence(ddl, node->create_seq_stmt);

@@ -94,6 +94,17 @@ bool column_check_collation(struct ddl *ddl, PgQuery__Node *const *names, size_t
 /* Adds the constraints of columns and of the table: keys first, so that a foreign key can refer to its own table. */
 bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count);
 
+bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *access_method);
+/* Inserts the rows of a planned query into a table that has just been stored without rows. */
+bool table_fill(struct ddl *ddl, const struct relation *table, struct portal *query, uint64_t *out_rows);
+
+/* ---- materialized.c ---- */
+
+bool create_materialized_view(struct ddl *ddl, struct portal *portal);
+bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node);
+/* Runs the view's query and inserts its rows. */
+bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64_t *out_rows);
+
 /* ---- index.c ---- */
 
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);
@@ -146,6 +157,8 @@ bool restart_sequence(struct ddl *ddl, uint32_t oid);
 
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node);
 bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node);
+bool view_stored_text(struct ddl *ddl, PgQuery__Node *query, const char **out);
+bool view_set_dependencies(struct ddl *ddl, struct relation *view, const struct query_description *description);
 bool create_enum(struct ddl *ddl, const PgQuery__CreateEnumStmt *node);
 bool alter_enum(struct ddl *ddl, const PgQuery__AlterEnumStmt *node);
 bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node);

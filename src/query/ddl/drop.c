@@ -14,7 +14,7 @@ static bool is_listed(const struct buf *oids, uint32_t oid)
 
 static const char *describe(struct ddl *ddl, const struct relation *object)
 {
-    return arena_printf(ddl->arena, "%s %s", ddl_kind_name(object->kind), object->name);
+    return arena_printf(ddl->arena, "%s %s", ddl_kind_name(relation_shown_kind(object)), object->name);
 }
 
 /* A dependent is about to go too: that needs CASCADE, unless the statement drops its owner anyway. */
@@ -227,7 +227,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
     if (!may_cascade(ddl, describe(ddl, object), dependent, user->oid)) return false;
     if (is_listed(&ddl->dropping, user->oid)) return true;
     if (has_type)
-        return user->kind == OBJECT_VIEW ? drop_object(ddl, user->oid) : drop_column(ddl, user->oid, column->name);
+        return user->view_sql != NULL ? drop_object(ddl, user->oid) : drop_column(ddl, user->oid, column->name);
     struct relation *table = ddl_edit(ddl, user->oid);
     if (table == NULL) return false;
     table->columns[relation_find_column(table, column->name)].default_sql = NULL;
@@ -317,6 +317,7 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
     PgQuery__RangeVar name = ddl_name_of(target->list->items, target->list->n_items);
     if (node->remove_type == OBJECT_TYPE(INDEX)) return find_index_to_drop(ddl, &name, node->missing_ok, out);
     enum object_kind kind = node->remove_type == OBJECT_TYPE(VIEW)       ? OBJECT_VIEW
+                            : node->remove_type == OBJECT_TYPE(MATVIEW)  ? OBJECT_MATERIALIZED_VIEW
                             : node->remove_type == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE
                                                                          : OBJECT_TABLE;
     if (ddl_find(ddl, &name, kind, false, &object)) *out = object->oid;

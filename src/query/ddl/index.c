@@ -185,8 +185,9 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
         return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", node->access_method);
     if (*node->table_space != 0) return sql_unsupported(ddl->err, "TABLESPACE");
     if (!ddl_check_storage_options(ddl, node->options, node->n_options) ||
-        !ddl_find(ddl, node->relation, OBJECT_TABLE, false, &found))
+        !ddl_find(ddl, node->relation, 0, false, &found))
         return false;
+    if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
     if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
     struct relation *table = ddl_edit(ddl, found->oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;

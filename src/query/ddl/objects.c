@@ -41,7 +41,7 @@ static bool set_view_columns(struct ddl *ddl, struct relation *view, const PgQue
     return true;
 }
 
-static bool set_view_dependencies(struct ddl *ddl, struct relation *view, const struct query_description *description)
+bool view_set_dependencies(struct ddl *ddl, struct relation *view, const struct query_description *description)
 {
     view->depends_on_count = 0;
     for (size_t i = 0; i < description->dependency_count; i++) {
@@ -74,8 +74,16 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
     if (view == NULL) return false;
     view->view_sql = object_text(view, text);
-    return set_view_columns(ddl, view, node, description) && set_view_dependencies(ddl, view, description) &&
+    return set_view_columns(ddl, view, node, description) && view_set_dependencies(ddl, view, description) &&
            ddl_store(ddl, view);
+}
+
+bool view_stored_text(struct ddl *ddl, PgQuery__Node *query, const char **out)
+{
+    PgQuery__ParseResult *copy; /* query_view_text changes its tree, and the statement's may be run again */
+    return sql_deparse_statement(query, ddl->arena, out, ddl->err) &&
+           sql_parse(bytes_str(*out), ddl->arena, &copy, ddl->err) &&
+           query_view_text(ddl->session, copy->stmts[0]->stmt, ddl->arena, out, ddl->err);
 }
 
 bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node)
@@ -88,11 +96,7 @@ bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node)
                        &query, ddl->err))
         return false;
     const char *text;
-    PgQuery__ParseResult *copy; /* query_view_text changes its tree, and the statement's may be run again */
-    bool ok = sql_deparse_statement(node->query, ddl->arena, &text, ddl->err) &&
-              sql_parse(bytes_str(text), ddl->arena, &copy, ddl->err) &&
-              query_view_text(ddl->session, copy->stmts[0]->stmt, ddl->arena, &text, ddl->err) &&
-              define_view(ddl, node, query_describe(query), text);
+    bool ok = view_stored_text(ddl, node->query, &text) && define_view(ddl, node, query_describe(query), text);
     query_unref(query);
     return ok;
 }
@@ -227,6 +231,7 @@ static bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, co
          index = node->objtype == OBJECT_TYPE(INDEX);
     enum object_kind kind = node->objtype == OBJECT_TYPE(TABLE)      ? OBJECT_TABLE
                             : node->objtype == OBJECT_TYPE(VIEW)     ? OBJECT_VIEW
+                            : node->objtype == OBJECT_TYPE(MATVIEW)  ? OBJECT_MATERIALIZED_VIEW
                             : node->objtype == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE
                                                                      : 0;
     if (!part && !index && kind == 0) return sql_unsupported(ddl->err, "COMMENT on this kind of object");

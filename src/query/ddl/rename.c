@@ -76,6 +76,7 @@ static bool find_target(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery
     if (relation == NULL) return sql_unsupported(ddl->err, "renaming a database");
     return ddl_find(ddl, relation,
                     type == OBJECT_TYPE(VIEW)       ? OBJECT_VIEW
+                    : type == OBJECT_TYPE(MATVIEW)  ? OBJECT_MATERIALIZED_VIEW
                     : type == OBJECT_TYPE(SEQUENCE) ? OBJECT_SEQUENCE
                                                     : 0,
                     missing_ok, out);

@@ -296,7 +296,7 @@ bool texts_check_label_unused(struct ddl *ddl, const struct relation *enumeratio
     size_t count;
     const struct relation *const *objects = schema_objects(ddl->session, &count);
     for (size_t i = 0; i < count; i++) {
-        bool has_type = objects[i]->kind == OBJECT_VIEW;
+        bool has_type = objects[i]->view_sql != NULL;
         for (size_t k = 0; k < objects[i]->column_count; k++)
             has_type = has_type || (objects[i]->columns[k].type & ~1u) == enumeration->oid;
         if (has_type && may_name(ddl, objects[i], label))

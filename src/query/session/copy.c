@@ -415,7 +415,7 @@ static bool copy_table(struct copy *copy, struct sql_error *err)
     if (!catalog_refresh(copy->session, err) ||
         !ddl_find_relation(copy->session, copy->node->relation, false, &copy->table, err))
         return false;
-    if (copy->table->kind != OBJECT_TABLE) {
+    if (relation_shown_kind(copy->table) != OBJECT_TABLE) {
         sql_error_set(err, "42809", "cannot copy %s \"%s\", which is not a table", copy->node->is_from ? "to" : "from",
                       copy->table->name);
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");

@@ -160,6 +160,10 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
         if (dependency->written && (!dependency->relation->temporary || session->transaction.historic))
             writes_lasting = true;
         if (dependency->relation->kind == OBJECT_TABLE) catalog_guard(session, dependency->relation);
+        if (dependency->relation->unpopulated) {
+            sql_error_set(err, "55000", "materialized view \"%s\" has not been populated", dependency->relation->name);
+            return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");
+        }
     }
     session->run.read_latest = description->point && session->settings.isolation == SQL_READ_COMMITTED &&
                                !session->transaction.historic;

@@ -194,7 +194,8 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                           .made_ns = sql_session_clock_ns(session)};
     plan->self_checking = !session->catalog.shadowable && description->kind != QUERY_EXPLAIN &&
                           description->dependency_count == 1 &&
-                          description->dependencies[0].relation->kind == OBJECT_TABLE;
+                          description->dependencies[0].relation->kind == OBJECT_TABLE &&
+                          !description->dependencies[0].relation->unpopulated;
     plan_unref(statement->plan);
     *out = statement->plan = plan;
     return true;

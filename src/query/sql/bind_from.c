@@ -164,7 +164,7 @@ static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeV
     if (plan == NULL) {
         item->relation = bind_find_relation(binder, syntax);
         if (item->relation == NULL) return NULL;
-        if (item->relation->view_sql != NULL) {
+        if (item->relation->view_sql != NULL && item->relation->kind != OBJECT_TABLE) {
             plan = bind_view(binder, item, bind_lock_of(binder->scope, alias));
         } else {
             item = *out = bind_relation_item(binder, item->relation, alias);

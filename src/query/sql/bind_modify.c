@@ -8,6 +8,8 @@ static struct from_item *bind_written_table(struct binder *binder, const PgQuery
     if (relation == NULL) return NULL;
     if (relation->kind == OBJECT_SEQUENCE)
         return bind_fail(binder, -1, "42809", "cannot change sequence \"%s\"", relation->name);
+    if (relation_shown_kind(relation) == OBJECT_MATERIALIZED_VIEW)
+        return bind_fail(binder, -1, "42809", "cannot change materialized view \"%s\"", relation->name);
     if (relation->kind == OBJECT_VIEW)
         return bind_fail(binder, -1, "0A000", "cannot %s view \"%s\": updatable views are not supported", action,
                          relation->name);

@@ -297,7 +297,7 @@ static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax,
         const struct from_item *item = scope->items[i];
         const PgQuery__LockingClause *clause = item->scan != NULL ? bind_lock_of(scope, item->scan->scan->alias) : NULL;
         if (clause == NULL) continue;
-        if (item->relation->kind != OBJECT_TABLE)
+        if (relation_shown_kind(item->relation) != OBJECT_TABLE)
             return bind_false(binder, -1, "42809", "cannot lock rows in \"%s\"", item->relation->name);
         if (item->nullable)
             return bind_false(binder, -1, "0A000", "%s cannot be applied to the nullable side of an outer join",

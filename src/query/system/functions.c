@@ -74,7 +74,9 @@ static bool get_view(struct call *call, const struct value *args, struct value *
 {
     const struct relation *view;
     return relation_argument(call, args, 0, &view) &&
-           give_text(out, view != NULL && view->kind == OBJECT_VIEW ? view_definition(call->context, view) : NULL);
+           give_text(out, view != NULL && view->oid >= OID_FIRST_USER && view->view_sql != NULL
+                              ? view_definition(call->context, view)
+                              : NULL);
 }
 
 static bool get_serial_sequence(struct call *call, const struct value *args, struct value *out)

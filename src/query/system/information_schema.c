@@ -46,7 +46,8 @@ bool standard_schemata_rows(struct system_scan *scan)
 
 static bool is_table_or_view(const struct relation *object)
 {
-    return object_has_columns(object) && object->kind != OBJECT_SEQUENCE;
+    return object_has_columns(object) && object->kind != OBJECT_SEQUENCE &&
+           relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW;
 }
 
 bool standard_tables_rows(struct system_scan *scan)

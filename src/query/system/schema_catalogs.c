@@ -41,7 +41,7 @@ static void begin_class(struct system_scan *scan, const struct relation *object,
     row_int(scan, "relowner", OID_USER);
     row_set(scan, "reltuples", value_float(-1));
     row_char(scan, "relpersistence", object->temporary ? 't' : 'p');
-    row_int(scan, "relispopulated", true);
+    row_int(scan, "relispopulated", !object->unpopulated);
     row_char(scan, "relreplident", 'n');
 }
 
@@ -72,15 +72,15 @@ bool pg_class_rows(struct system_scan *scan)
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         if (!object_has_columns(object)) continue;
-        int kind = object->kind != OBJECT_VIRTUAL ? (int)object->kind : object->oid < 12000 ? 'r' : 'v';
+        int kind = object->kind != OBJECT_VIRTUAL ? (int)relation_shown_kind(object) : object->oid < 12000 ? 'r' : 'v';
         begin_class(scan, object, object->oid, object->name);
-        row_int(scan, "relam", kind == 'r' ? OID_HEAP : 0);
+        row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
         row_int(scan, "relhasindex", object->index_count > 0);
         row_char(scan, "relkind", kind);
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", map_get(&with_foreign_keys, object->oid) != NULL);
-        row_char(scan, "relreplident", kind == 'r' ? 'd' : 'n');
+        row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
         row_end(scan);
         for (size_t i = 0; i < object->index_count; i++) {
             const struct index *index = &object->indexes[i];
@@ -419,7 +419,7 @@ bool pg_tables_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
-        if (object->kind != OBJECT_TABLE) continue;
+        if (relation_shown_kind(object) != OBJECT_TABLE) continue;
         begin_named(scan, object, "tablename");
         row_text(scan, "tableowner", sql_session_user(scan->session));
         row_int(scan, "hasindexes", object->index_count > 0);
@@ -438,6 +438,21 @@ bool pg_views_rows(struct system_scan *scan)
         if (object->kind != OBJECT_VIEW) continue;
         begin_named(scan, object, "viewname");
         row_text(scan, "viewowner", sql_session_user(scan->session));
+        row_text(scan, "definition", view_definition(&scan->context, object));
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_matviews_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW) continue;
+        begin_named(scan, object, "matviewname");
+        row_text(scan, "matviewowner", sql_session_user(scan->session));
+        row_int(scan, "hasindexes", object->index_count > 0);
+        row_int(scan, "ispopulated", !object->unpopulated);
         row_text(scan, "definition", view_definition(&scan->context, object));
         row_end(scan);
     }

@@ -104,13 +104,14 @@ extern const struct function_column entry_columns[];
     X(2606, pg_constraint) X(2224, pg_sequence) X(3501, pg_enum) X(2608, pg_depend) X(2609, pg_description) \
     X(1247, pg_type) X(1255, pg_proc) X(2617, pg_operator) X(2605, pg_cast) X(2601, pg_am) X(3456, pg_collation) \
     X(1262, pg_database) X(1213, pg_tablespace) X(12001, pg_roles) X(12002, pg_user) X(12003, pg_settings) \
-    X(12004, pg_timezone_names) X(12005, pg_tables) X(12006, pg_views) X(12007, pg_indexes) X(12008, pg_sequences)
+    X(12004, pg_timezone_names) X(12005, pg_tables) X(12006, pg_views) X(12007, pg_indexes) X(12008, pg_sequences) \
+    X(12009, pg_matviews)
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
     X(2602, pg_amop) X(2603, pg_amproc) X(1261, pg_auth_members) X(2607, pg_conversion) X(2964, pg_db_role_setting) \
     X(826, pg_default_acl) X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(2611, pg_inherits) X(3394, pg_init_privs) \
-    X(2612, pg_language) X(2995, pg_largeobject_metadata) X(12009, pg_matviews) X(2616, pg_opclass) \
+    X(2612, pg_language) X(2995, pg_largeobject_metadata) X(2616, pg_opclass) \
     X(2753, pg_opfamily) X(3350, pg_partitioned_table) X(3256, pg_policy) X(6104, pg_publication) \
     X(6237, pg_publication_namespace) X(6106, pg_publication_rel) X(3541, pg_range) X(2618, pg_rewrite) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
