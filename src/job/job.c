@@ -8,6 +8,12 @@
 
 enum { FORMAT = 1 };
 
+const char *job_kind_name(enum job_kind kind)
+{
+    static const char *const names[JOB_KIND_COUNT] = {"mapreduce", "sql", "view", "topology"};
+    return names[kind];
+}
+
 const char *job_state_name(enum job_state state)
 {
     static const char *const names[JOB_STATE_COUNT] = {"running", "succeeded", "failed", "cancelled"};
@@ -138,6 +144,7 @@ void job_encode(const struct job *job, struct buf *out)
 {
     buf_put_u8(out, FORMAT);
     buf_put_varint(out, job->id);
+    buf_put_varint(out, job->kind);
     buf_put_varint(out, job->state);
     buf_put_varint(out, job->submitted_ms);
     buf_put_varint(out, job->ended_ms);
@@ -159,6 +166,7 @@ bool job_decode(struct bytes value, struct job *out)
 {
     struct reader r = open_row(value);
     out->id = reader_varint(&r);
+    out->kind = (enum job_kind)take_at_most(&r, JOB_KIND_COUNT - 1);
     out->state = (enum job_state)take_at_most(&r, JOB_STATE_COUNT - 1);
     out->submitted_ms = reader_varint(&r);
     out->ended_ms = reader_varint(&r);

@@ -21,7 +21,8 @@ enum {
     JOB_STDERR_BYTES = 2048, /* so much of the end of an attempt's standard error is kept */
 };
 
-/* The numbers of these three enums are stored. */
+/* The numbers of these four enums are stored. */
+enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_KIND_COUNT };
 enum job_state { JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED, JOB_STATE_COUNT };
 enum job_stage { STAGE_MAP, STAGE_REDUCE, STAGE_COUNT };
 enum attempt_outcome {
@@ -51,6 +52,7 @@ struct job_spec {
 
 struct job {
     uint64_t id;
+    enum job_kind kind;
     enum job_state state;
     uint64_t submitted_ms, ended_ms;
     struct job_spec spec;
@@ -96,6 +98,7 @@ struct task_output {
     struct bytes slices;
 };
 
+const char *job_kind_name(enum job_kind kind);
 const char *job_state_name(enum job_state state);
 const char *job_stage_name(enum job_stage stage);
 const char *attempt_outcome_name(enum attempt_outcome outcome);

@@ -7,13 +7,15 @@
 static void put_summary(struct json *j, const struct job *job)
 {
     json_put_u64(j, "id", job->id);
+    json_put_text(j, "type", job_kind_name(job->kind));
     json_put_text(j, "state", job_state_name(job->state));
     json_put_u64(j, "submitted_ms", job->submitted_ms);
     if (job->state != JOB_RUNNING) json_put_u64(j, "ended_ms", job->ended_ms);
     json_put_text(j, "input", job->spec.input);
     json_put_text(j, "output", job->spec.output);
     json_begin_array(j, "stages");
-    for (enum job_stage stage = STAGE_MAP; stage <= job_last_stage(job); stage++) {
+    for (enum job_stage stage = STAGE_MAP; stage < STAGE_COUNT; stage++) {
+        if (job->stages[stage].tasks == 0) continue;
         json_begin_object(j, NULL);
         json_put_text(j, "name", job_stage_name(stage));
         json_put_u64(j, "tasks", job->stages[stage].tasks);
