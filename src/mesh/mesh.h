@@ -144,8 +144,9 @@ void mesh_set_peer(struct mesh *m, uint64_t node_id, const char *address);
  * now on. A hello alone fences nobody: who said it may die before the cluster has confirmed it. It takes the place of older
  * incarnations' connections; and while one lives, the hello of another that is not newer has to try again later. */
 void mesh_set_incarnation(struct mesh *m, uint64_t node_id, struct incarnation known);
-/* Is there a connection from the node that is not of this incarnation, and was heard of within the time? */
-bool mesh_hears_other(const struct mesh *m, uint64_t node_id, struct incarnation now, uint64_t within_ns);
+/* Is there a connection from the node that is not of this incarnation, and was heard of within the time? Such connections are
+ * probed, so those of a process that has ended close soon. */
+bool mesh_hears_other(struct mesh *m, uint64_t node_id, struct incarnation now, uint64_t within_ns);
 
 /* ST_OK: queued. ST_OVERLOADED: the queue is full. ST_NOT_FOUND: no address known, no such shard, or this node has no
  * id yet. ST_TOO_LARGE. The body is copied. Never delivers before it has returned. */

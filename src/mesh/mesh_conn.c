@@ -99,18 +99,29 @@ void mesh_set_cluster_version(struct mesh *m, uint16_t version)
     }
 }
 
-bool mesh_hears_other(const struct mesh *m, uint64_t node_id, struct incarnation now, uint64_t within_ns)
+/* What a killed process had sent can go on arriving for long over a bad link. Its machine answers any data with a reset, which ends
+ * the connection. A live process ignores a pong that answers no ping. */
+static void conn_probe(struct mesh_conn *c)
+{
+    struct buf b = {0};
+    if (c->id != 0 || env_stream_queued(c->stream) > MESH_GREETING_BODY_MAX) return;
+    mesh_frame_put(&b, MESH_PONG, MESH_NODE, (struct bytes){0}, (struct bytes){0}, true);
+    conn_write(c, &b);
+}
+
+bool mesh_hears_other(struct mesh *m, uint64_t node_id, struct incarnation now, uint64_t within_ns)
 {
     uint64_t since = env_now_ns(env_loop_env(m->o.loop));
+    bool hears = false;
     since = since > within_ns ? since - within_ns : 0;
     for (struct link *k = list_first(&m->conns); k != NULL; k = list_next(&m->conns, k)) {
-        const struct mesh_conn *c = CONTAINER_OF(k, const struct mesh_conn, link);
+        struct mesh_conn *c = CONTAINER_OF(k, struct mesh_conn, link);
         struct incarnation other = lineage_now(&c->hello.lineage);
-        if (c->greeted && c->hello.from_node == node_id && (other.boot != now.boot || other.id != now.id) &&
-            c->heard_ns >= since)
-            return true;
+        if (!c->greeted || c->hello.from_node != node_id || (other.boot == now.boot && other.id == now.id)) continue;
+        conn_probe(c);
+        hears = hears || c->heard_ns >= since;
     }
-    return false;
+    return hears;
 }
 
 uint64_t mesh_mistaken_for(const struct mesh *m)

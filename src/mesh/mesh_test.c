@@ -1056,6 +1056,30 @@ static void test_a_hello_fences_nobody(void **state)
     world_free(w);
 }
 
+/* The probe that resets the connection of a killed process does no harm to that of a live one. */
+static void test_another_incarnation_is_probed(void **state)
+{
+    struct world *w = world_of(2);
+    struct raw r;
+    struct incarnation starting = {7, 77};
+    raw_open(w, &r, MESH_URGENT, 3);
+    env_stream_write(r.c.s, buf_view(&r.b));
+    assert_int_equal(send_number(shard(w, 2, 0), 1, 0, MESH_URGENT, 0, 8), ST_OK);
+    fake_run(w->f);
+    size_t before = r.c.got.n;
+    for (uint64_t node = 2; node <= 3; node++) {
+        bool heard = false;
+        for (uint16_t i = 0; i < SHARDS; i++)
+            heard = mesh_hears_other(shard(w, 1, i)->mesh, node, starting, NS_PER_S) || heard;
+        assert_true(heard);
+    }
+    fake_run(w->f);
+    assert_true(r.c.got.n > before);
+    assert_false(logged(w, "mesh.disconnected"));
+    raw_close(&r);
+    world_free(w);
+}
+
 /* Two processes with the same start: who is there first stays, until the catalog says which is right. */
 static void test_the_catalog_decides(void **state)
 {
@@ -1128,6 +1152,7 @@ int main(void)
         cmocka_unit_test(test_too_many_calls_and_stop),
         cmocka_unit_test(test_peers_bound),
         cmocka_unit_test(test_a_hello_fences_nobody),
+        cmocka_unit_test(test_another_incarnation_is_probed),
         cmocka_unit_test(test_the_catalog_decides),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
