@@ -506,13 +506,13 @@ static bool add_replica(struct step *s)
 }
 
 /* What speaks against keeping a copy, the gravest first: its node can't be reached, it leaves, the copy should be elsewhere, it stands
- * in a crowd (`relief`: by how much that shrinks if it goes); its node is slow, or has much. */
+ * in a crowd (`relief`: by how much that shrinks if it goes); its node has much. */
 static double burden(const struct step *s, const struct catalog_replica *m, unsigned relief)
 {
     const struct use_node *n = holder_of(s->p, m);
     if (n == NULL) return 1e12;
     return (plan_answers(n->health) ? 0 : 1e9) + (n->stays ? 0 : 1e8) + (n->barred ? 1e7 : 0) + 1e4 * relief +
-           (use_is_slow(n) ? 5e3 : 0) + MIN(use_price(n, s->w, true), 4e3);
+           MIN(use_price(n, s->w, true), 4e3);
 }
 
 /* Of a table that is no longer on all nodes. They go at once, as no majority depends on them. */
@@ -543,6 +543,8 @@ static bool remove_surplus(struct step *s)
         if (m == last_voter) continue;
         if (m->roles == 0 || (m->replica_id == q->preferred && n != NULL && use_may_get(n))) continue;
         double its = burden(s, m, n != NULL ? use_crowd(&s->p->use, q, m, n->zone) : 0);
+        /* Only here does a slow node count: a move that it caused would be undone by another when it has recovered. */
+        if (n != NULL && use_is_slow(n)) its += 5e3;
         if (worst != NULL && its <= most) continue;
         worst = m;
         most = its;

@@ -363,6 +363,25 @@ static void test_zones_are_introduced(void **state)
     bed_deinit(&b);
 }
 
+/* If the slow node gave all replicas to the new zone, half of them would come back to it from its neighbour later. */
+static void test_slow_node_gives_a_new_zone_only_its_share(void **state)
+{
+    struct bed b;
+    struct plan_change next[PARTITIONS];
+    unsigned from_slow = 0;
+    bed_init(&b, 4, 3);
+    for (size_t i = 0; i < 4; i++) snprintf(b.catalog->nodes[i].site.zone, CATALOG_SITE_MAX, "%c", "aabc"[i]);
+    b.catalog->node_count = 3;
+    settle(&b);
+    b.catalog->node_count = 4;
+    b.slow = 1;
+    size_t count = plan(&b, next);
+    for (size_t i = 0; i < count; i++) from_slow += next[i].from_node == 1;
+    assert_in_range(count, 4, PARTITIONS);
+    assert_in_range(from_slow, 1, PARTITIONS / 2);
+    bed_deinit(&b);
+}
+
 static void lead_on(struct catalog_partition *p, uint64_t first, uint64_t last)
 {
     for (size_t i = 0; i < p->count; i++) {
@@ -744,6 +763,7 @@ int main(void)
         cmocka_unit_test(test_multi_spreads),
         cmocka_unit_test(test_slow_node_gets_nothing_that_others_can_take),
         cmocka_unit_test(test_slow_node_is_better_than_none),
+        cmocka_unit_test(test_slow_node_gives_a_new_zone_only_its_share),
         cmocka_unit_test(test_base_stays_until_borders_agree),
         cmocka_unit_test(test_colocated),
         cmocka_unit_test(test_colocated_loses_the_target_of_a_move),
