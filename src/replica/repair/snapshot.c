@@ -653,6 +653,8 @@ static void receive_done(struct env_job *job)
     mem_free(c);
     /* What the engine has taken in is the replica's state, whatever has become of the sender meanwhile. */
     if (s->failed || (s->given_up && !last) || r->dropped || r->host->closing) {
+        /* As with any other write. A store that has nothing else to write would refuse every snapshot for ever. */
+        if (s->failed && s->err.status == ST_IO) host_fail(r->host, ST_IO, s->err.text);
         receive_abort(s, s->err.text[0] != 0 ? s->err.text : "given up");
         return;
     }
