@@ -15,7 +15,7 @@ static enum status get_chunk_rows(struct blob_client *c, const struct extent *ex
                                   struct chunk_row *out)
 {
     uint8_t storage[ROWS_AHEAD][CHUNK_KEY_BYTES];
-    struct bytes keys[ROWS_AHEAD];
+    struct bytes keys[ROWS_AHEAD] = {0};
     struct data_value values[ROWS_AHEAD];
     ASSERT(count > 0 && count <= ROWS_AHEAD);
     for (size_t i = 0; i < count; i++) {

@@ -139,7 +139,7 @@ enum status hdfs_rename(struct hdfs_request *r)
     const char *destination = hdfs_param(r, "destination");
     struct buf storage = {0};
     struct file_name to;
-    enum rename_mode mode;
+    enum rename_mode mode = RENAME_INTO;
     if (destination == NULL || destination[0] != '/')
         return error_set(&r->client.err, ST_INVALID, "the parameter 'destination' must be an absolute path");
     enum status st = read_rename_mode(r, &mode);
