@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Puts, gets and lists objects on three nodes of Cairn, on SeaweedFS and on MinIO, and prints one table.
+"""Puts, gets and lists objects on three nodes of Cairn, on SeaweedFS and on MinIO, and prints a table.
 
-    bench/files.py build/cairn [--peers DIR] [--scale 0.01]
+    bench/files.py build/cairn [--peers DIR] [--scale 0.01] [--only throughput|at-scale]
 
 DIR holds the programs `minio` and `weed` (conda-forge: minio-server, seaweedfs); a system whose program is missing is
 left out. Cairn and MinIO sync before they answer. SeaweedFS is told to sync its volumes, and keeps its names on one
@@ -17,6 +17,7 @@ import hmac
 import http.client
 import json
 import os
+import socket
 import statistics
 import subprocess
 import sys
@@ -91,8 +92,37 @@ def load(target: Target, method: str, size: int, numbers: range, clients: int) -
         return len(numbers) / (time.monotonic() - began)
 
 
-def throughput(target: Target, scale: float) -> dict[str, str]:
-    results = {}
+def fill(target: Target, numbers: range, connections: int = 192) -> None:
+    """Stores objects of one byte as fast as Cairn takes them: unsigned, in rounds of one request on each connection."""
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(socket.create_connection(("127.0.0.1", target.ports[i % len(target.ports)])))
+                 for i in range(connections)]
+        readers = [link.makefile("rb") for link in links]
+        for first in range(0, len(numbers), connections):
+            share = numbers[first:first + connections]
+            for link, number in zip(links, share):
+                link.sendall(f"PUT /{target.bucket}/1/{number:07} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                             "Content-Length: 1\r\n\r\nx".encode())
+            for reader in readers[:len(share)]:
+                status = reader.readline()
+                if b" 200 " not in status:
+                    raise OSError(f"PUT: {status!r}")
+                while reader.readline().strip():
+                    pass
+
+
+class Column(dict[str, str]):
+    """The figures of one system. Each is printed as it comes."""
+
+    def __init__(self, system: str) -> None:
+        self.system = system
+
+    def __setitem__(self, row: str, figure: str) -> None:
+        print(f"{self.system}: {row}: {figure}", flush=True)
+        super().__setitem__(row, figure)
+
+
+def throughput(target: Target, scale: float, results: Column) -> None:
     for name, size, count, clients in (("4 KiB, 64 clients", 4 * KIB, max(64, int(20000 * scale)), 64),
                                        ("4 MiB, 8 clients", 4 * MIB, max(8, int(256 * scale)), 8),
                                        (f"{int(1024 * scale)} MiB, 1 client", int(GIB * scale), 2, 1)):
@@ -104,7 +134,6 @@ def throughput(target: Target, scale: float) -> dict[str, str]:
                 results[f"{method} {name}"] = "failed"
                 continue
             results[f"{method} {name}"] = f"{rate:,.0f}/s" if size == 4 * KIB else f"{rate * size / MIB:,.0f} MiB/s"
-    return results
 
 
 def page_milliseconds(target: Target, among: int) -> str:
@@ -130,37 +159,38 @@ def cairn_bucket(cluster: Cluster, name: str, redundancy: str) -> Target:
     return Target([node.port for node in cluster.nodes], name)
 
 
-def cairn_at_scale(binary: Path, scale: float) -> dict[str, str]:
+def cairn_at_scale(binary: Path, scale: float, results: Column) -> None:
     with Cluster(binary, nodes=3, options=[]) as cluster:
         target = cairn_bucket(cluster, "scale", "replicas 3")
-        results = {"peak memory of a node, idle": peak_memory(cluster)}
+        results["peak memory of a node, idle"] = peak_memory(cluster)
         load(target, "PUT", int(5 * GIB * scale), range(1), 1)
         results[f"… after an upload of {int(5 * 1024 * scale)} MiB"] = peak_memory(cluster)
         stored = 0
         for among in (max(2, int(10_000 * scale)), max(4, int(1_000_000 * scale))):
-            load(target, "PUT", 1, range(stored, among), 64)
+            fill(target, range(stored, among))
             stored = among
             results[f"a page of a listing among {among:,}"] = page_milliseconds(target, among)
-        return results | {f"peak memory with {stored:,} objects, caches included": peak_memory(cluster)}
+        results[f"peak memory with {stored:,} objects, caches included"] = peak_memory(cluster)
+
+
+def takes_writes(target: Target) -> bool:
+    for path, size in ((f"/{target.bucket}", 0), (f"/{target.bucket}/probe", MIB)):
+        try:
+            for client in range(len(target.ports) if size else 1):
+                with contextlib.closing(connect(target, client)) as connection:
+                    send(connection, "PUT", path, size)
+        except (OSError, http.client.HTTPException):
+            if size:
+                return False
+    return True
 
 
 @contextlib.contextmanager
 def running(commands: Sequence[Sequence[object]], environment: dict[str, str], target: Target) -> Iterator[Target]:
-    def takes_writes() -> bool:
-        for path, size in ((f"/{target.bucket}", 0), (f"/{target.bucket}/probe", MIB)):
-            try:
-                for client in range(len(target.ports) if size else 1):
-                    with contextlib.closing(connect(target, client)) as connection:
-                        send(connection, "PUT", path, size)
-            except (OSError, http.client.HTTPException):
-                if size:
-                    return False
-        return True
-
     processes = [subprocess.Popen(list(map(str, command)), env=os.environ | environment, stdout=subprocess.DEVNULL,
                                   stderr=subprocess.DEVNULL) for command in commands]
     try:
-        wait_until(takes_writes, f"{commands[0][0]} takes writes")
+        wait_until(lambda: takes_writes(target), f"{commands[0][0]} takes writes")
         yield target
     finally:
         for process in processes:
@@ -203,6 +233,7 @@ def seaweedfs(program: Path, directory: Path) -> contextlib.AbstractContextManag
         with running(commands, {}, Target([s3], "bench")) as target:
             subprocess.run([str(program), "shell", to_master], text=True, check=True, stdout=subprocess.DEVNULL,
                            input="fs.configure -locationPrefix=/buckets/ -fsync -apply\n")
+            wait_until(lambda: all(takes_writes(target) for _ in range(10)), "SeaweedFS takes writes again")
             yield target
 
     return syncing()
@@ -213,19 +244,25 @@ def main() -> None:
     parser.add_argument("cairn", type=Path)
     parser.add_argument("--peers", type=Path, default=Path("/usr/local/bin"))
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies all sizes and counts")
+    parser.add_argument("--only", choices=["throughput", "at-scale"])
     arguments = parser.parse_args()
-    columns = {}
-    for name, peer, program, start in (("replicas 3", "SeaweedFS", "weed", seaweedfs),
-                                       ("erasure 2+1", "MinIO", "minio", minio)):
+    columns = {"Cairn, replicas 3": Column("Cairn, replicas 3")}
+
+    def column(system: str) -> Column:
+        return columns.setdefault(system, Column(system))
+
+    pairs = [("replicas 3", "SeaweedFS", "weed", seaweedfs), ("erasure 2+1", "MinIO", "minio", minio)]
+    for name, peer, program, start in pairs if arguments.only != "at-scale" else []:
         with Cluster(arguments.cairn, nodes=3, options=[]) as cluster:
-            columns[f"Cairn, {name}"] = throughput(cairn_bucket(cluster, "bench", name), arguments.scale)
+            throughput(cairn_bucket(cluster, "bench", name), arguments.scale, column(f"Cairn, {name}"))
         if (path := arguments.peers / program).exists():
             with tempfile.TemporaryDirectory() as directory, start(path, Path(directory)) as target:
-                columns[peer] = throughput(target, arguments.scale)
-    columns["Cairn, replicas 3"] |= cairn_at_scale(arguments.cairn, arguments.scale)
-    print("| work |", " | ".join(columns), "|\n| --- |" + " --- |" * len(columns))
+                throughput(target, arguments.scale, column(peer))
+    if arguments.only != "throughput":
+        cairn_at_scale(arguments.cairn, arguments.scale, column("Cairn, replicas 3"))
+    print("\n| work |", " | ".join(columns), "|\n| --- |" + " --- |" * len(columns))
     for row in columns["Cairn, replicas 3"]:
-        print(f"| {row} |", " | ".join(column.get(row, "") for column in columns.values()), "|")
+        print(f"| {row} |", " | ".join(figures.get(row, "") for figures in columns.values()), "|")
 
 
 if __name__ == "__main__":
