@@ -1,4 +1,5 @@
-/* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends, and those for jobs to node_jobs.c.
+/* node_files.c - hands HTTP requests for files to the S3 and WebHDFS front ends, DynamoDB's to its own, and
+ * those for jobs to node_jobs.c.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
@@ -7,6 +8,7 @@
 #include "data/data.h"
 #include "node/admin/node_login.h"
 #include "node/node_jobs.h"
+#include "wire/dynamo/dynamo.h"
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
@@ -26,7 +28,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
 {
     const struct shard *s = ctx;
     if (head->path[0] != '/') return false;
-    if (hdfs_is_route(head->path) || node_is_job_route(head->path)) return true;
+    if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
     struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
     if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
     if (comes_from_s3_client(head)) return true;
@@ -73,6 +75,16 @@ static void serve_s3(struct shard *s, struct http_transfer *t, const char *peer)
     else s3_refuse(t, err.text);
 }
 
+static void serve_dynamo(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    struct principal principal;
+    struct error err = {0};
+    if (guard(s, t, &err) == ST_OK && log_in(s, t, peer, &principal, &err) == ST_OK)
+        dynamo_handle(s->dynamo, t, principal, peer);
+    else dynamo_refuse(t, err.text);
+    http_transfer_end(t);
+}
+
 struct file_request {
     struct shard *shard;
     struct http_transfer *transfer;
@@ -91,6 +103,10 @@ static void serve(void *ctx)
     mem_free(request);
     if (node_is_job_route(http_transfer_head(t)->path)) {
         node_serve_jobs(s, t, peer);
+        return;
+    }
+    if (dynamo_is_request(http_transfer_head(t))) {
+        serve_dynamo(s, t, peer);
         return;
     }
     /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */

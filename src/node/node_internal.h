@@ -63,6 +63,7 @@ struct shard {
     struct port *port;
     struct resp_door *resp;
     struct pg_server *postgres;
+    struct dynamo_server *dynamo;
     struct mongo_server *mongo;
     struct http_door *http;
     struct blob_service *blobs;

@@ -13,6 +13,7 @@
 #include "node/recover/salvage.h"
 #include "session/admin/repartition.h"
 #include "table/place.h"
+#include "wire/dynamo/dynamo.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
 
@@ -705,6 +706,7 @@ void shard_open_doors(struct shard *s)
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
+    s->dynamo = dynamo_server_new(&(struct dynamo_options){s->data, pg_server_engine(s->postgres), s->index == 0});
     s->mongo = mongo_server_new(&(struct mongo_server_options){.data = s->data,
                                                                .shard = s->index,
                                                                .shard_count = n->shard_count,
@@ -816,6 +818,7 @@ void shard_close(struct shard *s)
     port_close(s->port);
     s->port = NULL;
     http_door_stop_transfers(s->http);
+    dynamo_server_stop(s->dynamo);
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
     if (s->postgres != NULL) pg_server_close_all(s->postgres);
@@ -831,6 +834,7 @@ void shard_free(struct shard *s)
     if (s->resp != NULL) resp_door_free(s->resp);
     http_door_free(s->http);
     blob_service_free(s->blobs);
+    dynamo_server_free(s->dynamo);
     pg_server_free(s->postgres);
     mongo_server_free(s->mongo);
     data_free(s->data);

@@ -206,7 +206,7 @@ static bool covers_headers(const struct s3_signature *s, struct bytes headers)
 static struct digest_value request_hash_v4(const struct s3_signature *s, const struct http_head *head,
                                            struct bytes params, bool raw_path)
 {
-    const char *payload = pairs_get(head->headers, "x-amz-content-sha256");
+    const char *payload = s->body_hash != NULL ? s->body_hash : pairs_get(head->headers, "x-amz-content-sha256");
     struct buf text = {0};
     buf_printf(&text, "%s\n", head->method);
     if (raw_path) buf_put_bytes(&text, bytes_str(head->raw_path));

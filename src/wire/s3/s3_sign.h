@@ -18,11 +18,12 @@ struct s3_signature {
     enum s3_signature_kind kind;
     bool presigned;
     char key[S3_KEY_MAX + 1];
-    char value[65];                  /* hex in version 4, base64 in version 2 */
-    char scope[128];                 /* version 4: "DATE/REGION/SERVICE/aws4_request" */
-    struct bytes signed_headers;     /* version 4; borrowed from the request */
-    uint64_t signed_s;               /* since 1970; 0 for a presigned URL of version 2 */
-    uint64_t expires_s;              /* of a presigned URL */
+    char value[65];              /* hex in version 4, base64 in version 2 */
+    char scope[128];             /* version 4: "DATE/REGION/SERVICE/aws4_request" */
+    struct bytes signed_headers; /* version 4; borrowed from the request */
+    uint64_t signed_s;           /* since 1970; 0 for a presigned URL of version 2 */
+    uint64_t expires_s;          /* of a presigned URL */
+    const char *body_hash; /* version 4: the caller may set it to the body's SHA-256 in hex, in place of S3's header */
     struct digest_value signing_key; /* version 4; set by s3_signature_verify */
 };
 

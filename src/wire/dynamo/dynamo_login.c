@@ -1,0 +1,55 @@
+/* dynamo_login.c - finds out who sent a request, by its signature of version 4.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/dynamo/dynamo_internal.h"
+#include "wire/s3/s3.h"
+
+enum { CLOCK_SKEW_S_MAX = 15 * 60 };
+
+static bool has_signature(const struct http_head *head)
+{
+    return s3_is_signature(pairs_get(head->headers, "authorization"));
+}
+
+bool dynamo_admit(struct dynamo_request *request, const struct http_head *head)
+{
+    const struct access *access = data_access(request->server->data);
+    return access_is_logged_in(access, request->principal) || has_signature(head) ||
+           sql_fail(request->err, DYNAMO_UNSIGNED, "The request must be signed with a user's access key");
+}
+
+static bool read_signature(struct dynamo_request *request, const struct http_head *head, struct s3_signature *out)
+{
+    struct error failure;
+    uint64_t now_s = env_wall_ms(request->server->env) / 1000;
+    if (s3_signature_parse(head, (struct bytes){0}, out, &failure) != ST_OK)
+        return sql_fail(request->err, DYNAMO_INCOMPLETE_SIGNATURE, "%s", failure.text);
+    if (out->kind != S3_SIGNED_V4 || strstr(out->scope, "/dynamodb/") == NULL)
+        return sql_fail(request->err, DYNAMO_INVALID_SIGNATURE,
+                        "The signature must be of version 4, and for the service dynamodb");
+    return (out->signed_s <= now_s + CLOCK_SKEW_S_MAX && now_s <= out->signed_s + CLOCK_SKEW_S_MAX) ||
+           sql_fail(request->err, DYNAMO_INVALID_SIGNATURE,
+                    "Signature expired: the request's time differs from the node's by over 15 minutes");
+}
+
+bool dynamo_log_in(struct dynamo_request *request, const struct http_head *head, struct bytes body, const char *peer)
+{
+    struct access *access = data_access(request->server->data);
+    struct s3_signature signature;
+    struct error failure;
+    char body_hash[2 * DIGEST_BYTES_MAX + 1];
+    if (!access_is_locked(access) || !has_signature(head)) return true;
+    if (!read_signature(request, head, &signature)) return false;
+    struct digest_value hash = digest_of(DIGEST_SHA256, body);
+    digest_hex(digest_view(&hash), body_hash);
+    signature.body_hash = body_hash;
+    const struct access_key *key = policy_key(access_policy(access), bytes_str(signature.key));
+    bool known = key != NULL, proven = known && s3_signature_verify(&signature, head, (struct bytes){0}, key->secret);
+    request->principal = (struct principal){.role_id = known ? key->role_id : 0};
+    enum status st = access_login_finish(access, &(struct login){"dynamodb", peer, bytes_str(signature.key)},
+                                         request->principal, proven, &failure);
+    if (st == ST_OK) return true;
+    if (st != ST_DENIED) return sql_fail(request->err, st == ST_OVERLOADED ? "53000" : "57P03", "%s", failure.text);
+    if (!known) return sql_fail(request->err, DYNAMO_UNKNOWN_KEY, "No user has this access key");
+    return sql_fail(request->err, DYNAMO_INVALID_SIGNATURE,
+                    "The signature does not match the request and the key's secret");
+}

@@ -1,0 +1,334 @@
+/* dynamo_query.c - reads one page of a table or an index: Query and Scan.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/dynamo/dynamo_internal.h"
+
+enum { PAGE_BYTES = 1 << 20, SEGMENTS_MAX = 1000000, PAGE_ROWS_HINT_MAX = 1000 };
+enum selection { SELECT_ALL, SELECT_PROJECTED, SELECT_SPECIFIC, SELECT_COUNT };
+
+struct page {
+    const struct dynamo_table *table;
+    const struct dynamo_index *index;
+    const struct item_term *filter;
+    struct item_term *key_condition; /* of a query: an AND of conditions that have their key on the left */
+    struct item_actions projection;
+    enum selection selection;
+    bool consistent, forward;
+    int64_t limit;
+
+    struct table_range range; /* of the whole query or segment; it points at the values here */
+    struct value equal[2], low, high;
+
+    uint64_t scanned, matched, bytes;
+    bool full;
+};
+
+/* ---- parameters ---- */
+
+static bool read_index(struct dynamo_request *request, struct page *page)
+{
+    struct bytes name = {0};
+    page->index = &page->table->primary;
+    if (!parameter_text(request->parameters, "IndexName", &name, request->err)) return false;
+    if (name.p == NULL) return true;
+    page->index = definition_find_index(page->table, name);
+    if (page->index == NULL)
+        return dynamo_invalid(request->err, "The table does not have the specified index: %.*s", SHOWN(name));
+    if (page->index->stored == NULL)
+        return dynamo_invalid(request->err, "Cannot read from backfilling secondary index: %.*s", SHOWN(name));
+    return !(page->index->global && page->consistent) ||
+           dynamo_invalid(request->err, "Consistent reads are not supported on global secondary indexes");
+}
+
+static bool read_selection(struct dynamo_request *request, struct page *page)
+{
+    static const char *const words[] = {"ALL_ATTRIBUTES", "ALL_PROJECTED_ATTRIBUTES", "SPECIFIC_ATTRIBUTES", "COUNT",
+                                        NULL};
+    const struct dynamo_index *index = page->index;
+    bool secondary = index != &page->table->primary, specific = page->projection.count > 0;
+    int selection = specific ? SELECT_SPECIFIC : secondary ? SELECT_PROJECTED : SELECT_ALL;
+    if (!parameter_choice(request->parameters, "Select", words, &selection, request->err)) return false;
+    page->selection = (enum selection)selection;
+    if (specific != (selection == SELECT_SPECIFIC))
+        return dynamo_invalid(
+            request->err,
+            "Select must be SPECIFIC_ATTRIBUTES if and only if AttributesToGet or ProjectionExpression is given");
+    if (selection == SELECT_PROJECTED && !secondary)
+        return dynamo_invalid(request->err, "Select ALL_PROJECTED_ATTRIBUTES needs an IndexName");
+    if (!index->global || index->projection == PROJECTION_ALL) return true;
+    if (selection == SELECT_ALL)
+        return dynamo_invalid(request->err, "Select ALL_ATTRIBUTES needs a global index whose projection is ALL");
+    for (size_t i = 0; i < page->projection.count; i++) {
+        struct bytes name = page->projection.list[i].path.steps[0].name;
+        if (!index_projects(index, name))
+            return dynamo_invalid(request->err, INVALID_VALUES "The global index does not project %.*s", SHOWN(name));
+    }
+    return true;
+}
+
+/* `out_keys` is NULL for a scan. */
+static bool read_page(struct dynamo_request *request, struct page *page, const struct item_term **out_keys)
+{
+    struct bytes parameters = request->parameters;
+    struct expression_reader reader;
+    *page = (struct page){.forward = true, .limit = INT64_MAX};
+    return parameter_flag(parameters, "ConsistentRead", &page->consistent, request->err) &&
+           parameter_flag(parameters, "ScanIndexForward", &page->forward, request->err) &&
+           parameter_integer(parameters, "Limit", 1, INT32_MAX, &page->limit, request->err) &&
+           expression_reader_init(&reader, &request->context, parameters) &&
+           (out_keys == NULL || expression_read_condition(&reader, CONDITION_OF_KEY, out_keys)) &&
+           expression_read_condition(&reader, out_keys != NULL ? CONDITION_OF_QUERY : CONDITION_OF_SCAN,
+                                     &page->filter) &&
+           expression_read_projection(&reader, &page->projection) && expression_reader_finish(&reader) &&
+           dynamo_open_named_table(request, parameters, MAY_READ, &page->table) && read_index(request, page) &&
+           read_selection(request, page);
+}
+
+/* ---- the range of a query ---- */
+
+/* Turns ":v < key" into "key > :v". */
+static struct item_term with_key_first(struct arena *arena, const struct item_term *term)
+{
+    if (term->kind > TERM_GREATER_OR_EQUAL || term->arguments[0].kind != TERM_VALUE) return *term;
+    struct item_term turned = {.kind = term->kind};
+    if (term->kind >= TERM_LESS)
+        turned.kind = term->kind >= TERM_GREATER ? term->kind - (TERM_GREATER - TERM_LESS)
+                                                 : term->kind + (TERM_GREATER - TERM_LESS);
+    expression_add_argument(arena, &turned, &term->arguments[1]);
+    expression_add_argument(arena, &turned, &term->arguments[0]);
+    return turned;
+}
+
+static bool collect_key_conditions(struct dynamo_request *request, const struct item_term *term, struct item_term *all)
+{
+    if (term->kind == TERM_AND) {
+        for (size_t i = 0; i < term->count; i++)
+            if (!collect_key_conditions(request, &term->arguments[i], all)) return false;
+        return true;
+    }
+    if (term->kind == TERM_NOT_EQUAL || term->kind > TERM_BEGINS_WITH)
+        return dynamo_invalid(request->err,
+                              "This operator is not supported in a key condition: OR, NOT, IN, <>, contains, "
+                              "attribute_exists and the like are for filters");
+    struct item_term condition = with_key_first(&request->arena, term);
+    for (size_t i = 0; i < condition.count; i++)
+        if (condition.arguments[i].kind != (i == 0 ? TERM_PATH : TERM_VALUE))
+            return dynamo_invalid(
+                request->err,
+                "A key condition compares one key attribute with values, and has no other function than begins_with");
+    if (condition.arguments[0].path.count > 1)
+        return dynamo_invalid(request->err, "A key condition cannot have nested attributes");
+    expression_add_argument(&request->arena, all, &condition);
+    return true;
+}
+
+/* The least bytes that come after all that begin with the prefix; false if there are none. */
+static bool prefix_end(struct arena *arena, struct bytes prefix, struct value *out)
+{
+    while (prefix.n > 0 && prefix.p[prefix.n - 1] == 0xff) prefix.n--;
+    if (prefix.n == 0) return false;
+    uint8_t *end = arena_copy(arena, prefix.p, prefix.n);
+    end[prefix.n - 1]++;
+    *out = value_bytes(bytes_of(end, prefix.n));
+    return true;
+}
+
+static bool bound_range_key(struct dynamo_request *request, struct page *page, const struct item_term *condition)
+{
+    struct table_range *range = &page->range;
+    enum term_kind kind = condition->kind;
+    const struct attribute *first = &condition->arguments[1].value;
+    if (!dynamo_key_value(request, page->index, 1, first, &page->low) ||
+        !dynamo_key_value(request, page->index, 1, &condition->arguments[condition->count - 1].value, &page->high))
+        return false;
+    range->low = kind == TERM_LESS || kind == TERM_LESS_OR_EQUAL ? NULL : &page->low;
+    range->high = kind == TERM_GREATER || kind == TERM_GREATER_OR_EQUAL ? NULL : &page->high;
+    range->low_inclusive = kind != TERM_GREATER;
+    range->high_inclusive = kind != TERM_LESS && kind != TERM_BEGINS_WITH;
+    if (kind == TERM_BEGINS_WITH && !prefix_end(&request->arena, first->text, &page->high)) range->high = NULL;
+    return true;
+}
+
+static bool plan_query(struct dynamo_request *request, struct page *page, const struct item_term *keys)
+{
+    const struct dynamo_index *index = page->index;
+    const struct item_term *conditions[2] = {0}; /* on the hash key and the range key */
+    page->key_condition = ARENA_NEW(&request->arena, struct item_term);
+    page->key_condition->kind = TERM_AND;
+    if (keys == NULL) return dynamo_invalid(request->err, "A query needs KeyConditions or a KeyConditionExpression");
+    if (!collect_key_conditions(request, keys, page->key_condition)) return false;
+    for (size_t i = 0; i < page->key_condition->count; i++) {
+        const struct item_term *condition = &page->key_condition->arguments[i];
+        struct bytes name = condition->arguments[0].path.steps[0].name;
+        size_t key = bytes_equal(name, index->keys[0].name) ? 0 : 1;
+        if (key >= index->key_count || !bytes_equal(name, index->keys[key].name))
+            return dynamo_invalid(request->err, "Query condition missed key schema element: %.*s is no key",
+                                  SHOWN(name));
+        if (conditions[key] != NULL) return dynamo_invalid(request->err, "A query can have only one condition per key");
+        conditions[key] = condition;
+    }
+    if (conditions[0] == NULL)
+        return dynamo_invalid(request->err, "Query condition missed key schema element: %.*s",
+                              SHOWN(index->keys[0].name));
+    if (conditions[0]->kind != TERM_EQUAL)
+        return dynamo_invalid(request->err, "Query key condition not supported: the hash key must be compared with =");
+    for (size_t i = 0; page->filter != NULL && i < index->key_count; i++)
+        if (condition_names(page->filter, index->keys[i].name))
+            return dynamo_invalid(request->err,
+                                  "A filter can only contain non-primary key attributes; key attribute: %.*s",
+                                  SHOWN(index->keys[i].name));
+    const struct attribute *hash_key = &conditions[0]->arguments[1].value;
+    if (!dynamo_key_value(request, index, 0, hash_key, &page->equal[1])) return false;
+    page->equal[0] = definition_slot(&request->arena, hash_key);
+    page->range = (struct table_range){page->equal, 2};
+    return conditions[1] == NULL || bound_range_key(request, page, conditions[1]);
+}
+
+/* ---- the range of a scan: a segment is an equal share of the slots ---- */
+
+static bool plan_scan(struct dynamo_request *request, struct page *page)
+{
+    int64_t segment = 0, total = 1;
+    if (parameter_is_given(request->parameters, "Segment") != parameter_is_given(request->parameters, "TotalSegments"))
+        return dynamo_invalid(request->err, "Segment and TotalSegments must be given together");
+    if (!parameter_integer(request->parameters, "TotalSegments", 1, SEGMENTS_MAX, &total, request->err) ||
+        !parameter_integer(request->parameters, "Segment", 0, total - 1, &segment, request->err))
+        return false;
+    page->low = value_int(INT32_MIN + (segment << 32) / total);
+    page->high = value_int(INT32_MIN + ((segment + 1) << 32) / total - 1);
+    page->range = (struct table_range){
+        .low = &page->low, .high = &page->high, .low_inclusive = true, .high_inclusive = true};
+    return true;
+}
+
+/* ---- going on after ExclusiveStartKey ---- */
+
+static bool read_start(struct dynamo_request *request, const struct page *page, struct bytes node,
+                       struct value *position)
+{
+    struct attribute key;
+    if (!item_read(&request->context, node, &key)) return false;
+    if (key.count != page->index->order_count)
+        return dynamo_invalid(request->err,
+                              "The provided starting key is invalid: ExclusiveStartKey does not match the schema");
+    if (!dynamo_position(request, page->index, &key, position)) return false;
+    bool inside = page->key_condition != NULL ? condition_holds(page->key_condition, &key)
+                                              : position[0].i >= page->low.i && position[0].i <= page->high.i;
+    return inside || dynamo_invalid(request->err, "ExclusiveStartKey lies outside the key conditions or the Segment");
+}
+
+/* What follows (a, b, c) is first (a, b, > c), then (a, > b), then (> a), as far as the whole range goes. */
+static size_t ranges_after(const struct page *page, const struct value *position, struct table_range *out)
+{
+    size_t count = 0;
+    for (size_t equal = 1 + page->index->order_count; equal-- > page->range.equal_count; count++) {
+        struct table_range *range = &out[count];
+        *range = equal == page->range.equal_count ? page->range : (struct table_range){position, equal};
+        *(page->forward ? &range->low : &range->high) = &position[equal];
+        *(page->forward ? &range->low_inclusive : &range->high_inclusive) = false;
+    }
+    return count;
+}
+
+/* ---- reading ---- */
+
+static struct attribute as_projected(struct arena *arena, const struct dynamo_index *index,
+                                     const struct attribute *item)
+{
+    if (index->projection == PROJECTION_ALL) return *item;
+    struct attribute projected = {.type = ATTRIBUTE_MAP};
+    for (size_t i = 0; i < item->count; i++)
+        if (index_projects(index, item->children[i].name))
+            attribute_insert(arena, &projected, projected.count, item->children[i]);
+    return projected;
+}
+
+static void end_items(struct dynamo_request *request, const struct page *page)
+{
+    if (page->selection != SELECT_COUNT) json_end_array(&request->answer);
+}
+
+/* A local index can fetch any attribute from its table, and a global one has only those that it projects. */
+static void add_item(struct dynamo_request *request, struct page *page, const struct attribute *whole)
+{
+    struct arena *arena = &request->arena;
+    struct attribute projected = as_projected(arena, page->index, whole);
+    const struct attribute *visible = page->index->global ? &projected : whole;
+    page->scanned++;
+    page->bytes += item_size(whole);
+    if (page->filter == NULL || condition_holds(page->filter, visible)) {
+        struct attribute shown = page->selection == SELECT_SPECIFIC ? item_project(arena, &page->projection, visible)
+                                 : page->selection == SELECT_ALL    ? *whole
+                                                                    : projected;
+        page->matched++;
+        if (page->selection != SELECT_COUNT) item_print(&shown, dynamo_answer_value(request, NULL));
+    }
+    page->full = page->scanned == (uint64_t)page->limit || page->bytes >= PAGE_BYTES;
+    if (!page->full) return;
+    struct dynamo_index keys_only = *page->index;
+    keys_only.projection = PROJECTION_KEYS_ONLY;
+    keys_only.included = (struct bytes){0};
+    struct attribute last_key = as_projected(arena, &keys_only, whole);
+    end_items(request, page);
+    item_print(&last_key, dynamo_answer_value(request, "LastEvaluatedKey"));
+}
+
+static bool read_items(struct dynamo_request *request, struct page *page, const struct table_scan_options *options)
+{
+    struct table_scan *scan;
+    if (!table_scan_open(request->session, options, &scan, request->err)) return false;
+    struct arena_mark mark = arena_mark(&request->arena);
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0 && !page->full;) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, request->err);
+        for (size_t i = 0; ok && i < count && !page->full; i++) {
+            struct attribute item;
+            ok = dynamo_item_of_row(request, page->table, &rows[i], &item) &&
+                 sql_session_poll(request->session, request->err);
+            if (ok) add_item(request, page, &item);
+            arena_release(&request->arena, mark);
+        }
+    }
+    table_scan_close(scan);
+    return ok;
+}
+
+static bool answer_page(struct dynamo_request *request, struct page *page)
+{
+    struct value position[1 + ORDER_KEYS_MAX];
+    struct table_range ranges[1 + ORDER_KEYS_MAX] = {page->range};
+    struct table_scan_options options = {page->table->relation,
+                                         page->index->stored,
+                                         ranges,
+                                         1,
+                                         .backward = !page->forward,
+                                         .rows_hint = (uint64_t)MIN(page->limit, PAGE_ROWS_HINT_MAX)};
+    struct bytes start = {0};
+    if (!parameter_node(request->parameters, "ExclusiveStartKey", JSON_KIND_OBJECT, &start, request->err) ||
+        (start.p != NULL && !read_start(request, page, start, position)))
+        return false;
+    if (start.p != NULL) options.range_count = ranges_after(page, position, ranges);
+    /* An index needs a snapshot, so that each entry leads to the item as it was when the entry was read. */
+    if (page->index == &page->table->primary)
+        embedded_set_reads(request->session, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
+    if (page->selection != SELECT_COUNT) json_begin_array(&request->answer, "Items");
+    if (options.range_count > 0 && !read_items(request, page, &options)) return false;
+    if (!page->full) end_items(request, page);
+    json_put_u64(&request->answer, "Count", page->matched);
+    json_put_u64(&request->answer, "ScannedCount", page->scanned);
+    dynamo_charge(request, page->table, (page->consistent ? 2 : 1) * capacity_units(page->bytes, READ_UNIT_BYTES));
+    return true;
+}
+
+bool dynamo_query(struct dynamo_request *request)
+{
+    struct page page;
+    const struct item_term *keys = NULL;
+    return read_page(request, &page, &keys) && plan_query(request, &page, keys) && answer_page(request, &page);
+}
+
+bool dynamo_scan(struct dynamo_request *request)
+{
+    struct page page;
+    return read_page(request, &page, NULL) && plan_scan(request, &page) && answer_page(request, &page);
+}

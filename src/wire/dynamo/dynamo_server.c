@@ -1,0 +1,362 @@
+/* dynamo_server.c - takes a request from HTTP to its operation, and the result or the error back.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
+#include "base/latency.h"
+#include "base/mem.h"
+#include "wire/dynamo/dynamo_internal.h"
+
+#define TARGET_PREFIX "DynamoDB_20120810."
+#define CONTENT_TYPE  "application/x-amz-json-1.0"
+
+enum { LOOP_PARSE_BYTES_MAX = 64 << 10, REQUEST_MEMORY_BYTES_MAX = 256 << 20, MEMORY_PER_BODY_BYTE = 4 };
+
+/* ---- the server ---- */
+
+struct dynamo_server *dynamo_server_new(const struct dynamo_options *options)
+{
+    struct dynamo_server *server = mem_zalloc(sizeof *server);
+    server->data = options->data;
+    server->env = env_loop_env(data_loop(options->data));
+    server->sessions.engine = options->engine;
+    server->stopped = !options->does_upkeep;
+    if (options->does_upkeep) dynamo_start_upkeep(server);
+    return server;
+}
+
+void dynamo_server_stop(struct dynamo_server *server)
+{
+    if (server == NULL || server->stopped) return;
+    server->stopped = true;
+    env_timer_stop(&server->upkeep_timer);
+}
+
+void dynamo_server_free(struct dynamo_server *server)
+{
+    if (server == NULL) return;
+    dynamo_server_stop(server);
+    embedded_pool_deinit(&server->sessions);
+    mem_free(server);
+}
+
+/* ---- a request ---- */
+
+void dynamo_request_init(struct dynamo_request *request, struct dynamo_server *server, struct sql_error *err)
+{
+    *request = (struct dynamo_request){.server = server, .err = err};
+    arena_init(&request->arena, REQUEST_MEMORY_BYTES_MAX);
+    request->context = (struct sql_context){.arena = &request->arena, .error = err};
+    request->answer.out = &request->body;
+}
+
+void dynamo_request_deinit(struct dynamo_request *request)
+{
+    embedded_give(&request->server->sessions, request->session);
+    buf_deinit(&request->body);
+    buf_deinit(&request->error_members);
+    arena_deinit(&request->arena);
+}
+
+struct transaction {
+    struct dynamo_request *request;
+    bool (*body)(struct dynamo_request *request, void *ctx);
+    void *ctx;
+    struct arena_mark mark;
+    size_t answered_bytes;
+    struct json answer;
+};
+
+static bool run_attempt(void *ctx, struct sql_error *err)
+{
+    const struct transaction *transaction = ctx;
+    struct dynamo_request *request = transaction->request;
+    arena_release(&request->arena, transaction->mark);
+    request->body.n = transaction->answered_bytes;
+    request->answer = transaction->answer;
+    request->charge_count = 0;
+    buf_clear(&request->error_members);
+    return transaction->body(request, transaction->ctx);
+}
+
+bool dynamo_transact(struct dynamo_request *request, bool (*body)(struct dynamo_request *request, void *ctx), void *ctx)
+{
+    struct transaction transaction = {request,         body,           ctx, arena_mark(&request->arena),
+                                      request->body.n, request->answer};
+    return embedded_run(request->session, run_attempt, &transaction, request->err);
+}
+
+struct buf *dynamo_answer_value(struct dynamo_request *request, const char *key)
+{
+    if (request->answer.comma) buf_put_u8(&request->body, ',');
+    request->answer.comma = true;
+    if (key != NULL) {
+        json_quote(bytes_str(key), &request->body);
+        buf_put_u8(&request->body, ':');
+    }
+    return &request->body;
+}
+
+/* ---- consumed capacity ---- */
+
+void dynamo_charge(struct dynamo_request *request, const struct dynamo_table *table, uint64_t half_units)
+{
+    if (request->capacity_report == CAPACITY_NONE) return;
+    size_t at = 0;
+    while (at < request->charge_count && request->charges[at].table != table) at++;
+    if (at == request->charge_count)
+        request->charges = arena_grow(&request->arena, request->charges, request->charge_count++,
+                                      sizeof *request->charges);
+    request->charges[at].table = table;
+    request->charges[at].half_units += half_units;
+}
+
+static void answer_units(struct dynamo_request *request, uint64_t half_units)
+{
+    buf_printf(dynamo_answer_value(request, "CapacityUnits"), "%" PRIu64 ".%d", half_units / 2, half_units % 2 ? 5 : 0);
+}
+
+static void answer_capacity(struct dynamo_request *request, bool as_list)
+{
+    struct json *out = &request->answer;
+    if (request->charge_count == 0) return;
+    if (as_list) json_begin_array(out, "ConsumedCapacity");
+    for (size_t i = 0; i < request->charge_count; i++) {
+        json_begin_object(out, as_list ? NULL : "ConsumedCapacity");
+        json_put_bytes(out, "TableName", request->charges[i].table->name);
+        answer_units(request, request->charges[i].half_units);
+        if (request->capacity_report == CAPACITY_INDEXES) {
+            json_begin_object(out, "Table");
+            answer_units(request, request->charges[i].half_units);
+            json_end_object(out);
+        }
+        json_end_object(out);
+    }
+    if (as_list) json_end_array(out);
+}
+
+/* ---- operations ---- */
+
+enum operation_kind { ON_ONE_TABLE, ON_MANY_TABLES, MANAGES, MANAGES_WITHOUT_ANSWER };
+
+#define WRITE_PARAMETERS                                                                                       \
+    "TableName ConditionExpression " EXPRESSION_PARAMETERS "ReturnValues ReturnValuesOnConditionCheckFailure " \
+    "ReturnConsumedCapacity ReturnItemCollectionMetrics Expected ConditionalOperator"
+#define READ_PARAMETERS \
+    "TableName ConsistentRead ProjectionExpression ExpressionAttributeNames AttributesToGet ReturnConsumedCapacity"
+#define PAGE_PARAMETERS \
+    READ_PARAMETERS     \
+    " ExpressionAttributeValues FilterExpression IndexName Limit Select ExclusiveStartKey ConditionalOperator"
+
+static const struct operation {
+    const char *name;
+    bool (*run)(struct dynamo_request *request);
+    enum operation_kind kind;
+    const char *parameters;
+} operations[] = {
+    {"GetItem", dynamo_get_item, ON_ONE_TABLE, "Key " READ_PARAMETERS},
+    {"PutItem", dynamo_put_item, ON_ONE_TABLE, "Item " WRITE_PARAMETERS},
+    {"UpdateItem", dynamo_update_item, ON_ONE_TABLE, "Key UpdateExpression " WRITE_PARAMETERS " AttributeUpdates"},
+    {"DeleteItem", dynamo_delete_item, ON_ONE_TABLE, "Key " WRITE_PARAMETERS},
+    {"Query", dynamo_query, ON_ONE_TABLE,
+     "KeyConditionExpression " PAGE_PARAMETERS " ScanIndexForward KeyConditions QueryFilter"},
+    {"Scan", dynamo_scan, ON_ONE_TABLE, PAGE_PARAMETERS " Segment TotalSegments ScanFilter"},
+    {"BatchGetItem", dynamo_batch_get, ON_MANY_TABLES, "RequestItems ReturnConsumedCapacity"},
+    {"BatchWriteItem", dynamo_batch_write, ON_MANY_TABLES,
+     "RequestItems ReturnConsumedCapacity ReturnItemCollectionMetrics"},
+    {"TransactGetItems", dynamo_transact_get, ON_MANY_TABLES, "TransactItems ReturnConsumedCapacity"},
+    {"TransactWriteItems", dynamo_transact_write, ON_MANY_TABLES,
+     "TransactItems ClientRequestToken ReturnConsumedCapacity ReturnItemCollectionMetrics"},
+    {"CreateTable", dynamo_create_table, MANAGES, DEFINITION_PARAMETERS},
+    {"DeleteTable", dynamo_delete_table, MANAGES, "TableName"},
+    {"DescribeTable", dynamo_describe_table, MANAGES, "TableName"},
+    {"UpdateTable", dynamo_update_table, MANAGES,
+     "TableName AttributeDefinitions BillingMode ProvisionedThroughput GlobalSecondaryIndexUpdates "
+     "DeletionProtectionEnabled StreamSpecification SSESpecification TableClass"},
+    {"ListTables", dynamo_list_tables, MANAGES, "ExclusiveStartTableName Limit"},
+    {"UpdateTimeToLive", dynamo_update_time_to_live, MANAGES, "TableName TimeToLiveSpecification"},
+    {"DescribeTimeToLive", dynamo_describe_time_to_live, MANAGES, "TableName"},
+    {"TagResource", dynamo_tag_resource, MANAGES_WITHOUT_ANSWER, "ResourceArn Tags"},
+    {"UntagResource", dynamo_untag_resource, MANAGES_WITHOUT_ANSWER, "ResourceArn TagKeys"},
+    {"ListTagsOfResource", dynamo_list_tags, MANAGES, "ResourceArn"},
+    {"DescribeContinuousBackups", dynamo_describe_backups, MANAGES, "TableName"},
+    {"DescribeEndpoints", dynamo_describe_endpoints, MANAGES, ""},
+};
+
+bool dynamo_is_request(const struct http_head *head)
+{
+    const char *target = strcmp(head->path, "/") == 0 ? pairs_get(head->headers, "x-amz-target") : NULL;
+    return target != NULL && strncmp(target, "DynamoDB", strlen("DynamoDB")) == 0 && strcmp(head->method, "POST") == 0;
+}
+
+static const struct operation *find_operation(const char *target)
+{
+    if (strncmp(target, TARGET_PREFIX, strlen(TARGET_PREFIX)) != 0) return NULL;
+    for (size_t i = 0; i < ARRAY_COUNT(operations); i++)
+        if (strcmp(target + strlen(TARGET_PREFIX), operations[i].name) == 0) return &operations[i];
+    return NULL;
+}
+
+static bool run_on_items(struct dynamo_request *request, void *ctx)
+{
+    const struct operation *operation = ctx;
+    if (!operation->run(request)) return false;
+    answer_capacity(request, operation->kind == ON_MANY_TABLES);
+    return true;
+}
+
+static bool run_operation(struct dynamo_request *request, struct operation operation)
+{
+    static const char *const reports[] = {"NONE", "TOTAL", "INDEXES", NULL};
+    int report = CAPACITY_NONE;
+    if (!parameters_check(request->parameters, operation.parameters, request->err) ||
+        !parameter_choice(request->parameters, "ReturnConsumedCapacity", reports, &report, request->err))
+        return false;
+    request->capacity_report = (enum capacity_report)report;
+    if (operation.kind == MANAGES_WITHOUT_ANSWER) return operation.run(request);
+    json_begin_object(&request->answer, NULL);
+    if (!(operation.kind == MANAGES ? operation.run(request) : dynamo_transact(request, run_on_items, &operation)))
+        return false;
+    json_end_object(&request->answer);
+    return true;
+}
+
+/* ---- the body ---- */
+
+static bool read_body(struct http_transfer *transfer, struct buf *out, struct sql_error *err)
+{
+    const struct http_head *head = http_transfer_head(transfer);
+    struct error failure;
+    bool fits = !head->has_length || head->length <= MESSAGE_BYTES_MAX;
+    for (struct bytes piece; fits; buf_put_bytes(out, piece)) {
+        if (http_transfer_read(transfer, &piece, &failure) != ST_OK)
+            return sql_fail(err, DYNAMO_SERIALIZATION, "%s", failure.text);
+        if (piece.n == 0) return true;
+        fits = out->n + piece.n <= MESSAGE_BYTES_MAX;
+        http_transfer_hold(transfer, MEMORY_PER_BODY_BYTE * (out->n + piece.n));
+    }
+    return sql_fail(err, DYNAMO_TOO_LARGE, "The request is larger than 16 MiB");
+}
+
+struct parse_job {
+    struct dynamo_request *request;
+    struct bytes text;
+    bool ok;
+};
+
+static void parse(void *ctx)
+{
+    struct parse_job *job = ctx;
+    struct dynamo_request *request = job->request;
+    struct value parsed;
+    job->ok = sql_check_utf8(job->text, request->err) && jsonb_parse(&request->context, job->text, &parsed);
+    if (job->ok) request->parameters = value_view(parsed);
+}
+
+static bool parse_body(struct dynamo_request *request, struct bytes text)
+{
+    struct parse_job job = {request, text.n > 0 ? text : BYTES_LIT("")};
+    if (text.n <= LOOP_PARSE_BYTES_MAX) {
+        parse(&job);
+    } else {
+        struct error failure;
+        struct data_session *session = data_session_open(request->server->data);
+        enum status st = data_offload(session, parse, &job, &failure);
+        data_session_close(session);
+        if (st != ST_OK) return sql_fail(request->err, "57P03", "%s", failure.text);
+    }
+    if (job.ok) return true;
+    struct sql_error cause = *request->err;
+    if (strcmp(cause.sqlstate, "22P05") == 0)
+        return dynamo_invalid(request->err, "The character U+0000 is not supported in strings and names");
+    return sql_fail(request->err, DYNAMO_SERIALIZATION, "The request is not valid JSON: %s. %s", cause.message,
+                    cause.detail);
+}
+
+/* ---- errors ---- */
+
+static const struct exception {
+    const char *code; /* or its beginning */
+    int status;
+    const char *name;
+} exceptions[] = {
+    {DYNAMO_VALIDATION, 400, "ValidationException"},
+    {DYNAMO_SERIALIZATION, 400, "SerializationException"},
+    {DYNAMO_NOT_FOUND, 400, "ResourceNotFoundException"},
+    {DYNAMO_IN_USE, 400, "ResourceInUseException"},
+    {DYNAMO_CONDITION_FAILED, 400, "ConditionalCheckFailedException"},
+    {DYNAMO_CANCELED, 400, "TransactionCanceledException"},
+    {DYNAMO_TOKEN_MISMATCH, 400, "IdempotentParameterMismatchException"},
+    {DYNAMO_UNKNOWN_OPERATION, 400, "UnknownOperationException"},
+    {DYNAMO_UNSIGNED, 400, "MissingAuthenticationTokenException"},
+    {DYNAMO_INCOMPLETE_SIGNATURE, 400, "IncompleteSignatureException"},
+    {DYNAMO_INVALID_SIGNATURE, 400, "InvalidSignatureException"},
+    {DYNAMO_UNKNOWN_KEY, 400, "UnrecognizedClientException"},
+    {DYNAMO_TOO_LARGE, 413, "RequestEntityTooLargeException"},
+    {"42501", 400, "AccessDeniedException"},
+    {"42P01", 400, "ResourceNotFoundException"},
+    {"2BP01", 400, "ResourceInUseException"}, /* a SQL view depends on the table */
+    {"0A000", 400, "ValidationException"},
+    {"22", 400, "ValidationException"},
+    {"23", 400, "ValidationException"}, /* a constraint that was added through SQL */
+    {"54", 400, "ValidationException"},
+    {"53200", 400, "ValidationException"},
+    {"53000", 400, "ThrottlingException"},
+    {"40003", 500, "InternalServerError"}, /* the outcome is unknown */
+    {"40", 503, "ServiceUnavailable"},
+    {"5", 503, "ServiceUnavailable"},
+    {"", 500, "InternalServerError"},
+};
+
+static void answer_error(struct http_transfer *transfer, const struct sql_error *err, struct bytes members)
+{
+    const struct exception *exception = exceptions;
+    while (strncmp(err->sqlstate, exception->code, strlen(exception->code)) != 0) exception++;
+    struct buf body = {0};
+    buf_printf(&body, "{\"__type\":\"com.amazonaws.dynamodb.v20120810#%s\",\"%s\":", exception->name,
+               strcmp(err->sqlstate, DYNAMO_CANCELED) == 0 ? "Message" : "message");
+    json_quote(bytes_str(err->message), &body);
+    buf_put_bytes(&body, members);
+    buf_put_u8(&body, '}');
+    http_transfer_answer(transfer, exception->status, CONTENT_TYPE, buf_view(&body));
+    buf_deinit(&body);
+}
+
+void dynamo_refuse(struct http_transfer *transfer, const char *why)
+{
+    struct sql_error err;
+    sql_error_set(&err, "42501", "%s", why);
+    answer_error(transfer, &err, (struct bytes){0});
+}
+
+void dynamo_handle(struct dynamo_server *server, struct http_transfer *transfer, struct principal principal,
+                   const char *peer)
+{
+    const struct http_head *head = http_transfer_head(transfer);
+    const char *target = pairs_get(head->headers, "x-amz-target");
+    const struct operation *operation = find_operation(target);
+    uint64_t began_ns = env_now_ns(server->env);
+    struct sql_error err;
+    struct dynamo_request request;
+    struct buf text = {0};
+    dynamo_request_init(&request, server, &err);
+    request.principal = principal;
+    request.host = pairs_get(head->headers, "host");
+    bool ok = dynamo_admit(&request, head) && read_body(transfer, &text, &err) &&
+              dynamo_log_in(&request, head, buf_view(&text), peer);
+    if (ok && operation == NULL)
+        ok = sql_fail(&err, DYNAMO_UNKNOWN_OPERATION, "The operation %s is not supported", target);
+    ok = ok && parse_body(&request, buf_view(&text)) &&
+         embedded_take(&server->sessions, request.principal, &request.session, &err) &&
+         run_operation(&request, *operation);
+    buf_deinit(&text);
+    arena_deinit(&request.arena); /* a client that reads slowly holds only its answer */
+    embedded_give(&server->sessions, request.session);
+    request.session = NULL;
+    http_transfer_hold(transfer, request.body.n + request.error_members.n);
+    if (ok) http_transfer_answer(transfer, 200, CONTENT_TYPE, buf_view(&request.body));
+    else answer_error(transfer, &err, buf_view(&request.error_members));
+    dynamo_request_deinit(&request);
+    uint64_t now_ns = env_now_ns(server->env);
+    latency_record(PROTOCOL_DYNAMODB, operation != NULL ? operation->name : "unknown", (now_ns - began_ns) / NS_PER_US,
+                   now_ns);
+}
