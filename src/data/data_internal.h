@@ -29,6 +29,11 @@ struct data {
     struct env_timer heartbeat, stop_timer;
     struct map guarded;    /* table → hlc_t: data_guarded_changed */
     struct map recovering; /* hashes of the records that data_recover is working on */
+    struct {
+        struct mset_batch *gathering; /* NULL: none waits for its turn */
+        bool committing;
+        uint64_t alone_until_ns;
+    } msets;
     bool stopping;
     struct data_stats stats;
 };
@@ -253,6 +258,13 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
 bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes key, hlc_t *out_since);
 enum status remote_collect_writes(struct data_session *s, struct error *err); /* into the write set */
 void remote_views_free(struct remote_views *views);                           /* NULL is fine */
+
+/* ---- run.c, mset.c: requests of data_submit ---- */
+
+void submitted_begin(struct data_session *s, const struct request *r); /* sets the session's token and deadline */
+void submitted_end(const struct data_session *s, struct request *r, enum status st, const struct error *err,
+                   struct bytes result);
+void mset_submit(struct data *d, struct request *r);
 
 /* ---- commit.c ---- */
 

@@ -177,6 +177,25 @@ struct submitted {
     struct request *request;
 };
 
+void submitted_begin(struct data_session *s, const struct request *r)
+{
+    data_see(s, r->consistency.after);
+    data_set_deadline(s, (r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS) + r->body.n * NS_PER_US);
+}
+
+void submitted_end(const struct data_session *s, struct request *r, enum status st, const struct error *err,
+                   struct bytes result)
+{
+    r->status = st;
+    if (st != ST_OK) r->err = *err;
+    if (st == ST_CONFLICT || st == ST_DEADLOCK) r->status = r->err.status = ST_OVERLOADED;
+    r->result = result;
+    r->result_whole = NULL;
+    r->consistency.got = (struct receipt){.level = LEVEL_STRONG, .node_id = gate_self(s->data->gate), .ts = s->token};
+    r->consistency.got.copies = r->kind == REQUEST_WRITE ? s->commit_copies : 0;
+    r->done(r);
+}
+
 static void run_submitted(void *ctx)
 {
     struct submitted submitted = *(struct submitted *)ctx;
@@ -184,21 +203,17 @@ static void run_submitted(void *ctx)
     struct data_session *s = data_session_open(submitted.data);
     struct op op = {.semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
     struct buf result = {0};
+    struct error err = {0};
     mem_free(ctx);
-    data_see(s, r->consistency.after);
-    data_set_deadline(s, (r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS) + r->body.n * NS_PER_US);
-    r->status = run_atomically(s, r->table, op, &result, &r->err);
-    if (r->status == ST_CONFLICT || r->status == ST_DEADLOCK) r->status = r->err.status = ST_OVERLOADED;
-    r->result = buf_view(&result);
-    r->result_whole = NULL;
-    r->consistency.got = (struct receipt){.level = LEVEL_STRONG, .node_id = gate_self(s->data->gate), .ts = s->token};
-    r->consistency.got.copies = r->kind == REQUEST_WRITE ? s->commit_copies : 0;
+    submitted_begin(s, r);
+    enum status st = run_atomically(s, r->table, op, &result, &err);
+    submitted_end(s, r, st, &err, buf_view(&result));
     data_session_close(s);
-    r->done(r);
     buf_deinit(&result);
 }
 
 void data_submit(struct data *d, struct request *r)
 {
-    data_spawn(d, run_submitted, mem_copy(&(struct submitted){d, r}, sizeof(struct submitted)));
+    if (r->opcode == KV_MSET) mset_submit(d, r);
+    else data_spawn(d, run_submitted, mem_copy(&(struct submitted){d, r}, sizeof(struct submitted)));
 }
