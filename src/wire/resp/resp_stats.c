@@ -382,6 +382,15 @@ static void put_number(struct buf *out, enum row_kind kind, const char *name, ui
     put_row(out, kind, bytes_str(name), (uint64_t[COUNTERS]){number});
 }
 
+/* The clients that CLIENT PAUSE holds back. */
+static uint64_t count_held(const struct resp_door *d)
+{
+    uint64_t count = 0;
+    for (struct link *k = list_first(&d->conns); d->pause_ns != 0 && k != NULL; k = list_next(&d->conns, k))
+        count += CONTAINER_OF(k, struct resp_conn, link)->held;
+    return count;
+}
+
 /* Body: the sections that INFO was asked for, lp each. */
 PEERS_ANSWER(stats_answer)
 {
@@ -407,7 +416,7 @@ PEERS_ANSWER(stats_answer)
     put_number(out, ROW_STAT, "evicted_keys", d->stats.evicted_keys);
     put_number(out, ROW_STAT, "pubsub_channels", resp_pubsub_topics(d, TOPIC_CHANNEL));
     put_number(out, ROW_STAT, "pubsub_patterns", resp_pubsub_topics(d, TOPIC_PATTERN));
-    put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked);
+    put_number(out, ROW_CLIENTS, "blocked_clients", d->stats.blocked + count_held(d));
 }
 
 PEERS_ANSWER(stats_answer_reset)

@@ -61,6 +61,8 @@ static const struct key_use {
     {"append", RW | INSERT, 0, NULL},
     {"bitfield", RW | ACCESS | UPDATE | VARIABLE, 0, "This command allows both access and modification of the key"},
     {"bitop", OW | UPDATE, RO | ACCESS, NULL},
+    {"blmove", RW | ACCESS | DELETE, RW | INSERT, NULL},
+    {"brpoplpush", RW | ACCESS | DELETE, RW | INSERT, NULL},
     {"copy", RO | ACCESS, OW | UPDATE, NULL},
     {"decr", RW | ACCESS | UPDATE, 0, NULL},
     {"decrby", RW | ACCESS | UPDATE, 0, NULL},
@@ -79,6 +81,7 @@ static const struct key_use {
     {"incr", RW | ACCESS | UPDATE, 0, NULL},
     {"incrby", RW | ACCESS | UPDATE, 0, NULL},
     {"incrbyfloat", RW | ACCESS | UPDATE, 0, NULL},
+    {"lmove", RW | ACCESS | DELETE, RW | INSERT, NULL},
     {"mset", OW | UPDATE, 0, NULL},
     {"msetnx", OW | INSERT, 0, NULL},
     {"object|encoding", RO, 0, NULL},
@@ -88,6 +91,7 @@ static const struct key_use {
     {"psetex", OW | UPDATE, 0, NULL},
     {"rename", RW | ACCESS | DELETE, OW | UPDATE, NULL},
     {"renamenx", RW | ACCESS | DELETE, OW | INSERT, NULL},
+    {"rpoplpush", RW | ACCESS | DELETE, RW | INSERT, NULL},
     {"sadd", RW | INSERT, 0, NULL},
     {"scard", RO, 0, NULL},
     {"sdiffstore", OW | UPDATE, RO | ACCESS, NULL},
@@ -240,6 +244,14 @@ static const char *category_of(const struct command *cmd)
     return NULL;
 }
 
+static bool has_keys_in_options(const struct command *cmd)
+{
+    static const char *const names[] = {"sort", "sort_ro", "georadius", "georadiusbymember"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (strcmp(cmd->name, names[i]) == 0) return true;
+    return false;
+}
+
 static void put_info(struct buf *out, int proto, const struct command *cmd)
 {
     struct words flags = {0}, categories = {0};
@@ -251,7 +263,7 @@ static void put_info(struct buf *out, int proto, const struct command *cmd)
     if (cmd->flags & COMMAND_FAST) flags.word[flags.n++] = "fast";
     if (cmd->flags & COMMAND_NO_MULTI) flags.word[flags.n++] = "no_multi";
     if (cmd->flags & COMMAND_BLOCKING) flags.word[flags.n++] = "blocking";
-    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND))
+    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND) || has_keys_in_options(cmd))
         flags.word[flags.n++] = "movablekeys";
     if (cmd->flags & COMMAND_WRITE) categories.word[categories.n++] = "@write";
     if (cmd->flags & COMMAND_READONLY) categories.word[categories.n++] = "@read";
@@ -439,6 +451,8 @@ static void get_keys(struct resp_conn *c, const struct bytes *argv, size_t argc,
     buf_deinit(&ignored);
     if (cmd == NULL) {
         resp_put_errorf(out, "ERR Invalid number of arguments specified for command");
+    } else if (command_in(commands_script, cmd) && bytes_equal(argv[2], BYTES_LIT("0"))) {
+        resp_put_array(out, 0);
     } else if (!resp_command_keys(cmd, argv, argc, &first, &last, &step)) {
         resp_put_errorf(out, "ERR The command has no key arguments");
     } else {
