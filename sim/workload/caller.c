@@ -27,12 +27,14 @@ static void on_data(struct env_stream *s, void *ctx, struct bytes data)
     struct caller *c = ctx;
     size_t used;
     buf_put_bytes(&c->in, data);
-    size_t count = c->busy ? reply_parse(buf_view(&c->in), tokens, TOKENS_MAX, &used) : 0;
-    if (count == 0) return;
-    struct caller_reply reply = {bytes_of(c->in.p, used), tokens, count};
-    history_told(&c->line, reply.raw, world_now_ns(c->world));
-    c->events->reply(c->ctx, &reply);
-    if (c->stream != NULL) buf_consume(&c->in, used);
+    while (c->busy && c->in.n != 0) { /* a pipeline has several replies */
+        size_t count = reply_parse(buf_view(&c->in), tokens, TOKENS_MAX, &used);
+        if (count == 0) return;
+        struct caller_reply reply = {bytes_of(c->in.p, used), tokens, count};
+        history_told(&c->line, reply.raw, world_now_ns(c->world));
+        c->events->reply(c->ctx, &reply);
+        if (c->stream != NULL) buf_consume(&c->in, used);
+    }
 }
 
 static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text) { lose(ctx); }

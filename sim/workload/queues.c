@@ -42,6 +42,9 @@ static const char *const commands[] = {
     [READ_COUNTER] = "INCRBY moved 0",
 };
 
+/* Some moves are followed by these scripts in one pipeline, so that they share transactions. The last is sent first. */
+static const enum step followers[] = {MOVE, RUN_AWAY, MOVE};
+
 struct job {
     uint8_t state, producer;
     bool taken, moved;
@@ -53,6 +56,7 @@ struct worker {
     struct rng rng;
     enum step step;
     bool sent;
+    size_t followers_left; /* whose replies come after the current step's */
     uint32_t pushing;
     uint64_t last_from[WORKERS]; /* the last acknowledged job of each producer that it took from the list, plus 1 */
 };
@@ -113,6 +117,8 @@ static void on_ready(void *ctx)
     } else {
         buf_printf(&command, "%s\r\n", commands[w->step]);
     }
+    w->followers_left = w->step == MOVE && rng_chance(&w->rng, 3) ? ARRAY_COUNT(followers) : 0;
+    for (size_t i = w->followers_left; i != 0; i--) buf_printf(&command, "%s\r\n", commands[followers[i - 1]]);
     w->sent = true;
     caller_send(&w->caller, buf_view(&command));
     buf_deinit(&command);
@@ -134,6 +140,10 @@ static void on_lost(void *ctx)
 {
     struct worker *w = ctx;
     if (w->sent) unsure(w);
+    while (w->followers_left != 0) {
+        w->step = followers[--w->followers_left];
+        unsure(w);
+    }
     rest(w);
 }
 
@@ -201,7 +211,8 @@ static void on_reply(void *ctx, const struct caller_reply *reply)
     } else if (w->step == all->audit) {
         all->audit++;
     }
-    rest(w);
+    if (w->followers_left != 0) w->step = followers[--w->followers_left];
+    else rest(w);
 }
 
 struct sim_queues *sim_queues_new(struct world *w, const struct sim_queues_options *options)

@@ -65,6 +65,65 @@ class ThreeNodes(unittest.TestCase):
         self.assertEqual(sorted(results), list(range(1, 121)))
         self.assertEqual(self.at[1].lrange("undeclared", 0, -1), [str(n) for n in range(1, 121)])
 
+    def test_pipelined_scripts_do_not_fail_for_each_other(self):
+        count = "redis.call('set', 'copy', redis.call('incr', KEYS[1])) return redis.call('get', 'copy')"
+        pipeline = self.at[0].pipeline(transaction=False)
+        for between in ("redis.call('incr', KEYS[1]) return string.rep('x', 2^30)",
+                        "redis.call('incr', KEYS[1]) error('too late')",
+                        "return {#redis.call('keys', '*'), redis.call('dbsize')}",
+                        "redis.call('set', string.rep('k', 70000), 1)"):
+            pipeline.eval(count, 1, "n").eval(between, 1, "n")
+        pipeline.evalsha("0" * 40, 1, "n").eval(count, 1, "n").incr("n").eval(count, 1, "n")
+        replies = pipeline.execute(raise_on_error=False)
+        errors = [str(reply) for reply in replies if isinstance(reply, Exception)]
+        self.assertEqual([reply for reply in replies if not isinstance(reply, Exception)],
+                         ["1", "2", "4", [2, 2], "5", "6", 7, "8"], errors)
+        for error, expected in zip(errors, ["more memory", "too late", "key", "No matching script"], strict=True):
+            self.assertIn(expected, error)
+
+    def test_a_key_that_cannot_be_locked_spares_the_other_scripts_of_a_pipeline(self):
+        pipeline = self.at[0].pipeline(transaction=False)
+        for key in "n", "n", "k" * 65536, "n":
+            pipeline.eval("return redis.call('incr', KEYS[1])", 1, key)
+        first, second, refused, last = pipeline.execute(raise_on_error=False)
+        self.assertEqual((first, second, last), (1, 2, 3))
+        self.assertIn("longer than", str(refused))
+
+    def test_pipelines_of_scripts_on_one_key_from_all_nodes(self):
+        def run(node):
+            pipeline = self.at[node % 3].pipeline(transaction=False)
+            for n in range(200):
+                pipeline.eval("redis.call('set', ARGV[1], 1) return redis.call('incr', KEYS[1])", 1, "hot", n % 7)
+            return pipeline.execute()
+
+        results = list(self.threads.map(run, range(4)))
+        self.assertEqual(results, [sorted(result) for result in results])
+        self.assertEqual(sorted(sum(results, [])), list(range(1, 801)))
+
+    def test_concurrent_msets_are_atomic(self):
+        def run(client):
+            node = self.at[client % 2]
+            for n in range(10):
+                value = f"{client}.{n}"
+                node.mset({key: value for key in ("a", "b", "c", f"own{client}")})
+                *shared, own = node.mget("a", "b", "c", f"own{client}")
+                self.assertEqual((len(set(shared)), own), (1, value))
+
+        self.at[0].rpush("a", "replaced")
+        self.at[0].set("b", "replaced", ex=1000)
+        list(self.threads.map(run, range(8)))
+        self.assertEqual(self.at[2].ttl("b"), -1)
+
+    def test_a_pause_of_writes_holds_messages_back(self):
+        self.at[0].client_pause(PATIENCE_SECONDS * 1000, all=False)
+        self.addCleanup(self.at[0].client_unpause)
+        held = [self.threads.submit(self.at[0].publish, "news", 1), self.threads.submit(self.at[0].set, "a", 1)]
+        wait_until(lambda: self.at[0].info("clients")["blocked_clients"] == 2, "both are held back")
+        self.at[0].client_unpause()
+        self.assertEqual([command.result() for command in held], [0, True])
+        self.assertRaisesRegex(redis.ResponseError, "read-only", self.at[0].execute_command, "EVAL_RO",
+                               "redis.call('publish', 'news', 1)", 0)
+
     def test_a_script_is_known_to_all_nodes(self):
         sha = self.at[0].eval("return redis.sha1hex(ARGV[1])", 0, "return 7")
         self.at[0].eval("return 7", 0)

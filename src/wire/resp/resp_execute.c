@@ -175,13 +175,19 @@ void resp_conn_run_door(struct resp_conn *c, const struct command *command, cons
     resp_door_handler(command)->run(c, argv, argc);
 }
 
+bool resp_command_has_effects(const struct command *command)
+{
+    return command->flags & COMMAND_WRITE ||
+           (command->scope == SCOPE_DOOR && resp_door_handler(command)->run == cmd_publish);
+}
+
 /* Does CLIENT PAUSE hold it back? What ends the pause goes through. */
 static bool paused(const struct resp_conn *c, const struct command *command)
 {
     const struct resp_door *d = c->door;
     if (d->pause_ns == 0 || env_now_ns(d->env) >= d->pause_ns || strcmp(command->name, "client|unpause") == 0)
         return false;
-    bool writes = command->flags & COMMAND_WRITE ||
+    bool writes = resp_command_has_effects(command) ||
                   (c->txn != NULL && strcmp(command->name, "exec") == 0 && resp_txn_writes(c));
     return d->pause_all || writes;
 }
@@ -347,6 +353,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         buf_put_bytes(resp_conn_out(c), buf_view(&d->scratch));
         return true;
     }
+    if (c->script_batch != NULL && !command_in(commands_script, command)) return false;
     c->found_command = command;
     enum resp_admission admission = resp_access_admit(c, command, argv, argc);
     if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;

@@ -189,6 +189,8 @@ struct resp_conn {
     struct resp_block *block;        /* NULL: it is not blocked */
     char *name, *lib_name, *lib_ver; /* NULL: none */
 
+    struct script_batch *script_batch; /* NULL: none is pending */
+
     struct resp_txn *txn; /* NULL: no MULTI */
     struct steps *steps;  /* an EXEC under way that has several (resp_txn.c) */
     struct resp_watch *watches;
@@ -284,6 +286,9 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
 /* Finds a command with its sub-command. NULL: the error is in out. */
 const struct command *resp_command_lookup(const struct bytes *argv, size_t argc, struct buf *out);
 
+/* Whether it writes or publishes: read-only scripts can't call it, and CLIENT PAUSE WRITE holds it back. */
+bool resp_command_has_effects(const struct command *command);
+
 /* ---- resp_door.c ---- */
 
 /* CLIENT PAUSE: the longer of two pauses counts, and the wider. 0: it is over. */
@@ -294,6 +299,11 @@ void resp_door_go_round(struct resp_door *d, struct resp_round *r);
 /* ---- script/ ---- */
 
 void resp_scripts_free(struct resp_scripts *all); /* NULL is fine */
+/* Pipelined scripts share transactions (script_batch.c). A command to which that applies waits until there is room, and is added when
+ * it is pending and RUNNING. No other command of the connection begins before the batch has ended. */
+bool script_batch_applies(const struct resp_conn *c, const struct command *command);
+bool script_batch_has_room(const struct resp_conn *c);
+void script_batch_add(struct resp_cmd *cmd, const struct bytes *argv, size_t argc);
 
 /* ---- cmd_door.c: the commands that have no op ---- */
 

@@ -465,7 +465,7 @@ void resp_cmd_done(struct resp_cmd *cmd)
         resp_cmd_give(cmd);
         return;
     }
-    ASSERT(c->barrier && c->pending_count == 1);
+    ASSERT(c->script_batch != NULL || (c->barrier && c->pending_count == 1));
     size_t reply_at = cmd->trace.reply_at;
     resp_stats_ended(c, cmd,
                      reply_at < c->out.n ? bytes_of(c->out.p + reply_at, c->out.n - reply_at) : buf_view(&cmd->reply));
@@ -478,6 +478,20 @@ void resp_cmd_done(struct resp_cmd *cmd)
 }
 
 /* ---- beginnings ---- */
+
+/* False: the script has to wait, and comes again. */
+static bool add_script(struct resp_conn *c, struct resp_cmd *cmd, const struct bytes *argv, size_t argc, bool write)
+{
+    if (!script_batch_has_room(c)) {
+        resp_cmd_give(cmd);
+        return false;
+    }
+    cmd->state = CMD_RUNNING;
+    cmd->write = write;
+    pending_push(c, cmd, sizeof *cmd + resp_memory_of_command(c));
+    script_batch_add(cmd, argv, argc);
+    return true;
+}
 
 bool resp_execute_slot(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                        const struct point *at)
@@ -505,6 +519,8 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
         resp_cmd_give(cmd);
         return true;
     }
+    if (op.program != NULL && script_batch_applies(c, command))
+        return add_script(c, cmd, argv, argc, !(op.flags & OP_READ));
     if (op.wait.pop_type != 0 || (!op.wait.asked && op.takes_program && resp_program_needed(c, command, &op))) {
         bool quiet = resp_conn_quiet(c);
         if (quiet && op.wait.pop_type != 0) resp_pop_start(c, command, argv, argc, &op);

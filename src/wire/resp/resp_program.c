@@ -111,6 +111,42 @@ bool resp_program_needed(const struct resp_conn *c, const struct command *comman
 
 /* ---- transactions ---- */
 
+void resp_program_init(struct resp_program *p, const struct resp_conn *c)
+{
+    *p = (struct resp_program){.door = c->door,
+                               .session = data_session_open(c->door->config.data),
+                               .principal = c->identity.principal,
+                               .table = c->table,
+                               .context = resp_conn_op(c, NULL, NULL),
+                               .proto = c->proto};
+    p->context.takes_program = p->context.queued = true;
+    data_see(p->session, MAX(c->session.read_to, c->session.wrote_to));
+}
+
+void resp_program_deinit(struct resp_program *p)
+{
+    data_session_close(p->session);
+    buf_deinit(&p->messages);
+    buf_deinit(&p->result);
+}
+
+/* The data API says so if a commit's outcome is unknown; after any other error nothing has happened. */
+void resp_program_fail(struct resp_cmd *cmd, enum status st, const struct error *err)
+{
+    cmd->door->stats.errors++;
+    if (st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_LOCKED) st = ST_OVERLOADED;
+    resp_put_status(&cmd->reply, cmd->write, st == ST_CANCELLED || st == ST_TOO_OLD ? ST_UNAVAILABLE : st, err->text);
+}
+
+void resp_program_end(struct resp_program *p, const struct resp_cmd *cmd, enum status st)
+{
+    if (st == ST_OK) publish_queued(p);
+    if (cmd->conn == NULL) return;
+    hlc_t *seen = p->wrote ? &cmd->conn->session.wrote_to : &cmd->conn->session.read_to;
+    *seen = MAX(*seen, data_token(p->session));
+    if (p->wrote) resp_conn_wrote_table(cmd->conn, p->table);
+}
+
 struct spawned {
     struct resp_program program;
     struct resp_cmd *cmd;
@@ -133,27 +169,12 @@ static enum status attempt(struct data_session *session, void *ctx, struct error
 static void run_spawned(void *ctx)
 {
     struct spawned *s = ctx;
-    struct resp_program *p = &s->program;
-    struct resp_cmd *cmd = s->cmd;
     struct error err = {0};
-    enum status st = txn_run(p->session, TXN_READ_COMMITTED, attempt, s, &err);
-    if (st == ST_OK) {
-        publish_queued(p);
-    } else { /* the data API says so if a commit's outcome is unknown; after any other error nothing has happened */
-        p->door->stats.errors++;
-        if (st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_LOCKED) st = ST_OVERLOADED;
-        resp_put_status(&cmd->reply, cmd->write, st == ST_CANCELLED || st == ST_TOO_OLD ? ST_UNAVAILABLE : st,
-                        err.text);
-    }
-    if (cmd->conn != NULL) {
-        hlc_t *seen = p->wrote ? &cmd->conn->session.wrote_to : &cmd->conn->session.read_to;
-        *seen = MAX(*seen, data_token(p->session));
-        if (p->wrote) resp_conn_wrote_table(cmd->conn, p->table);
-    }
-    data_session_close(p->session);
+    enum status st = txn_run(s->program.session, TXN_READ_COMMITTED, attempt, s, &err);
+    if (st != ST_OK) resp_program_fail(s->cmd, st, &err);
+    resp_program_end(&s->program, s->cmd, st);
+    resp_program_deinit(&s->program);
     s->done(s->ctx, st == ST_OK ? &s->out : NULL);
-    buf_deinit(&p->messages);
-    buf_deinit(&p->result);
     buf_deinit(&s->out);
     mem_free(s);
 }
@@ -161,19 +182,10 @@ static void run_spawned(void *ctx)
 void resp_program_spawn(struct resp_cmd *cmd, enum status (*body)(struct resp_program *p, void *ctx, struct buf *out),
                         void (*done)(void *ctx, const struct buf *out), void *ctx)
 {
-    const struct resp_conn *c = cmd->conn;
-    struct data *data = c->door->config.data;
     struct spawned *s = mem_alloc(sizeof *s);
     *s = (struct spawned){.cmd = cmd, .body = body, .done = done, .ctx = ctx};
-    s->program = (struct resp_program){.door = c->door,
-                                       .session = data_session_open(data),
-                                       .principal = c->identity.principal,
-                                       .table = c->table,
-                                       .context = resp_conn_op(c, NULL, NULL),
-                                       .proto = c->proto};
-    s->program.context.takes_program = s->program.context.queued = true;
-    data_see(s->program.session, MAX(c->session.read_to, c->session.wrote_to));
-    data_spawn(data, run_spawned, s);
+    resp_program_init(&s->program, cmd->conn);
+    data_spawn(cmd->door->config.data, run_spawned, s);
 }
 
 /* ---- a command in a transaction of its own ---- */

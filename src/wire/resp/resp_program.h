@@ -23,6 +23,7 @@ struct resp_program {
     struct command_op context; /* what builders are told */
     uint8_t proto;             /* of the replies that it writes */
     bool wrote;
+    bool follows_writes; /* earlier commands of the client have written in its transaction */
     struct buf messages; /* to be published, lp each */
     struct buf result;   /* of the last resp_program_op */
     struct error err;
@@ -44,6 +45,13 @@ enum status resp_program_compute(struct resp_program *p, size_t items, void (*ru
 bool resp_program_failed(struct reader r, struct buf *out);
 /* Queues a message. False: the queue is full. */
 bool resp_program_publish(struct resp_program *p, enum topic_kind kind, struct bytes channel, struct bytes message);
+
+/* For callers that run transactions themselves. After each, resp_program_end publishes its messages if it has committed, and tells
+ * cmd's connection what it has seen and written. resp_program_fail appends a transaction's error to cmd->reply. */
+void resp_program_init(struct resp_program *p, const struct resp_conn *c);
+void resp_program_end(struct resp_program *p, const struct resp_cmd *cmd, enum status st);
+void resp_program_fail(struct resp_cmd *cmd, enum status st, const struct error *err);
+void resp_program_deinit(struct resp_program *p);
 
 /* Runs `body` in a transaction for the connection whose barrier is cmd, and again with `out` emptied after a conflict. Then `done` gets
  * what it wrote if the transaction has committed; else NULL, and the error is in cmd->reply. */

@@ -193,13 +193,15 @@ static bool would_block(const struct command *command, const struct bytes *argv,
 
 static enum status run_command(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
-    bool writes = command->flags & COMMAND_WRITE;
-    if (writes && s->flags & SCRIPT_READ_ONLY) {
+    if (resp_command_has_effects(command) && s->flags & SCRIPT_READ_ONLY) {
         resp_put_errorf(&s->reply, "ERR Write commands are not allowed from read-only scripts.");
     } else if (would_block(command, argv, argc)) {
         if (command->flags & COMMAND_STREAM_KEYS)
             resp_put_errorf(&s->reply, "ERR %s command is not allowed with BLOCK option from scripts", command->name);
         else resp_put_errorf(&s->reply, "ERR This Redis command is not allowed from script");
+    } else if (s->program->follows_writes && (command->scope == SCOPE_ALL || strcmp(command->name, "select") == 0)) {
+        /* KEYS would miss those writes, and another table may keep history. The batch commits them, and runs this script again. */
+        return error_set(&s->program->err, ST_BUSY, "the script has to begin a transaction");
     } else if (command->scope == SCOPE_ALL) {
         return call_on_all_keys(s, command, argv, argc);
     } else if (command->scope != SCOPE_DOOR &&
