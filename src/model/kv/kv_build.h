@@ -358,7 +358,8 @@ enum kv_overflow { KV_OVERFLOW_WRAP = 0, KV_OVERFLOW_SAT = 1, KV_OVERFLOW_FAIL =
 enum kv_sort { KV_SORT_BYTES = 1, KV_SORT_DOWN = 2, KV_SORT_ANY = 4 /* in no order */ };
 enum kv_combine { KV_INTER = 0, KV_UNION = 1, KV_DIFF = 2 };
 enum kv_hash_parts { KV_HASH_FIELDS = 1, KV_HASH_VALUES = 2 };
-enum kv_rand_flags { KV_RAND_COUNT = 1, KV_RAND_VALUES = 2 };
+/* KV_RAND_DRAW: SPOP of cluster version 2, which goes through all members only in a small set. */
+enum kv_rand_flags { KV_RAND_COUNT = 1, KV_RAND_VALUES = 2, KV_RAND_DRAW = 4 };
 
 /* The product of the lengths of two strings that LCS compares: a table with a bit for each pair of bytes, 64 MiB. */
 #define KV_LCS_PAIRS_MAX   (512ull << 20)

@@ -258,7 +258,8 @@ enum status kv_elements_scan(struct kv_run *run, const struct kv_key *k,
 enum status kv_elements_put(struct kv_run *run, const struct kv_key *k, uint8_t parts, struct buf *out);
 enum status kv_elements_answer(struct kv_run *run, const struct kv_key *k, uint8_t parts, bool pairs);
 /* Deletes n elements chosen at random, fewer than there are, and appends them as bulks. The head is still to be stored. */
-enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, struct buf *out);
+enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, uint8_t flags,
+                            struct buf *out);
 
 /* Writes a member that the set has not. h: the set's head as it will be. */
 void kv_set_put(struct kv_run *run, const struct kv_key *k, struct kv_head *h, struct bytes member);

@@ -802,6 +802,32 @@ static void test_hrandfield_cost_is_constant(void **state)
     bench_deinit(&b);
 }
 
+/* Just above the size at which SPOP numbers the members, it looks at a few rows and takes each member about equally often. */
+static void test_spop_draws_any_member(void **state)
+{
+    enum { MEMBERS = 200, POPS = 20000 };
+    unsigned popped[MEMBERS] = {0};
+    struct kv_bench b;
+    char member[16];
+    bench_init(&b, 0, SLOTS);
+    for (unsigned i = 0, next = 0; i < MEMBERS + POPS; i++) {
+        snprintf(member, sizeof member, "%u", next);
+        kv_build_fields(&b.body, BYTES_LIT("s"), (struct bytes[]){bytes_str(member)}, 1);
+        assert_string_equal(bench_run(&b, KV_SADD, 0), "1");
+        if (++next < MEMBERS && i < MEMBERS) continue;
+        uint64_t budget = 100 * OP_ROW_COST;
+        b.m.base.budget = &budget;
+        kv_build_hrandfield(&b.body, BYTES_LIT("s"), i, KV_RAND_DRAW, 0);
+        const char *text = bench_run(&b, KV_SPOP, 0);
+        b.m.base.budget = NULL;
+        assert_int_equal(b.status, ST_OK);
+        next = (unsigned)strtoul(text + 1, NULL, 10) % MEMBERS;
+        popped[next]++;
+    }
+    for (int i = 0; i < MEMBERS; i++) assert_in_range(popped[i], POPS / MEMBERS / 2, POPS / MEMBERS * 3 / 2);
+    bench_deinit(&b);
+}
+
 static void test_randomkey_and_hrandfield_reach_all(void **state)
 {
     struct kv_bench b;
@@ -1082,6 +1108,7 @@ int main(void)
         cmocka_unit_test(test_counters_are_as_before_when_nothing_was_decided),
         cmocka_unit_test(test_glob),
         cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_spop_draws_any_member),
         cmocka_unit_test(test_randomkey_and_hrandfield_reach_all),
         cmocka_unit_test(test_hrandfield_cost_is_constant),
         cmocka_unit_test(test_scenarios),

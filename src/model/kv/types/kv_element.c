@@ -162,6 +162,7 @@ enum status kv_elements_answer(struct kv_run *run, const struct kv_key *k, uint8
 struct first_row {
     struct buf *field, *value;
     const struct row_tree *but; /* fields that are passed over; NULL: none */
+    unsigned skip;              /* so many others are passed over, too */
     bool found;
 };
 
@@ -171,6 +172,10 @@ static bool first_each(void *ctx, struct bytes row, struct bytes value)
     struct bytes field;
     if (!kv_element_field(row, &field)) return false;
     if (f->but != NULL && row_tree_find(f->but, field) != NULL) return true;
+    if (f->skip != 0) {
+        f->skip--;
+        return true;
+    }
     buf_clear(f->field);
     buf_clear(f->value);
     buf_put_bytes(f->field, field);
@@ -232,15 +237,46 @@ static enum status sample_some(struct kv_run *run, const struct kv_key *k, struc
 
 #define NUMBERED_POP_MAX 1024u /* SPOP: up to so many members all are gone through, so that each is as likely */
 
+/* With KV_RAND_DRAW, sets of more than SMALL_FIELDS are sampled by rejection. Taking the first member behind a random hash favours
+ * those behind large gaps, so the gaps grow, and each pop passes more deleted rows than the last. */
+#define WINDOW_MEMBERS   4u /* in a window of hashes, on average */
+#define WINDOW_PLACES    8u /* of which one is chosen; if the window has fewer members, another is tried */
+#define WINDOW_TRIES     16u
+#define HASHES           (1ull << 48)
+
+static enum status draw_member(struct kv_run *run, const struct kv_key *k, struct rng *rng, struct first_row *f)
+{
+    struct op_view *v = run->view;
+    struct bytes first, end;
+    kv_element_range(run, &k->at, k->head.incarnation, &first, &end);
+    struct buf *lo = kv_temp(run), *hi = kv_temp(run);
+    uint64_t width = HASHES / k->head.count * WINDOW_MEMBERS;
+    enum status st = ST_OK;
+    f->found = false;
+    for (unsigned tries = 0; tries < WINDOW_TRIES && st == ST_OK && !f->found; tries++) {
+        uint64_t window_end = rng_below(rng, HASHES + width); /* a window may reach beyond either end */
+        buf_clear(lo);
+        buf_put_bytes(lo, first);
+        buf_put_be48(lo, window_end - MIN(width, window_end));
+        buf_clear(hi);
+        buf_put_bytes(hi, window_end < HASHES ? first : end);
+        if (window_end < HASHES) buf_put_be48(hi, window_end);
+        f->skip = (unsigned)rng_below(rng, WINDOW_PLACES);
+        st = v->scan(v->ctx, buf_view(lo), buf_view(hi), false, first_each, f);
+    }
+    f->skip = 0;
+    return st == ST_OK && !f->found ? random_element(run, k, rng, f) : st;
+}
+
 /* n elements, as if each was gone before the next is chosen. */
-static enum status random_elements(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n,
+static enum status random_elements(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, bool draws,
                                    struct buf *out)
 {
     struct row_tree chosen = {0};
     struct first_row f = {.field = kv_temp(run), .value = kv_temp(run), .but = &chosen};
     enum status st = ST_OK;
     for (uint64_t i = 0; i < n && st == ST_OK; i++) {
-        st = random_element(run, k, rng, &f);
+        st = draws ? draw_member(run, k, rng, &f) : random_element(run, k, rng, &f);
         if (st == ST_OK) st = put_parts(run, out, KV_HASH_FIELDS, buf_view(f.field), (struct bytes){0});
         if (st == ST_OK) row_tree_put(&chosen, buf_view(f.field), (struct bytes){0});
     }
@@ -248,10 +284,13 @@ static enum status random_elements(struct kv_run *run, const struct kv_key *k, s
     return st;
 }
 
-enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, struct buf *out)
+enum status kv_elements_pop(struct kv_run *run, const struct kv_key *k, struct rng *rng, uint64_t n, uint8_t flags,
+                            struct buf *out)
 {
-    bool numbered = k->head.count <= NUMBERED_POP_MAX || n > k->head.count / 8;
-    enum status st = numbered ? sample_some(run, k, rng, n, KV_HASH_FIELDS, out) : random_elements(run, k, rng, n, out);
+    bool draws = flags & KV_RAND_DRAW;
+    bool numbered = k->head.count <= (draws ? SMALL_FIELDS : NUMBERED_POP_MAX) || n > k->head.count / 8;
+    enum status st = numbered ? sample_some(run, k, rng, n, KV_HASH_FIELDS, out)
+                              : random_elements(run, k, rng, n, draws, out);
     if (st != ST_OK) return st;
     /* Only now is it known that the answer fits: an op that ends in an error has deleted nothing. */
     struct reader r = reader_of(buf_view(out));

@@ -123,7 +123,8 @@ enum status kv_op_spop(struct kv_run *run)
     struct rng rng;
     struct bytes key = reader_lp(&run->body);
     rng_init(&rng, reader_u64(&run->body));
-    bool counted = reader_u8(&run->body) & KV_RAND_COUNT;
+    uint8_t flags = reader_u8(&run->body);
+    bool counted = flags & KV_RAND_COUNT;
     uint64_t n = reader_u64(&run->body);
     if (!reader_done(&run->body)) return kv_malformed(run);
     enum status st = kv_open(run, &k, key);
@@ -139,7 +140,7 @@ enum status kv_op_spop(struct kv_run *run)
     if (counted) result_set(run->out, n);
     if (n == 0) return ST_OK;
     struct buf *members = kv_temp(run);
-    st = kv_elements_pop(run, &k, &rng, n, members);
+    st = kv_elements_pop(run, &k, &rng, n, flags, members);
     if (st != ST_OK) return st;
     buf_put_bytes(run->out, buf_view(members));
     struct kv_head h = k.head;
