@@ -282,7 +282,9 @@ static uint64_t wanted(const struct log *l)
     for (size_t i = 0; i < l->segment_count; i++)
         if (l->segments[i] != NULL && l->segments[i]->file == NULL) return l->segments[i]->number;
     const struct log_segment *last = log_segment_last(l);
-    if (l->next != NULL || l->gather_offset < last->bytes / 4) return 0;
+    /* On a disk that is full already, the engine needs what is left to flush deletions, so the next segment is made late. */
+    uint64_t quarters = l->full_space ? 3 : 1;
+    if (l->next != NULL || l->gather_offset < last->bytes / 4 * quarters) return 0;
     return last->number + 1;
 }
 
