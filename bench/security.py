@@ -36,9 +36,12 @@ def main() -> None:
             encrypted = useful(load(cluster, seconds, *busy, "--tls", certs))
     with Cluster(arguments.cairn, 3, ["--shards", "1"]) as cluster:
         peak = useful(load(cluster, seconds, *busy))
-        print(f"plain {peak:.0f}/s, TLS {encrypted:.0f}/s: {encrypted / peak:.2f} (wanted: 0.6)")
-        overloaded = useful(load(cluster, 6 * seconds, "--clients", "48", "--rate", str(int(3 * peak))))
-        print(f"at three times the peak {overloaded:.0f}/s: {overloaded / peak:.2f} (wanted: 0.7)")
+        print(f"plain {peak:.0f}/s, TLS {encrypted:.0f}/s: {encrypted / peak:.2f} (wanted: 0.6)", flush=True)
+        # The generator sends a request only when a client has a free place, so the clients need far more places than
+        # at the peak. With fewer, the cluster would get less work than it can take, and not more.
+        flood = load(cluster, 6 * seconds, "--clients", "144", "--pipeline", "1024", "--rate", str(int(3 * peak)))
+        print(f"at three times the peak {useful(flood):.0f}/s: {useful(flood) / peak:.2f} (wanted: 0.7); "
+              f"{flood['errors']} errors, {flood['not_sent']} requests held back by flow control", flush=True)
         after = useful(load(cluster, seconds, *busy))
         print(f"in the {seconds} s after it {after:.0f}/s: {after / peak:.2f}")
 

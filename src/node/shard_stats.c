@@ -52,7 +52,7 @@ static void add_condition(struct shard_stats *t, struct host *h, size_t store)
 {
     struct host_condition is = host_condition(h);
     t->clock_ahead_ms = MAX(t->clock_ahead_ms, is.ahead_ms);
-    t->engine_damaged = t->engine_damaged || is.damage != NULL;
+    t->engine_damaged = t->engine_damaged || is.damage != NULL || is.repairing;
     if (is.damage != NULL)
         snprintf(t->store_trouble, sizeof t->store_trouble,
                  "the engine of store %zu is damaged. It is repaired once other replicas have all its rows; if there "

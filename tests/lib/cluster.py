@@ -66,6 +66,7 @@ class Node:
         self.host, port = self.address.split(":")
         self.port = int(port)
         self.log = directory.with_suffix(".log")
+        self.variables: dict[str, str] = {}  # added to its environment
         self.process: subprocess.Popen[bytes] | None = None
 
     def command(self) -> list[str]:
@@ -74,7 +75,8 @@ class Node:
     def start(self) -> None:
         """Returns at once; see wait_ready."""
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                            env=os.environ | self.variables)
 
     def stop(self) -> None:
         """Stops the node in order. A sanitizer's report makes its exit code, and so this call, fail."""

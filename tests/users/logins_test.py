@@ -11,6 +11,7 @@ import botocore.config
 import botocore.exceptions
 import botocore.session
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from pymongo import errors
 from secure_cluster import CAIRN, Client, expect, password_of, run
 
 AUTHORITY = "certs/ca.crt"
@@ -75,6 +76,23 @@ def sql_logins(root, app):
     has("42501", clerk.psql("INSERT INTO sales DEFAULT VALUES"))
     has("must keep an administrator", root.psql("DROP ROLE root"))
     has("not supported", root.psql("CREATE ROLE maker CREATEDB"))
+
+
+def mongo_logins(root, app):
+    def refusal(client):
+        try:
+            client.mongo().shop.items.find_one()
+        except errors.OperationFailure as error:
+            return error.code
+        return None
+
+    root.mongo().shop.items.insert_one({"_id": 1})
+    assert root.mongo().shop.items.find_one() == {"_id": 1}
+    assert refusal(Client(root.node, None, AUTHORITY)) == 13
+    assert refusal(Client(root.node, "root", AUTHORITY, "wrong")) == 18
+    assert refusal(app) == 13
+    has("granted", root.cairn("user", "grant", "app", "read", "--database", "shop"))
+    wait_until(lambda: refusal(app) is None, "the grant has reached the second node")
 
 
 def s3_client(node, key, secret):
@@ -159,6 +177,7 @@ def secure_cluster():
         app.wait_known()
         redis_logins(root, app)
         sql_logins(root, app)
+        mongo_logins(root, app)
         secret = file_logins(app)
         guessing_is_slowed(root)
         a_dropped_user_is_cut_off(root, app)

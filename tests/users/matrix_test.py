@@ -9,6 +9,7 @@ import uuid
 from pathlib import Path
 
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from pymongo import errors
 from secure_cluster import CAIRN, Client, password_of
 
 # reader, writer and owner have their level on the objects that the probes use; stranger is admin of other objects.
@@ -111,6 +112,14 @@ SQL = {
                      "SELECT pg_cancel_backend(1)"], ADMIN),
 }
 
+MONGO = {name: users for users, names in [
+    (ANYBODY, "hello isMaster ismaster buildInfo buildinfo ping endSessions saslStart saslContinue"),
+    (LOGIN, "killCursors commitTransaction abortTransaction listDatabases"),
+    (READ, "find getMore aggregate count distinct explain listIndexes listCollections"),
+    (WRITE, "insert update delete findAndModify findandmodify"),
+    (OWN, "create drop dropDatabase renameCollection createIndexes dropIndexes deleteIndexes"),
+] for name in names.split()}
+
 mistakes = []
 tried = 0
 
@@ -211,6 +220,22 @@ def walk_sql(clients):
     assert (root.psql(last_value), guest.psql(last_value)) == ("t\n", "f\n")
 
 
+def walk_mongo(clients):
+    def is_refused(connection):
+        arguments = {"renameCollection": {"value": "cairn.absent", "to": "cairn.other"}}.get(name, {"value": "absent"})
+        try:
+            connection["admin" if name == "renameCollection" else "cairn"].command(name, **arguments)
+        except errors.OperationFailure as error:
+            return error.code == 13
+        return False
+
+    names = " ".join(rows("src/wire/mongo/mongo_command.c", r'\n    \{"([\w ]+)", \w+,')).split()
+    assert set(names) == set(MONGO), set(names) ^ set(MONGO)
+    connections = {user: client.mongo() for user, client in clients.items()}
+    for name in names:
+        judge(f"MongoDB's {name}", MONGO[name], connections, is_refused)
+
+
 def create_users(node):
     Client(node, None).manage("create", name="root", password=password_of("root"), roles=["admin"])
     root = Client(node, "root")
@@ -227,7 +252,7 @@ def create_users(node):
 
 with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     create_users(cluster.nodes[0])
-    for walk in (walk_http, walk_redis, walk_files, walk_sql):
+    for walk in (walk_http, walk_redis, walk_files, walk_sql, walk_mongo):
         walk({user: Client(cluster.nodes[0], user) for user in ANYBODY})
     assert not mistakes, "\n".join(mistakes)
     cluster.nodes[0].stop()

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 from cluster import PATIENCE_SECONDS, wait_until
+from pymongo import MongoClient
 
 CAIRN = str(Path(sys.argv[1]).resolve())
 
@@ -81,6 +82,12 @@ class Client:
         if self.user:
             assert connection.call("AUTH", self.user, self.password) == "OK"
         return connection
+
+    def mongo(self):
+        options = {"username": self.user, "password": self.password} if self.user else {}
+        if self.authority:
+            options |= {"tls": True, "tlsCAFile": self.authority}
+        return MongoClient(self.node.address, serverSelectionTimeoutMS=1000 * PATIENCE_SECONDS, **options)
 
     def psql(self, *statements, database="cairn"):
         security = f"sslmode=verify-full sslrootcert={self.authority}" if self.authority else "sslmode=disable"

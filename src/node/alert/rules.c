@@ -22,7 +22,7 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
                          "Check the disk and what else uses it. 'cairn node drain' moves the replicas away."},
     [ALERT_CLOCK_OFF] = {"ClockOff", "warning", 2, "The node's clock differs from those of the other nodes.",
                          "Check its time synchronization."},
-    [ALERT_REPLICA_DIVERGED] = {"ReplicaDiverged", "critical", 0,
+    [ALERT_REPLICA_DIVERGED] = {"ReplicaDiverged", "critical", 2,
                                 "A replica on the node has stopped, or holds other data than its peers.",
                                 "'cairn status' names it. It is rebuilt by itself; if it stays, replace the node."},
     [ALERT_REPLICA_LAGGING] = {"ReplicaLagging", "warning", 2, "A replica on the node is behind and does not catch up.",

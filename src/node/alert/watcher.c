@@ -15,7 +15,7 @@
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
 #define LAG_NS              (8 * NS_PER_S)
-#define REMEMBERED_NS       (60 * NS_PER_S) /* of a fault that is over as soon as it is found */
+#define REMEMBERED_NS       (20 * NS_PER_S) /* of a fault that is over as soon as it is found, or that comes and goes */
 #define LONG_TRANSACTION_MS 300000u
 #define EXPIRY_WARNING_MS   (UINT64_C(30) * 24 * 3600 * 1000)
 
@@ -31,7 +31,10 @@ struct alerts {
     /* What this node sees of itself, and of the followers of the partitions that it leads. */
     unsigned faults;
     uint64_t laggard;
-    uint64_t free_bytes, records_damaged, damaged_until_ns;
+    uint64_t free_bytes;
+    struct {
+        uint64_t count, until_ns;
+    } events[ALERT_KINDS];
     struct fiber *fiber;
     bool reported;
 };
@@ -76,21 +79,36 @@ static void measure_disk(void *ctx)
     if (env_disk_free(n->env, n->dir, &alerts->free_bytes, NULL) != ST_OK) alerts->free_bytes = UINT64_MAX;
 }
 
+/* A fault that is seen now, or whose counter has risen, stays for a while. So one that is mended at once is still
+ * reported, and a disk that stalls again and again raises one alert. */
+static void remember(struct alerts *alerts, enum alert_kind kind, uint64_t count)
+{
+    uint64_t now = env_now_ns(alerts->shard->node->env);
+    if (count > alerts->events[kind].count || alerts->faults & ALERT_BIT(kind))
+        alerts->events[kind].until_ns = now + REMEMBERED_NS;
+    alerts->events[kind].count = count;
+    if (now < alerts->events[kind].until_ns) alerts->faults |= ALERT_BIT(kind);
+}
+
 static void inspect_counters(struct alerts *alerts)
 {
     struct shard *s = alerts->shard;
-    uint64_t now = env_now_ns(s->node->env), records_damaged = 0;
+    uint64_t damages = 0, stalls = 0, mismatches = 0;
     uint64_t long_ms = setting_number(s->catalog, ALERT_LONG_TRANSACTION_SETTING);
     for (uint16_t i = 0; i < s->node->shard_count; i++) {
         const struct shard_stats *stats = &s->stats->shards[i];
-        records_damaged += stats->hosts.log.records_damaged;
+        damages += stats->hosts.log.records_damaged + stats->hosts.engines_set_aside;
+        stalls += stats->hosts.stalls;
+        mismatches += stats->hosts.scrub_mismatches;
+        if (stats->disk_stalls) alerts->faults |= ALERT_BIT(ALERT_DISK_SLOW);
         if (stats->lost != 0 || stats->engine_damaged) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
         if (stats->oldest_transaction_ns / NS_PER_MS > (long_ms != 0 ? long_ms : LONG_TRANSACTION_MS))
             alerts->faults |= ALERT_BIT(ALERT_LONG_TRANSACTION);
     }
-    if (records_damaged > alerts->records_damaged) alerts->damaged_until_ns = now + REMEMBERED_NS;
-    alerts->records_damaged = records_damaged;
-    if (now < alerts->damaged_until_ns) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
+    remember(alerts, ALERT_DISK_SLOW, stalls);
+    remember(alerts, ALERT_REPLICA_DIVERGED, mismatches);
+    remember(alerts, ALERT_DISK_DAMAGED, damages);
+    if (alerts->faults & ALERT_BIT(ALERT_DISK_DAMAGED)) alerts->events[ALERT_REPLICA_DIVERGED].until_ns = 0;
     if (alerts->free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes)
         alerts->faults |= ALERT_BIT(ALERT_DISK_FILLING);
     if (s->options.tls != NULL && tls_context_expiry_ms(s->options.tls) < env_wall_ms(s->node->env) + EXPIRY_WARNING_MS)

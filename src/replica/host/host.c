@@ -98,8 +98,10 @@ struct host_condition host_condition(struct host *h)
 {
     if (h->closing) return (struct host_condition){0};
     uint64_t wall_ms = env_wall_ms(h->env), used_ms = hlc_ms(h->clock.last);
-    return (struct host_condition){
-        .disk_full = log_full(h->log), .damage = engine_damage(h->engine), .ahead_ms = used_ms - MIN(used_ms, wall_ms)};
+    return (struct host_condition){.repairing = h->repair.aside,
+                                   .disk_full = log_full(h->log),
+                                   .damage = engine_damage(h->engine),
+                                   .ahead_ms = used_ms - MIN(used_ms, wall_ms)};
 }
 
 const struct liveness *host_liveness(const struct host *h) { return &h->liveness; }

@@ -233,6 +233,7 @@ void host_copy_rate(struct host *h, uint64_t bytes_per_s);
 
 bool host_failed(const struct host *h);
 struct host_condition {
+    bool repairing; /* a damaged engine was set aside, and not all replicas have their rows again */
     bool disk_full;
     const char *damage; /* what is wrong with the engine's files; NULL: nothing */
     uint64_t ahead_ms;  /* how far its timestamps are ahead of the wall clock */
@@ -255,9 +256,9 @@ struct host_stats {
     uint64_t visits;            /* replicas that ticks looked at */
     uint64_t proposals, ops_applied, reads_lease, reads_index, reads_fetched, reads_ahead, elections, snapshots_sent,
         snapshots_installed, duplicates_answered, forgotten_refused, conflicts, scrubs, scrub_mismatches, rebuilt,
-        takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped, apply_waits,
-        apply_fetches, applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near, nears_asked,
-        lost_entries, weak_writes, weak_in_doubt, lock_waits, leftovers;
+        engines_set_aside, takeovers, passed_over, engine_busy, releases, stalls, prefetches, prefetches_skipped,
+        apply_waits, apply_fetches, applied_slowly, splits, merges, handed_over, applied_off, copied_bytes, reads_near,
+        nears_asked, lost_entries, weak_writes, weak_in_doubt, lock_waits, leftovers;
 };
 void host_stats(struct host *h, struct host_stats *out);
 

@@ -150,6 +150,7 @@ static enum status set_aside(struct host *h, const char *engine_dir, struct erro
     if (st == ST_OK) st = env_dir_sync(h->env, h->repair.dir, err);
     if (st != ST_OK) return st;
     h->repair.aside = true;
+    h->stats.engines_set_aside++;
     diag(DIAG_WARN, "store.set_aside node=%llu store=%u path=\"%s\"", (unsigned long long)h->options.node_id,
          h->options.store, path);
     return ST_OK;
