@@ -12,6 +12,12 @@ void blob_client_open(struct blob_client *c, struct blob_service *service)
     *c = (struct blob_client){.service = service, .session = data_session_open(service->options.data)};
 }
 
+void blob_client_join(struct blob_client *c, struct blob_service *service, struct data_session *session)
+{
+    ASSERT(txn_active(session));
+    *c = (struct blob_client){.service = service, .session = session, .read_flags = DATA_LATEST | DATA_VALIDATE};
+}
+
 void blob_client_close(struct blob_client *c) { data_session_close(c->session); }
 
 uint64_t blob_wall_ms(const struct blob_client *c) { return env_wall_ms(c->service->env); }

@@ -18,6 +18,9 @@ enum blob_mode {
 enum status blob_transact(struct blob_client *c, enum blob_mode mode,
                           enum status (*body)(struct blob_client *c, void *ctx), void *ctx);
 
+/* A client within the transaction that is open in another's session. It reads as BLOB_LATEST does, and is not closed. */
+void blob_client_join(struct blob_client *c, struct blob_service *service, struct data_session *session);
+
 /* The value is borrowed until the client's next call; out->found says whether there is one. */
 enum status blob_get(struct blob_client *c, struct bytes key, enum data_lock lock, struct data_value *out);
 enum status blob_get_many(struct blob_client *c, const struct bytes *keys, size_t count, enum data_lock lock,

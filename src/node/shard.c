@@ -701,6 +701,8 @@ void shard_open_doors(struct shard *s)
     s->http = http_door_new(&http);
     struct sql_engine_options sql = {.loop = s->loop,
                                      .data = s->data,
+                                     .files = s->blobs,
+                                     .column_cache_bytes = n->options.cache_bytes / n->shard_count,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .broadcast = signal_sql,

@@ -220,6 +220,11 @@ enum status tree_create(struct blob_client *c, struct file_name name, struct fil
     return blob_transact(c, BLOB_SNAPSHOT, create_body, &change);
 }
 
+enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file)
+{
+    return create_body(c, &(struct change){.name = name, .file = file});
+}
+
 enum status tree_add_directory(struct blob_client *c, struct file_name name)
 {
     enum kind kind = ABSENT;

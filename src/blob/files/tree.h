@@ -32,6 +32,8 @@ enum status tree_edit(struct blob_client *c, struct file_name name, struct file_
  * goes into that directory, and takes over blobs that have been adopted already. */
 enum status tree_add_directory(struct blob_client *c, struct file_name name);
 enum status tree_add_file(struct blob_client *c, struct file_name name, struct file *file);
+/* Within a transaction: tree_create of a name that must not exist. */
+enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file);
 
 /* Appending: tree_append_begin gives a writer; write to it; then tree_append_commit; then content_writer_free. `before` is the
  * file as it was read. ST_BUSY: it has changed since. */

@@ -40,6 +40,7 @@ struct query_description {
     bool returns_rows; /* also with no columns: `SELECT;` */
     bool writes;       /* changes or locks rows, in a WITH clause too */
     bool point;        /* touches one row of one table, by its whole primary key */
+    bool reads_files;  /* its columns were inferred from files, so it is planned anew each time */
     const struct query_column *columns;
     size_t column_count;
     const uint32_t *parameter_types;

@@ -2,8 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/exec/exec_internal.h"
 #include "query/exec/split_source.h"
+#include "query/files/file_scan.h"
 
-static const struct split_source *const sources[] = {NULL};
+static const struct split_source *const sources[] = {&file_source, &cached_file_source, NULL};
 
 const struct split_source *split_source_named(struct bytes name)
 {

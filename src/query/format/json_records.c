@@ -322,6 +322,17 @@ enum status json_reader_next(struct json_reader *json, struct text *text, struct
     return ST_OK;
 }
 
+enum status json_reader_line(struct json_reader *json, struct bytes line, struct record *out, struct error *err)
+{
+    restart_queue(json);
+    parse_piece(json, line);
+    if (json->fault.status != ST_OK) return error_set(err, json->fault.status, "%s", json->fault.text);
+    if (json->complete != 1 || json->depth != 0 || line.p[line.n - 1] != '}')
+        return error_set(err, ST_INVALID, "the line is not one whole JSON object");
+    *out = record_builder_finish(&json->queue[json->delivered++]);
+    return ST_OK;
+}
+
 enum status json_reader_survey(struct bytes sample, bool whole, enum record_format *out, struct error *err)
 {
     struct json_reader *json = json_reader_new(FORMAT_JSON, NULL);

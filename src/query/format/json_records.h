@@ -18,6 +18,8 @@ enum status json_reader_survey(struct bytes sample, bool whole, enum record_form
 struct json_reader *json_reader_new(enum record_format format, const char *array);
 void json_reader_free(struct json_reader *json);
 enum status json_reader_next(struct json_reader *json, struct text *text, struct record *out, struct error *err);
+/* For JSON Lines that the caller cuts: a line without white space around it. After an error the reader can only be freed. */
+enum status json_reader_line(struct json_reader *json, struct bytes line, struct record *out, struct error *err);
 const char *json_reader_array(const struct json_reader *json); /* an excerpt of that member's name; "" if none */
 
 #endif

@@ -4,12 +4,12 @@
  * SQL values are written as JSON text, which is then parsed if the result is jsonb: there is one conversion, not two. */
 #include <math.h>
 
+#include "query/func/json_build.h"
+
 #include "query/func/func_internal.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
-
-static bool put_json(struct sql_context *context, uint32_t type, struct value value, struct buf *out);
 
 static bool put_array_level(struct sql_context *context, struct value array, const struct array_shape *shape, int level,
                             size_t *position, struct buf *out)
@@ -19,7 +19,7 @@ static bool put_array_level(struct sql_context *context, struct value array, con
         if (i > 0) buf_put_u8(out, ',');
         if (level + 1 < shape->dimensions
                 ? !put_array_level(context, array, shape, level + 1, position, out)
-                : !put_json(context, shape->element_type, array_at(array, (*position)++), out))
+                : !value_to_json(context, shape->element_type, array_at(array, (*position)++), out))
             return false;
     }
     buf_put_u8(out, ']');
@@ -33,7 +33,7 @@ static bool put_record(struct sql_context *context, struct value record, struct 
         if (i > 0) buf_put_u8(out, ',');
         json_quote(record_name_at(record, i), out);
         buf_put_u8(out, ':');
-        if (!put_json(context, record_type_at(record, i), record_at(record, i), out)) return false;
+        if (!value_to_json(context, record_type_at(record, i), record_at(record, i), out)) return false;
     }
     buf_put_u8(out, '}');
     return true;
@@ -51,7 +51,7 @@ static bool put_as_string(struct sql_context *context, uint32_t type, struct val
     return ok;
 }
 
-static bool put_json(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
+bool value_to_json(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
 {
     if (out->n > VALUE_BYTES_MAX) return value_check_size(context, out->n);
     if (value.null || type == TYPE_BOOL) {
@@ -83,7 +83,7 @@ static bool give_json(struct call *call, bool ok, struct buf *text, struct value
 static bool to_json(struct call *call, const struct value *args, struct value *out)
 {
     struct buf text = {0};
-    return give_json(call, put_json(call->context, call->argument_types[0], args[0], &text), &text, out);
+    return give_json(call, value_to_json(call->context, call->argument_types[0], args[0], &text), &text, out);
 }
 
 /* Values whose types are the call's argument types, repeated as often as needed. */
@@ -108,7 +108,7 @@ static bool make_array(struct call *call, struct items items, struct value *out)
         bool own_line = call->function->kind == FUNCTION_AGGREGATE && !items.values[i].null &&
                         (type == TYPE_RECORD || type_is_array(type));
         if (i > 0) buf_put_text(&text, own_line ? ", \n " : ", ");
-        ok = put_json(call->context, type, items.values[i], &text);
+        ok = value_to_json(call->context, type, items.values[i], &text);
     }
     buf_put_u8(&text, ']');
     return give_json(call, ok, &text, out);
@@ -136,7 +136,7 @@ static bool make_object(struct call *call, struct items items, struct value *out
         if (i > 0) buf_put_text(&text, ", ");
         ok = put_key(call, item_type(call, items, i), items.values[i], &text);
         buf_put_text(&text, " : ");
-        ok = ok && put_json(call->context, item_type(call, items, i + 1), items.values[i + 1], &text);
+        ok = ok && value_to_json(call->context, item_type(call, items, i + 1), items.values[i + 1], &text);
     }
     buf_put_text(&text, spaced ? " }" : "}");
     return give_json(call, ok, &text, out);

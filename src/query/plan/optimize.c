@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "query/plan/planner_internal.h"
+#include "query/plan/source_condition.h"
 
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
@@ -381,8 +382,11 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
             return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
         plan = optimize_leaf(planner, logical);
         break;
-    case PLAN_VALUES:
     case PLAN_SOURCE:
+        plan = optimize_leaf(planner, logical);
+        source_conditions_append(builder, plan, &conditions);
+        break;
+    case PLAN_VALUES:
     case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
     case PLAN_EXPAND:
         plan = optimize_through(planner, logical, &conditions, logical->inputs[0]->outputs, no_goal);

@@ -1,10 +1,11 @@
-/* copy.c - COPY between a table or a query and the client.
+/* copy.c - COPY between a table or a query and the client, and to the cluster's files.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
 
 #include "query/ddl/ddl.h"
+#include "query/files/export.h"
 #include "query/session/copy_format.h"
 #include "query/session/session_internal.h"
 
@@ -16,6 +17,9 @@ struct copy {
     struct copy_format format;
     enum header_mode header;
     const PgQuery__Node *force_quote, *force_null, *force_not_null; /* lists of names, or `*`; NULL: none */
+    bool to_files;
+    enum export_format export_format;
+    const PgQuery__Node *partition_by;
 
     const struct relation *table; /* NULL: a query */
     size_t column_count;          /* of the rows that are copied */
@@ -47,7 +51,8 @@ static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struc
                  {"encoding", &texts->encoding},
                  {"force_quote", NULL, &copy->force_quote},
                  {"force_null", NULL, &copy->force_null},
-                 {"force_not_null", NULL, &copy->force_not_null}};
+                 {"force_not_null", NULL, &copy->force_not_null},
+                 {"partition_by", NULL, &copy->partition_by}};
     for (size_t i = 0; i < ARRAY_COUNT(known); i++) {
         if (strcmp(known[i].name, name) != 0) continue;
         if (known[i].text != NULL ? *known[i].text != NULL : *known[i].list != NULL)
@@ -76,11 +81,31 @@ static bool one_byte(const char *text, const char *what, uint8_t *out, struct sq
     return true;
 }
 
+/* JSON and Parquet have no options of their own, so for the checks of the other options they count as text. */
+static bool choose_export_format(struct copy *copy, struct copy_texts *texts, struct sql_error *err)
+{
+    if (!copy->to_files)
+        return copy->partition_by == NULL ||
+               sql_fail(err, "0A000", "COPY PARTITION_BY is available only with a directory");
+    const char *name = texts->format != NULL ? texts->format : export_format_of_path(copy->node->filename);
+    texts->format = name = name != NULL ? name : "text";
+    if (strcmp(name, "binary") == 0) return sql_unsupported(err, "COPY to files in binary format");
+    copy->export_format = strcmp(name, "parquet") == 0 ? EXPORT_PARQUET
+                          : strcmp(name, "json") == 0  ? EXPORT_JSON
+                          : strcmp(name, "csv") == 0   ? EXPORT_CSV
+                                                       : EXPORT_TEXT;
+    if (copy->export_format < EXPORT_JSON) return true;
+    texts->format = "text";
+    return (texts->delimiter == NULL && texts->null == NULL && copy->header == HEADER_NONE) ||
+           sql_fail(err, "42601", "cannot specify DELIMITER, NULL or HEADER with format %s", name);
+}
+
 static bool read_options(struct copy *copy, struct sql_error *err)
 {
     struct copy_texts texts = {0};
     for (size_t i = 0; i < copy->node->n_options; i++)
         if (!read_option(copy, copy->node->options[i]->def_elem, &texts, err)) return false;
+    if (!choose_export_format(copy, &texts, err)) return false;
     bool csv = texts.format != NULL && strcmp(texts.format, "csv") == 0,
          binary = texts.format != NULL && strcmp(texts.format, "binary") == 0;
     if (texts.format != NULL && !csv && !binary && strcmp(texts.format, "text") != 0)
@@ -299,6 +324,8 @@ struct copy_out {
     const bool *force_quote;
     struct buf line, text;
     bool begun;
+    struct exporter *exporter; /* NULL: the rows go to the client */
+    struct value *exported;
 };
 
 /* Not before there is a row, or the end: until then the statement may yet be run again. */
@@ -323,9 +350,18 @@ static bool begin_output(struct copy_out *out, struct sql_error *err)
     return ok;
 }
 
+static bool write_row_to_files(struct copy_out *out, const struct value *row, struct sql_error *err)
+{
+    struct copy *copy = out->copy;
+    for (size_t i = 0; i < copy->column_count; i++) out->exported[i] = row[copy->positions[i]];
+    return (++copy->row_count % 1024 != 0 || sql_session_poll(copy->session, err)) &&
+           export_row(out->exporter, out->exported, err);
+}
+
 static bool write_row(struct copy_out *out, const struct value *row, struct sql_error *err)
 {
     struct copy *copy = out->copy;
+    if (out->exporter != NULL) return write_row_to_files(out, row, err);
     bool binary = copy->format.encoding == COPY_BINARY;
     if (!begin_output(out, err)) return false;
     arena_reset(&copy->scratch);
@@ -392,6 +428,57 @@ static bool copy_to_client(struct copy *copy, struct portal *query, struct sql_e
     return ok;
 }
 
+/* ---- to files ---- */
+
+static bool choose_partitions(const struct copy *copy, struct export_options *options, struct sql_error *err)
+{
+    const PgQuery__Node *list = copy->partition_by;
+    if (list == NULL) return true;
+    if (list->node_case != PG_QUERY__NODE__NODE_LIST)
+        return sql_fail(err, "22023", "PARTITION_BY needs a list of columns");
+    size_t *positions = ARENA_ARRAY(&copy->session->arena, size_t, list->list->n_items);
+    for (size_t i = 0; i < list->list->n_items; i++)
+        while (positions[i] < copy->column_count &&
+               strcmp(copy->names[positions[i]], list->list->items[i]->string->sval) != 0)
+            positions[i]++;
+    options->partition_by = positions;
+    options->partition_count = list->list->n_items;
+    return named_columns(copy, list, err) != NULL;
+}
+
+static bool copy_to_files(struct copy *copy, struct portal *query, struct sql_error *err)
+{
+    struct arena *arena = &copy->session->arena;
+    struct copy_out out = {.copy = copy, .exported = ARENA_ARRAY(arena, struct value, copy->column_count)};
+    struct parquet_column *columns = ARENA_ARRAY(arena, struct parquet_column, copy->column_count);
+    for (size_t i = 0; i < copy->column_count; i++) {
+        const struct column *stored = query == NULL ? &copy->table->columns[copy->positions[i]] : NULL;
+        columns[i] = query == NULL ? (struct parquet_column){copy->names[i], stored->type, stored->typmod}
+                                   : (struct parquet_column){copy->names[i], query->shape.columns[i].type,
+                                                             query->shape.columns[i].typmod};
+    }
+    struct export_options options = {copy->node->filename,
+                                     copy->export_format,
+                                     &copy->format,
+                                     copy->header != HEADER_NONE,
+                                     named_columns(copy, copy->force_quote, err),
+                                     columns,
+                                     copy->column_count};
+    if (options.force_quote == NULL || !choose_partitions(copy, &options, err)) return false;
+    bool ok = export_open(copy->session, &options, &out.exporter, err) &&
+              (query != NULL ? write_query(&out, query, err) : write_table(&out, err)) &&
+              export_finish(out.exporter, err);
+    export_close(out.exporter);
+    return ok;
+}
+
+/* ---- the statement ---- */
+
+static bool copy_to(struct copy *copy, struct portal *query, struct sql_error *err)
+{
+    return copy->to_files ? copy_to_files(copy, query, err) : copy_to_client(copy, query, err);
+}
+
 static bool copy_query(struct copy *copy, const struct portal *portal, struct sql_error *err)
 {
     struct sql_session *session = copy->session;
@@ -404,7 +491,7 @@ static bool copy_query(struct copy *copy, const struct portal *portal, struct sq
         copy->names[i] = query->shape.columns[i].name;
         copy->positions[i] = (int)i;
     }
-    bool ok = query->shape.returns_rows ? copy_to_client(copy, query, err)
+    bool ok = query->shape.returns_rows ? copy_to(copy, query, err)
                                         : sql_fail(err, "0A000", "COPY query must have a RETURNING clause");
     portal_free(session, query);
     return ok;
@@ -421,16 +508,16 @@ static bool copy_table(struct copy *copy, struct sql_error *err)
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
     }
     return privileges_check_relation(copy->session, copy->table, copy->node->is_from ? MAY_INSERT : MAY_READ, err) &&
-           choose_columns(copy, err) &&
-           (copy->node->is_from ? copy_from_client(copy, err) : copy_to_client(copy, NULL, err));
+           choose_columns(copy, err) && (copy->node->is_from ? copy_from_client(copy, err) : copy_to(copy, NULL, err));
 }
 
 bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct copy copy = {.session = session, .node = portal->statement->node->copy_stmt};
-    if (*copy.node->filename != 0 || copy.node->is_program) {
-        sql_unsupported(err, "COPY with a file or a program on the server");
-        return sql_hint(err, "Use STDIN or STDOUT, or psql's \\copy.");
+    copy.to_files = *copy.node->filename != 0;
+    if ((copy.to_files && copy.node->is_from) || copy.node->is_program) {
+        sql_unsupported(err, "COPY from a file, or with a program, on the server");
+        return sql_hint(err, "Use psql's \\copy, or for the cluster's files INSERT ... SELECT * FROM read_csv(path).");
     }
     bool ok = read_options(&copy, err) &&
               (copy.node->query != NULL ? copy_query(&copy, portal, err) : copy_table(&copy, err));

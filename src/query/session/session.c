@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "query/ddl/ddl.h"
+#include "query/files/column_cache.h"
 #include "query/session/session_internal.h"
 #include "query/system/system.h"
 #include "session/gate/gate.h"
@@ -17,6 +18,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     struct sql_engine *engine = mem_zalloc(sizeof *engine);
     engine->options = *options;
     engine->env = env_loop_env(options->loop);
+    engine->column_cache = column_cache_new(options->column_cache_bytes);
     return engine;
 }
 
@@ -31,6 +33,7 @@ void sql_engine_free(struct sql_engine *engine)
     void *database;
     for (size_t at = 0; map_each(&engine->databases, &at, &oid, &database);) database_free(database);
     map_deinit(&engine->databases);
+    column_cache_free(engine->column_cache);
     map_deinit(&engine->sessions);
     mem_free(engine);
 }

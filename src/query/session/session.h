@@ -17,6 +17,7 @@
 
 #define SQL_DEFAULT_DATABASE "cairn"
 
+struct blob_service;
 struct data;
 struct data_session;
 struct sql_engine;
@@ -33,6 +34,8 @@ struct sql_signal {
 struct sql_engine_options {
     struct env_loop *loop;
     struct data *data;
+    struct blob_service *files;
+    size_t column_cache_bytes;
     uint16_t shard, shard_count;
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;

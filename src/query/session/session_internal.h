@@ -52,6 +52,7 @@ struct sql_engine {
     struct env *env;
     struct map sessions;  /* by process id */
     struct map databases; /* by oid */
+    struct column_cache *column_cache;
     uint32_t sessions_opened;
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */

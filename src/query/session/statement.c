@@ -166,6 +166,7 @@ static bool plan_is_usable(struct sql_session *session, const struct plan *plan)
     if (plan == NULL || plan->view != session->catalog.view || plan->settings_hash != plan_settings_hash(session))
         return false;
     const struct query_description *description = query_describe(plan->query);
+    if (description->reads_files) return false;
     if (description->point) return true;
     return description->kind != QUERY_EXPLAIN && plan->statistics_epoch == session->database->statistics_epoch &&
            sql_session_clock_ns(session) < plan->made_ns + PLAN_LIFE_NS;

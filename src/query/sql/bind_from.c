@@ -234,6 +234,10 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
     struct scope *scope = binder->scope;
     struct from_item *item = *out = ARENA_NEW(binder->arena, struct from_item);
     ASSERT(scope->sets.count == 0);
+    if (bind_reads_files(syntax)) {
+        struct plan *plan = bind_files(binder, syntax, item);
+        return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
+    }
     for (size_t i = 0; i < syntax->n_functions; i++) {
         const PgQuery__List *function = syntax->functions[i]->list;
         if (syntax->n_coldeflist != 0 || NODE_IS(function->items[1], LIST))

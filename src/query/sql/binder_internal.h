@@ -208,6 +208,11 @@ bool bind_target_reference(struct binder *binder, struct select_state *select, c
 /* Adds grouping and HAVING to the plan if the query has them, and rewrites what is computed after them. */
 bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select);
 
+/* ---- bind_files.c ---- */
+
+bool bind_reads_files(const PgQuery__RangeFunction *syntax);
+struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
+
 /* ---- bind_from.c, bind_with.c, bind_select.c, bind_modify.c ---- */
 
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name);

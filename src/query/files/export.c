@@ -1,0 +1,306 @@
+/* export.c - writes rows to files, one series of parts for each key=value directory.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/files/export.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "blob/files/tree.h"
+#include "blob/rows.h"
+#include "query/files/inputs.h"
+#include "query/func/json_build.h"
+#include "query/session/session_internal.h"
+#include "query/value/jsonb.h"
+
+enum { FLUSH_BYTES = 1 << 20, HELD_BYTES_MAX = 256 << 20, EXPORTED_FILES_MAX = 10000 };
+
+static const char *const format_names[] = {"text", "csv", "json", "parquet"};
+static const char *const extensions[] = {".txt", ".csv", ".jsonl", ".parquet"};
+
+/* One directory, and the part that is being written in it. */
+struct partition {
+    const char *directory; /* below the export's: "", or it ends with a slash */
+    unsigned parts;
+    bool is_open;
+    size_t held_bytes;
+    struct buf pending;
+    struct parquet_writer *parquet;
+    struct content_writer *writer;
+};
+
+struct exporter {
+    struct sql_session *session;
+    struct export_options options;
+    struct arena arena, scratch;
+    struct file_name name;
+    bool is_one_file;
+    struct layout layout;
+    struct blob_client contents;    /* stores the bytes */
+    struct blob_client transaction; /* in the session's transaction */
+
+    struct parquet_column *columns; /* those that are in the files */
+    size_t *positions, column_count;
+    struct value *values;
+
+    struct map partitions; /* by a hash of the directory */
+    size_t held_bytes, file_count;
+    struct buf text, directory;
+};
+
+const char *export_format_of_path(const char *path)
+{
+    const char *extension = strrchr(path, '.');
+    for (size_t i = 0; extension != NULL && i < ARRAY_COUNT(extensions); i++)
+        if (strcmp(extension, extensions[i]) == 0) return format_names[i];
+    return extension != NULL && strcmp(extension, ".json") == 0 ? "json" : NULL;
+}
+
+/* ---- parts ---- */
+
+static bool transaction_ok(struct exporter *exporter, enum status st, struct sql_error *err)
+{
+    if (st == ST_EXISTS || st == ST_NOT_FOUND) return files_ok(&exporter->transaction, st, err);
+    exporter->session->data_error = exporter->transaction.err;
+    return session_data_ok(exporter->session, st, err);
+}
+
+static bool add_file(struct exporter *exporter, const char *name, struct file *file, struct sql_error *err)
+{
+    struct blob_client *client = &exporter->transaction;
+    if (exporter->is_one_file) return transaction_ok(exporter, tree_add_new_file(client, exporter->name, file), err);
+    const char *path = arena_printf(&exporter->arena, "%s/%s", exporter->name.path, name);
+    if (++exporter->file_count > EXPORTED_FILES_MAX) {
+        sql_error_set(err, "54000", "COPY would write more than %d files", EXPORTED_FILES_MAX);
+        return sql_hint(err, "Sort the rows by the columns of PARTITION_BY, or choose columns with fewer values.");
+    }
+    enum status st = name_check_path(path, &client->err);
+    if (st != ST_OK) return files_ok(client, st, err);
+    st = content_adopt(client, file->extents);
+    if (st == ST_OK) st = tree_add_file(client, (struct file_name){exporter->name.bucket, path}, file);
+    return transaction_ok(exporter, st, err);
+}
+
+static bool flush(struct exporter *exporter, struct partition *partition, struct sql_error *err)
+{
+    if (partition->writer == NULL) partition->writer = content_writer_new(&exporter->contents, exporter->layout);
+    enum status st = partition->pending.n != 0 ? content_write(partition->writer, buf_view(&partition->pending))
+                                               : ST_OK;
+    buf_clear_keep(&partition->pending, (size_t)2 * FLUSH_BYTES);
+    return files_ok(&exporter->contents, st, err);
+}
+
+static void begin_part(struct exporter *exporter, struct partition *partition)
+{
+    const struct export_options *options = &exporter->options;
+    partition->is_open = true;
+    if (options->format == EXPORT_PARQUET)
+        partition->parquet = parquet_writer_new(exporter->columns, exporter->column_count);
+    for (size_t i = 0; options->header && i < exporter->column_count; i++) {
+        copy_put_field(options->fields, bytes_str(exporter->columns[i].name), false, &partition->pending);
+        buf_put_u8(&partition->pending, i + 1 < exporter->column_count ? options->fields->delimiter : '\n');
+    }
+}
+
+/* A blob that the transaction has adopted is still collected if that does not commit. */
+static void release_part(struct exporter *exporter, struct partition *partition, bool adopted)
+{
+    content_writer_free(partition->writer, adopted);
+    parquet_writer_free(partition->parquet);
+    buf_deinit(&partition->pending);
+    exporter->held_bytes -= partition->held_bytes;
+    *partition = (struct partition){partition->directory, partition->parts + 1};
+}
+
+static bool end_part(struct exporter *exporter, struct partition *partition, struct sql_error *err)
+{
+    struct sql_context context = session_context(exporter->session, &exporter->scratch, err);
+    struct extent extent;
+    if ((partition->parquet != NULL && !parquet_writer_finish(partition->parquet, &context, &partition->pending)) ||
+        !flush(exporter, partition, err) ||
+        !files_ok(&exporter->contents, content_finish(partition->writer, &extent), err))
+        return false;
+    buf_clear(&exporter->text);
+    if (extent.size != 0) extent_put(&exporter->text, &extent);
+    struct file file = {.size = extent.size, .extents = buf_view(&exporter->text)};
+    struct digest_value md5 = content_digest(partition->writer, DIGEST_MD5);
+    digest_hex(digest_view(&md5), file.etag);
+    bool ok = add_file(exporter,
+                       arena_printf(&exporter->scratch, "%spart-%05u%s", partition->directory, partition->parts,
+                                    extensions[exporter->options.format]),
+                       &file, err);
+    release_part(exporter, partition, ok);
+    return ok;
+}
+
+static bool end_largest_part(struct exporter *exporter, struct sql_error *err)
+{
+    struct partition *largest = NULL;
+    uint64_t hash;
+    void *other;
+    for (size_t at = 0; map_each(&exporter->partitions, &at, &hash, &other);)
+        if (largest == NULL || ((struct partition *)other)->held_bytes > largest->held_bytes) largest = other;
+    return largest == NULL || end_part(exporter, largest, err);
+}
+
+/* Of exporter->directory. */
+static struct partition *find_partition(struct exporter *exporter)
+{
+    struct bytes directory = buf_view(&exporter->directory);
+    for (uint64_t hash = directory.n != 0 ? hash64(directory, 0) : 0;; hash++) {
+        struct partition *partition = map_get(&exporter->partitions, hash);
+        if (partition == NULL) {
+            partition = ARENA_NEW(&exporter->arena, struct partition);
+            partition->directory = arena_string(&exporter->arena, directory);
+            map_set(&exporter->partitions, hash, partition);
+        }
+        if (bytes_equal(bytes_str(partition->directory), directory)) return partition;
+    }
+}
+
+/* ---- rows ---- */
+
+static bool put_fields(struct exporter *exporter, struct sql_context *context, struct buf *out)
+{
+    const struct copy_format *format = exporter->options.fields;
+    for (size_t i = 0; i < exporter->column_count; i++) {
+        struct value value = exporter->values[i];
+        buf_clear(&exporter->text);
+        if (value.null) buf_put_bytes(out, format->null_text);
+        else if (!value_to_text(context, exporter->columns[i].type, value, &exporter->text)) return false;
+        else
+            copy_put_field(format, buf_view(&exporter->text), exporter->options.force_quote[exporter->positions[i]],
+                           out);
+        buf_put_u8(out, i + 1 < exporter->column_count ? format->delimiter : '\n');
+    }
+    return true;
+}
+
+static bool put_object(struct exporter *exporter, struct sql_context *context, struct buf *out)
+{
+    size_t start = out->n;
+    for (size_t i = 0; i < exporter->column_count; i++) {
+        buf_put_u8(out, i == 0 ? '{' : ',');
+        json_quote(bytes_str(exporter->columns[i].name), out);
+        buf_put_u8(out, ':');
+        if (!value_to_json(context, exporter->columns[i].type, exporter->values[i], out)) return false;
+    }
+    for (size_t i = start; i < out->n; i++) /* a value of type json keeps its white space */
+        if (out->p[i] == '\n') out->p[i] = ' ';
+    buf_put_bytes(out, BYTES_LIT("}\n"));
+    return true;
+}
+
+static bool choose_directory(struct exporter *exporter, struct sql_context *context, const struct value *row)
+{
+    buf_clear(&exporter->directory);
+    for (size_t i = 0; i < exporter->options.partition_count; i++) {
+        size_t position = exporter->options.partition_by[i];
+        const struct parquet_column *column = &exporter->options.columns[position];
+        buf_clear(&exporter->text);
+        if (row[position].null) output_put_directory(column->name, row[position], &exporter->directory);
+        else if (column->type == TYPE_BOOL)
+            output_put_directory(column->name, value_string(row[position].i != 0 ? "true" : "false"),
+                                 &exporter->directory);
+        else if (!value_to_text(context, column->type, row[position], &exporter->text)) return false;
+        else output_put_directory(column->name, value_bytes(buf_view(&exporter->text)), &exporter->directory);
+    }
+    if (exporter->directory.n > FILE_PATH_MAX)
+        return sql_fail(context->error, "54000", "the values of PARTITION_BY make a path of more than %u bytes",
+                        FILE_PATH_MAX);
+    return exporter->partitions.count <= EXPORTED_FILES_MAX ||
+           sql_fail(context->error, "54000", "PARTITION_BY makes more than %d directories", EXPORTED_FILES_MAX);
+}
+
+bool export_row(struct exporter *exporter, const struct value *row, struct sql_error *err)
+{
+    arena_reset(&exporter->scratch);
+    struct sql_context context = session_context(exporter->session, &exporter->scratch, err);
+    if (!choose_directory(exporter, &context, row)) return false;
+    struct partition *partition = find_partition(exporter);
+    if (!partition->is_open) begin_part(exporter, partition);
+    for (size_t i = 0; i < exporter->column_count; i++) exporter->values[i] = row[exporter->positions[i]];
+    bool ok = partition->parquet != NULL
+                  ? parquet_write(partition->parquet, &context, exporter->values, &partition->pending)
+              : exporter->options.format == EXPORT_JSON ? put_object(exporter, &context, &partition->pending)
+                                                        : put_fields(exporter, &context, &partition->pending);
+    if (!ok || (partition->pending.n >= FLUSH_BYTES && !flush(exporter, partition, err))) return false;
+    exporter->held_bytes -= partition->held_bytes;
+    partition->held_bytes = partition->pending.cap + (partition->writer != NULL ? CONTENT_WRITER_BYTES : 0) +
+                            (partition->parquet != NULL ? parquet_writer_held_bytes(partition->parquet) : 0);
+    exporter->held_bytes += partition->held_bytes;
+    return exporter->is_one_file || exporter->held_bytes <= HELD_BYTES_MAX || end_largest_part(exporter, err);
+}
+
+/* ---- the export ---- */
+
+static bool choose_columns(struct exporter *exporter, struct sql_error *err)
+{
+    const struct export_options *options = &exporter->options;
+    exporter->columns = ARENA_ARRAY(&exporter->arena, struct parquet_column, options->column_count);
+    exporter->positions = ARENA_ARRAY(&exporter->arena, size_t, options->column_count);
+    exporter->values = ARENA_ARRAY(&exporter->arena, struct value, options->column_count);
+    for (size_t i = 0; i < options->column_count; i++) {
+        bool is_directory = false;
+        for (size_t k = 0; k < options->partition_count; k++) is_directory |= options->partition_by[k] == i;
+        for (size_t k = 0; options->format >= EXPORT_JSON && k < i; k++)
+            if (strcmp(options->columns[k].name, options->columns[i].name) == 0)
+                return sql_fail(err, "42701", "column \"%s\" specified more than once", options->columns[i].name);
+        if (is_directory) continue;
+        exporter->positions[exporter->column_count] = i;
+        exporter->columns[exporter->column_count++] = options->columns[i];
+    }
+    return exporter->column_count != 0 || sql_fail(err, "42P10", "the files need a column that is not in PARTITION_BY");
+}
+
+/* The bucket must exist, so that a path meant for the server's own disk is an error. */
+static bool prepare_target(struct exporter *exporter, struct sql_error *err)
+{
+    struct bucket bucket;
+    if (!files_resolve(exporter->session, &exporter->arena, exporter->options.path, MAY_WRITE, &exporter->name, err))
+        return false;
+    if (!files_ok(&exporter->contents, bucket_get(&exporter->contents, exporter->name.bucket, &bucket), err))
+        return sql_hint(err, "COPY writes to the cluster's files. For a file of your own machine, use psql's \\copy.");
+    file_deinit(&bucket.root);
+    return files_ok(&exporter->contents, tree_prepare(&exporter->contents, exporter->name, false, &exporter->layout),
+                    err) &&
+           (exporter->is_one_file ||
+            transaction_ok(exporter, tree_add_directory(&exporter->transaction, exporter->name), err));
+}
+
+bool export_open(struct sql_session *session, const struct export_options *options, struct exporter **out,
+                 struct sql_error *err)
+{
+    struct exporter *exporter = *out = mem_zalloc(sizeof *exporter);
+    exporter->session = session;
+    exporter->options = *options;
+    exporter->is_one_file = options->partition_count == 0 && export_format_of_path(options->path) != NULL;
+    files_connect(session, &exporter->contents);
+    blob_client_join(&exporter->transaction, exporter->contents.service, session->data);
+    return transaction_check_writable(session, "COPY TO files", err) && choose_columns(exporter, err) &&
+           prepare_target(exporter, err);
+}
+
+bool export_finish(struct exporter *exporter, struct sql_error *err)
+{
+    uint64_t hash;
+    void *partition;
+    if (exporter->partitions.count == 0 && exporter->options.partition_count == 0)
+        begin_part(exporter, find_partition(exporter));
+    for (size_t at = 0; map_each(&exporter->partitions, &at, &hash, &partition);)
+        if (((struct partition *)partition)->is_open && !end_part(exporter, partition, err)) return false;
+    return exporter->is_one_file || add_file(exporter, "_SUCCESS", &(struct file){.etag = FILE_EMPTY_ETAG}, err);
+}
+
+void export_close(struct exporter *exporter)
+{
+    uint64_t hash;
+    void *partition;
+    for (size_t at = 0; map_each(&exporter->partitions, &at, &hash, &partition);)
+        release_part(exporter, partition, false);
+    map_deinit(&exporter->partitions);
+    blob_client_close(&exporter->contents);
+    buf_deinit(&exporter->text);
+    buf_deinit(&exporter->directory);
+    arena_deinit(&exporter->arena);
+    arena_deinit(&exporter->scratch);
+    mem_free(exporter);
+}

@@ -1,0 +1,222 @@
+/* inputs.c - patterns, key=value directories, and reading ranges of files.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/files/inputs.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "blob/files/tree.h"
+#include "query/session/session_internal.h"
+
+#define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
+
+enum { LISTED_MAX = 10 * INPUTS_MAX };
+
+void files_connect(struct sql_session *session, struct blob_client *out)
+{
+    blob_client_open(out, session->engine->options.files);
+}
+
+bool files_ok(const struct blob_client *client, enum status st, struct sql_error *err)
+{
+    const char *sqlstate = "58030";
+    switch (st) {
+    case ST_OK: return true;
+    case ST_NOT_FOUND: sqlstate = "58P01"; break;
+    case ST_EXISTS: sqlstate = "58P02"; break;
+    case ST_INVALID: sqlstate = "22023"; break;
+    case ST_TOO_LARGE: sqlstate = "54000"; break;
+    case ST_UNSUPPORTED: sqlstate = "0A000"; break;
+    case ST_DISK_FULL: sqlstate = "53100"; break;
+    case ST_CONFLICT:
+    case ST_DEADLOCK: sqlstate = "40001"; break;
+    case ST_CANCELLED: sqlstate = "57014"; break;
+    default: break;
+    }
+    return sql_fail(err, sqlstate, "%s", client->err.text);
+}
+
+bool files_resolve(struct sql_session *session, struct arena *arena, const char *path, unsigned privileges,
+                   struct file_name *out, struct sql_error *err)
+{
+    struct error cause;
+    if (strncmp(path, "cairn:/", strlen("cairn:/")) == 0) path += strlen("cairn:");
+    if (path[0] != '/' || strstr(path, "//") != NULL || strstr(path, "/../") != NULL || strstr(path, "/./") != NULL)
+        return sql_fail(err, "22023", "\"%s\" is not a path of the cluster's files, such as /bucket/directory", path);
+    char *bucket = arena_strdup(arena, path + 1), *rest = bucket + strcspn(bucket, "/");
+    if (*rest == '/') *rest++ = 0;
+    if (*rest != 0 && rest[strlen(rest) - 1] == '/') rest[strlen(rest) - 1] = 0;
+    if (name_check_bucket(bucket, &cause) != ST_OK || (*rest != 0 && name_check_path(rest, &cause) != ST_OK))
+        return sql_fail(err, "22023", "%s", cause.text);
+    *out = (struct file_name){bucket, rest};
+    enum status st = access_check(data_access(session->engine->options.data), session->principal,
+                                  (struct access_object){ON_FILES, bucket}, privileges, &cause);
+    return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
+}
+
+/* ---- finding files ---- */
+
+struct search {
+    struct arena *arena;
+    const char *bucket, *pattern; /* no pattern: every file that is listed */
+    size_t directory_length;      /* of the part of each path that the user has spelled out */
+    size_t matches;
+    struct inputs *found;
+};
+
+static void add_input(struct search *search, const char *path, const struct file *file)
+{
+    struct inputs *found = search->found;
+    if (++search->matches > INPUTS_MAX || file->size == 0) return;
+    found->items = arena_grow(search->arena, found->items, found->count, sizeof *found->items);
+    found->items[found->count++] = (struct input){
+        {search->bucket, arena_strdup(search->arena, path)}, arena_strdup(search->arena, file->etag), file->size};
+}
+
+/* A pattern that matches a directory matches all below it. Its first `**` stands for any number of directories. */
+static bool matches(const char *pattern, const char *path)
+{
+    const char *any = strstr(pattern, "**/");
+    char front[FILE_PATH_MAX + 1];
+    if (any == NULL) return fnmatch(pattern, path, FNM_PATHNAME | FNM_LEADING_DIR) == 0;
+    snprintf(front, sizeof front, "%.*s*", (int)(any - pattern), pattern);
+    if (!matches(front, path)) return false;
+    for (const char *slash = front; (slash = strchr(slash, '/')) != NULL; slash++) path = strchr(path, '/') + 1;
+    while (fnmatch(any + 3, path, FNM_PATHNAME | FNM_LEADING_DIR) != 0) {
+        path = strchr(path, '/');
+        if (path == NULL) return false;
+        path++;
+    }
+    return true;
+}
+
+/* As in Hadoop, names that begin with '_' or '.' are hidden, unless they are key=value directories. */
+static bool is_hidden(const char *path)
+{
+    for (;; path += strcspn(path, "/") + 1) {
+        size_t length = strcspn(path, "/");
+        if (length == 0 || path[0] == '.' || (path[0] == '_' && memchr(path, '=', length) == NULL)) return true;
+        if (path[length] == 0) return false;
+    }
+}
+
+static void consider(void *ctx, const struct listed *entry)
+{
+    struct search *search = ctx;
+    if (!is_hidden(entry->path + search->directory_length) &&
+        (search->pattern == NULL || matches(search->pattern, entry->path)))
+        add_input(search, entry->path, &entry->file);
+}
+
+bool inputs_find(struct blob_client *client, struct arena *arena, struct file_name pattern, struct inputs *out,
+                 struct sql_error *err)
+{
+    struct search search = {arena, pattern.bucket, .found = out};
+    struct tree_entry entry = {0};
+    size_t plain = strcspn(pattern.path, "*?[");
+    const char *prefix = arena_printf(arena, "%s%s", pattern.path, pattern.path[0] != 0 ? "/" : "");
+    *out = (struct inputs){0};
+    enum status st = tree_get(client, pattern, &entry); /* a name that exists is no pattern */
+    if (st == ST_OK && !entry.is_directory) add_input(&search, pattern.path, &entry.file);
+    file_deinit(&entry.file);
+    if (st == ST_NOT_FOUND && client->fault == BLOB_NO_FILE && pattern.path[plain] != 0) {
+        search.pattern = pattern.path;
+        prefix = arena_string(arena, bytes_of(pattern.path, plain));
+        st = ST_OK;
+    }
+    search.directory_length = strrchr(prefix, '/') != NULL ? (size_t)(strrchr(prefix, '/') + 1 - prefix) : 0;
+    struct listing listing = {pattern.bucket, prefix, "", "", LISTED_MAX, consider, &search};
+    if (st == ST_OK && search.matches == 0) st = file_list(client, &listing);
+    if (st != ST_NOT_FOUND && !files_ok(client, st, err)) return false;
+    if (listing.truncated || search.matches > INPUTS_MAX)
+        return sql_fail(err, "54000", "/%s/%s names more than %d files", pattern.bucket, pattern.path, INPUTS_MAX);
+    return search.matches != 0 || sql_fail(err, "58P01", "no file matches /%s/%s", pattern.bucket, pattern.path);
+}
+
+/* ---- key=value directories ---- */
+
+static struct bytes unescape(struct arena *arena, const char *text, size_t length)
+{
+    char *out = arena_zalloc(arena, length + 1);
+    size_t size = 0;
+    for (size_t i = 0; i < length; i++) {
+        bool escaped = text[i] == '%' && i + 2 < length && isxdigit((uint8_t)text[i + 1]) &&
+                       isxdigit((uint8_t)text[i + 2]);
+        out[size++] = escaped ? (char)strtol((const char[]){text[i + 1], text[i + 2], 0}, NULL, 16) : text[i];
+        i += escaped ? 2 : 0;
+    }
+    return bytes_of(out, size);
+}
+
+bool input_next_directory(struct arena *arena, const char **path, const char **out_key, struct value *out_value)
+{
+    for (const char *end; (end = strchr(*path, '/')) != NULL;) {
+        const char *name = *path, *equals = memchr(name, '=', (size_t)(end - name));
+        *path = end + 1;
+        if (equals == NULL || equals == name) continue;
+        struct bytes value = unescape(arena, equals + 1, (size_t)(end - equals - 1));
+        *out_key = (const char *)unescape(arena, name, (size_t)(equals - name)).p;
+        *out_value = bytes_equal(value, BYTES_LIT(NULL_DIRECTORY)) ? value_null() : value_bytes(value);
+        return true;
+    }
+    return false;
+}
+
+static void put_escaped(struct bytes text, struct buf *out)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        bool hides = i == 0 && text.p[i] == '.';
+        if (hides || text.p[i] < ' ' || strchr("\"#%'*/:=?\\\x7f{[]^", text.p[i]) != NULL)
+            buf_printf(out, "%%%02X", text.p[i]);
+        else buf_put_u8(out, text.p[i]);
+    }
+}
+
+void output_put_directory(const char *key, struct value value, struct buf *out)
+{
+    put_escaped(bytes_str(key), out);
+    buf_put_u8(out, '=');
+    put_escaped(value.null ? BYTES_LIT(NULL_DIRECTORY) : value_view(value), out);
+    buf_put_u8(out, '/');
+}
+
+/* ---- reading ---- */
+
+bool input_open(struct input_reader *reader, struct blob_client *client, const struct input *input,
+                struct sql_error *err)
+{
+    *reader = (struct input_reader){client, input};
+    enum status st = file_get(client, input->name, &reader->file);
+    if (st == ST_NOT_FOUND ||
+        (st == ST_OK && (reader->file.size != input->size || strcmp(reader->file.etag, input->etag) != 0)))
+        return sql_fail(err, "40001", "/%s/%s has changed since the query began", input->name.bucket, input->name.path);
+    return files_ok(client, st, err);
+}
+
+static enum status append(void *ctx, struct bytes data)
+{
+    buf_put_bytes(ctx, data);
+    return ST_OK;
+}
+
+bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out, struct sql_error *err)
+{
+    struct input_reader *input = reader;
+    ASSERT(offset <= input->file.size && length <= input->file.size - offset);
+    buf_reserve(out, length);
+    return files_ok(input->client, content_stream(input->client, input->file.extents, offset, length, append, out),
+                    err);
+}
+
+bool input_blame(const struct input *input, uint64_t line, struct sql_error *err)
+{
+    struct sql_error cause = *err;
+    char place[32] = "";
+    if (line != 0) snprintf(place, sizeof place, ", line %" PRIu64, line);
+    sql_error_set(err, cause.sqlstate, "/%s/%s%s: %s", input->name.bucket, input->name.path, place, cause.message);
+    memcpy(err->hint, cause.hint, sizeof err->hint);
+    return false;
+}

@@ -1,0 +1,56 @@
+/* inputs.h - finds the files that a path names, and reads ranges of them.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's fiber. A client is opened with files_connect, and closed with blob_client_close. */
+#ifndef CAIRN_QUERY_FILES_INPUTS_H
+#define CAIRN_QUERY_FILES_INPUTS_H
+
+#include "blob/files/files.h"
+#include "query/value/value.h"
+
+struct sql_session;
+
+enum { INPUTS_MAX = 100000 };
+
+/* One version of a file. */
+struct input {
+    struct file_name name;
+    const char *etag;
+    uint64_t size;
+};
+
+struct inputs {
+    struct input *items;
+    size_t count;
+};
+
+void files_connect(struct sql_session *session, struct blob_client *out);
+/* True for ST_OK. Otherwise turns the status and client->err into a SQL error. */
+bool files_ok(const struct blob_client *client, enum status st, struct sql_error *err);
+/* Splits "/bucket/path", and checks that the session has these privileges on the bucket. */
+bool files_resolve(struct sql_session *session, struct arena *arena, const char *path, unsigned privileges,
+                   struct file_name *out, struct sql_error *err);
+
+/* The files at one moment, by path, without empty ones. Error 58P01 if nothing matches. */
+bool inputs_find(struct blob_client *client, struct arena *arena, struct file_name pattern, struct inputs *out,
+                 struct sql_error *err);
+
+/* Gives the key=value directories of a path in turn, and moves *path behind each. The value is text or NULL. */
+bool input_next_directory(struct arena *arena, const char **path, const char **out_key, struct value *out_value);
+/* Appends "key=value/", escaped as Hive does. */
+void output_put_directory(const char *key, struct value value, struct buf *out);
+
+struct input_reader {
+    struct blob_client *client;
+    const struct input *input;
+    struct file file; /* file_deinit it, also if the open failed */
+};
+
+/* Error 40001 if the file is no longer this version. */
+bool input_open(struct input_reader *reader, struct blob_client *client, const struct input *input,
+                struct sql_error *err);
+bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out, struct sql_error *err); /* appends */
+/* Puts the file's path, and the line unless it is 0, before the message. Returns false. */
+bool input_blame(const struct input *input, uint64_t line, struct sql_error *err);
+
+#endif

@@ -1,0 +1,390 @@
+/* split_reader.c - matches a file's columns with those of the scan, and converts its values.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/files/split_reader.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "query/files/text_records.h"
+#include "query/format/parquet/parquet.h"
+#include "query/session/session_internal.h"
+#include "query/value/jsonb.h"
+
+enum { ROWS_MAX = 1024, BATCH_BYTES = 4 << 20 };
+#define ABSENT SIZE_MAX
+
+struct split_reader {
+    struct sql_session *session;
+    struct arena arena, batch_arena;
+    struct file_scan scan;
+    struct file_split split;
+    struct blob_client client;
+    struct input_reader input;
+    struct value **values; /* ROWS_MAX for each column of the scan; NULL where it is not read */
+
+    /* The columns that are read from the records: their positions in the scan, and in the file. */
+    size_t *targets, *sources, count;
+
+    struct text_records records;
+    struct value *errors; /* the column FROM_ERROR */
+    uint64_t skipped;
+    const char *first_skipped;
+
+    struct parquet_file parquet;
+    size_t next_group;
+    struct parquet_reader *group;
+    struct value **outputs; /* for each target */
+};
+
+/* ---- splits and paths ---- */
+
+struct bytes file_split_encode(const struct file_split *split, struct arena *arena)
+{
+    struct buf out = {0};
+    buf_put_lp(&out, bytes_str(split->input.name.bucket));
+    buf_put_lp(&out, bytes_str(split->input.name.path));
+    buf_put_lp(&out, bytes_str(split->input.etag));
+    buf_put_varint(&out, split->input.size);
+    buf_put_varint(&out, split->start);
+    buf_put_varint(&out, split->end);
+    struct bytes encoded = bytes_of(arena_copy(arena, out.p, out.n), out.n);
+    buf_deinit(&out);
+    return encoded;
+}
+
+static bool file_split_decode(struct bytes encoded, struct arena *arena, struct file_split *out, struct sql_error *err)
+{
+    struct reader in = reader_of(encoded);
+    out->input.name.bucket = arena_string(arena, reader_lp(&in));
+    out->input.name.path = arena_string(arena, reader_lp(&in));
+    out->input.etag = arena_string(arena, reader_lp(&in));
+    out->input.size = reader_varint(&in);
+    out->start = reader_varint(&in);
+    out->end = reader_varint(&in);
+    return (reader_done(&in) && out->start < out->end && out->end <= out->input.size) ||
+           sql_fail(err, "XX000", "a split of a file can't be decoded");
+}
+
+/* SQL folds the names that a query declares to lower case. */
+static bool names_match(const struct file_scan *scan, const char *column, struct bytes name)
+{
+    return scan->declared ? strlen(column) == name.n && strncasecmp(column, (const char *)name.p, name.n) == 0
+                          : bytes_equal(bytes_str(column), name);
+}
+
+static bool columns_differ(struct sql_error *err, const char *name, bool is_missing)
+{
+    sql_error_set(err, "22P04", is_missing ? "column \"%s\" is missing" : "column \"%s\" is not in the first file",
+                  name);
+    return sql_hint(err, "Give union_by_name => true to read files whose columns differ.");
+}
+
+bool file_path_values(struct sql_context *context, const struct file_scan *scan, const struct input *input,
+                      struct value *out)
+{
+    for (size_t i = 0; i < scan->column_count; i++) {
+        const struct file_column *column = &scan->columns[i];
+        const char *path = input->name.path, *key;
+        bool found = false;
+        out[i] = value_null();
+        if (column->origin == FROM_FILE_NAME)
+            out[i] = value_string(arena_printf(context->arena, "/%s/%s", input->name.bucket, path));
+        if (column->origin != FROM_DIRECTORY) continue;
+        while (!found && input_next_directory(context->arena, &path, &key, &out[i]))
+            found = names_match(scan, column->name, bytes_str(key));
+        if (!found) out[i] = value_null();
+        if ((!found && !scan->union_by_name && !columns_differ(context->error, column->name, true)) ||
+            (!out[i].null && !value_from_text(context, column->type, column->typmod, value_view(out[i]), &out[i])))
+            return input_blame(input, 0, context->error);
+    }
+    return true;
+}
+
+/* ---- matching columns ---- */
+
+static size_t find_name(const struct file_scan *scan, const char *column, const char *const *names, size_t count,
+                        const bool *taken)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!taken[i] && strcmp(names[i], column) == 0) return i;
+    for (size_t i = 0; scan->declared && i < count; i++)
+        if (!taken[i] && names_match(scan, column, bytes_str(names[i]))) return i;
+    return ABSENT;
+}
+
+static void add_target(struct split_reader *reader, size_t target, size_t source)
+{
+    if (reader->values[target] == NULL || source == ABSENT) return;
+    reader->outputs[reader->count] = reader->values[target];
+    reader->targets[reader->count] = target;
+    reader->sources[reader->count++] = source;
+}
+
+static bool match_columns(struct split_reader *reader, const char *const *names, size_t count, struct sql_error *err)
+{
+    const struct file_scan *scan = &reader->scan;
+    bool *taken = ARENA_ARRAY(&reader->arena, bool, count);
+    bool by_position = scan->format == FILE_TEXT || (scan->format == FILE_CSV && scan->declared && !scan->header);
+    for (size_t i = 0, position = 0; i < scan->column_count; i++) {
+        if (scan->columns[i].origin != FROM_RECORD) continue;
+        size_t source = !by_position       ? find_name(scan, scan->columns[i].name, names, count, taken)
+                        : position < count ? position++
+                                           : ABSENT;
+        if (source == ABSENT && !scan->union_by_name) return columns_differ(err, scan->columns[i].name, true);
+        if (source != ABSENT) taken[source] = true;
+        add_target(reader, i, source);
+    }
+    for (size_t i = 0; !scan->declared && i < count; i++)
+        if (!taken[i]) return columns_differ(err, names[i], false);
+    return true;
+}
+
+/* ---- CSV, JSON and text ---- */
+
+static bool open_records(struct split_reader *reader, struct sql_error *err)
+{
+    static const char *const line[] = {"line"};
+    const struct file_scan *scan = &reader->scan;
+    struct text_records *records = &reader->records;
+    if (!text_records_open(records, scan, &reader->input, reader->split.start, reader->split.end, err)) return false;
+    for (size_t i = 0; scan->format == FILE_JSON && i < scan->column_count; i++)
+        if (scan->columns[i].origin == FROM_RECORD) add_target(reader, i, i);
+    if (scan->format == FILE_JSON || (scan->format == FILE_CSV && records->name_count == 0)) return true;
+    return (scan->format == FILE_TEXT ? match_columns(reader, line, 1, err)
+                                      : match_columns(reader, records->names, records->name_count, err)) ||
+           input_blame(&reader->split.input, 0, err);
+}
+
+/* A member is probably where it was in the last record. */
+static const struct record_field *find_member(struct split_reader *reader, const struct record *record, size_t target)
+{
+    const char *name = reader->scan.columns[reader->targets[target]].name;
+    for (size_t i = 0; i < record->count; i++) {
+        size_t position = (reader->sources[target] + i) % record->count;
+        if (!names_match(&reader->scan, name, record->fields[position].name)) continue;
+        reader->sources[target] = position;
+        return &record->fields[position];
+    }
+    return NULL;
+}
+
+static bool convert_field(struct sql_context *context, const struct file_column *column,
+                          const struct record_field *field, struct value *out)
+{
+    uint32_t type = column->type;
+    *out = value_int(0);
+    if (type == TYPE_INT8 && bytes_to_i64(field->value, &out->i)) return true;
+    if (field->kind == FIELD_QUOTED && field->value.n == 0 && type_category(type) != 'S') {
+        *out = value_null();
+        return true;
+    }
+    struct buf quoted = {0};
+    struct bytes text = field->value;
+    if (field->kind == FIELD_STRING && (type == TYPE_JSONB || type == TYPE_JSON)) {
+        json_quote(text, &quoted);
+        text = buf_view(&quoted);
+    }
+    bool ok = value_from_text(context, type, column->typmod, text, out);
+    if (ok) *out = value_copy(context->arena, *out);
+    if (quoted.p != NULL) buf_deinit(&quoted);
+    return ok;
+}
+
+static bool convert_record(struct split_reader *reader, struct sql_context *context, const struct record *record,
+                           size_t row)
+{
+    const struct file_scan *scan = &reader->scan;
+    for (size_t i = 0; i < reader->count; i++) {
+        const struct file_column *column = &scan->columns[reader->targets[i]];
+        const struct record_field *field = scan->format == FILE_JSON ? find_member(reader, record, i)
+                                                                     : &record->fields[reader->sources[i]];
+        struct value *out = &reader->outputs[i][row];
+        *out = value_null();
+        if (field == NULL || field_is_null(scan, field) || convert_field(context, column, field, out)) continue;
+        struct sql_error cause = *context->error;
+        sql_error_set(context->error, cause.sqlstate, "column \"%s\": %s", column->name, cause.message);
+        if (strcmp(cause.sqlstate, "22021") == 0)
+            return sql_hint(context->error, "Give the file's encoding, such as encoding => 'latin1'.");
+        return sql_hint(context->error,
+                        "List the columns with their types, as in AS t (name text, ...), or give on_error => 'skip'.");
+    }
+    return true;
+}
+
+/* Returns whether the record still makes a row. */
+static bool pass_malformed(struct split_reader *reader, size_t row, struct sql_error *err)
+{
+    if (reader->errors == NULL && reader->skipped++ != 0) return false;
+    text_records_blame(&reader->records, err);
+    if (reader->errors == NULL) {
+        reader->first_skipped = arena_strdup(&reader->arena, err->message);
+        return false;
+    }
+    for (size_t i = 0; i < reader->count; i++) reader->outputs[i][row] = value_null();
+    reader->errors[row] = value_string(arena_strdup(&reader->batch_arena, err->message));
+    return true;
+}
+
+static bool read_records(struct split_reader *reader, struct sql_context *context, size_t *out_count)
+{
+    struct sql_error *err = context->error;
+    size_t row = 0;
+    while (row < ROWS_MAX && (row == 0 || reader->batch_arena.bytes < BATCH_BYTES)) {
+        struct record record;
+        enum record_step step = text_records_next(&reader->records, &record, err);
+        if (step == RECORD_END) break;
+        if (reader->errors != NULL) reader->errors[row] = value_null();
+        if (row == 0 && reader->skipped != 0) arena_reset(&reader->batch_arena);
+        bool good = step == RECORD_READ && convert_record(reader, context, &record, row);
+        if (!good && (step == RECORD_FAILED || reader->scan.on_error == ON_ERROR_FAIL))
+            return text_records_blame(&reader->records, err);
+        if (good || pass_malformed(reader, row, err)) row++;
+        else if (!sql_session_poll(reader->session, err)) return false;
+    }
+    if (row == 0 && reader->skipped != 0)
+        session_notice(reader->session, "WARNING", "01000", "skipped %" PRIu64 " malformed record%s, first %s",
+                       reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
+    *out_count = row;
+    return true;
+}
+
+/* ---- Parquet ---- */
+
+static bool open_parquet(struct split_reader *reader, struct sql_context *context)
+{
+    struct parquet_file *file = &reader->parquet;
+    if (!parquet_open(context, (struct parquet_source){input_read, &reader->input, reader->split.input.size}, file))
+        return false;
+    const char **names = ARENA_ARRAY(&reader->arena, const char *, file->column_count);
+    for (size_t i = 0; i < file->column_count; i++) names[i] = file->columns[i].name;
+    if (!match_columns(reader, names, file->column_count, context->error)) return false;
+    for (size_t i = 0; i < reader->count; i++) {
+        const struct file_column *column = &reader->scan.columns[reader->targets[i]];
+        uint32_t type = file->columns[reader->sources[i]].type;
+        if (type == column->type ||
+            cast_allowed(type, column->type, reader->scan.declared ? CAST_EXPLICIT : CAST_IMPLICIT))
+            continue;
+        sql_error_set(context->error, "42804", "column \"%s\" has type %s here, and not %s", column->name,
+                      type_format(context, type, -1), type_format(context, column->type, -1));
+        return sql_hint(context->error, "List the columns with the types to convert them to: AS t (name text, ...).");
+    }
+    return true;
+}
+
+static bool needs_cast(const struct split_reader *reader, size_t target)
+{
+    const struct file_column *column = &reader->scan.columns[reader->targets[target]];
+    const struct parquet_column *found = &reader->parquet.columns[reader->sources[target]];
+    return found->type != column->type ||
+           (reader->scan.declared && column->typmod >= 0 && found->typmod != column->typmod);
+}
+
+/* A row group belongs to the split in which it begins. */
+static bool wants_group(struct split_reader *reader, struct sql_context *context, size_t group)
+{
+    uint64_t offset = reader->parquet.groups[group].offset;
+    if (offset < reader->split.start || offset >= reader->split.end) return false;
+    for (size_t c = 0; c < reader->scan.condition_count; c++) {
+        const struct source_condition *condition = &reader->scan.conditions[c];
+        struct value min, max;
+        for (size_t i = 0; i < reader->count; i++)
+            if (reader->targets[i] == condition->column && !needs_cast(reader, i) &&
+                parquet_bounds(context, &reader->parquet, group, reader->sources[i], &min, &max) &&
+                !source_condition_may_hold(condition, min, max))
+                return false;
+    }
+    return true;
+}
+
+static bool cast_column(struct split_reader *reader, struct sql_context *context, size_t target, size_t rows)
+{
+    const struct file_column *column = &reader->scan.columns[reader->targets[target]];
+    uint32_t from = reader->parquet.columns[reader->sources[target]].type;
+    struct value *values = reader->outputs[target];
+    for (size_t row = 0; row < rows; row++)
+        if (!value_cast(context, from, column->type, reader->scan.declared ? column->typmod : -1, CAST_EXPLICIT,
+                        values[row], &values[row]))
+            return false;
+    return true;
+}
+
+static bool read_parquet(struct split_reader *reader, struct sql_context *context, size_t *out_count)
+{
+    for (*out_count = 0; *out_count == 0;) {
+        if (reader->group == NULL && reader->next_group == reader->parquet.group_count) return true;
+        if (reader->group == NULL && !wants_group(reader, context, reader->next_group++)) continue;
+        if (reader->group == NULL)
+            reader->group = parquet_reader_new(&reader->parquet, reader->next_group - 1, reader->sources,
+                                               reader->count);
+        if (!parquet_read(reader->group, context, reader->outputs, ROWS_MAX, out_count)) return false;
+        if (*out_count != 0) break;
+        parquet_reader_free(reader->group);
+        reader->group = NULL;
+    }
+    for (size_t i = 0; i < reader->count; i++)
+        if (needs_cast(reader, i) && !cast_column(reader, context, i, *out_count)) return false;
+    return true;
+}
+
+/* ---- the reader ---- */
+
+/* Whether a record is malformed must not depend on the query, so a scan that passes over such records reads all columns. */
+static bool make_columns(struct split_reader *reader, struct sql_context *context, const bool *wanted)
+{
+    const struct file_scan *scan = &reader->scan;
+    struct arena *arena = &reader->arena;
+    struct value *constants = ARENA_ARRAY(arena, struct value, scan->column_count);
+    if (!file_path_values(context, scan, &reader->split.input, constants)) return false;
+    reader->values = ARENA_ARRAY(arena, struct value *, scan->column_count);
+    reader->outputs = ARENA_ARRAY(arena, struct value *, scan->column_count);
+    reader->targets = ARENA_ARRAY(arena, size_t, scan->column_count);
+    reader->sources = ARENA_ARRAY(arena, size_t, scan->column_count);
+    for (size_t i = 0; i < scan->column_count; i++) {
+        if (!wanted[i] && scan->on_error == ON_ERROR_FAIL) continue;
+        reader->values[i] = arena_alloc(arena, ROWS_MAX * sizeof(struct value));
+        for (size_t row = 0; row < ROWS_MAX; row++) reader->values[i][row] = constants[i];
+        if (scan->columns[i].origin == FROM_ERROR) reader->errors = reader->values[i];
+    }
+    return true;
+}
+
+bool split_reader_open(struct sql_session *session, struct bytes description, struct bytes split, const bool *wanted,
+                       void **out_reader, struct sql_error *err)
+{
+    struct split_reader *reader = mem_zalloc(sizeof *reader);
+    struct sql_context context = session_context(session, &reader->arena, err);
+    reader->session = session;
+    files_connect(session, &reader->client);
+    bool ok = file_scan_decode(description, &reader->arena, &reader->scan, err) &&
+              file_split_decode(split, &reader->arena, &reader->split, err) && make_columns(reader, &context, wanted) &&
+              input_open(&reader->input, &reader->client, &reader->split.input, err);
+    if (ok && reader->scan.format != FILE_PARQUET) ok = open_records(reader, err);
+    else if (ok) ok = open_parquet(reader, &context) || input_blame(&reader->split.input, 0, err);
+    if (ok) *out_reader = reader;
+    else split_reader_close(reader);
+    return ok;
+}
+
+bool split_reader_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err)
+{
+    struct split_reader *reader = state;
+    struct sql_context context = session_context(reader->session, &reader->batch_arena, err);
+    arena_reset(&reader->batch_arena);
+    for (size_t i = 0; i < reader->scan.column_count; i++) columns[i] = reader->values[i];
+    if (!sql_session_poll(reader->session, err)) return false;
+    if (reader->scan.format != FILE_PARQUET) return read_records(reader, &context, out_count);
+    return read_parquet(reader, &context, out_count) || input_blame(&reader->split.input, 0, err);
+}
+
+void split_reader_close(void *state)
+{
+    struct split_reader *reader = state;
+    parquet_reader_free(reader->group);
+    text_records_close(&reader->records);
+    file_deinit(&reader->input.file);
+    blob_client_close(&reader->client);
+    arena_deinit(&reader->batch_arena);
+    arena_deinit(&reader->arena);
+    mem_free(reader);
+}

@@ -1,0 +1,362 @@
+/* text_records.c - splits of CSV, JSON and text files.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/files/text_records.h"
+
+#include <stdlib.h>
+
+#include "query/catalog/schema.h"
+#include "query/format/decompress.h"
+#include "query/format/json_records.h"
+
+enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
+
+/* ---- the text of a range ---- */
+
+static enum status read_range(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err)
+{
+    struct text_records *records = ctx;
+    if (records->piece_at == records->piece.n && records->position < records->end) {
+        uint64_t length = MIN(records->piece_bytes, records->end - records->position);
+        buf_clear(&records->piece);
+        records->piece_at = 0;
+        records->read_failed = !input_read(records->input, records->position, length, &records->piece,
+                                           &records->read_error);
+        if (records->read_failed) return error_set(err, ST_IO, "%s", records->read_error.message);
+        records->position += length;
+        records->piece_bytes = MIN(4 * records->piece_bytes, (size_t)PIECE_BYTES_MAX);
+    }
+    *out_size = MIN(max, records->piece.n - records->piece_at);
+    if (*out_size != 0) memcpy(out, records->piece.p + records->piece_at, *out_size);
+    records->piece_at += *out_size;
+    return ST_OK;
+}
+
+/* The errors of query/format begin with a line, which is taken off here. */
+static bool format_failed(struct text_records *records, const struct error *cause, struct sql_error *err)
+{
+    const char *text = cause->text;
+    if (strncmp(text, "line ", 5) == 0) {
+        char *rest;
+        uint64_t line = strtoull(text + 5, &rest, 10);
+        if (!records->json_lines) records->line = line;
+        text = rest + strspn(rest, ": ");
+    }
+    if (records->read_failed) *err = records->read_error;
+    else sql_error_set(err, cause->status == ST_TOO_LARGE ? "54000" : "22P04", "%s", text);
+    return false;
+}
+
+static bool more_text(struct text_records *records, struct sql_error *err)
+{
+    struct error cause;
+    return text_more(&records->text, &cause) == ST_OK || format_failed(records, &cause, err);
+}
+
+static bool begin_range(struct text_records *records, uint64_t start, uint64_t end, enum text_encoding encoding,
+                        struct sql_error *err)
+{
+    struct byte_source source = {read_range, records};
+    struct error cause;
+    text_deinit(&records->text);
+    buf_clear(&records->piece);
+    decompressor_free(records->decompressor);
+    records->decompressor = NULL;
+    records->start = records->position = start;
+    records->end = end;
+    records->piece_at = 0;
+    records->piece_bytes = FIRST_PIECE_BYTES;
+    if (start == 0 && decompressor_new(source, &records->decompressor, &cause) != ST_OK)
+        return format_failed(records, &cause, err);
+    text_init(&records->text, start == 0 ? decompressor_source(records->decompressor) : source, encoding);
+    records->text.line_ends = LINE_ENDS_LF; /* carriage returns stay as they are, in every split alike */
+    if (!more_text(records, err)) return false;
+    struct bytes head = text_peek(&records->text);
+    if (start == 0 && head.n >= 3 && memcmp(head.p, "\xef\xbb\xbf", 3) == 0) text_consume(&records->text, 3, 0);
+    return true;
+}
+
+static void consume(struct text_records *records, size_t size, uint64_t lines)
+{
+    records->line = records->text.line;
+    records->bytes_taken += size;
+    text_consume(&records->text, size, lines);
+}
+
+/* ---- records ---- */
+
+static enum record_step next_line(struct text_records *records, struct bytes *out, struct sql_error *err)
+{
+    for (;;) {
+        struct bytes in = text_peek(&records->text);
+        const uint8_t *end = memchr(in.p, '\n', in.n);
+        if (end == NULL && !records->text.ended) {
+            if (more_text(records, err)) continue;
+            return RECORD_FAILED;
+        }
+        if (in.n == 0) return RECORD_END;
+        *out = bytes_of(in.p, end != NULL ? (size_t)(end - in.p) : in.n);
+        consume(records, out->n + (end != NULL), 1);
+        out->n -= out->n != 0 && out->p[out->n - 1] == '\r';
+        return RECORD_READ;
+    }
+}
+
+static enum record_step bad_quotes(struct text_records *records, const struct error *cause, struct sql_error *err)
+{
+    struct bytes ignored;
+    if (cause->status != ST_INVALID) {
+        format_failed(records, cause, err);
+        return RECORD_FAILED;
+    }
+    bool is_open = strstr(cause->text, ": the quote is never closed") != NULL;
+    bool is_cut = is_open && records->end < records->input->file.size;
+    if (next_line(records, &ignored, err) == RECORD_FAILED) return RECORD_FAILED;
+    sql_error_set(err, "22P04", is_open ? "a quote is not closed" : "a quote inside a quoted value is not doubled");
+    sql_error_hint(err, is_cut ? "If the value is very long, give a split_size above the file's size."
+                               : "Give quotes => false if quotes are ordinary text.");
+    return is_cut ? RECORD_FAILED : RECORD_MALFORMED;
+}
+
+/* In a file of one column an empty line is a NULL. */
+static enum record_step next_row(struct text_records *records, struct sql_error *err)
+{
+    struct text *text = &records->text;
+    struct csv_row *row = &records->row;
+    for (struct error cause;;) {
+        struct bytes in = text_peek(text);
+        if (in.n == 0 && text->ended) return RECORD_END;
+        enum status st = csv_row_parse(row, records->dialect, in, text->ended, text->line, &cause);
+        if (st == ST_NOT_READY && !more_text(records, err)) return RECORD_FAILED;
+        if (st == ST_NOT_READY) continue;
+        if (st != ST_OK) return bad_quotes(records, &cause, err);
+        consume(records, row->size, row->lines);
+        if (records->name_count == 1 || (in.p[0] != '\n' && in.p[0] != '\r')) return RECORD_READ;
+    }
+}
+
+static enum record_step next_csv(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    enum record_step step = next_row(records, err);
+    *out = (struct record){records->row.fields, records->row.count};
+    if (step != RECORD_READ || out->count == records->name_count) return step;
+    sql_error_set(err, "22P04", "the row has %zu field%s, but the file has %zu column%s", out->count,
+                  out->count == 1 ? "" : "s", records->name_count, records->name_count == 1 ? "" : "s");
+    return RECORD_MALFORMED;
+}
+
+static enum record_step next_json_line(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    struct bytes line = {0};
+    struct error cause;
+    while (line.n == 0) {
+        enum record_step step = next_line(records, &line, err);
+        if (step != RECORD_READ) return step;
+        line = text_trim_blanks(line);
+    }
+    if (json_reader_line(records->json, line, out, &cause) == ST_OK) return RECORD_READ;
+    json_reader_free(records->json);
+    records->json = json_reader_new(FORMAT_JSONL, NULL);
+    format_failed(records, &cause, err);
+    return RECORD_MALFORMED;
+}
+
+static enum record_step next_json_element(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    struct error cause;
+    enum status st = json_reader_next(records->json, &records->text, out, &cause);
+    if (st == ST_NOT_FOUND) return RECORD_END;
+    if (st != ST_OK) {
+        format_failed(records, &cause, err);
+        return RECORD_FAILED;
+    }
+    records->line = out->line;
+    records->bytes_taken += 2;
+    for (size_t i = 0; i < out->count; i++) records->bytes_taken += out->fields[i].name.n + out->fields[i].value.n + 4;
+    return RECORD_READ;
+}
+
+enum record_step text_records_next(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    if (records->start == records->end) return RECORD_END;
+    if (records->scan->format == FILE_CSV) return next_csv(records, out, err);
+    if (records->scan->format == FILE_JSON)
+        return records->json_lines ? next_json_line(records, out, err) : next_json_element(records, out, err);
+    *out = (struct record){&records->line_field, 1};
+    return next_line(records, &records->line_field.value, err);
+}
+
+/* ---- boundaries ---- */
+
+static bool is_edge(uint8_t byte, uint8_t delimiter) { return byte == delimiter || byte == '\n' || byte == '\r'; }
+
+/* A quote between a delimiter and an ordinary character opens a value, and one the other way round closes it. The first
+ * such quote tells which line ends after it are outside quotes. Returns the offset behind the first of those, or 0. */
+static size_t boundary_by_quotes(struct bytes window, uint8_t delimiter)
+{
+    bool known = false, inside = false;
+    for (size_t i = 1; i + 1 < window.n; i++) {
+        if (known && !inside && window.p[i] == '\n') return i + 1;
+        if (window.p[i] != '"') continue;
+        uint8_t before = window.p[i - 1], after = window.p[i + 1];
+        if (known) {
+            inside = !inside && (is_edge(before, delimiter) || before == '"' || before == ' ');
+        } else if (before != '"' && after != '"' && is_edge(before, delimiter) != is_edge(after, delimiter) &&
+                   before != ' ') {
+            known = true;
+            inside = is_edge(before, delimiter);
+        }
+    }
+    return 0;
+}
+
+/* Moves an offset forward to where a record begins, or to the end of the file. */
+static bool find_boundary(struct text_records *records, uint64_t *offset, struct sql_error *err)
+{
+    uint64_t size = records->input->file.size, first = *offset;
+    struct buf *window = &records->piece;
+    for (size_t length = BOUNDARY_WINDOW_BYTES; *offset != 0 && *offset < size; length = PIECE_BYTES_MAX) {
+        if (*offset - first > RECORD_BYTES_MAX)
+            return sql_fail(err, "54000", "a line is longer than %u MiB", RECORD_BYTES_MAX >> 20);
+        buf_clear(window);
+        if (!input_read(records->input, *offset, MIN(length, size - *offset), window, err)) return false;
+        bool has_quotes = records->scan->format == FILE_CSV && records->scan->quotes && *offset == first;
+        size_t skipped = has_quotes ? boundary_by_quotes(buf_view(window), records->dialect.delimiter) : 0;
+        bool is_last = has_quotes && *offset + window->n == size && memchr(window->p, '"', window->n) != NULL;
+        const uint8_t *newline = memchr(window->p, '\n', window->n);
+        if (skipped == 0 && newline != NULL && !is_last) skipped = (size_t)(newline - window->p) + 1;
+        *offset += skipped != 0 ? skipped : window->n;
+        if (skipped != 0) break;
+    }
+    return true;
+}
+
+/* ---- the start of the file ---- */
+
+static bool has_name(const struct text_records *records, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(records->names[i], name) == 0) return true;
+    return false;
+}
+
+/* A column without a name is named by its position, which also sets a repeated name apart. */
+static bool read_names(struct text_records *records, struct sql_error *err)
+{
+    const struct csv_row *row = &records->row;
+    enum record_step step = next_row(records, err);
+    if (step != RECORD_READ) return step == RECORD_END;
+    if (row->count > RELATION_COLUMNS_MAX)
+        return sql_fail(err, "54011", "the file has more than %d columns", RELATION_COLUMNS_MAX);
+    records->names = ARENA_ARRAY(&records->arena, const char *, row->count);
+    for (size_t i = 0; i < row->count; i++) {
+        struct bytes given = records->scan->header ? text_trim_blanks(row->fields[i].value) : BYTES_LIT("");
+        if (!sql_check_utf8(given, err))
+            return sql_hint(err, "Give the file's encoding, such as encoding => 'latin1'.");
+        const char *name = given.n != 0 ? arena_string(&records->arena, given)
+                                        : arena_printf(&records->arena, "column%zu", i + 1);
+        records->names[i] = has_name(records, i, name) ? arena_printf(&records->arena, "%s_%zu", name, i + 1) : name;
+    }
+    records->name_count = row->count;
+    if (records->scan->header) return true;
+    records->text.at -= row->size; /* the row is data */
+    records->text.line = records->line;
+    return true;
+}
+
+static bool read_csv_head(struct text_records *records, struct sql_error *err)
+{
+    const char *path = records->input->input->name.path;
+    struct csv_layout layout = {{records->scan->delimiter, !records->scan->quotes}};
+    struct record_options options = {.no_quotes = !records->scan->quotes, .header_line = 1};
+    struct error ambiguous;
+    if (layout.dialect.delimiter == 0 &&
+        csv_layout_detect(text_peek(&records->text), records->text.ended, &options, strstr(path, ".tsv") != NULL,
+                          &layout, &ambiguous) != ST_OK) {
+        sql_error_set(err, "22P04", "several characters could be the delimiter");
+        return sql_hint(err, "Give it, such as delimiter => ';'.");
+    }
+    records->dialect = layout.dialect;
+    return read_names(records, err);
+}
+
+/* JSON Lines begins with an object, and has a line that is a whole one. */
+static bool is_json_lines(struct bytes head)
+{
+    head = text_trim_blanks(head);
+    if (head.n == 0 || head.p[0] == '[') return false;
+    for (size_t at = 0, length; at < head.n; at += length + 1) {
+        const uint8_t *end = memchr(head.p + at, '\n', head.n - at);
+        length = end != NULL ? (size_t)(end - head.p) - at : head.n - at;
+        struct bytes line = text_trim_blanks(bytes_of(head.p + at, length));
+        if (head.p[at] == '{' && line.p[line.n - 1] == '}') return true;
+    }
+    return false;
+}
+
+static bool read_head(struct text_records *records, struct sql_error *err)
+{
+    const struct file_scan *scan = records->scan;
+    uint64_t size = records->input->file.size;
+    if (!begin_range(records, 0, size, scan->encoding, err)) return false;
+    struct bytes head = text_peek(&records->text);
+    bool is_utf16 = scan->encoding == ENCODING_BYTES && head.n >= 2 &&
+                    (get_u16(head.p) == 0xfeff || get_u16(head.p) == 0xfffe);
+    if (is_utf16 && !begin_range(records, 0, size, ENCODING_DETECT, err)) return false;
+    if (scan->format == FILE_JSON) {
+        records->json_lines = scan->array[0] == 0 && is_json_lines(text_peek(&records->text));
+        records->json = json_reader_new(FORMAT_JSONL, scan->array[0] != 0 ? scan->array : NULL);
+    }
+    return scan->format != FILE_CSV || read_csv_head(records, err);
+}
+
+bool text_records_open(struct text_records *records, const struct file_scan *scan, struct input_reader *input,
+                       uint64_t start, uint64_t end, struct sql_error *err)
+{
+    *records = (struct text_records){scan, input, .lines_before = UINT64_MAX};
+    if (!read_head(records, err)) return text_records_blame(records, err);
+    enum text_encoding encoding = records->text.encoding;
+    if (start == 0 && end == input->file.size) return true;
+    if (decompressor_name(records->decompressor) != NULL || encoding == ENCODING_UTF16LE ||
+        encoding == ENCODING_UTF16BE || (scan->format == FILE_JSON && !records->json_lines)) {
+        if (start != 0) records->start = records->end;
+        return true;
+    }
+    if (!find_boundary(records, &start, err) || !find_boundary(records, &end, err))
+        return input_blame(input->input, 0, err);
+    if (end < start) {
+        sql_error_set(err, "22P04", "its quotes do not show where records begin");
+        sql_error_hint(err, "Give a split_size above the file's size.");
+        return input_blame(input->input, 0, err);
+    }
+    bool ok = begin_range(records, start, end, encoding, err) &&
+              (start != 0 || scan->format != FILE_CSV || !scan->header || next_row(records, err) != RECORD_FAILED);
+    return ok || text_records_blame(records, err);
+}
+
+/* The lines before a split are counted only for an error. */
+bool text_records_blame(struct text_records *records, struct sql_error *err)
+{
+    struct buf piece = {0};
+    struct sql_error ignored;
+    uint64_t lines = 0;
+    bool known = !records->read_failed;
+    for (uint64_t at = 0; known && records->lines_before == UINT64_MAX && at < records->start; at += piece.n) {
+        buf_clear(&piece);
+        known = input_read(records->input, at, MIN((uint64_t)PIECE_BYTES_MAX, records->start - at), &piece, &ignored);
+        lines += text_count_lines(buf_view(&piece));
+    }
+    buf_deinit(&piece);
+    if (known && records->lines_before == UINT64_MAX) records->lines_before = lines;
+    return input_blame(records->input->input, known && records->line != 0 ? records->lines_before + records->line : 0,
+                       err);
+}
+
+void text_records_close(struct text_records *records)
+{
+    json_reader_free(records->json);
+    csv_row_deinit(&records->row);
+    text_deinit(&records->text);
+    decompressor_free(records->decompressor);
+    buf_deinit(&records->piece);
+    arena_deinit(&records->arena);
+}

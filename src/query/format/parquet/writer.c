@@ -1,0 +1,373 @@
+/* writer.c - writes Parquet: optional columns without nesting, in plain pages compressed with Snappy.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <snappy-c.h>
+
+#include "base/mem.h"
+#include "query/format/parquet/parquet_internal.h"
+#include "query/value/datetime.h"
+#include "query/value/numeric.h"
+
+enum {
+    GROUP_BYTES = 32 << 20, /* of rows in memory */
+    PAGE_BYTES = 512 << 10,
+    BOUND_BYTES_MAX = 64,
+    OPEN_SCALE_MIN = 10, /* of a numeric that has no scale, in a file whose later rows are not known yet */
+};
+
+struct written_column {
+    struct parquet_node leaf; /* its `type` is that of the values below */
+    bool has_open_scale;
+    struct buf values; /* of struct value, for the current row group */
+};
+
+struct parquet_writer {
+    const struct parquet_column *given;
+    struct written_column *columns;
+    size_t column_count;
+    struct arena arena; /* of the current row group */
+    size_t group_rows, group_count;
+    uint64_t rows, offset;
+    struct buf groups; /* their part of the footer */
+    struct buf page, plain, packed;
+};
+
+static struct parquet_node leaf_for(const struct parquet_column *column)
+{
+    struct parquet_node leaf = {.name = column->name, .type = column->type, .physical = PHYSICAL_BYTES};
+    switch (column->type) {
+    case TYPE_BOOL: leaf.physical = PHYSICAL_BOOLEAN; break;
+    case TYPE_INT2:
+    case TYPE_INT4: leaf.physical = PHYSICAL_INT32; break;
+    case TYPE_INT8: leaf.physical = PHYSICAL_INT64; break;
+    case TYPE_FLOAT4: leaf.physical = PHYSICAL_FLOAT; break;
+    case TYPE_FLOAT8: leaf.physical = PHYSICAL_DOUBLE; break;
+    case TYPE_DATE: leaf.physical = PHYSICAL_INT32, leaf.logical = LOGICAL_DATE; break;
+    case TYPE_TIMESTAMP:
+    case TYPE_TIMESTAMPTZ: leaf.physical = PHYSICAL_INT64, leaf.logical = LOGICAL_TIMESTAMP; break;
+    case TYPE_NUMERIC:
+        leaf.physical = PHYSICAL_FIXED, leaf.logical = LOGICAL_DECIMAL, leaf.precision = DECIMAL_DIGITS_MAX;
+        break;
+    case TYPE_BYTEA: break;
+    default:
+        leaf.type = TYPE_TEXT,
+        leaf.logical = column->type == TYPE_JSONB || column->type == TYPE_JSON ? LOGICAL_JSON : LOGICAL_STRING;
+    }
+    return leaf;
+}
+
+struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count)
+{
+    struct parquet_writer *writer = mem_alloc(sizeof *writer);
+    *writer = (struct parquet_writer){columns, mem_zalloc((count + 1) * sizeof *writer->columns), count};
+    for (size_t i = 0; i < count; i++) {
+        struct written_column *column = &writer->columns[i];
+        column->leaf = leaf_for(&columns[i]);
+        if (columns[i].type != TYPE_NUMERIC) continue;
+        int precision = numeric_modifier_precision(columns[i].typmod),
+            scale = numeric_modifier_scale(columns[i].typmod);
+        column->has_open_scale = columns[i].typmod < 0 || precision > DECIMAL_DIGITS_MAX || scale < 0 ||
+                                 scale > precision;
+        if (column->has_open_scale) continue;
+        column->leaf.precision = (uint64_t)precision;
+        column->leaf.scale = (uint64_t)scale;
+        if (precision <= 18) column->leaf.physical = PHYSICAL_INT64;
+    }
+    return writer;
+}
+
+void parquet_writer_free(struct parquet_writer *writer)
+{
+    if (writer == NULL) return;
+    for (size_t i = 0; i < writer->column_count; i++) buf_deinit(&writer->columns[i].values);
+    arena_deinit(&writer->arena);
+    buf_deinit(&writer->groups);
+    buf_deinit(&writer->page);
+    buf_deinit(&writer->plain);
+    buf_deinit(&writer->packed);
+    mem_free(writer->columns);
+    mem_free(writer);
+}
+
+/* ---- values ---- */
+
+static bool put_decimal(struct sql_context *context, const struct parquet_node *leaf, struct value value,
+                        struct buf *out)
+{
+    int scale = (int)leaf->scale, sign = numeric_sign(value);
+    __int128 number = 0;
+    if (!numeric_is_finite(value) || (sign != 0 && (numeric_last_power(value) < -scale ||
+                                                    numeric_first_power(value) + scale >= (int)leaf->precision))) {
+        sql_error_set(context->error, "22003", "a value of column \"%s\" does not fit Parquet's decimal(%d, %d)",
+                      leaf->name, (int)leaf->precision, scale);
+        return sql_hint(context->error, "Cast the column to numeric(precision, scale) or to double precision.");
+    }
+    if (value.n == 0 && value.scale == scale) number = value.i;
+    else if (sign != 0)
+        for (int power = numeric_first_power(value); power >= -scale; power--)
+            number = number * 10 + (__int128)sign * numeric_digit(value, power);
+    if (leaf->physical == PHYSICAL_INT64) {
+        buf_put_u64(out, (uint64_t)number);
+    } else {
+        buf_put_be64(out, (uint64_t)((unsigned __int128)number >> 64));
+        buf_put_be64(out, (uint64_t)number);
+    }
+    return true;
+}
+
+/* Without the length that precedes bytes in a page. A boolean takes a whole byte. */
+static bool put_value(struct sql_context *context, const struct parquet_node *leaf, struct value value, struct buf *out)
+{
+    float narrow;
+    if (leaf->type == TYPE_NUMERIC) return put_decimal(context, leaf, value, out);
+    bool fits = leaf->logical == LOGICAL_DATE
+                    ? date_is_finite(value.i) && value.i <= INT32_MAX - UNIX_EPOCH_DAYS
+                    : leaf->logical != LOGICAL_TIMESTAMP ||
+                          (timestamp_is_finite(value.i) && value.i <= INT64_MAX - SQL_EPOCH_UNIX_US);
+    if (!fits)
+        return sql_fail(context->error, "22008", "a value of column \"%s\" is out of Parquet's range", leaf->name);
+    if (leaf->logical == LOGICAL_DATE) value.i += UNIX_EPOCH_DAYS;
+    if (leaf->logical == LOGICAL_TIMESTAMP) value.i += SQL_EPOCH_UNIX_US;
+    switch (leaf->physical) {
+    case PHYSICAL_BOOLEAN: buf_put_u8(out, value.i != 0); break;
+    case PHYSICAL_INT32: buf_put_u32(out, (uint32_t)value.i); break;
+    case PHYSICAL_FLOAT:
+        narrow = (float)value.f;
+        buf_put(out, &narrow, sizeof narrow);
+        break;
+    case PHYSICAL_BYTES: buf_put_bytes(out, value_view(value)); break;
+    default: buf_put_u64(out, (uint64_t)value.i);
+    }
+    return true;
+}
+
+/* Appends bytes that are 0 or 1 as bits. */
+static void put_bits(struct bytes flags, struct buf *out)
+{
+    uint8_t *bits = memset(buf_extend(out, (flags.n + 7) / 8), 0, (flags.n + 7) / 8);
+    for (size_t i = 0; i < flags.n; i++) bits[i / 8] |= (uint8_t)(flags.p[i] << i % 8);
+}
+
+/* ---- pages and chunks ---- */
+
+/* Makes writer->page from as many values as fit, and gives their number. */
+static bool encode_page(struct parquet_writer *writer, struct sql_context *context, const struct parquet_node *leaf,
+                        const struct value *values, size_t count, size_t *out_count)
+{
+    struct buf *plain = &writer->plain, *page = &writer->page, *defined = &writer->packed;
+    buf_clear(plain);
+    buf_clear(page);
+    buf_clear(defined);
+    for (size_t i = 0; i < count && plain->n < PAGE_BYTES; i++) {
+        buf_put_u8(defined, !values[i].null);
+        if (values[i].null) continue;
+        if (leaf->physical == PHYSICAL_BYTES) buf_put_u32(plain, values[i].n);
+        if (!put_value(context, leaf, values[i], plain)) return false;
+    }
+    *out_count = defined->n;
+    buf_put_u32(page, 0);
+    if (memchr(defined->p, 0, defined->n) == NULL) {
+        buf_put_varint(page, defined->n << 1);
+        buf_put_u8(page, 1);
+    } else {
+        buf_put_varint(page, (defined->n + 7) / 8 << 1 | 1);
+        put_bits(buf_view(defined), page);
+    }
+    put_u32(page->p, (uint32_t)(page->n - 4));
+    if (leaf->physical == PHYSICAL_BOOLEAN) put_bits(buf_view(plain), page);
+    else buf_put_bytes(page, buf_view(plain));
+    return true;
+}
+
+/* Returns the bytes that it would take without compression. */
+static size_t put_page(struct parquet_writer *writer, size_t count, struct buf *out)
+{
+    size_t size = snappy_max_compressed_length(writer->page.n), before = out->n;
+    buf_clear(&writer->packed);
+    snappy_status status = snappy_compress((const char *)writer->page.p, writer->page.n,
+                                           (char *)buf_extend(&writer->packed, size), &size);
+    ASSERT(status == SNAPPY_OK);
+    struct thrift_writer header = {out};
+    thrift_put_integer(&header, 1, THRIFT_I32, PAGE_DATA);
+    thrift_put_integer(&header, 2, THRIFT_I32, writer->page.n);
+    thrift_put_integer(&header, 3, THRIFT_I32, size);
+    struct thrift_writer details = thrift_put_struct(&header, 5);
+    thrift_put_integer(&details, 1, THRIFT_I32, count);
+    thrift_put_integer(&details, 2, THRIFT_I32, PAGE_PLAIN);
+    thrift_put_integer(&details, 3, THRIFT_I32, PAGE_RLE);
+    thrift_put_integer(&details, 4, THRIFT_I32, PAGE_RLE);
+    thrift_end(&details);
+    thrift_end(&header);
+    buf_put(out, writer->packed.p, size);
+    return out->n - before - size + writer->page.n;
+}
+
+static void put_statistics(struct parquet_writer *writer, struct sql_context *context, const struct parquet_node *leaf,
+                           const struct value *values, struct thrift_writer *metadata)
+{
+    struct value bounds[2] = {value_null(), value_null()}; /* greatest, least */
+    enum representation representation = type_representation(leaf->type);
+    size_t nulls = 0;
+    for (size_t i = 0; i < writer->group_rows; i++) {
+        nulls += values[i].null;
+        if (values[i].null) continue;
+        if (bounds[0].null || value_compare_as(representation, values[i], bounds[0]) > 0) bounds[0] = values[i];
+        if (value_compare_as(representation, values[i], bounds[1]) < 0) bounds[1] = values[i];
+    }
+    struct thrift_writer statistics = thrift_put_struct(metadata, 12);
+    thrift_put_integer(&statistics, 3, THRIFT_I64, nulls);
+    bool has_bounds = !bounds[0].null && representation != REPR_FLOAT &&
+                      MAX(bounds[0].n, bounds[1].n) <= BOUND_BYTES_MAX;
+    for (unsigned i = 0; has_bounds && i < 2; i++) {
+        buf_clear(&writer->plain);
+        if (put_value(context, leaf, bounds[i], &writer->plain))
+            thrift_put_binary(&statistics, 5 + i, buf_view(&writer->plain));
+    }
+    thrift_end(&statistics);
+}
+
+static void choose_scale(struct written_column *column, const struct value *values, size_t count, bool is_last)
+{
+    int scale = 0;
+    for (size_t i = 0; i < count; i++) scale = MAX(scale, (int)values[i].scale);
+    column->leaf.scale = (uint64_t)MIN(is_last ? scale : MAX(scale, (int)OPEN_SCALE_MIN), (int)DECIMAL_DIGITS_MAX);
+    column->has_open_scale = false;
+}
+
+static bool put_chunk(struct parquet_writer *writer, struct sql_context *context, struct written_column *column,
+                      bool is_last, struct buf *out)
+{
+    const struct value *values = (const struct value *)(void *)column->values.p;
+    const struct parquet_node *leaf = &column->leaf;
+    size_t start = out->n, plain_bytes = 0;
+    if (column->has_open_scale) choose_scale(column, values, writer->group_rows, is_last);
+    for (size_t done = 0, count = 0; done < writer->group_rows; done += count) {
+        if (!sql_keep_going(context) ||
+            !encode_page(writer, context, leaf, values + done, writer->group_rows - done, &count))
+            return false;
+        plain_bytes += put_page(writer, count, out);
+    }
+    struct thrift_writer chunk = {&writer->groups};
+    thrift_put_integer(&chunk, 2, THRIFT_I64, writer->offset);
+    struct thrift_writer metadata = thrift_put_struct(&chunk, 3);
+    thrift_put_integer(&metadata, 1, THRIFT_I32, leaf->physical);
+    thrift_put_list(&metadata, 2, THRIFT_I32, 2);
+    buf_put_varint(metadata.out, PAGE_PLAIN << 1);
+    buf_put_varint(metadata.out, PAGE_RLE << 1);
+    thrift_put_list(&metadata, 3, THRIFT_BINARY, 1);
+    buf_put_lp(metadata.out, bytes_str(leaf->name));
+    thrift_put_integer(&metadata, 4, THRIFT_I32, CODEC_SNAPPY);
+    thrift_put_integer(&metadata, 5, THRIFT_I64, writer->group_rows);
+    thrift_put_integer(&metadata, 6, THRIFT_I64, plain_bytes);
+    thrift_put_integer(&metadata, 7, THRIFT_I64, out->n - start);
+    thrift_put_integer(&metadata, 9, THRIFT_I64, writer->offset);
+    put_statistics(writer, context, leaf, values, &metadata);
+    thrift_end(&metadata);
+    thrift_end(&chunk);
+    writer->offset += out->n - start;
+    buf_clear(&column->values);
+    return true;
+}
+
+static bool put_group(struct parquet_writer *writer, struct sql_context *context, bool is_last, struct buf *out)
+{
+    if (writer->offset == 0) {
+        buf_put_bytes(out, PARQUET_MAGIC);
+        writer->offset = PARQUET_MAGIC.n;
+    }
+    if (writer->group_rows == 0) return true;
+    struct thrift_writer group = {&writer->groups};
+    uint64_t start = writer->offset;
+    thrift_put_list(&group, 1, THRIFT_STRUCT, writer->column_count);
+    for (size_t i = 0; i < writer->column_count; i++)
+        if (!put_chunk(writer, context, &writer->columns[i], is_last, out)) return false;
+    thrift_put_integer(&group, 2, THRIFT_I64, writer->offset - start);
+    thrift_put_integer(&group, 3, THRIFT_I64, writer->group_rows);
+    thrift_end(&group);
+    writer->rows += writer->group_rows;
+    writer->group_rows = 0;
+    writer->group_count++;
+    arena_reset(&writer->arena);
+    return true;
+}
+
+size_t parquet_writer_held_bytes(const struct parquet_writer *writer)
+{
+    return writer->arena.bytes + writer->group_rows * writer->column_count * sizeof(struct value);
+}
+
+bool parquet_write(struct parquet_writer *writer, struct sql_context *context, const struct value *row, struct buf *out)
+{
+    for (size_t i = 0; i < writer->column_count; i++) {
+        struct value value = row[i];
+        if (!value.null && writer->given[i].type != writer->columns[i].leaf.type) {
+            buf_clear(&writer->plain);
+            if (!value_to_text(context, writer->given[i].type, value, &writer->plain)) return false;
+            value = value_bytes(buf_view(&writer->plain));
+        }
+        value = value.null ? value_null() : value_copy(&writer->arena, value);
+        buf_put(&writer->columns[i].values, &value, sizeof value);
+    }
+    writer->group_rows++;
+    return parquet_writer_held_bytes(writer) < GROUP_BYTES || put_group(writer, context, false, out);
+}
+
+/* ---- the footer ---- */
+
+static void put_timestamp_type(const struct parquet_node *leaf, struct thrift_writer *element)
+{
+    struct thrift_writer choice = thrift_put_struct(element, 10);
+    struct thrift_writer timestamp = thrift_put_struct(&choice, LOGICAL_TIMESTAMP);
+    thrift_put_field(&timestamp, 1, leaf->type == TYPE_TIMESTAMPTZ ? THRIFT_TRUE : THRIFT_FALSE);
+    struct thrift_writer unit = thrift_put_struct(&timestamp, 2);
+    struct thrift_writer micros = thrift_put_struct(&unit, IN_MICROS);
+    thrift_end(&micros);
+    thrift_end(&unit);
+    thrift_end(&timestamp);
+    thrift_end(&choice);
+}
+
+/* Every reader knows the older annotations, and only timestamps need the newer ones. */
+static void put_element(const struct parquet_node *leaf, struct buf *out)
+{
+    static const uint8_t converted[] = {
+        [LOGICAL_STRING] = 0, [LOGICAL_DECIMAL] = 5, [LOGICAL_DATE] = 6, [LOGICAL_JSON] = 19};
+    struct thrift_writer element = {out};
+    thrift_put_integer(&element, 1, THRIFT_I32, leaf->physical);
+    if (leaf->physical == PHYSICAL_FIXED) thrift_put_integer(&element, 2, THRIFT_I32, 16);
+    thrift_put_integer(&element, 3, THRIFT_I32, REPETITION_OPTIONAL);
+    thrift_put_binary(&element, 4, bytes_str(leaf->name));
+    if (leaf->logical == LOGICAL_TIMESTAMP) put_timestamp_type(leaf, &element);
+    else if (leaf->logical != LOGICAL_NONE) thrift_put_integer(&element, 6, THRIFT_I32, converted[leaf->logical]);
+    if (leaf->logical == LOGICAL_DECIMAL) {
+        thrift_put_integer(&element, 7, THRIFT_I32, leaf->scale);
+        thrift_put_integer(&element, 8, THRIFT_I32, leaf->precision);
+    }
+    thrift_end(&element);
+}
+
+bool parquet_writer_finish(struct parquet_writer *writer, struct sql_context *context, struct buf *out)
+{
+    if (!put_group(writer, context, true, out)) return false;
+    size_t start = out->n;
+    struct thrift_writer footer = {out}, root = {out};
+    thrift_put_integer(&footer, 1, THRIFT_I32, 1);
+    thrift_put_list(&footer, 2, THRIFT_STRUCT, writer->column_count + 1);
+    thrift_put_binary(&root, 4, BYTES_LIT("schema"));
+    thrift_put_integer(&root, 5, THRIFT_I32, writer->column_count);
+    thrift_end(&root);
+    for (size_t i = 0; i < writer->column_count; i++) put_element(&writer->columns[i].leaf, out);
+    thrift_put_integer(&footer, 3, THRIFT_I64, writer->rows);
+    thrift_put_list(&footer, 4, THRIFT_STRUCT, writer->group_count);
+    buf_put_bytes(out, buf_view(&writer->groups));
+    thrift_put_binary(&footer, 6, BYTES_LIT("cairn"));
+    thrift_put_list(&footer, 7, THRIFT_STRUCT, writer->column_count); /* the bounds are in the order of their types */
+    for (size_t i = 0; i < writer->column_count; i++) {
+        struct thrift_writer order = {out}, by_type = thrift_put_struct(&order, 1);
+        thrift_end(&by_type);
+        thrift_end(&order);
+    }
+    thrift_end(&footer);
+    buf_put_u32(out, (uint32_t)(out->n - start));
+    buf_put_bytes(out, PARQUET_MAGIC);
+    return true;
+}

@@ -1,0 +1,150 @@
+#!/usr/bin/python3
+"""SQL over files on three nodes: inference, splits, directories, COPY TO, the cache, and bad input."""
+# SPDX-License-Identifier: Apache-2.0
+import csv
+import gzip
+import io
+import json
+import random
+import sys
+from decimal import Decimal
+
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from sql_client import Sql
+
+
+def infers_types(sql: Sql) -> None:
+    sql.put("/data/types.csv", "\ufeffid;Price;zip;day;at;ok;ratio;;id\r\n"
+            "1;2;01234;2024-02-29;2024-01-01T10:00:00Z;true;1e3;;a\r\n\r\n2;2.50;;2024-03-01;;FALSE;1;\"\";b\r\n")
+    assert sql.columns("read_csv('/data/types.csv')") == [
+        "id bigint", "Price numeric", "zip text", "day date", "at timestamp with time zone", "ok boolean",
+        "ratio double precision", "column8 text", "id_9 text"]
+    assert sql.rows("""SELECT "Price", zip, ok, column8 FROM read_csv('/data/types.csv') ORDER BY id""") == [
+        (2, "01234", True, None), (Decimal("2.50"), None, False, "")]
+    assert sql.one("SELECT sum(price) FROM read_csv('/data/types.csv') AS t (price numeric(5, 0))") == 5
+    sql.put("/data/types.csv", "x,NA\n")  # the same statement now finds other columns
+    assert sql.rows("SELECT * FROM read_csv('/data/types.csv', header => false, null_text => 'NA')") == [("x", None)]
+    assert sql.columns("read_csv('/data/types.csv')") == ["x text", "NA text"]
+    sql.put("/data/a.json", '[{"n": 1, "tags": ["a"], "s": "12"},\n {"n": 1.5, "tags": "none", "late": true}]')
+    assert sql.rows("SELECT * FROM read_json('/data/a.json')") == [
+        (1, ["a"], "12", None), (Decimal("1.5"), "none", None, True)]
+    sql.put("/data/b.json", '{"count": 1, "items": [{"n": 7}]}')
+    assert sql.rows("SELECT * FROM read_json('/data/b.json', member => 'items')") == [(7,)]
+    for name, encoding, option in [("wide", "utf-16", ""), ("old", "latin1", ", encoding => 'latin1'")]:
+        sql.put(f"/data/{name}", "name\ncafé\n".encode(encoding))
+        assert sql.rows(f"SELECT name FROM read_csv('/data/{name}'{option})") == [("café",)]
+
+
+def splits_lose_and_repeat_nothing(sql: Sql) -> None:
+    rng = random.Random(1)
+    pieces = ["a", "bc", " ", ",", "\n", '"', "é", "\r\n", "word"]
+    rows = [(i, "x" + "".join(rng.choices(pieces, k=rng.randrange(30))) + "y") for i in range(3000)]
+    text = io.StringIO()
+    csv.writer(text).writerows([("id", "note"), *rows])
+    lines = "".join(json.dumps({"id": i, "note": note}) + "\n" for i, note in rows)
+    sql.put("/data/notes.csv", text.getvalue())
+    sql.put("/data/notes.csv.gz", gzip.compress(text.getvalue().encode()))
+    sql.put("/data/notes.jsonl", lines)
+    for size in ["1KiB", "7001", "1GiB"]:
+        for call in ["read_csv('/data/notes.csv'", "read_csv('/data/notes.csv.gz'", "read_json('/data/notes.jsonl'"]:
+            assert sql.rows(f"SELECT * FROM {call}, split_size => '{size}') ORDER BY id") == rows, (call, size)
+        found = sql.rows(f"SELECT line FROM read_text('/data/notes.jsonl', split_size => '{size}')")
+        assert sorted(line for line, in found) == sorted(lines.splitlines())
+
+
+def directories_and_patterns(sql: Sql) -> None:
+    for path, text in {"year=2023/city=New%20York/a.csv": "n\n1\n", "year=2024/city=Oslo/a.csv": "n\n2\n3\n",
+                       "year=2024/city=__HIVE_DEFAULT_PARTITION__/b.csv": "n\n4\n", "_temporary/c.csv": "junk",
+                       "year=2024/city=Oslo/empty.csv": ""}.items():
+        sql.put(f"/data/sales/{path}", text)
+    assert sql.rows("SELECT * FROM read_csv('/data/sales') ORDER BY n") == [
+        (1, 2023, "New York"), (2, 2024, "Oslo"), (3, 2024, "Oslo"), (4, 2024, None)]
+    for pattern, total in {"sales/*": 10, "sales/year=2024/*/a.csv": 5, "sales/**/b.csv": 4, "sal?s/*3": 1}.items():
+        assert sql.one(f"SELECT sum(n) FROM read_csv('/data/{pattern}')") == total, pattern
+    assert sql.one("SELECT filename FROM read_csv('/data/sales/', filename => true) WHERE n = 2") == (
+        "/data/sales/year=2024/city=Oslo/a.csv")
+    sql.put("/data/sales/year=2025/city=Oslo/a.csv", "n,extra\n5,x\n")
+    sql.fails("SELECT * FROM read_csv('/data/sales')", "22P04", 'year=2025/city=Oslo/a.csv: column "extra" is not in')
+    assert sql.one("SELECT sum(n) FROM read_csv('/data/sales') WHERE year < 2025") == 10  # that file is not opened
+    assert sql.one("SELECT count(extra) FROM read_csv('/data/sales', union_by_name => true)") == 1
+    sql.rows("CREATE VIEW sales AS SELECT * FROM read_csv('/data/sales') AS t (n int, year int)")
+    assert sql.one("SELECT count(*) FROM sales a JOIN sales b USING (year)") == 11
+
+
+def bad_input(sql: Sql) -> None:
+    lines = ["id,name", *(f"{i},n{i}" for i in range(2000))]
+    lines[1500], lines[1700], lines[1900] = "oops,x", "1,2,3", '1,"a"b"'
+    sql.put("/data/bad.csv", "\n".join(lines))
+    source = "read_csv('/data/bad.csv', split_size => '2KiB', on_error => '{}') AS t (id int, name text)"
+    sql.connection.notices.clear()
+    assert sql.one(f"SELECT count(*) FROM {source.format('skip')}") == 1997
+    assert sum(int(notice.split("skipped ")[1].split()[0]) for notice in sql.connection.notices) == 3
+    errors = sql.rows(f"SELECT error FROM {source.format('keep')} WHERE error IS NOT NULL ORDER BY 1")
+    assert [error.split(":")[0] for error, in errors] == [f"/data/bad.csv, line {n}" for n in (1501, 1701, 1901)]
+    sql.put("/data/bad.csv", "\n".join(lines[:1600]))
+    sql.fails(f"SELECT sum(id) FROM {source.format('fail')}", "22P02", '/data/bad.csv, line 1501: column "id"')
+    sql.put("/data/bad.jsonl", '{"a": 1}\n{"a": \n{"a": 3}\n')
+    sql.fails("SELECT * FROM read_json('/data/bad.jsonl')", "22P04", "/data/bad.jsonl, line 2: ")
+    assert sql.one("SELECT sum(a) FROM read_json('/data/bad.jsonl', on_error => 'skip')") == 4
+    sql.put("/data/bad.txt", b"fine\n\xff\n")
+    sql.put("/data/cut.gz", gzip.compress(b"line\n" * 1000)[:-9])
+    for call, code, message in [("read_text('/data/bad.txt')", "22021", "line 2"),
+                                ("read_text('/data/cut.gz', on_error => 'skip')", "22P04", "/data/cut.gz"),
+                                ("read_parquet('/data/bad.csv')", "22P04", "not a Parquet file"),
+                                ("read_csv('/data/nothing*')", "58P01", "no file matches"),
+                                ("read_csv('/nowhere/x')", "58P01", "no file matches"),
+                                ("read_csv('data.csv')", "22023", "not a path"),
+                                ("read_csv('/data/bad.csv', delim => ',')", "42883", 'no option "delim"'),
+                                ("read_csv('/data/bad.csv', header => 3)", "22023", "true or false"),
+                                ("read_csv()", "42883", "takes a path"),
+                                ("(VALUES ('a')) v (p), read_csv(p)", "0A000", "constants")]:
+        sql.fails(f"SELECT * FROM {call}", code, message)
+
+
+def copies_to_files(sql: Sql) -> None:
+    sql.rows("""CREATE TABLE source AS SELECT i AS id, (ARRAY['a/b', 'c', NULL])[i % 3 + 1] AS kind, i % 2 = 0 AS even,
+                       nullif(i % 7, 0) * -1.25 AS amount, (i / 8.0)::numeric(9, 3) AS fixed, i / 4.0::float8 AS ratio,
+                       date '2020-01-01' + i AS day, timestamptz '1960-01-01' + i * interval '1 hour' AS at,
+                       E'a,"\\n' || i || 'z' AS note FROM generate_series(1, 3000) i""")
+    wanted = sql.rows("SELECT * FROM source ORDER BY id")
+    columns = "id, kind, even::boolean, amount, fixed, ratio::float8, day, at, note"
+    for name, options in {"csv": ", HEADER", "json": "", "parquet": ""}.items():
+        sql.rows(f"COPY source TO '/data/one.{name}' (FORMAT {name}{options})")
+        sql.rows(f"COPY (TABLE source) TO '/data/{name}' (FORMAT {name}{options}, PARTITION_BY (kind, even))")
+        for path in [f"one.{name}", name]:
+            assert sql.rows(f"SELECT {columns} FROM read_{name}('/data/{path}') ORDER BY id") == wanted, path
+    assert sql.names("/data/parquet") == ["_SUCCESS", "kind=__HIVE_DEFAULT_PARTITION__", "kind=a%2Fb", "kind=c"]
+    for condition in ["id = 3000", "id > 3000", "1 >= id", "amount < -7", "day <= '2020-01-02'", "note > 'a'"]:
+        assert sql.one(f"SELECT count(*) FROM read_parquet('/data/parquet') WHERE {condition}") == (
+            sql.one(f"SELECT count(*) FROM source WHERE {condition}")), condition
+    sql.rows("COPY (SELECT 1 AS a WHERE false) TO '/data/none.parquet'")
+    assert sql.rows("SELECT a FROM read_parquet('/data/none.parquet')") == []
+    sql.fails("COPY source TO '/data/csv'", "58P02", "csv")
+    sql.fails("COPY source TO '/data/one.csv'", "58P02", "one.csv")
+    sql.fails("COPY source TO '/tmp/out.csv'", "58P01", "\\copy")
+    sql.fails("COPY (SELECT 1 / (id - 2900) FROM source) TO '/data/partial'", "22012", "division")
+    sql.rows("BEGIN; COPY source TO '/data/partial'; ROLLBACK")
+    assert "partial" not in sql.names("/data")
+
+
+def cached_files_are_never_stale(sql: Sql) -> None:
+    query = "SELECT count(*), sum(n), max(s) FROM read_csv('/data/cached', cache => true)"
+    sql.put("/data/cached/a", "n,s\n1,x\n2,y\n")
+    assert sql.one("SELECT s FROM read_csv('/data/cached', cache => true) WHERE s < 'y'") == "x"
+    assert sql.rows(query) == sql.rows(query) == [(2, 3, "y")]
+    sql.put("/data/cached/a", "n,s\n1,x\n3,z\n")
+    assert sql.rows(query) == [(2, 4, "z")]
+    sql.put("/data/cached/b", "n,s\n5,a\n")
+    assert sql.rows(query) == [(3, 9, "z")]
+
+
+def main() -> None:
+    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+        sessions = [Sql(node) for node in cluster.nodes]
+        for i, test in enumerate([infers_types, splits_lose_and_repeat_nothing, directories_and_patterns, bad_input,
+                                  copies_to_files, cached_files_are_never_stale]):
+            test(sessions[i % 3])
+            print(test.__name__, "passed", flush=True)
+
+
+main()
