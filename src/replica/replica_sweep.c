@@ -12,12 +12,14 @@
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
-#define FOUND_MAX        64   /* slots or incarnations of one look */
-#define ROWS_MAX         256  /* rows or keys that one op removes */
-#define EXAMINE_MAX      4096 /* history rows that one look goes through */
-#define HISTORY_ROWS_MAX 2048 /* history rows that one op drops */
+#define FOUND_MAX           64   /* slots or incarnations of one look */
+#define ROWS_MAX            256  /* rows or keys that one op removes */
+#define EXAMINE_MAX         4096 /* history rows that one look goes through */
+#define HISTORY_ROWS_MAX    2048 /* history rows that one op drops */
 
-#define PIN_AGAIN_MS     3000
+#define HISTORY_REST        20 /* times as long as a round's looks took */
+#define HISTORY_REST_MAX_NS (10 * NS_PER_S)
+#define PIN_AGAIN_MS        3000
 
 struct sweep {
     struct replica_request request;
@@ -170,7 +172,10 @@ static bool raise_watermark(struct replica *r)
 
 /* The history sweep goes round the partition's history rows, one batch at a time. Its pace follows what it finds: while at least a
  * quarter of a batch can be dropped, the next batch follows at once. So at any write rate, at most about a quarter of the history
- * is overdue, and an idle partition costs one batch a second. */
+ * is overdue, and an idle partition costs one batch a second.
+ *
+ * Each round steps over the engine's tombstones of all that earlier rounds dropped, until a compaction removes them. They can be
+ * millions, so a worker reads the batches, and the sweep rests after a round in proportion to the time that it took. */
 
 static void sweep_again_after(struct replica *r, uint64_t pause_ns)
 {
@@ -216,7 +221,12 @@ static void drop_history(struct replica *r, struct bytes result)
 static void history_found_on_disk(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     struct replica *r = CONTAINER_OF(q, struct sweep, request)->replica;
+    struct queues *qs = queues(r);
+    uint64_t now = host_now(r->host);
     if (st == ST_OK) drop_history(r, result);
+    qs->history_spent_ns += now - qs->history_asked_ns;
+    if (st == ST_OK && qs->history_at.n == 0)
+        qs->history_rest_until_ns = now + MIN(HISTORY_REST * qs->history_spent_ns, HISTORY_REST_MAX_NS);
     r->jobs--;
     proposed(q, st, maybe, result);
 }
@@ -225,19 +235,17 @@ static void history_found_on_disk(struct replica_request *q, enum status st, boo
 static bool sweep_history(struct replica *r)
 {
     struct queues *qs = queues(r);
-    struct buf result = {0}, body = {0};
+    struct buf body = {0};
+    qs->history_asked_ns = host_now(r->host);
     if (qs->history_at.n == 0) {
-        qs->history_seen = 0;
+        if (qs->history_asked_ns < qs->history_rest_until_ns) return false;
+        qs->history_seen = qs->history_spent_ns = 0;
         qs->history_round_applied = r->applied;
     }
     kv_build_history_find(&body, buf_view(&qs->history_at), EXAMINE_MAX, HISTORY_ROWS_MAX);
     struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_HISTORY_FIND, .flags = OP_READ, .body = buf_view(&body)};
-    buf_clear(&r->host->stage.missing);
-    bool on_disk = false;
-    if (replica_read_leased(r, &op, &result)) drop_history(r, buf_view(&result));
-    else on_disk = r->host->stage.missing.n != 0 && submit(r, &op, history_found_on_disk);
+    bool on_disk = submit(r, &op, history_found_on_disk);
     r->jobs += on_disk;
-    buf_deinit(&result);
     buf_deinit(&body);
     return on_disk;
 }

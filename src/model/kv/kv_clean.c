@@ -341,6 +341,7 @@ enum status kv_op_history_find(struct kv_run *run)
     h.seen_max = reader_u32(&run->body);
     h.count_max = reader_u32(&run->body);
     if (!reader_done(&run->body)) return kv_malformed(run);
+    if (v->budget != NULL) return ST_TOO_LARGE; /* the dropped rows between those that it sees have no bound */
     struct buf *at = kv_temp(run);
     struct row_ranges rows;
     row_ranges_init(&rows, v->table, v->lo, v->hi);

@@ -169,6 +169,8 @@ struct queues {
     struct buf holds_at;                          /* where the look for locks goes on; empty: from the beginning */
     struct buf history_at;                        /* … and that for history rows */
     uint64_t history_seen, history_round_applied; /* in this round; applied at its beginning */
+    uint64_t history_asked_ns, history_spent_ns;  /* when the last look began; what this round's looks have taken */
+    uint64_t history_rest_until_ns;               /* the next round does not begin before */
 
     struct txn_leader *txn;  /* NULL: it has seen no transaction lately */
     struct buf handed_locks; /* the data of an ENTRY_LOCKS that the next leader has yet to take over */

@@ -45,6 +45,8 @@ enum {
     SYNC_BYTES = 512 << 10,
     BLOCK_BYTES = 4096,
     SCAN_AHEAD_BYTES = 64 << 10,
+    SKIPPED_MAX =
+        50000, /* tombstones and old versions in one move of an event loop's iterator; more are for a worker */
     BATCH_KEEP_BYTES = 4 << 20, /* the write batch's buffer is given back above this */
     PIECE_BYTES = 32 << 10,     /* of a flush or a compaction, between two chances to rest */
 };
@@ -335,6 +337,7 @@ static struct engine_iter *rocks_iter_new(struct engine *base, const struct engi
     if (hi.n != 0) rocksdb_readoptions_set_iterate_upper_bound(it->read, p + lo.n, hi.n);
     it->memory = mode == ENGINE_MEMORY;
     if (it->memory) rocksdb_readoptions_set_read_tier(it->read, READ_TIER_MEMORY);
+    if (it->memory) rocksdb_readoptions_set_max_skippable_internal_keys(it->read, SKIPPED_MAX);
     if (s != NULL) {
         rocksdb_readoptions_set_snapshot(it->read, (const rocksdb_snapshot_t *)s);
         /* Copies and scrubs read each block once. A client's scan may come again; its blocks enter the cache at low priority, below
