@@ -4,6 +4,7 @@
     bench/sql.py [--scale 20] [--seconds 30] [--rows 2000000] [--clients 16 256] [--idle 1000] [CAIRN]
 
 Both systems sync every commit to two disks. They run one after the other, and Cairn's clients all use its first node.
+The primary keys are made before the rows are loaded, so that no deletion of rewritten rows runs beside the clients.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -34,7 +35,7 @@ def run(tool: str, port: int, *arguments: str, text: str = "") -> str:
 
 def measure(port: int, options: argparse.Namespace) -> dict[str, float]:
     rates = {}
-    run("pgbench", port, "-i", "-q", "-s", str(options.scale))
+    run("pgbench", port, "-i", "-I", "dtpgv", "-q", "-s", str(options.scale))
     for clients in options.clients:
         for script in ("tpcb-like", "select-only"):
             report = run("pgbench", port, "-n", "-M", "prepared", "-b", script, "-c", str(clients), "-j", "2",

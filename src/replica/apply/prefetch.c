@@ -20,14 +20,15 @@
 #include "replica/host/host_internal.h"
 
 #define PREFETCH_READS_MAX 48 /* of ROWS_FETCHES_MAX: some are left for reads, and for apply */
-#define NAMED_MAX          4096
+#define NAMED_MAX          16384
 #define AT_ONCE            32  /* rows that are looked for in memory together (rows_warm) */
 #define HINTS_MAX          512 /* of a replica */
 #define WARM_ROWS          48 /* enough to be loaded together; many more would leave the caches again before their use */
 #define PLANS_MAX          1024
 #define PLANNED_BYTES_MAX  (16u << 20)
 #define RANGE_BYTES        (256u << 10)
-#define ROW_COST           128 /* of a row in memory, beside its bytes */
+#define LOAD_BYTES         2048 /* of names that are wanted at once: more than AT_ONCE short keys have */
+#define ROW_COST           128  /* of a row in memory, beside its bytes */
 
 struct prefetch {
     struct link link;  /* in host.prefetch_queue: not all of it has been asked for */
@@ -40,6 +41,7 @@ struct prefetch {
     uint64_t ops_left;
     struct buf wanted; /* lp lo, lp hi, more u8: named by ops, and not asked for yet */
     size_t wanted_at;
+    size_t expected_to;      /* in wanted: how far expect_absent has come */
     uint32_t hints[AT_ONCE]; /* of the rows named last */
     unsigned hint_count;
     unsigned under_way;
@@ -175,9 +177,25 @@ static bool start_read(struct host *h, struct prefetch *p, struct bytes lo, stru
     return true;
 }
 
+/* A load names thousands of new rows in their order. One look at their range costs less than a look for each. */
+static void expect_absent(struct host *h, struct prefetch *p)
+{
+    struct bytes keys[ROWS_EXPECTED_MAX];
+    size_t count = 0;
+    struct reader in = reader_of(bytes_of(p->wanted.p + p->wanted_at, p->wanted.n - p->wanted_at));
+    while (count < ROWS_EXPECTED_MAX && reader_left(&in) != 0) {
+        keys[count] = reader_lp(&in);
+        count += reader_lp(&in).n == 0;
+        reader_u8(&in);
+    }
+    p->expected_to = p->wanted.n - reader_left(&in);
+    if (count >= ROWS_EXPECTED_MAX / 2) rows_expect_absent(h->rows, keys, count);
+}
+
 /* Sees to the next that is wanted. False: it has to be read, and too many reads are under way. */
 static bool ask(struct host *h, struct prefetch *p)
 {
+    if (p->wanted_at >= p->expected_to && p->wanted.n - p->wanted_at >= LOAD_BYTES) expect_absent(h, p);
     struct reader in = reader_of(bytes_of(p->wanted.p + p->wanted_at, p->wanted.n - p->wanted_at));
     struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
     bool more = reader_u8(&in) != 0;
@@ -186,7 +204,7 @@ static bool ask(struct host *h, struct prefetch *p)
     p->wanted_at = p->wanted.n - reader_left(&in);
     if (reader_left(&in) == 0) {
         buf_clear(&p->wanted);
-        p->wanted_at = 0;
+        p->wanted_at = p->expected_to = 0;
     }
     return true;
 }
@@ -222,7 +240,7 @@ static bool step(struct host *h, struct prefetch *p)
         if (skip) {
             h->stats.prefetches_skipped++;
             buf_clear(&p->wanted);
-            p->wanted_at = 0;
+            p->wanted_at = p->expected_to = 0;
             p->ops_left = 0;
             p->second = true;
         } else if (!advance(h, p)) {

@@ -159,6 +159,7 @@ struct rows {
     struct env_task task;        /* tells them; moves the hand in a hurry */
     struct env_timer sweep;      /* moves it otherwise */
     bool task_queued, closed;
+    bool fetches_for_absent; /* a fetch of rows_expect_absent is under way */
     struct {
         struct range ranges[PRELOADS_MAX]; /* what is left of each; the last one is under way */
         size_t count;
@@ -534,6 +535,32 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
 enum status rows_get(struct rows *r, struct bytes key, struct bytes *out) { return get(r, key, true, out); }
 
 enum status rows_get_front(struct rows *r, struct bytes key, struct bytes *out) { return get(r, key, false, out); }
+
+static void fetched_for_absent(void *rows) { ((struct rows *)rows)->fetches_for_absent = false; }
+
+void rows_expect_absent(struct rows *r, const struct bytes *keys, size_t count)
+{
+    uint32_t hashes[ROWS_EXPECTED_MAX];
+    struct buf end = {0};
+    ASSERT(count != 0 && count <= ROWS_EXPECTED_MAX);
+    for (size_t i = 1; i < count; i++)
+        if (bytes_compare(keys[i - 1], keys[i]) > 0) return;
+    for (size_t i = 0; i < count; i++) row_index_prefetch(&r->index, hashes[i] = hash_of(r, keys[i]));
+    if (find(r, keys[0], hashes[0]) != NULL) return;
+    buf_put_bytes(&end, keys[count - 1]);
+    buf_put_u8(&end, 0);
+    struct engine_iter *it = engine_iter_new(r->e, NULL, keys[0], buf_view(&end), ENGINE_MEMORY);
+    engine_iter_first(it);
+    enum status st = engine_iter_valid(it) ? ST_EXISTS : engine_iter_status(it, NULL);
+    bool none = st == ST_OK;
+    engine_iter_free(it);
+    /* The look needs the block that follows the range in each file, and the next ranges of a load need the same blocks. */
+    if (st == ST_NOT_READY && !r->fetches_for_absent)
+        r->fetches_for_absent = rows_fetch_range(r, keys[0], buf_view(&end), 0, fetched_for_absent, r) == ST_OK;
+    buf_deinit(&end);
+    for (size_t i = 0; none && i < count; i++)
+        if (find(r, keys[i], hashes[i]) == NULL) insert(r, keys[i], hashes[i], ROW_ABSENT, (struct bytes){0});
+}
 
 void rows_put(struct rows *r, struct bytes key, struct bytes value) { write_row(r, key, ROW_VALUE, value, false); }
 void rows_put_cold(struct rows *r, struct bytes key, struct bytes value) { write_row(r, key, ROW_VALUE, value, true); }

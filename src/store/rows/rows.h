@@ -62,6 +62,9 @@ bool rows_may_delete(const struct rows *r, size_t ranges); /* false: so many mor
  * look-up. A hint stands for a key for as long as r lives. */
 uint32_t rows_hint(const struct rows *r, struct bytes key);
 void rows_warm(const struct rows *r, const uint32_t *hints, size_t count);
+/* Only about time. If the keys ascend and the engine has no row from the first to the last, notes each as absent. */
+#define ROWS_EXPECTED_MAX 128
+void rows_expect_absent(struct rows *r, const struct bytes *keys, size_t count);
 
 /* Writes rows to the engine at once, past the table: large ones that nobody sees before a row that is put later names them,
  * and which are written again if that did not become durable. No other call on r between begin and end. A row of the key
