@@ -849,6 +849,30 @@ static void each_engine_has_a_flush_and_a_compaction_thread(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(more); i++) close_engine(&more[i]);
 }
 
+static void many_tombstones_are_left_to_a_worker(void **state)
+{
+    struct fixture *f = *state;
+    struct engine_batch *b = engine_batch_new();
+    close_engine(f);
+    f->write_buffer_bytes = 64 << 20;
+    open_engine(f);
+    for (unsigned i = 0; i < 60000; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "a%06u", i);
+        engine_batch_delete(b, s(key));
+    }
+    engine_batch_put(b, s("b"), s("1"));
+    assert_int_equal(engine_write(f->e, b, NULL), ST_OK);
+    engine_batch_free(b);
+    for (int on_worker = 0; on_worker <= 1; on_worker++) {
+        struct engine_iter *it = engine_iter_new(f->e, NULL, s("a"), s("c"), on_worker ? ENGINE_DISK : ENGINE_MEMORY);
+        engine_iter_first(it);
+        assert_int_equal(engine_iter_valid(it), on_worker);
+        assert_int_equal(engine_iter_status(it, NULL), on_worker ? ST_OK : ST_NOT_READY);
+        engine_iter_free(it);
+    }
+}
+
 #define BOTH(test) \
     {"rocks: " #test, test, set_up, tear_down, NULL}, { "twin: " #test, test, set_up, tear_down, (void *)"twin" }
 
@@ -875,6 +899,7 @@ int main(void)
         BOTH(ranges_have_sizes),
         BOTH(stats_say_something),
         BOTH(a_damaged_file_is_found),
+        {"rocks: many_tombstones_are_left_to_a_worker", many_tombstones_are_left_to_a_worker, set_up, tear_down, NULL},
         {"rocks: readers_run_beside_the_writer", readers_run_beside_the_writer, set_up, tear_down, NULL},
         {"rocks: each_engine_has_a_flush_and_a_compaction_thread", each_engine_has_a_flush_and_a_compaction_thread,
          set_up, tear_down, NULL},

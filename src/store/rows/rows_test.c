@@ -1057,6 +1057,23 @@ static void fetches_race_with_writes_on_real_threads(void **state)
     nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
+static void a_range_without_rows_is_found_absent_at_once(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "d", "stored");
+    flush(f);
+    rows_forget(f->r, s("d"), s("e"));
+    put(f, "b", "dirty");
+    rows_expect_absent(f->r, (struct bytes[]){s("a"), s("b"), s("c")}, 3);
+    assert_row(f, "a", NULL);
+    assert_row(f, "b", "dirty");
+    assert_row(f, "c", NULL);
+    assert_int_equal(memory_gets, 0);
+    rows_expect_absent(f->r, (struct bytes[]){s("cc"), s("d")}, 2);
+    rows_expect_absent(f->r, (struct bytes[]){s("e"), s("d"), s("f")}, 3);
+    assert_row(f, "d", "stored");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -1064,6 +1081,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(rows_are_kept_and_reach_the_engine),
         TEST(absent_rows_are_remembered),
+        TEST(a_range_without_rows_is_found_absent_at_once),
         TEST(values_grow_and_shrink_in_place),
         TEST(many_rows_are_found),
         TEST(clean_rows_are_evicted_and_hot_ones_stay),
