@@ -8,6 +8,7 @@
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
 """
 # SPDX-License-Identifier: Apache-2.0
+import http.client
 import json
 import re
 import shlex
@@ -92,6 +93,15 @@ def run_mongo(node: Node, database: str, command: str) -> Outcome:
     return Outcome("ok", False, json.dumps(reply))
 
 
+def run_dynamo(node: Node, operation: str, request: str) -> Outcome:
+    connection = http.client.HTTPConnection(node.host, node.port, timeout=PATIENCE_SECONDS)
+    connection.request("POST", "/", request, {"X-Amz-Target": f"DynamoDB_20120810.{operation}"})
+    response = connection.getresponse()
+    answer = response.read().decode("latin-1")
+    connection.close()
+    return Outcome(f"http {response.status}", response.status != 200, answer)
+
+
 def expand(word: str) -> str:
     repeated = re.fullmatch(r"(.+)\*(\d{4,})", word)
     return repeated[1] * int(repeated[2]) if repeated else word
@@ -103,9 +113,11 @@ def run_step(node: Node, step: str) -> Outcome:
         return run_redis(node, *words)
     if kind == "cairn":
         return run_cairn(node, *words)
+    if kind == "dynamo":
+        return run_dynamo(node, *words)
     if kind == "mongo":
         return run_mongo(node, *words)
-    assert kind == "http", f"a step begins with redis, cairn, mongo or http: {step}"
+    assert kind == "http", f"a step begins with redis, cairn, dynamo, mongo or http: {step}"
     return run_http(node, *words)
 
 

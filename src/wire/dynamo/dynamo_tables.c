@@ -20,7 +20,7 @@ static bool open_table(struct dynamo_request *request, const struct dynamo_table
         !parameter_text(request->parameters, "ResourceArn", &arn, request->err))
         return false;
     if (arn.p == NULL) return dynamo_open_named_table(request, request->parameters, 0, out);
-    if (!text_is(utf8_clip(arn, 4), "arn:"))
+    if (!text_is(utf8_clip(arn, 4), "arn:") || memmem(arn.p, arn.n, "/index/", strlen("/index/")) != NULL)
         return dynamo_invalid(request->err, "ResourceArn must be the ARN of a table: '%.*s'", SHOWN(arn));
     return dynamo_open_table(request, arn, 0, out);
 }

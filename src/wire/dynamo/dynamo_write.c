@@ -109,9 +109,16 @@ static bool load_old_item(struct dynamo_request *request, struct item_write *wri
     return dynamo_item_of_row(request, write->address.table, &write->address.row, item);
 }
 
+static bool only_takes_away(const struct item_actions *update)
+{
+    for (size_t i = 0; i < update->count; i++)
+        if (update->list[i].kind == ACTION_SET || update->list[i].kind == ACTION_ADD) return false;
+    return update->count > 0;
+}
+
 static bool apply_update(struct dynamo_request *request, struct item_write *write)
 {
-    if (write->old_item == NULL && write->update.only_deletes) return true;
+    if (write->old_item == NULL && only_takes_away(&write->update)) return true; /* it creates no item */
     struct attribute *item = ARENA_NEW(&request->arena, struct attribute);
     write->new_item = item;
     if (!item_update(&request->context, &write->update, write->old_item != NULL ? write->old_item : &write->address.key,
@@ -162,11 +169,8 @@ static void answer_returned(struct dynamo_request *request, const struct item_wr
     const struct attribute *whole = write->returned >= RETURN_ALL_NEW ? write->new_item : write->old_item;
     if (write->returned == RETURN_NONE || whole == NULL) return;
     bool partly = write->returned == RETURN_UPDATED_OLD || write->returned == RETURN_UPDATED_NEW;
-    struct item_actions paths = {0};
-    for (size_t i = 0; partly && i < write->update.count; i++)
-        if (write->returned == RETURN_UPDATED_OLD || write->update.list[i].kind != ACTION_REMOVE)
-            expression_add_action(&request->arena, &paths, ACTION_KEEP)->path = write->update.list[i].path;
-    struct attribute item = partly ? item_project(&request->arena, &paths, whole) : *whole;
+
+    struct attribute item = partly ? item_project(&request->arena, &write->update, whole) : *whole;
     if (item.count > 0) item_print(&item, dynamo_answer_value(request, "Attributes"));
 }
 

@@ -70,7 +70,6 @@ struct item_action {
 struct item_actions {
     struct item_action *list;
     size_t count;
-    bool only_deletes; /* AttributeUpdates that would not create a missing item */
 };
 
 /* ---- reading a request (expression_request.c) ---- */

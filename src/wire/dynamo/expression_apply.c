@@ -163,7 +163,8 @@ struct attribute item_project(struct arena *arena, const struct item_actions *pa
 
 static bool fail_type(struct sql_context *context)
 {
-    return dynamo_invalid(context->error, "An operand in the update expression has an incorrect data type");
+    return dynamo_invalid(context->error,
+                          "Type mismatch: an operand in the update expression has an incorrect data type");
 }
 
 static bool fail_size(struct sql_context *context)

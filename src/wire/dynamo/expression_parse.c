@@ -191,9 +191,10 @@ bool expression_check_constants(const struct item_term *term, struct bytes name,
             return fail_operand_type(name, &arguments[i].value, err);
     if (term->kind == TERM_HAS_TYPE) {
         enum attribute_type type;
-        if (arguments[1].kind != TERM_VALUE || arguments[1].value.type != ATTRIBUTE_STRING ||
-            !attribute_type_named(arguments[1].value.text, &type))
+        if (arguments[1].kind != TERM_VALUE || arguments[1].value.type != ATTRIBUTE_STRING)
             return dynamo_invalid(err, "The second operand of attribute_type must be a value that names a type");
+        if (!attribute_type_named(arguments[1].value.text, &type))
+            return dynamo_invalid(err, "Invalid attribute type name: %.*s", SHOWN(arguments[1].value.text));
     }
     if (term->kind != TERM_BETWEEN || arguments[1].kind != TERM_VALUE || arguments[2].kind != TERM_VALUE) return true;
     if (arguments[1].value.type != arguments[2].value.type)

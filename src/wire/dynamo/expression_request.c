@@ -69,7 +69,9 @@ static bool find_forms(struct expression_reader *reader, const char *expression,
         !parameter_node(reader->request, older, older_kind, out_older, err))
         return false;
     if (out_text->p != NULL) reader->expression_seen = expression;
-    if (out_older->p != NULL) reader->older_seen = older;
+    /* DynamoDB lets KeyConditions stand beside other expressions. */
+    if (out_older->p != NULL && (out_text->p != NULL || strcmp(older, "KeyConditions") != 0))
+        reader->older_seen = older;
     if (json_count_or_zero(*out_older) > OLDER_ENTRIES_MAX)
         return dynamo_invalid(err, "%s can have at most %d entries", older, OLDER_ENTRIES_MAX);
     return check_unmixed(reader);
@@ -302,13 +304,12 @@ bool expression_read_update(struct expression_reader *reader, struct item_action
     if (!find_forms(reader, "UpdateExpression", "AttributeUpdates", JSON_KIND_OBJECT, &text, &entries)) return false;
     if (text.p != NULL)
         return expression_parse_update(reader, text, out) && sort_actions(out, "UpdateExpression", context->error);
-    out->only_deletes = json_count_or_zero(entries) > 0;
+
     for (size_t i = 0; i < json_count_or_zero(entries); i++) { /* jsonb has sorted them */
         struct item_action *action = expression_add_action(context->arena, out, ACTION_SET);
         if (!path_of_name(context, jsonb_key_at(entries, i), &action->path) ||
             !read_attribute_update(context, jsonb_at(entries, i), action))
             return false;
-        if (action->kind == ACTION_SET || action->kind == ACTION_ADD) out->only_deletes = false;
     }
     return true;
 }
