@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "node/peers.h"
 #include "node/upgrade.h"
+#include "query/session/stats.h"
 #include "session/admin/salter.h"
 #include "session/gate/gate.h"
 #include "wire/http/http.h"
@@ -24,6 +25,7 @@ struct shard_stats {
     struct gate_stats gate;
     struct resp_door_stats resp;
     struct data_stats data;
+    struct sql_stats sql;
     struct latencies latencies;
     uint64_t failed_logins, oldest_transaction_ns;
     uint64_t alerts[ALERT_KINDS]; /* that fire and are not silenced; shard 0 has them */

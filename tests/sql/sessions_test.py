@@ -102,6 +102,19 @@ class Sessions(unittest.TestCase):
         self.assertEqual(update.result(), 2)
         self.assertEqual(self.c("SELECT sum(v) FROM t"), 6)
 
+    def test_metrics(self):
+        def metric(name):
+            lines = cluster.nodes[0].http("GET", "/metrics")[1].decode().splitlines()
+            return next(int(line.split()[-1]) for line in lines if line.startswith(f"cairn_sql_{name}"))
+
+        growth = {"statements_total": 2, "plans_total": 2, "errors_total": 1, "rows_returned_total": 500}
+        before = {name: metric(name) for name in growth}
+        self.a("SELECT generate_series(1, 500)")
+        with self.fails("22012"):
+            self.a("SELECT 1 / v FROM t")
+        wait_until(lambda: all(metric(name) >= before[name] + growth[name] for name in growth), "the counters grow")
+        self.assertGreaterEqual(metric("sessions"), 1)
+
     def test_repeatable_read_keeps_its_snapshot(self):
         self.a("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
         self.b("UPDATE t SET v = 1")

@@ -71,6 +71,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         transaction_roll_back(session, out_mark);
         if (attempt == ATTEMPTS_MAX || !may_try_again(session, view_version, err)) return false;
         portal->state = PORTAL_READY;
+        session->engine->stats.retries++;
         sequence_repeat_statement(session);
         if (session->run.alone) txn_abort(session->data);
         uint64_t pause_ns = session->run.conflicted
@@ -115,12 +116,14 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
                          (execute->then_sync || utility_must_run_alone(node));
     if (!starting && !portal->shape.returns_rows)
         return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
+    session->engine->stats.statements += starting;
     bool started = !starting || start(session, portal, &mark, err);
     sequence_end_statement(session);
     if (!started) return false;
     if (execute->describe) frontend->describe(session->frontend_ctx, &portal->shape);
     uint64_t sent;
     if (!send_rows(session, portal, execute->rows_max, &sent, &ended, err)) return false;
+    session->engine->stats.rows_returned += sent;
     if (!ended) {
         frontend->suspended(session->frontend_ctx);
         return true;

@@ -52,6 +52,12 @@ static void terminate(struct sql_session *session, const char *sqlstate, const c
     session->frontend->terminate(session->frontend_ctx, &cause);
 }
 
+void sql_engine_stats(const struct sql_engine *engine, struct sql_stats *out)
+{
+    *out = engine->stats;
+    out->sessions = engine->sessions.count;
+}
+
 void sql_engine_signal(struct sql_engine *engine, const struct sql_signal *signal)
 {
     struct sql_session *session = map_get(&engine->sessions, signal->process_id);

@@ -7,6 +7,7 @@
 #include "query/session/privileges.h"
 #include "query/session/session.h"
 #include "query/session/sql_settings.h"
+#include "query/session/stats.h"
 #include "query/storage/storage.h"
 
 enum { STATEMENT_CACHE_SLOTS = 1024, TAG_BYTES = 64 };
@@ -56,6 +57,7 @@ struct sql_engine {
     uint32_t sessions_opened;
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */
+    struct sql_stats stats;
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
 };
 

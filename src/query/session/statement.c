@@ -184,6 +184,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                                     .no_parameters = statement->no_parameters};
     struct query *query;
     session->catalog.shadowable = false;
+    session->engine->stats.plans++;
     if (!query_prepare(session, statement->node, &options, &query, err)) return false;
     const struct query_description *description = query_describe(query);
     struct plan *plan = mem_alloc(sizeof *plan);

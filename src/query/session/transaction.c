@@ -136,6 +136,7 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
 /* Without a savepoint to return to, the locks go at once, so that the others of a deadlock can go on. */
 void sql_session_fail(struct sql_session *session)
 {
+    session->engine->stats.errors++;
     if (session->transaction.block == BLOCK_NONE) {
         transaction_abort(session);
         return;

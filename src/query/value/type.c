@@ -51,6 +51,7 @@ static const struct type_info types[] = {
     {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
     {TYPE_CSTRING, 1263, "cstring", "cstring", -2, 'P', false, REPR_BYTES},
     {TYPE_VOID, 0, "void", "void", 4, 'P', false, REPR_BYTES},
+    {TYPE_INTERNAL, 0, "internal", "internal", 8, 'P', false, REPR_BYTES},
     {TYPE_ANY, 0, "any", "\"any\"", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYARRAY, 0, "anyarray", "anyarray", -1, 'P', false, REPR_ARRAY},
     {TYPE_ANYELEMENT, 0, "anyelement", "anyelement", 4, 'P', false, REPR_BYTES},

@@ -57,6 +57,7 @@ enum {
     TYPE_RECORD = 2249,
     TYPE_CSTRING = 2275,
     TYPE_VOID = 2278,
+    TYPE_INTERNAL = 2281, /* no value has it, but tools look for it in pg_type */
     TYPE_UUID = 2950,
     TYPE_JSONB = 3802,
     TYPE_REGNAMESPACE = 4089,
