@@ -336,6 +336,62 @@ static void test_the_locks_of_a_dead_coordinator_are_freed(void **state)
 
 /* ---- guards ---- */
 
+/* The partition of z is prepared before that of a, the decider, meets the lock on a. */
+static void write_both_blindly(struct actor *a)
+{
+    begin(a, TXN_READ_COMMITTED);
+    put(a, "a", "7");
+    put(a, "z", "7");
+    commit(a);
+}
+
+static void run_until_prepared(struct rig *g)
+{
+    for (int i = 0; i < 100000 && records(g) == 0; i++) world_run(g->w, 10 * NS_PER_US);
+    assert_int_not_equal(records(g), 0);
+}
+
+static void test_a_retry_leaves_no_record_of_its_last_attempt(void **state)
+{
+    struct rig g;
+    struct actor holder = {0}, writer = {0};
+    start(&g, 8);
+    actor_run(&g, 0, &holder, lock_a);
+    actor_start(&g, 1, &writer, write_both_blindly);
+    run_until_prepared(&g);
+    world_run(g.w, NS_PER_S);
+    assert_false(writer.done);
+    assert_int_equal(records(&g), 0);
+    actor_run(&g, 0, &holder, commit);
+    assert_in_range(actor_wait(&writer), 0, 500);
+    assert_int_equal(writer.outcome, ST_OK);
+    finish(&g);
+}
+
+static void overwrite_z(struct actor *a)
+{
+    HAS("z", "4");
+    put(a, "z", "5");
+}
+
+/* Another attempt would wait for that record for ever. */
+static void test_a_commit_that_cannot_remove_its_record_makes_no_other_attempt(void **state)
+{
+    struct rig g;
+    struct actor holder = {0}, writer = {0};
+    start(&g, 9);
+    actor_run(&g, 0, &holder, lock_a);
+    actor_start(&g, 1, &writer, write_both_blindly);
+    run_until_prepared(&g);
+    for (unsigned node = 0; node < g.c->count; node++) sim_disk_stall(g.c->servers[node].machine, 30 * NS_PER_S);
+    actor_wait(&writer);
+    assert_int_equal(writer.outcome, ST_UNAVAILABLE);
+    assert_string_equal(writer.err.text, "a partition of the transaction did not answer in time");
+    world_run(g.w, 40 * NS_PER_S);
+    actor_run(&g, 1, &writer, overwrite_z);
+    finish(&g);
+}
+
 static void write_under_guard(struct actor *a)
 {
     struct bytes key = K("b");
@@ -383,6 +439,8 @@ int main(void)
         cmocka_unit_test(test_a_lock_makes_others_wait),
         cmocka_unit_test(test_one_member_of_a_deadlock_is_aborted),
         cmocka_unit_test(test_the_locks_of_a_dead_coordinator_are_freed),
+        cmocka_unit_test(test_a_retry_leaves_no_record_of_its_last_attempt),
+        cmocka_unit_test(test_a_commit_that_cannot_remove_its_record_makes_no_other_attempt),
         cmocka_unit_test(test_a_commit_fails_only_if_its_own_guard_has_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
