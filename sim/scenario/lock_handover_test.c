@@ -148,11 +148,11 @@ static void lock_all(struct actor *a)
     for (size_t i = 0; i < ARRAY_COUNT(keys); i++) OK(lock_key(a, keys[i], DATA_EXCLUSIVE, 0));
 }
 
-static void test_locks_outlast_each_change_and_end_with_their_transaction(void **state)
+static bool locks_outlast_each_change(uint64_t seed)
 {
     struct rig g;
     struct actor holder = {0}, other = {0};
-    uint32_t table = start(&g, 1);
+    uint32_t table = start(&g, seed);
     for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
         actor_run(&g, CLIENT_NODE, &holder, lock_both_ends);
         changes[i](&g, table);
@@ -164,6 +164,15 @@ static void test_locks_outlast_each_change_and_end_with_their_transaction(void *
         assert_in_range(actor_wait(&other), 0, 500);
     }
     rig_deinit(&g);
+    return true;
+}
+
+static void test_locks_outlast_each_change_and_end_with_their_transaction(void **state)
+{
+    assert_true(locks_outlast_each_change(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("txn_locks_not_handed_over", locks_outlast_each_change, 1));
+#endif
 }
 
 /* ---- many short ones, on the same rows ---- */
