@@ -526,7 +526,7 @@ static void finish(struct commit *c, enum status st)
         if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);
     }
     /* The client of a large transaction waits until it is written, so that it cannot get far ahead of the partitions. */
-    if (c->large || d->stopping) resolution_run(&r);
+    if (c->large || c->txn->resolves_first || d->stopping) resolution_run(&r);
     else if (r.participants.n != 0) resolution_start(&r);
     forget_sites_of_participants(c, st == ST_OK);
 }

@@ -84,7 +84,8 @@ struct range_check {
 struct txn {
     struct data *data;
     struct txn_options options;
-    bool optimistic; /* data_run takes no locks, and a commit that meets one is a conflict */
+    bool optimistic;     /* data_run takes no locks, and a commit that meets one is a conflict */
+    bool resolves_first; /* its commit returns only when all partitions have written it and released its keys */
     uint64_t owner, priority, attempt;
     uint64_t began_ns;
     hlc_t snapshot;

@@ -10,7 +10,7 @@
 #include "model/result.h"
 
 #define BATCH_BYTES_MAX (256u << 10)
-#define PATIENCE_NS     (100 * NS_PER_MS) /* of a batch, for the one before it and for locks */
+#define PATIENCE_NS     (250 * NS_PER_MS) /* of a batch, for the one before it and for locks */
 #define ALONE_FOR_NS    (5 * NS_PER_S)
 
 struct mset_batch {
@@ -51,6 +51,7 @@ static enum status attempt(struct data_session *s, void *ctx, struct error *err)
             buf_put(&values, &value, sizeof value);
         }
     }
+    s->txn->resolves_first = request_count(b) > 1; /* or the next batch would most likely meet one of its keys */
     s->txn->optimistic = b->attempts++ == 0;
     enum status st = s->txn->optimistic ? ST_OK : lock_keys(s, b->table, &keys, err);
     for (size_t i = 0; i < LENGTH_OF(struct bytes, keys) && st == ST_OK; i++) {
