@@ -713,6 +713,7 @@ void shard_open_doors(struct shard *s)
                                                                .shard = s->index,
                                                                .shard_count = n->shard_count,
                                                                .budget = resp.budget,
+                                                               .replica_set = n->options.mongo_replica_set,
                                                                .send = send_mongo_job,
                                                                .left = resp_left,
                                                                .ctx = s});

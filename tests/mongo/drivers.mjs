@@ -1,11 +1,12 @@
-// The Node.js driver and mongoose against the node whose address is the argument.
+// The Node.js driver and mongoose against the hosts that the argument lists, and the replica set that the second names.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import process from 'node:process';
 import { MongoClient } from 'mongodb';
 import mongoose from 'mongoose';
 
-const url = `mongodb://${process.argv[2]}/shop?serverSelectionTimeoutMS=120000&connectTimeoutMS=120000`;
+const replicaSet = process.argv[3] ? `&replicaSet=${process.argv[3]}` : '';
+const url = `mongodb://${process.argv[2]}/shop?serverSelectionTimeoutMS=120000&connectTimeoutMS=120000${replicaSet}`;
 
 const client = await MongoClient.connect(url);
 const stock = client.db().collection('stock');
@@ -33,4 +34,15 @@ await author.save();
 await Post.create({ author });
 assert.deepEqual([...(await Post.findOne().populate('author')).author.tags], ['new']);
 assert.equal(await Author.countDocuments({ tags: 'new' }), 1);
+const Login = mongoose.model('Login', new mongoose.Schema({ at: { type: Date, expires: '1h' }, author: 'ObjectId' }));
+await Login.init();
+assert.equal((await Login.listIndexes())[1].expireAfterSeconds, 3600);
+assert.deepEqual(await Login.syncIndexes(), []);
+await mongoose.connection.transaction(async (session) => {
+  await Login.create([{ at: new Date(), author }], { session });
+  await Author.findByIdAndUpdate(author, { $addToSet: { tags: 'active' } }, { session });
+});
+const joined = await Author.aggregate().lookup({ from: 'logins', localField: '_id', foreignField: 'author', as: 'logins' })
+  .project({ _id: 0, tags: 1, logins: { $size: '$logins' } });
+assert.deepEqual(joined, [{ tags: ['new', 'active'], logins: 1 }]);
 await mongoose.disconnect();

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bson
+import cluster_checks
 from cluster import PATIENT, Cluster
 from language import CHECKS, fails, same
 from pymongo import MongoClient
@@ -18,18 +19,38 @@ def connect(node):
 
 
 def check_refusals(db):
+    db.c.insert_one({})
     for name, action in [
         ("$graphLookup", lambda: db.c.aggregate([{"$graphLookup": {}}])),
         ("$zip", lambda: db.c.aggregate([{"$project": {"a": {"$zip": []}}}])),
         ("collation", lambda: db.c.find_one({}, collation={"locale": "fr"})),
-        ("expireAfterSeconds", lambda: db.c.create_index("a", expireAfterSeconds=1)),
         ("text", lambda: db.c.create_index([("a", "text")])),
         ("capped", lambda: db.create_collection("log", capped=True)),
     ]:
         assert name in str(fails(238, action)), name
     assert "mapReduce" in str(fails(59, db.command, "mapReduce"))
-    db.c.create_index("a")
-    same(db.c.find({"a": 1}).explain()["queryPlanner"]["winningPlan"]["inputStage"]["indexName"], "a_1")
+
+
+def check_plans(db):
+    def plan(query, **options):
+        found = [db.c.find(query, **options).explain()["queryPlanner"]["winningPlan"]]
+        for stage in found:
+            found += stage.get("inputStages", [stage["inputStage"]] if "inputStage" in stage else [])
+        return " ".join(stage.get("indexName", stage["stage"]) for stage in found)
+
+    db.c.create_index([("a", 1), ("b", 1)])
+    db.c.create_index("p", partialFilterExpression={"p": {"$gt": 5}})
+    same(plan({"a": 1}), "FETCH a_1_b_1")
+    same(plan({"a": 1}, sort=[("b", -1)], limit=5), "FETCH a_1_b_1")
+    same(plan({}, sort=[("_id", -1)], limit=5), "FETCH _id_")
+    same(plan({}, sort=[("b", 1)], limit=5), "SORT COLLSCAN")
+    same(plan({"p": {"$gte": 6}}), "FETCH p_1")
+    same(plan({"p": {"$gte": 5}}), "COLLSCAN")
+    same(plan({"$or": [{"a": 1}, {"p": 7}]}), "FETCH OR a_1_b_1 p_1")
+    same(plan({"a": {"$gt": 1}, "p": 7}, hint="a_1_b_1"), "FETCH a_1_b_1")
+    fails(2, db.c.find_one, {}, hint="absent")
+    db.c.insert_one({"a": 1, "b": [1, 2]})
+    same(plan({"a": 1}, sort=[("b", -1)], limit=5), "SORT FETCH a_1_b_1")
 
 
 def check_transactions(client, other):
@@ -83,20 +104,23 @@ def check_bad_messages(node):
 def main():
     with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
         clients = [connect(node) for node in cluster.nodes]
-        for i, check in enumerate([*CHECKS, check_refusals]):
+        for i, check in enumerate([*CHECKS, check_refusals, check_plans]):
             check(clients[i % 3][check.__name__])
             assert check.__name__ in clients[0].list_database_names()
             clients[1].drop_database(check.__name__)
         same(clients[2].list_database_names(), [])
+        cluster_checks.start_expiry(clients[2].expiring)
+        cluster_checks.check_repeated_writes(clients)
+        cluster_checks.check_commits_elsewhere(clients)
+        cluster_checks.check_changed_definitions(clients)
+        cluster_checks.check_read_preferences(clients)
+        cluster_checks.check_sql(clients[0], cluster.nodes[1])
         check_transactions(clients[0], clients[1])
         check_concurrent_upserts(clients)
         check_bad_messages(cluster.nodes[0])
-        subprocess.run(["node", Path(__file__).with_name("drivers.mjs"), cluster.nodes[1].address], check=True)
-
-        cluster.nodes[0].kill()
-        cluster.nodes[0].start()
-        cluster.wait_healthy()
-        same(connect(cluster.nodes[0]).bank.accounts.distinct("n"), [3, 8])
+        hosts = ",".join(node.address for node in cluster.nodes)
+        subprocess.run(["node", Path(__file__).with_name("drivers.mjs"), hosts], check=True)
+        cluster_checks.check_expiry(clients[1].expiring)
 
         session = clients[2].start_session()  # a node stops cleanly with a transaction and a cursor open
         session.start_transaction()
@@ -107,6 +131,7 @@ def main():
         cluster.wait_healthy()
         cursor.close()
         session.end_session()
+        same(connect(cluster.nodes[2]).bank.accounts.distinct("n"), [3, 8])
 
 
 main()

@@ -175,5 +175,12 @@ def check_aggregation(db: Any) -> None:
     }}])), [{"count": [{"n": 3}], "page": [{"x": [20]}]}])
 
 
+def check_positional_projection(db: Any) -> None:
+    db.c.insert_one({"_id": 1, "a": [{"b": 1, "c": 2}, {"b": 3, "c": 4}], "d": {"e": [5, 6, 7]}})
+    same(db.c.find_one({"a.b": 3}, {"a.$": 1}), {"_id": 1, "a": [{"b": 3, "c": 4}]})
+    same(db.c.find_one({"a.b": 3}, {"a.c.$": 1}), {"_id": 1, "a": [{"c": 4}]})
+    same(db.c.find_one({"d.e": {"$gt": 5}}, {"d.e.$": 1, "_id": 0}), {"d": {"e": [6]}})
+
+
 CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
-          check_indexes_change_no_result, check_aggregation]
+          check_indexes_change_no_result, check_aggregation, check_positional_projection]

@@ -87,6 +87,7 @@ def run_mongo(node: Node, database: str, command: str) -> Outcome:
         with connection.makefile("rb") as stream:
             size, = struct.unpack("<i", stream.read(4))
             reply = bson.decode(stream.read(size - 4)[17:])
+    reply.pop("operationTime", None)
     error = reply.get("writeErrors", [reply])[0]
     if "code" in error:
         return Outcome(f"error {error['code']}", True, error["errmsg"])

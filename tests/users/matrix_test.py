@@ -105,6 +105,8 @@ SQL = {
                      "ALTER TABLE gone RENAME TO y", "ALTER TABLE gone SET SCHEMA public", "ANALYZE t",
                      "CREATE DATABASE cairn"], OWN),
     "SELECT * FROM cairn.entries('default')": READ,
+    "SELECT * FROM cairn.documents('cairn', 'absent')": READ,
+    "SELECT * FROM cairn.documents('other', 'absent')": CLUSTER_READ,
     **dict.fromkeys(["SELECT * FROM cairn.locks", "SELECT * FROM cairn.entries('bucket')", "TABLE other_entries"],
                     CLUSTER_READ),
     **dict.fromkeys(["DROP DATABASE gone", "CREATE ROLE root", "ALTER ROLE gone PASSWORD 'x'", "DROP ROLE gone",
@@ -117,7 +119,7 @@ MONGO = {name: users for users, names in [
     (LOGIN, "killCursors commitTransaction abortTransaction listDatabases"),
     (READ, "find getMore aggregate count distinct explain listIndexes listCollections"),
     (WRITE, "insert update delete findAndModify findandmodify"),
-    (OWN, "create drop dropDatabase renameCollection createIndexes dropIndexes deleteIndexes"),
+    (OWN, "create collMod drop dropDatabase renameCollection createIndexes dropIndexes deleteIndexes"),
 ] for name in names.split()}
 
 mistakes = []

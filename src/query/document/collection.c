@@ -1,8 +1,16 @@
 /* collection.c - the descriptors of collections: opening, creating, indexing and dropping.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
+#include "base/mem.h"
 #include "query/document/collection_internal.h"
 
-enum { DATABASE_NAME_MAX = 63, COLLECTION_NAME_MAX = 255, INDEX_FIELDS_MAX = 32 };
+enum {
+    DATABASE_NAME_MAX = 63,
+    COLLECTION_NAME_MAX = 255,
+    INDEX_FIELDS_MAX = 32,
+    CACHED_MAX = 4096,
+    CACHED_BYTES_MAX = 16 << 10
+};
 
 /* ---- keys ---- */
 
@@ -17,7 +25,7 @@ struct bytes stored_key_join(struct doc_context *context, struct bytes a, struct
 struct bytes stored_key(struct doc_context *context, const struct collection_index *index, enum index_space space,
                         struct bytes suffix)
 {
-    uint8_t prefix[10] = {'i', [9] = (uint8_t)space};
+    uint8_t prefix[STORED_PREFIX_BYTES] = {'i', [9] = (uint8_t)space};
     put_be64(prefix + 1, index->id);
     return stored_key_join(context, bytes_of(prefix, sizeof prefix), suffix);
 }
@@ -49,11 +57,78 @@ bool stored_each(struct doc_context *context, uint32_t table, struct data_range 
     return going;
 }
 
+/* ---- cached descriptors ---- */
+
+struct cached_descriptor {
+    uint32_t table;
+    uint64_t version;
+    hlc_t read_at;
+    size_t key_size, value_size;
+    uint8_t bytes[]; /* the key, then the value */
+};
+
+void collection_cache_clear(struct collection_cache *cache)
+{
+    uint64_t hash;
+    void *entry;
+    for (size_t at = 0; map_each(&cache->entries, &at, &hash, &entry);) mem_free(entry);
+    map_deinit(&cache->entries);
+    cache->entries = (struct map){0};
+}
+
+static void cache_keep(struct collection *collection, struct bytes key, const struct data_value *stored)
+{
+    struct collection_cache *cache = collection->context->cache;
+    if (cache == NULL || stored->version == DATA_OWN_VERSION || stored->value.n > CACHED_BYTES_MAX) return;
+    if (cache->entries.count >= CACHED_MAX) collection_cache_clear(cache);
+    struct cached_descriptor *entry = mem_alloc(sizeof *entry + key.n + stored->value.n);
+    *entry = (struct cached_descriptor){collection->table, stored->version, stored->read_at, key.n, stored->value.n};
+    memcpy(entry->bytes, key.p, key.n);
+    memcpy(entry->bytes + key.n, stored->value.p, stored->value.n);
+    mem_free(map_set(&cache->entries, hash64(key, 0), entry));
+}
+
+/* A descriptor must not be newer than what the statement reads, or it could name an index whose entries are not seen. */
+static bool cache_find(struct collection *collection, struct bytes key, struct data_value *out)
+{
+    struct doc_context *context = collection->context;
+    if (context->cache == NULL) return false;
+    const struct cached_descriptor *entry = map_get(&context->cache->entries, hash64(key, 0));
+    hlc_t snapshot = txn_snapshot_time(context->session);
+    if (entry == NULL || entry->table != collection->table ||
+        !bytes_equal(bytes_of(entry->bytes, entry->key_size), key) ||
+        entry->read_at < data_guarded_changed(data_of(context->session), entry->table) ||
+        (snapshot != 0 && snapshot < entry->version))
+        return false;
+    data_guard(context->session, entry->table, key, entry->version, entry->read_at);
+    data_see(context->session, entry->version);
+    *out = (struct data_value){.found = true, .value = bytes_of(entry->bytes + key.n, entry->value_size)};
+    return true;
+}
+
+bool collection_reads_newest(const struct collection *collection)
+{
+    return collection->is_cached && txn_snapshot_time(collection->context->session) == 0;
+}
+
 /* ---- descriptors ---- */
 
 static struct bytes descriptor_key(struct doc_context *context, const char *database, const char *name)
 {
-    return bytes_str(arena_printf(&context->arena, "c%s.%s", database, name));
+    struct bytes key = stored_key_join(context, BYTES_LIT("c"), bytes_str(database));
+    return stored_key_join(context, stored_key_join(context, key, BYTES_LIT(".")), bytes_str(name));
+}
+
+void collection_confirm_failure(struct collection *collection)
+{
+    struct doc_context *context = collection->context;
+    if (doc_ok(context) || context->status != ST_OK || !collection->is_cached) return;
+    struct bytes key = descriptor_key(context, collection->database, collection->name);
+    struct data_value stored;
+    struct error err;
+    enum status st = data_get(context->session, collection->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &err);
+    if (st != ST_OK) doc_clear_error(context);
+    doc_check_status(context, st, &err);
 }
 
 static struct collection_index parse_index(struct doc_context *context, uint64_t id, struct bson definition)
@@ -79,9 +154,13 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
     struct data_value stored;
     struct error err;
     if (!doc_ok(context)) return collection;
-    enum status st = data_get(context->session, table, &key, 1, DATA_NO_LOCK, writing ? DATA_VALIDATE : 0, &stored,
-                              &err);
-    if (!doc_check_status(context, st, &err) || !stored.found) return collection;
+    collection->is_cached = cache_find(collection, key, &stored);
+    if (!collection->is_cached) {
+        enum status st = data_get(context->session, table, &key, 1, DATA_NO_LOCK, writing ? DATA_VALIDATE : 0, &stored,
+                                  &err);
+        if (!doc_check_status(context, st, &err) || !stored.found) return collection;
+        cache_keep(collection, key, &stored);
+    }
     collection->exists = true;
     struct bson indexes = bson_get(doc_copy(context, (struct bson){BSON_DOCUMENT, stored.value}), "indexes");
     for (struct bson_field field = bson_fields(indexes); bson_next(&field);) {
@@ -110,6 +189,8 @@ static void save(struct collection *collection)
     struct error err;
     if (!doc_ok(context)) return;
     enum status st = data_get(context->session, collection->table, &key, 1, DATA_EXCLUSIVE, 0, &old, &err);
+    if (st == ST_OK && old.found && old.version != DATA_OWN_VERSION) /* only what exists is cached */
+        txn_changes_guarded(context->session, collection->table);
     if (st == ST_OK && collection->exists)
         st = data_put(context->session, collection->table, key, doc_end(&descriptor).data, &err);
     else if (st == ST_OK) st = data_delete(context->session, collection->table, key, &err);
@@ -158,10 +239,20 @@ struct doc_list collection_list(struct doc_context *context, uint32_t table, con
 
 /* ---- indexes ---- */
 
+static void check_expiry(struct doc_context *context, struct bson pattern, struct bson seconds)
+{
+    if (!bson_is_number(seconds) || !(bson_number(seconds) >= 0 && bson_number(seconds) <= INT32_MAX))
+        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "expireAfterSeconds must be a number from 0 to %d", INT32_MAX);
+    if (bson_count(pattern) != 1 || strcmp(bson_first(pattern).name, "_id") == 0)
+        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a TTL index has one field, which is not _id");
+}
+
 static struct bson check_definition(struct doc_context *context, struct bson given)
 {
-    struct bson pattern = bson_get(given, "key");
-    doc_check_fields(context, given, "an index", "key name unique sparse partialFilterExpression background v ns");
+    struct bson pattern = bson_get(given, "key"), expiry = bson_get(given, "expireAfterSeconds");
+    doc_check_fields(context, given, "an index",
+                     "key name unique sparse partialFilterExpression expireAfterSeconds background v ns");
+    if (expiry.type != BSON_MISSING) check_expiry(context, pattern, expiry);
     if (pattern.type != BSON_DOCUMENT || bson_count(pattern) == 0 || bson_count(pattern) > INDEX_FIELDS_MAX ||
         *bson_text(bson_get(given, "name")) == 0)
         doc_fail(context, DOC_CANNOT_CREATE_INDEX, "an index needs a name, and a key of 1 to %d fields",
@@ -175,6 +266,7 @@ static struct bson check_definition(struct doc_context *context, struct bson giv
     if (bson_is_true(bson_get(given, "unique"))) doc_put(&definition, "unique", bson_bool(true));
     if (bson_is_true(bson_get(given, "sparse"))) doc_put(&definition, "sparse", bson_bool(true));
     doc_put(&definition, "partialFilterExpression", bson_get(given, "partialFilterExpression"));
+    doc_put(&definition, "expireAfterSeconds", expiry);
     return doc_end(&definition);
 }
 
@@ -186,11 +278,12 @@ static bool is_new_index(struct collection *collection, const struct collection_
     for (size_t i = 0; i < collection->index_count; i++) {
         struct bson other = collection->indexes[i].definition, other_name = bson_get(other, "name");
         if (bson_compare(other, index->definition) == 0) return false;
+        other = doc_path_set(context, other, "expireAfterSeconds", bson_get(index->definition, "expireAfterSeconds"));
+        if (bson_compare(doc_path_set(context, other, "name", name), index->definition) == 0)
+            return doc_fail(context, DOC_INDEX_OPTIONS_CONFLICT,
+                            "Index already exists with a different name or expiry: %s", bson_text(other_name));
         if (bson_compare(other_name, name) == 0)
             return doc_fail(context, DOC_INDEX_KEY_CONFLICT, "A different index is already named %s", bson_text(name));
-        if (bson_compare(doc_path_set(context, other, "name", name), index->definition) == 0)
-            return doc_fail(context, DOC_INDEX_OPTIONS_CONFLICT, "Index already exists with a different name: %s",
-                            bson_text(other_name));
     }
     return collection->index_count < COLLECTION_INDEXES_MAX ||
            doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a collection has at most %d indexes", COLLECTION_INDEXES_MAX);
@@ -204,6 +297,14 @@ void collection_add_index(struct collection *collection, struct bson definition)
     collection->indexes[collection->index_count++] = index;
     save(collection);
     collection_build_index(collection, &index);
+}
+
+void collection_set_expiry(struct collection *collection, size_t position, struct bson seconds)
+{
+    struct collection_index *index = &collection->indexes[position];
+    check_expiry(collection->context, index->pattern, seconds);
+    index->definition = doc_path_set(collection->context, index->definition, "expireAfterSeconds", seconds);
+    save(collection);
 }
 
 void collection_drop_index(struct collection *collection, size_t position, struct doc_list *garbage)

@@ -2,11 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   keeps collections in one internal table; README.md has the format. Calls block, and run in the open
- *            transaction of the context's session, which must be at least REPEATABLE READ.
+ *            transaction of the context's session, which must be at least REPEATABLE READ if it writes.
  * Ownership: everything lives in the context's arena. */
 #ifndef CAIRN_QUERY_DOCUMENT_COLLECTION_H
 #define CAIRN_QUERY_DOCUMENT_COLLECTION_H
 
+#include "base/map.h"
 #include "query/document/language.h"
 
 #define DOCUMENT_TABLE "documents"
@@ -25,12 +26,21 @@ struct collection {
     struct doc_context *context;
     uint32_t table;
     const char *database, *name;
-    bool exists;
+    bool exists, is_cached;
+    const struct collection_index *hint;                     /* the only index that plans may use; NULL: any */
     struct collection_index indexes[COLLECTION_INDEXES_MAX]; /* the first is on _id, and holds the documents */
     size_t index_count;
 };
 
+/* A shard's copies of descriptors; zero is empty. A transaction that used an outdated one fails with ST_STALE. Clear the
+ * cache then, and run it again. */
+struct collection_cache {
+    struct map entries;
+};
+
 /* ---- collection.c ---- */
+
+void collection_cache_clear(struct collection_cache *cache);
 
 /* Never NULL. With `writing`, the commit fails if the collection or its indexes have changed meanwhile. */
 struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
@@ -39,6 +49,7 @@ void collection_create(struct collection *collection); /* unless it exists */
 /* Each entry's value is a document with the strings "database" and "name". A NULL database lists all. */
 struct doc_list collection_list(struct doc_context *context, uint32_t table, const char *database);
 void collection_add_index(struct collection *collection, struct bson definition); /* unless it has the same one */
+void collection_set_expiry(struct collection *collection, size_t position, struct bson seconds);
 /* These add what is no longer referred to to `garbage`. Give that to collection_purge after the commit. */
 void collection_drop_index(struct collection *collection, size_t position, struct doc_list *garbage);
 void collection_drop(struct collection *collection, struct doc_list *garbage);
@@ -49,11 +60,15 @@ void collection_rename(struct collection *from, struct collection *to);
 
 /* Checks a new document, and puts its _id first, making one if it has none. */
 struct bson collection_prepare(struct doc_context *context, struct bson document);
-/* Locks documents that were read, before they are changed. */
-void collection_lock(struct collection *collection, struct doc_list documents);
 /* Inserts, replaces or deletes: `before` or `after` may be missing. A duplicate is found before anything is written.
  * With `deferred` it is found only by the commit, which saves a round trip but does not tell which key it was. */
 void collection_write(struct collection *collection, struct bson before, struct bson after, bool deferred);
+/* Deletes up to `limit` documents for each TTL index. Returns whether there may be more. */
+bool collection_expire(struct collection *collection, size_t limit);
+
+/* ---- collection_plan.c ---- */
+
+void collection_hint(struct collection *collection, struct bson hint); /* an index's name or pattern; may be missing */
 
 /* ---- collection_scan.c ---- */
 
@@ -61,10 +76,16 @@ void collection_write(struct collection *collection, struct bson before, struct 
  * If `after` is not missing, the scan starts after that _id. */
 void collection_scan(struct collection *collection, const struct filter *filter, struct bson after,
                      bool (*visit)(void *ctx, struct bson document), void *ctx);
-/* Copies of the first `limit` matching documents (0: all) in a checked sort order, which may be missing. */
-struct doc_list collection_find(struct collection *collection, const struct filter *filter, struct bson order,
-                                size_t limit);
-const struct collection_index *collection_plan(struct collection *collection,
-                                               const struct filter *filter); /* or NULL */
+
+struct selection {
+    const struct filter *filter;
+    struct bson order;  /* checked by sort_check; may be missing */
+    size_t skip, limit; /* limit 0: all */
+    bool locks;         /* the documents are about to be changed */
+};
+/* Copies of the selected documents. */
+struct doc_list collection_find(struct collection *collection, struct selection selection);
+/* The definitions of the indexes that collection_find would read, and whether it would sort. */
+struct doc_list collection_explain(struct collection *collection, struct selection selection, bool *out_sorts);
 
 #endif

@@ -1,101 +1,43 @@
-/* collection_scan.c - chooses an index for a filter, and reads the documents that match.
+/* collection_scan.c - reads the documents that match a filter, by the plan of collection_plan.c.
  * SPDX-License-Identifier: Apache-2.0
  *
  * An index only narrows the candidates; the whole filter is applied to each of them. */
 #include "query/document/collection_internal.h"
 
-enum { BOUND_BYTES_MAX = 4096, FETCH_BATCH = 64, PRUNE_SLACK = 64 };
+enum { FETCH_BATCH = 64, PRUNE_SLACK = 64 };
 
-/* ---- planning ---- */
-
-struct bounds {
-    const char *path;
-    bool allows_null;
-    const struct filter *equal, *among, *low, *high;
+struct scan {
+    struct collection *collection;
+    const struct filter *filter;
+    bool (*visit)(void *ctx, struct bson document);
+    void *ctx;
+    size_t expected;      /* how many documents `visit` is likely to take; 0: many */
+    struct bytes after;   /* the key of the _id after which to start; empty: at the beginning */
+    bool wants_locks;     /* the caller will lock what it gets */
+    bool has_locked;      /* the scan has done that itself */
+    struct doc_list keys; /* of candidate documents */
 };
 
-struct plan {
-    const struct collection_index *index; /* NULL: read every document */
-    struct bytes prefix;                  /* of the leading fields that have one value */
-    struct bounds next;                   /* on the field after those */
-    bool is_whole_key; /* the prefix, or each value of next.among after it, is a key of a unique index */
-    unsigned score;
-};
-
-static bool can_bound(const struct bounds *bounds, struct bson value)
-{
-    if (value.type == BSON_NULL) return bounds->allows_null;
-    return value.type != BSON_ARRAY && value.type != BSON_REGEX && value.type != BSON_UNDEFINED &&
-           value.type != BSON_MIN_KEY && value.type != BSON_MAX_KEY && value.data.n <= BOUND_BYTES_MAX;
-}
-
-static void note_condition(void *ctx, const struct filter *condition)
-{
-    struct bounds *bounds = ctx;
-    if (condition->path == NULL || strcmp(condition->path, bounds->path) != 0) return;
-    if (condition->kind == FILTER_IN) {
-        for (size_t i = 0; i < condition->set.count; i++)
-            if (!can_bound(bounds, condition->set.entries[i].value)) return;
-        bounds->among = condition;
-    }
-    if (!can_bound(bounds, condition->operand)) return;
-    if (condition->kind == FILTER_EQ) bounds->equal = condition;
-    if (condition->kind == FILTER_GT || condition->kind == FILTER_GTE) bounds->low = condition;
-    if (condition->kind == FILTER_LT || condition->kind == FILTER_LTE) bounds->high = condition;
-}
-
-static struct plan plan_index(struct collection *collection, const struct collection_index *index,
-                              const struct filter *filter)
-{
-    struct doc_context *context = collection->context;
-    struct plan plan = {index, stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""))};
-    bool is_id = index == collection->indexes;
-    plan.is_whole_key = is_id || index->unique;
-    for (struct bson_field field = bson_fields(index->pattern); bson_next(&field);) {
-        struct bounds bounds = {field.name, is_id};
-        filter_each_conjunct(filter, note_condition, &bounds);
-        if (bounds.equal == NULL || plan.prefix.n > DATA_KEY_MAX / 2) {
-            plan.next = bounds;
-            plan.score += bounds.among != NULL ? 3 : (bounds.low != NULL) + (bounds.high != NULL);
-            plan.is_whole_key &= bounds.among != NULL && field.rest.n == 0;
-            break;
-        }
-        plan.prefix = stored_key_join(context, plan.prefix, doc_key(context, bounds.equal->operand));
-        plan.score += 4;
-    }
-    if (plan.is_whole_key) plan.score += 1000;
-    return plan;
-}
-
-static struct plan choose_plan(struct collection *collection, const struct filter *filter)
-{
-    struct plan best = {0};
-    for (size_t i = 0; i < collection->index_count; i++) {
-        if (collection->indexes[i].partial != NULL) continue;
-        struct plan plan = plan_index(collection, &collection->indexes[i], filter);
-        if (plan.score > best.score) best = plan;
-    }
-    return best;
-}
-
-const struct collection_index *collection_plan(struct collection *collection, const struct filter *filter)
-{
-    return choose_plan(collection, filter).index;
-}
+/* ---- ranges ---- */
 
 static bool stop_at_once(void *ctx, const struct data_row *row) { return false; }
 
+/* Whether some document has several entries in the index. */
+static bool is_multikey(struct collection *collection, const struct collection_index *index)
+{
+    struct doc_context *context = collection->context;
+    struct data_range marks = stored_range(context, stored_key(context, index, INDEX_MULTIKEY_MARKS, BYTES_LIT("")));
+    return index != collection->indexes &&
+           !stored_each(context, collection->table, marks, DATA_KEYS_ONLY, stop_at_once, NULL);
+}
+
 /* Both ends are included. With arrays, two bounds may be met by different elements, so only one can be used. */
-static struct data_range plan_range(struct collection *collection, const struct plan *plan)
+static struct data_range plan_range(struct collection *collection, const struct index_plan *plan, bool may_be_multikey)
 {
     struct doc_context *context = collection->context;
     const struct filter *low = plan->next.low, *high = plan->next.high;
     if (low == NULL && high == NULL) return stored_range(context, plan->prefix);
-    if (low != NULL && high != NULL && plan->index != collection->indexes) {
-        struct bytes marks = stored_key(context, plan->index, INDEX_MULTIKEY_MARKS, BYTES_LIT(""));
-        if (!stored_each(context, collection->table, stored_range(context, marks), DATA_KEYS_ONLY, stop_at_once, NULL))
-            high = NULL;
-    }
+    if (low != NULL && high != NULL && may_be_multikey && is_multikey(collection, plan->index)) high = NULL;
     uint8_t rank = bson_rank((low != NULL ? low : high)->operand), next_rank = rank + 1;
     struct bytes from = low != NULL ? doc_key(context, low->operand) : bytes_of(&rank, 1);
     struct bytes to = high != NULL ? stored_range(context, doc_key(context, high->operand)).hi
@@ -104,16 +46,7 @@ static struct data_range plan_range(struct collection *collection, const struct 
                                stored_key_join(context, plan->prefix, to)};
 }
 
-/* ---- reading ---- */
-
-struct scan {
-    struct collection *collection;
-    const struct filter *filter;
-    bool (*visit)(void *ctx, struct bson document);
-    void *ctx;
-    struct bytes from;    /* the least key of a document that is wanted */
-    struct doc_list keys; /* of candidate documents */
-};
+/* ---- reading documents ---- */
 
 static bool offer_document(void *ctx, const struct data_row *row)
 {
@@ -122,17 +55,8 @@ static bool offer_document(void *ctx, const struct data_row *row)
     return !filter_match(scan->collection->context, scan->filter, document, NULL) || scan->visit(scan->ctx, document);
 }
 
-static bool add_candidate(void *ctx, const struct data_row *entry)
-{
-    struct scan *scan = ctx;
-    struct doc_context *context = scan->collection->context;
-    struct bytes key = stored_key(context, scan->collection->indexes, INDEX_ENTRIES, entry->value);
-    if (bytes_compare(key, scan->from) >= 0) doc_list_add(context, &scan->keys, BSON_NONE)->key = key;
-    return true;
-}
-
-/* Visitors do not read through the session, so the values stay valid. */
-static void fetch(struct scan *scan, struct doc_list list, bool (*visit)(void *ctx, const struct data_row *row))
+/* Returns false if `visit` did, or after an error. Visitors do not read through the session, so the values stay valid. */
+static bool fetch(struct scan *scan, struct doc_list list, bool (*visit)(void *ctx, const struct data_row *row))
 {
     struct doc_context *context = scan->collection->context;
     struct bytes keys[FETCH_BATCH];
@@ -143,109 +67,243 @@ static void fetch(struct scan *scan, struct doc_list list, bool (*visit)(void *c
         for (; count < FETCH_BATCH && done < list.count; count++, done++) keys[count] = list.entries[done].key;
         enum status st = data_get(context->session, scan->collection->table, keys, count, DATA_NO_LOCK, 0, values,
                                   &err);
-        if (!doc_check_status(context, st, &err)) return;
+        if (!doc_check_status(context, st, &err)) return false;
         for (size_t i = 0; i < count; i++)
-            if (values[i].found && !visit(scan, &(struct data_row){keys[i], values[i].value})) return;
+            if (values[i].found && !visit(scan, &(struct data_row){keys[i], values[i].value})) return false;
     }
+    return doc_ok(context);
 }
 
-static void find_candidates(struct scan *scan, const struct plan *plan)
+/* A statement on one _id needs no snapshot, and can lock as it reads. */
+static void read_by_id(struct scan *scan, struct bytes key)
+{
+    struct doc_context *context = scan->collection->context;
+    bool newest = collection_reads_newest(scan->collection);
+    struct data_value found;
+    struct error err;
+    scan->has_locked = newest && scan->wants_locks;
+    enum status st = data_get(context->session, scan->collection->table, &key, 1,
+                              scan->has_locked ? DATA_EXCLUSIVE : DATA_NO_LOCK, newest ? DATA_LATEST : 0, &found, &err);
+    if (doc_check_status(context, st, &err) && found.found) offer_document(scan, &(struct data_row){key, found.value});
+}
+
+/* Visits the documents of a range in its order, a page at a time. No document may have two entries in it. */
+static void read_in_index_order(struct scan *scan, const struct collection_index *index, struct data_range range,
+                                unsigned flags)
+{
+    struct collection *collection = scan->collection;
+    struct doc_context *context = collection->context;
+    if (!doc_ok(context) || bytes_compare(range.lo, range.hi) >= 0) return;
+    struct data_cursor *cursor = data_scan(context->session, collection->table, range, flags,
+                                           scan->expected != 0 ? scan->expected : 128);
+    const struct data_row *rows = NULL;
+    struct error err;
+    bool going = true;
+    for (size_t count = 1; going && count != 0;) {
+        struct doc_context page = {0}; /* only its arena is used */
+        struct doc_list keys = {0};
+        going = doc_check_status(context, data_next(cursor, &rows, &count, &err), &err);
+        for (size_t i = 0; going && i < count; i++) {
+            if (index == collection->indexes) going = offer_document(scan, &rows[i]) && doc_poll(context);
+            else
+                doc_list_add(&page, &keys, BSON_NONE)->key = stored_key(&page, collection->indexes, INDEX_ENTRIES,
+                                                                        rows[i].value);
+        }
+        going = going && fetch(scan, keys, offer_document);
+        arena_deinit(&page.arena);
+    }
+    data_cursor_close(cursor);
+}
+
+/* ---- gathering candidates, to read them in the order of _id ---- */
+
+static void add_candidate(struct scan *scan, struct bytes id_key)
+{
+    struct doc_context *context = scan->collection->context;
+    if (bytes_compare(id_key, scan->after) <= 0) return;
+    doc_list_add(context, &scan->keys, BSON_NONE)->key = stored_key(context, scan->collection->indexes, INDEX_ENTRIES,
+                                                                    id_key);
+}
+
+static bool add_by_entry(void *scan, const struct data_row *entry)
+{
+    add_candidate(scan, entry->value);
+    return true;
+}
+
+static bool add_by_key(void *scan, const struct data_row *document)
+{
+    add_candidate(scan, bytes_of(document->key.p + STORED_PREFIX_BYTES, document->key.n - STORED_PREFIX_BYTES));
+    return true;
+}
+
+static void gather(struct scan *scan, const struct index_plan *plan)
 {
     struct collection *collection = scan->collection;
     struct doc_context *context = collection->context;
     const struct filter *among = plan->next.among;
     bool is_id = plan->index == collection->indexes;
-    struct doc_list prefixes = {0};
-    for (size_t i = 0; i < (among != NULL ? among->set.count : 1); i++) {
+    struct doc_list unique_keys = {0};
+    for (size_t i = 0; i < (among != NULL ? among->set.count : 1) && doc_poll(context); i++) {
         struct bytes key = among != NULL ? stored_key_join(context, plan->prefix, among->set.entries[i].key)
                                          : plan->prefix;
-        if (!is_id || bytes_compare(key, scan->from) >= 0) doc_list_add(context, &prefixes, BSON_NONE)->key = key;
-    }
-    if (is_id) {
-        scan->keys = prefixes;
-    } else if (plan->is_whole_key) {
-        fetch(scan, prefixes, add_candidate);
-    } else {
-        for (size_t i = 0; i < prefixes.count; i++) {
-            struct data_range range = among != NULL ? stored_range(context, prefixes.entries[i].key)
-                                                    : plan_range(collection, plan);
-            if (bytes_compare(range.lo, range.hi) < 0)
-                stored_each(context, collection->table, range, 0, add_candidate, scan);
+        if (plan->is_whole_key) {
+            if (is_id) add_by_key(scan, &(struct data_row){key});
+            else doc_list_add(context, &unique_keys, BSON_NONE)->key = key;
+            continue;
         }
+        struct data_range range = among != NULL ? stored_range(context, key) : plan_range(collection, plan, true);
+        if (bytes_compare(range.lo, range.hi) < 0)
+            stored_each(context, collection->table, range, is_id ? DATA_KEYS_ONLY : 0,
+                        is_id ? add_by_key : add_by_entry, scan);
     }
-    doc_list_unique(&scan->keys);
+    fetch(scan, unique_keys, add_by_entry);
+}
+
+/* A range of the index on _id, or of equal keys of another index, is already in the order of _id. */
+static bool is_in_id_order(const struct collection *collection, const struct index_plan *plan)
+{
+    return !plan->is_whole_key && (plan->index == collection->indexes || plan->next.path == NULL);
+}
+
+static void read_in_id_order(struct scan *scan, struct index_plan plan)
+{
+    struct collection *collection = scan->collection;
+    struct doc_context *context = collection->context;
+    const struct filter *branches = plan.index == NULL ? plan_union(collection, scan->filter) : NULL;
+    if (plan.index == NULL)
+        plan = (struct index_plan){collection->indexes,
+                                   stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT(""))};
+    if (plan.index == collection->indexes && plan.is_whole_key && plan.next.among == NULL && scan->after.n == 0) {
+        read_by_id(scan, plan.prefix);
+    } else if (branches == NULL && is_in_id_order(collection, &plan)) {
+        struct data_range range = plan_range(collection, &plan, false);
+        if (scan->after.n != 0) {
+            struct bytes next = stored_range(context, stored_key_join(context, plan.prefix, scan->after)).hi;
+            if (bytes_compare(range.lo, next) < 0) range.lo = next;
+        }
+        read_in_index_order(scan, plan.index, range, 0);
+    } else {
+        if (branches == NULL) gather(scan, &plan);
+        for (const struct filter *branch = branches != NULL ? branches->children : NULL;
+             branch != NULL && doc_poll(context); branch = branch->next) {
+            plan = plan_choose(collection, branch, BSON_NONE);
+            if (plan.index != NULL) gather(scan, &plan);
+        }
+        doc_list_unique(&scan->keys);
+        fetch(scan, scan->keys, offer_document);
+    }
 }
 
 void collection_scan(struct collection *collection, const struct filter *filter, struct bson after,
                      bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
-    struct doc_context *context = collection->context;
-    if (!collection->exists || !doc_ok(context)) return;
-    struct plan plan = choose_plan(collection, filter);
-    struct data_range all = stored_range(context,
-                                         stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT("")));
-    struct scan scan = {collection, filter, visit, ctx, all.lo};
-    if (after.type != BSON_MISSING)
-        scan.from = stored_range(context, stored_key_join(context, all.lo, doc_key(context, after))).hi;
-    if (plan.index != NULL && (plan.index != collection->indexes || plan.is_whole_key)) {
-        find_candidates(&scan, &plan);
-        fetch(&scan, scan.keys, offer_document);
-        return;
-    }
-    struct data_range range = plan.index != NULL ? plan_range(collection, &plan) : all;
-    if (bytes_compare(range.lo, scan.from) < 0) range.lo = scan.from;
-    if (bytes_compare(range.lo, range.hi) < 0) stored_each(context, collection->table, range, 0, offer_document, &scan);
+    if (!collection->exists || !doc_ok(collection->context)) return;
+    struct scan scan = {collection, filter, visit, ctx};
+    if (after.type != BSON_MISSING) scan.after = doc_key(collection->context, after);
+    read_in_id_order(&scan, plan_choose(collection, filter, BSON_NONE));
 }
 
-/* ---- collecting ---- */
+/* ---- selecting ---- */
 
 struct collector {
     struct doc_context *context;
-    struct bson order;
-    size_t limit;
+    struct bson order; /* missing: documents arrive in the order in which they are wanted */
+    size_t skip, limit;
     struct doc_context kept; /* only its arena is used: it holds `found`, and is replaced when that is pruned */
     struct doc_list found;
 };
 
-static void keep(struct doc_context *context, struct doc_list *list, struct bson document, struct bytes key)
-{
-    doc_list_add(context, list, doc_copy(context, document))->key = stored_key_join(context, key, BYTES_LIT(""));
-}
-
-/* Copies the best documents into another context. */
-static struct doc_list take_best(struct collector *collector, struct doc_context *into)
+/* Copies some of the documents, in order, into another context. */
+static struct doc_list take_best(struct collector *collector, size_t first, struct doc_context *into)
 {
     struct doc_list best = {0};
+    size_t end = collector->limit != 0 ? collector->skip + collector->limit : SIZE_MAX;
     doc_list_sort(&collector->found);
-    for (size_t i = 0; i < collector->found.count && (collector->limit == 0 || i < collector->limit); i++)
-        keep(into, &best, collector->found.entries[i].value, collector->found.entries[i].key);
+    for (size_t i = first; i < MIN(collector->found.count, end); i++) {
+        const struct doc_entry *entry = &collector->found.entries[i];
+        doc_list_add(into, &best, doc_copy(into, entry->value))->key = stored_key_join(into, entry->key, BYTES_LIT(""));
+    }
     arena_deinit(&collector->kept.arena);
     return best;
 }
 
-static bool collect(void *ctx, struct bson document)
+static bool collect_in_order(void *ctx, struct bson document)
 {
     struct collector *collector = ctx;
-    struct doc_context *context = collector->context;
+    if (collector->skip != 0) collector->skip--;
+    else doc_list_add(collector->context, &collector->found, doc_copy(collector->context, document));
+    return collector->limit == 0 || collector->found.count < collector->limit;
+}
+
+static bool collect_to_sort(void *ctx, struct bson document)
+{
+    struct collector *collector = ctx;
+    struct doc_context *context = collector->context, *kept = &collector->kept;
     struct arena_mark mark = arena_mark(&context->arena);
-    keep(&collector->kept, &collector->found, document, sort_key(context, collector->order, document));
+    struct bytes key = stored_key_join(kept, sort_key(context, collector->order, document), BYTES_LIT(""));
+    doc_list_add(kept, &collector->found, doc_copy(kept, document))->key = key;
     arena_release(&context->arena, mark);
-    if (!doc_poll(&collector->kept)) return doc_fail(context, collector->kept.code, "%s", collector->kept.message);
-    if (collector->limit == 0) return true;
-    if (collector->order.type == BSON_MISSING) return collector->found.count < collector->limit;
-    if (collector->found.count / 2 >= collector->limit + PRUNE_SLACK) {
+    if (!doc_poll(kept)) return doc_fail(context, kept->code, "%s", kept->message);
+    if (collector->limit != 0 && collector->found.count / 2 >= collector->skip + collector->limit + PRUNE_SLACK) {
         struct doc_context smaller = {0};
-        collector->found = take_best(collector, &smaller);
-        collector->kept.arena = smaller.arena;
+        collector->found = take_best(collector, 0, &smaller);
+        kept->arena = smaller.arena;
     }
     return true;
 }
 
-struct doc_list collection_find(struct collection *collection, const struct filter *filter, struct bson order,
-                                size_t limit)
+/* With a limit, a range of an index is read in its own order, and no further than needed. That takes an index in which
+ * no document has two entries. */
+static struct index_plan plan_selection(struct collection *collection, const struct selection *selection,
+                                        bool *out_in_index_order)
 {
-    struct collector collector = {collection->context, bson_count(order) != 0 ? order : BSON_NONE, limit};
-    collection_scan(collection, filter, BSON_NONE, collect, &collector);
-    if (!doc_ok(collection->context)) collector.found.count = 0;
-    return take_best(&collector, collection->context);
+    bool sorts = bson_count(selection->order) != 0;
+    struct index_plan plan = plan_choose(collection, selection->filter,
+                                         selection->limit != 0 ? selection->order : BSON_NONE);
+    bool is_range = plan.index != NULL && !plan.is_whole_key && plan.next.among == NULL;
+    *out_in_index_order = selection->limit != 0 && (sorts ? plan.gives_order : is_range) &&
+                          (plan.next.path == NULL || !is_multikey(collection, plan.index));
+    if (plan.gives_order && !*out_in_index_order) return plan_choose(collection, selection->filter, BSON_NONE);
+    return plan;
+}
+
+struct doc_list collection_find(struct collection *collection, struct selection selection)
+{
+    struct doc_context *context = collection->context;
+    if (!collection->exists || !doc_ok(context)) return (struct doc_list){0};
+    bool in_index_order = false;
+    struct index_plan plan = plan_selection(collection, &selection, &in_index_order);
+    bool sorts = bson_count(selection.order) != 0 && !in_index_order;
+    struct collector collector = {context, sorts ? selection.order : BSON_NONE, selection.skip, selection.limit};
+    struct scan scan = {collection,
+                        selection.filter,
+                        sorts ? collect_to_sort : collect_in_order,
+                        &collector,
+                        .expected = sorts || selection.limit == 0 ? 0 : selection.skip + selection.limit,
+                        .wants_locks = selection.locks};
+    if (in_index_order)
+        read_in_index_order(&scan, plan.index, plan_range(collection, &plan, false),
+                            bson_number(bson_first(selection.order).value) < 0 ? DATA_REVERSE : 0);
+    else read_in_id_order(&scan, plan);
+    if (!doc_ok(context)) collector.found.count = 0;
+    struct doc_list found = sorts ? take_best(&collector, selection.skip, context) : collector.found;
+    if (selection.locks && !scan.has_locked) collection_lock(collection, found);
+    return found;
+}
+
+struct doc_list collection_explain(struct collection *collection, struct selection selection, bool *out_sorts)
+{
+    struct doc_list definitions = {0};
+    bool in_index_order = false;
+    struct index_plan plan = plan_selection(collection, &selection, &in_index_order);
+    const struct filter *branches = plan.index == NULL ? plan_union(collection, selection.filter) : NULL;
+    if (plan.index != NULL) doc_list_add(collection->context, &definitions, plan.index->definition);
+    for (const struct filter *branch = branches != NULL ? branches->children : NULL; branch != NULL;
+         branch = branch->next) {
+        plan = plan_choose(collection, branch, BSON_NONE);
+        if (plan.index != NULL) doc_list_add(collection->context, &definitions, plan.index->definition);
+    }
+    *out_sorts = bson_count(selection.order) != 0 && !in_index_order;
+    return definitions;
 }

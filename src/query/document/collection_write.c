@@ -154,7 +154,8 @@ static void check_unique(struct collection *collection, struct key_writes writes
     for (size_t i = 0; i < writes.count; i++)
         if (writes.items[i].unique_in != NULL) keys[count++] = writes.items[i].key;
     if (count == 0) return;
-    enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE, 0, found, &err);
+    enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE,
+                              collection_reads_newest(collection) ? DATA_LATEST : 0, found, &err);
     doc_check_status(context, st, &err);
     for (size_t i = 0; i < writes.count && doc_ok(context); i++)
         if (writes.items[i].unique_in != NULL && found++->found) fail_duplicate(collection, &writes.items[i]);
@@ -190,6 +191,7 @@ void collection_write(struct collection *collection, struct bson before, struct 
                                  before.type == BSON_MISSING ? collection->indexes : NULL, doc_of(context, "_id", id)});
     for (size_t i = 1; i < collection->index_count; i++)
         add_index_writes(context, &collection->indexes[i], before, after, id_key, &writes);
+    collection_confirm_failure(collection);
     perform(collection, writes, deferred);
 }
 
@@ -207,6 +209,29 @@ void collection_lock(struct collection *collection, struct doc_list documents)
         enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE, 0, found, &err);
         doc_check_status(context, st, &err);
     }
+}
+
+bool collection_expire(struct collection *collection, size_t limit)
+{
+    struct doc_context *context = collection->context;
+    bool has_more = false;
+    for (size_t i = 1; i < collection->index_count && doc_poll(context); i++) {
+        const struct collection_index *index = &collection->indexes[i];
+        struct bson seconds = bson_get(index->definition, "expireAfterSeconds");
+        if (seconds.type == BSON_MISSING) continue;
+        struct bson cutoff = doc_wide(context, BSON_DATE,
+                                      (int64_t)context->now_ms - (int64_t)bson_number(seconds) * 1000);
+        struct doc_builder both = doc_begin(context, BSON_ARRAY);
+        doc_put(&both, "", doc_of(context, bson_first(index->pattern).name, doc_of(context, "$lte", cutoff)));
+        doc_put(&both, "", bson_get(index->definition, "partialFilterExpression"));
+        const struct filter *filter = filter_parse(context, doc_of(context, "$and", doc_end(&both)));
+        collection->hint = index;
+        struct doc_list found = collection_find(collection, (struct selection){filter, .limit = limit, .locks = true});
+        for (size_t k = 0; k < found.count; k++) collection_write(collection, found.entries[k].value, BSON_NONE, false);
+        has_more |= found.count == limit;
+    }
+    collection->hint = NULL;
+    return has_more;
 }
 
 struct index_build {

@@ -37,6 +37,8 @@ static enum doc_code code_of_status(enum status st)
     case ST_DEADLOCK:
     case ST_LOCKED:
     case ST_TOO_OLD: return DOC_WRITE_CONFLICT;
+    case ST_STOPPED: return DOC_SHUTTING_DOWN;
+    case ST_UNAVAILABLE: return DOC_UNAVAILABLE;
     case ST_TIMEOUT: return DOC_TIME_EXPIRED;
     case ST_OUTCOME_UNKNOWN: return DOC_OUTCOME_UNKNOWN;
     case ST_EXISTS: return DOC_DUPLICATE_KEY;
@@ -51,6 +53,12 @@ bool doc_check_status(struct doc_context *context, enum status st, const struct 
     if (st == ST_OK) return true;
     if (doc_ok(context)) context->status = st;
     return doc_fail(context, code_of_status(st), "%s", err->text);
+}
+
+enum status doc_status(const struct doc_context *context, struct error *err)
+{
+    if (doc_ok(context)) return ST_OK;
+    return error_set(err, context->status != ST_OK ? context->status : ST_INVALID, "%s", context->message);
 }
 
 void doc_clear_error(struct doc_context *context)
@@ -91,6 +99,10 @@ const char *doc_code_name(enum doc_code code)
     case DOC_NOT_IMPLEMENTED: return "NotImplemented";
     case DOC_NO_SUCH_TRANSACTION: return "NoSuchTransaction";
     case DOC_NOT_IN_TRANSACTION: return "OperationNotSupportedInTransaction";
+    case DOC_SHUTTING_DOWN: return "ShutdownInProgress";
+    case DOC_TRANSACTION_TOO_OLD: return "TransactionTooOld";
+    case DOC_CONVERSION_FAILURE: return "ConversionFailure";
+    case DOC_UNAVAILABLE: return "ExceededTimeLimit";
     case DOC_TOO_LARGE: return "BSONObjectTooLarge";
     case DOC_DUPLICATE_KEY: return "DuplicateKey";
     default: return "InternalError";
@@ -103,6 +115,7 @@ bool doc_poll(struct doc_context *context)
     if (context->arena.bytes > DOC_MEMORY_BYTES_MAX)
         return doc_fail(context, DOC_MEMORY_EXCEEDED, "the command needs more than %d MiB of memory",
                         DOC_MEMORY_BYTES_MAX >> 20);
+    if (context->caller != NULL) doc_check_status(context, data_yield(context->caller, &err), &err);
     return doc_ok(context) &&
            (context->session == NULL || doc_check_status(context, data_yield(context->session, &err), &err));
 }

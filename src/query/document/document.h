@@ -37,20 +37,30 @@ enum doc_code {
     DOC_INVALID_NAMESPACE = 73,
     DOC_INDEX_OPTIONS_CONFLICT = 85,
     DOC_INDEX_KEY_CONFLICT = 86,
+    DOC_SHUTTING_DOWN = 91,
     DOC_OPERATION_FAILED = 96,
     DOC_WRITE_CONFLICT = 112,
     DOC_MEMORY_EXCEEDED = 146,
     DOC_PARALLEL_ARRAYS = 171,
+    DOC_TRANSACTION_TOO_OLD = 225,
     DOC_NOT_IMPLEMENTED = 238,
+    DOC_CONVERSION_FAILURE = 241,
     DOC_NO_SUCH_TRANSACTION = 251,
+    DOC_UNAVAILABLE = 262,
     DOC_NOT_IN_TRANSACTION = 263,
     DOC_TOO_LARGE = 10334,
     DOC_DUPLICATE_KEY = 11000,
 };
 
+struct collection_cache;
+struct variable;
+
 struct doc_context {
     struct arena arena;
-    struct data_session *session; /* NULL where nothing is stored, as in a fuzz target */
+    struct data_session *session;     /* NULL where nothing is stored, as in a fuzz target */
+    struct data_session *caller;      /* another session whose cancel and deadline apply too; may be NULL */
+    struct collection_cache *cache;   /* set only if the transaction is one statement that can be run again */
+    const struct variable *variables; /* of the $lookup stages that are running */
     uint64_t now_ms;
     enum doc_code code; /* 0: no error */
     enum status status; /* of the data API, if the error came from there */
@@ -64,6 +74,7 @@ bool doc_fail(struct doc_context *context, enum doc_code code, const char *forma
     __attribute__((format(printf, 3, 4)));
 bool doc_unsupported(struct doc_context *context, const char *kind, const char *name);
 bool doc_check_status(struct doc_context *context, enum status st, const struct error *err); /* unless st is ST_OK */
+enum status doc_status(const struct doc_context *context, struct error *err); /* the error, for txn_run */
 void doc_clear_error(struct doc_context *context);
 const char *doc_code_name(enum doc_code code);
 /* Lets other fibers run, and checks the memory limit and the deadline. Returns doc_ok. */

@@ -3,34 +3,7 @@
 #include <math.h>
 #include <time.h>
 
-#include "query/document/language.h"
-
-struct call {
-    struct doc_context *context;
-    const char *name;
-    struct bson operand, root;
-    const struct variable *variables;
-    struct doc_list arguments; /* evaluated, unless the operator is lazy */
-};
-
-static struct bson run(const struct call *call, struct bson expression)
-{
-    return expression_run(call->context, expression, call->root, call->variables);
-}
-
-static struct bson argument(const struct call *call, size_t index)
-{
-    return index < call->arguments.count ? call->arguments.entries[index].value : BSON_NONE;
-}
-
-static bool is(const struct call *call, const char *names) { return doc_name_in(call->name, names); }
-
-static struct bson mismatch(const struct call *call, struct bson value)
-{
-    doc_fail(call->context, DOC_TYPE_MISMATCH, "%s does not accept a value of type %s", call->name,
-             bson_type_name(value.type));
-    return BSON_NULL_VALUE;
-}
+#include "query/document/expression_internal.h"
 
 /* ---- accumulators ---- */
 
@@ -45,6 +18,19 @@ static struct bson sum(struct doc_context *context, struct doc_list values, bool
     }
     if (!average) return total;
     return count != 0 ? doc_double(context, (double)bson_number(total) / (double)count) : BSON_NULL_VALUE;
+}
+
+/* Welford's method, which does not lose the differences between large numbers. */
+static struct bson deviation(struct doc_context *context, struct doc_list values, bool of_sample)
+{
+    double count = 0, mean = 0, squares = 0;
+    for (size_t i = 0; i < values.count; i++) {
+        if (!bson_is_number(values.entries[i].value)) continue;
+        double number = (double)bson_number(values.entries[i].value), difference = number - mean;
+        mean += difference / ++count;
+        squares += difference * (number - mean);
+    }
+    return count > of_sample ? doc_double(context, sqrt(squares / (count - of_sample))) : BSON_NULL_VALUE;
 }
 
 static struct bson merge_objects(struct doc_context *context, struct doc_list values)
@@ -71,6 +57,8 @@ static struct bson merge_objects(struct doc_context *context, struct doc_list va
 struct bson expression_accumulate(struct doc_context *context, const char *accumulator, struct doc_list values)
 {
     if (doc_name_in(accumulator, "$sum $avg")) return sum(context, values, accumulator[1] == 'a');
+    if (doc_name_in(accumulator, "$stdDevPop $stdDevSamp"))
+        return deviation(context, values, strcmp(accumulator, "$stdDevSamp") == 0);
     if (strcmp(accumulator, "$count") == 0) return doc_integer(context, (int64_t)values.count);
     if (strcmp(accumulator, "$push") == 0) return doc_array_of(context, values);
     if (strcmp(accumulator, "$addToSet") == 0) return doc_array_of(context, doc_set_of(context, values));
@@ -87,7 +75,7 @@ struct bson expression_accumulate(struct doc_context *context, const char *accum
     return best;
 }
 
-static struct bson run_accumulator(const struct call *call)
+static struct bson run_accumulator(const struct operator_call *call)
 {
     bool spread = call->arguments.count == 1 && argument(call, 0).type == BSON_ARRAY;
     return expression_accumulate(call->context, call->name,
@@ -96,9 +84,9 @@ static struct bson run_accumulator(const struct call *call)
 
 /* ---- operators ---- */
 
-static struct bson run_literal(const struct call *call) { return call->operand; }
+static struct bson run_literal(const struct operator_call *call) { return call->operand; }
 
-static struct bson run_logic(const struct call *call)
+static struct bson run_logic(const struct operator_call *call)
 {
     bool deciding = is(call, "$or");
     if (call->operand.type != BSON_ARRAY) return bson_bool(bson_is_true(run(call, call->operand)));
@@ -107,7 +95,7 @@ static struct bson run_logic(const struct call *call)
     return bson_bool(!deciding);
 }
 
-static struct bson run_if_null(const struct call *call)
+static struct bson run_if_null(const struct operator_call *call)
 {
     struct bson value = BSON_NONE;
     for (struct bson_field field = bson_fields(call->operand); bson_is_nullish(value) && bson_next(&field);)
@@ -115,14 +103,14 @@ static struct bson run_if_null(const struct call *call)
     return value;
 }
 
-static struct bson run_condition(const struct call *call)
+static struct bson run_condition(const struct operator_call *call)
 {
     bool listed = call->operand.type == BSON_ARRAY;
     bool holds = bson_is_true(run(call, bson_get(call->operand, listed ? "0" : "if")));
     return run(call, bson_get(call->operand, listed ? (holds ? "1" : "2") : holds ? "then" : "else"));
 }
 
-static struct bson run_switch(const struct call *call)
+static struct bson run_switch(const struct operator_call *call)
 {
     for (struct bson_field branch = bson_fields(bson_get(call->operand, "branches")); bson_next(&branch);)
         if (bson_is_true(run(call, bson_get(branch.value, "case")))) return run(call, bson_get(branch.value, "then"));
@@ -131,7 +119,14 @@ static struct bson run_switch(const struct call *call)
     return run(call, bson_get(call->operand, "default"));
 }
 
-static struct bson run_each(const struct call *call)
+static struct bson run_let(const struct operator_call *call)
+{
+    const struct variable *variables = expression_bind(call->context, bson_get(call->operand, "vars"), call->root,
+                                                       call->variables);
+    return expression_run(call->context, bson_get(call->operand, "in"), call->root, variables);
+}
+
+static struct bson run_each(const struct operator_call *call)
 {
     struct bson input = run(call, bson_get(call->operand, "input"));
     if (input.type != BSON_ARRAY) return bson_is_nullish(input) ? BSON_NULL_VALUE : mismatch(call, input);
@@ -147,14 +142,14 @@ static struct bson run_each(const struct call *call)
     return doc_end(&array);
 }
 
-static struct bson run_comparison(const struct call *call)
+static struct bson run_comparison(const struct operator_call *call)
 {
     int order = bson_compare(argument(call, 0), argument(call, 1));
     if (is(call, "$cmp")) return doc_integer(call->context, (order > 0) - (order < 0));
     return bson_bool(is(call, order == 0 ? "$eq $gte $lte" : order < 0 ? "$ne $lt $lte" : "$ne $gt $gte"));
 }
 
-static struct bson run_inspection(const struct call *call)
+static struct bson run_inspection(const struct operator_call *call)
 {
     struct bson value = argument(call, 0);
     if (is(call, "$type")) return doc_string(call->context, bytes_str(bson_type_name(value.type)));
@@ -164,7 +159,7 @@ static struct bson run_inspection(const struct call *call)
     return value.type == BSON_ARRAY ? doc_integer(call->context, (int64_t)bson_count(value)) : mismatch(call, value);
 }
 
-static struct bson run_in(const struct call *call)
+static struct bson run_in(const struct operator_call *call)
 {
     if (argument(call, 1).type != BSON_ARRAY) return mismatch(call, argument(call, 1));
     for (struct bson_field element = bson_fields(argument(call, 1)); bson_next(&element);)
@@ -172,7 +167,7 @@ static struct bson run_in(const struct call *call)
     return bson_bool(false);
 }
 
-static struct bson run_arithmetic(const struct call *call)
+static struct bson run_arithmetic(const struct operator_call *call)
 {
     struct doc_context *context = call->context;
     const char *operation = is(call, "$add") ? "+" : is(call, "$subtract") ? "-" : is(call, "$mod") ? "%" : "*";
@@ -184,7 +179,7 @@ static struct bson run_arithmetic(const struct call *call)
             dates++;
             value.type = BSON_INT64;
         }
-        if (!bson_is_number(value)) return mismatch(call, value);
+        if (!bson_is_number(value)) return bson_is_nullish(value) ? BSON_NULL_VALUE : mismatch(call, value);
         total = i == 0 ? value : doc_arithmetic(context, *operation, total, value);
     }
     if (dates != 1) return total;
@@ -194,7 +189,7 @@ static struct bson run_arithmetic(const struct call *call)
     return doc_wide(context, BSON_DATE, time_ms);
 }
 
-static struct bson run_math(const struct call *call)
+static struct bson run_math(const struct operator_call *call)
 {
     for (size_t i = 0; i < call->arguments.count; i++)
         if (!bson_is_integer(argument(call, i)) && argument(call, i).type != BSON_DOUBLE)
@@ -208,21 +203,45 @@ static struct bson run_math(const struct call *call)
     }
     if (is(call, "$abs"))
         return number < 0 ? doc_arithmetic(call->context, '*', value, doc_integer(call->context, -1)) : value;
-    if (is(call, "$round") && (second < 0 || second > 20 || second != floor(second)))
-        doc_fail(call->context, DOC_NOT_IMPLEMENTED, "$round supports only 0 to 20 decimal places");
+    if (is(call, "$round $trunc") && (second < 0 || second > 20 || second != floor(second)))
+        doc_fail(call->context, DOC_NOT_IMPLEMENTED, "%s supports only 0 to 20 decimal places", call->name);
     if (bson_is_integer(value)) return value;
-    if (!is(call, "$round")) return doc_double(call->context, is(call, "$ceil") ? ceil(number) : floor(number));
+    if (is(call, "$ceil $floor")) return doc_double(call->context, is(call, "$ceil") ? ceil(number) : floor(number));
     long double scale = powl(10, second);
-    return doc_double(call->context, (double)(nearbyintl(number * scale) / scale));
+    return doc_double(call->context, (double)((is(call, "$round") ? nearbyintl : truncl)(number * scale) / scale));
 }
 
-static struct bson run_concatenation(const struct call *call)
+static struct bson run_power(const struct operator_call *call)
+{
+    struct doc_context *context = call->context;
+    for (size_t i = 0; i < call->arguments.count; i++)
+        if (!bson_is_integer(argument(call, i)) && argument(call, i).type != BSON_DOUBLE)
+            return mismatch(call, argument(call, i));
+    struct bson base = argument(call, 0), exponent = argument(call, 1);
+    double number = (double)bson_number(base);
+    if (is(call, "$pow") ? number == 0 && bson_number(exponent) < 0 : number < 0)
+        doc_fail(context, DOC_BAD_VALUE, "the argument of %s is out of its range", call->name);
+    if (is(call, "$sqrt")) return doc_double(context, sqrt(number));
+    long double power = powl(bson_number(base), bson_number(exponent));
+    bool is_whole = bson_is_integer(base) && bson_is_integer(exponent) &&
+                    (bson_number(exponent) >= 0 || fabs(number) == 1);
+    if (!is_whole || power < -0x1p63L || power >= 0x1p63L)
+        return doc_double(context, pow(number, (double)bson_number(exponent)));
+    if (base.type == BSON_INT32 && exponent.type == BSON_INT32) return doc_integer(context, llroundl(power));
+    return doc_wide(context, BSON_INT64, llroundl(power));
+}
+
+static struct bson run_concatenation(const struct operator_call *call)
 {
     bool arrays = is(call, "$concatArrays");
     struct doc_builder array = doc_begin(call->context, BSON_ARRAY);
     struct buf text = {0};
     for (size_t i = 0; i < call->arguments.count && doc_poll(call->context); i++) {
         struct bson value = argument(call, i);
+        if (bson_is_nullish(value)) {
+            buf_deinit(&text);
+            return BSON_NULL_VALUE;
+        }
         if (value.type != (arrays ? BSON_ARRAY : BSON_STRING)) mismatch(call, value);
         for (struct bson_field element = bson_fields(value); bson_next(&element);) doc_put(&array, "", element.value);
         buf_put_bytes(&text, bson_string(value));
@@ -233,7 +252,7 @@ static struct bson run_concatenation(const struct call *call)
     return result;
 }
 
-static struct bson run_case(const struct call *call)
+static struct bson run_case(const struct operator_call *call)
 {
     struct bson value = argument(call, 0);
     if (value.type != BSON_STRING && !bson_is_nullish(value)) return mismatch(call, value);
@@ -244,21 +263,7 @@ static struct bson run_case(const struct call *call)
     return value;
 }
 
-static struct bson run_to_string(const struct call *call)
-{
-    struct bson value = argument(call, 0);
-    char text[25];
-    size_t length = 0;
-    if (value.type == BSON_STRING) return value;
-    if (value.type == BSON_BOOL) return doc_string(call->context, bytes_str(bson_is_true(value) ? "true" : "false"));
-    if (bson_is_integer(value)) length = i64_to_text((int64_t)bson_number(value), text);
-    else if (value.type != BSON_OBJECT_ID) doc_unsupported(call->context, "$toString of", bson_type_name(value.type));
-    for (; value.type == BSON_OBJECT_ID && length < 24; length++)
-        text[length] = "0123456789abcdef"[value.data.p[length / 2] >> (length % 2 == 0 ? 4 : 0) & 15];
-    return doc_string(call->context, bytes_of(text, length));
-}
-
-static struct bson run_element(const struct call *call)
+static struct bson run_element(const struct operator_call *call)
 {
     int64_t index = is(call, "$last") ? -1 : 0;
     if (argument(call, 0).type != BSON_ARRAY) return mismatch(call, argument(call, 0));
@@ -269,16 +274,19 @@ static struct bson run_element(const struct call *call)
     return BSON_NONE;
 }
 
-static struct bson run_date_part(const struct call *call)
+static struct bson run_date_part(const struct operator_call *call)
 {
     if (argument(call, 0).type != BSON_DATE) return mismatch(call, argument(call, 0));
     time_t seconds = (time_t)floorl(bson_number(argument(call, 0)) / 1000);
+    if (is(call, "$millisecond"))
+        return doc_integer(call->context, (int64_t)(bson_number(argument(call, 0)) - (long double)seconds * 1000));
     struct tm parts = {0};
     gmtime_r(&seconds, &parts);
     return doc_integer(call->context, is(call, "$year")         ? parts.tm_year + 1900
                                       : is(call, "$month")      ? parts.tm_mon + 1
                                       : is(call, "$dayOfMonth") ? parts.tm_mday
                                       : is(call, "$dayOfWeek")  ? parts.tm_wday + 1
+                                      : is(call, "$dayOfYear")  ? parts.tm_yday + 1
                                       : is(call, "$hour")       ? parts.tm_hour
                                       : is(call, "$minute")     ? parts.tm_min
                                                                 : parts.tm_sec);
@@ -292,33 +300,54 @@ enum evaluation {
 
 static const struct expression_operator {
     const char *names;
-    struct bson (*run)(const struct call *call);
+    struct bson (*run)(const struct operator_call *call);
     enum evaluation evaluation;
     size_t arguments_min, arguments_max;
-    const char *fields; /* if it can take named arguments */
+    const char *required, *optional; /* if it can take named arguments */
 } operators[] = {
     {"$eq $ne $gt $gte $lt $lte $cmp", run_comparison, EAGER, 2, 2},
     {"$and $or", run_logic, LAZY, 0, SIZE_MAX},
-    {"$add $multiply", run_arithmetic, STRICT, 0, SIZE_MAX},
+    {"$add $multiply", run_arithmetic, EAGER, 0, SIZE_MAX},
     {"$subtract $mod", run_arithmetic, STRICT, 2, 2},
     {"$divide", run_math, STRICT, 2, 2},
     {"$abs $ceil $floor", run_math, STRICT, 1, 1},
-    {"$round", run_math, STRICT, 1, 2},
+    {"$round $trunc", run_math, STRICT, 1, 2},
+    {"$pow", run_power, STRICT, 2, 2},
+    {"$sqrt", run_power, STRICT, 1, 1},
     {"$literal", run_literal, LAZY, 0, SIZE_MAX},
     {"$ifNull", run_if_null, LAZY, 2, SIZE_MAX},
     {"$cond", run_condition, LAZY, 3, 3, "if then else"},
-    {"$switch", run_switch, LAZY, 1, 0, "branches default"},
-    {"$map", run_each, LAZY, 1, 0, "input as in"},
-    {"$filter", run_each, LAZY, 1, 0, "input as cond"},
+    {"$switch", run_switch, LAZY, 1, 0, "branches", "default"},
+    {"$map", run_each, LAZY, 1, 0, "input in", "as"},
+    {"$filter", run_each, LAZY, 1, 0, "input cond", "as"},
+    {"$let", run_let, LAZY, 1, 0, "vars in"},
+    {"$reduce", operator_reduce, LAZY, 1, 0, "input initialValue in"},
     {"$not $type $isNumber $isArray $size", run_inspection, EAGER, 1, 1},
     {"$in", run_in, EAGER, 2, 2},
-    {"$sum $avg $min $max $mergeObjects", run_accumulator, EAGER, 0, SIZE_MAX},
-    {"$concat $concatArrays", run_concatenation, STRICT, 0, SIZE_MAX},
+    {"$sum $avg $min $max $mergeObjects $stdDevPop $stdDevSamp", run_accumulator, EAGER, 0, SIZE_MAX},
+    {"$concat $concatArrays", run_concatenation, EAGER, 0, SIZE_MAX},
     {"$toLower $toUpper", run_case, EAGER, 1, 1},
-    {"$toString", run_to_string, STRICT, 1, 1},
+    {"$toString $toBool $toInt $toLong $toDouble $toDate $toObjectId", operator_convert, STRICT, 1, 1},
+    {"$strLenCP $strLenBytes", operator_length, EAGER, 1, 1},
+    {"$substrCP $substrBytes $substr", operator_substring, EAGER, 3, 3},
+    {"$split", operator_split, STRICT, 2, 2},
+    {"$trim $ltrim $rtrim", operator_trim, LAZY, 1, 0, "input", "chars"},
+    {"$regexMatch", operator_regex_match, LAZY, 1, 0, "input regex", "options"},
+    {"$dateToString", operator_date_to_string, LAZY, 1, 0, "date", "format onNull"},
+    {"$slice", operator_slice, STRICT, 2, 3},
+    {"$range", operator_range, EAGER, 2, 3},
+    {"$reverseArray", operator_reverse, STRICT, 1, 1},
+    {"$indexOfArray", operator_index_of, EAGER, 2, 2},
+    {"$setUnion $setIntersection", operator_set, STRICT, 0, SIZE_MAX},
+    {"$setDifference", operator_set, STRICT, 2, 2},
+    {"$setIsSubset", operator_set, EAGER, 2, 2},
+    {"$setEquals", operator_set, EAGER, 2, SIZE_MAX},
+    {"$anyElementTrue $allElementsTrue", operator_elements_true, EAGER, 1, 1},
+    {"$objectToArray", operator_object_to_array, STRICT, 1, 1},
+    {"$arrayToObject", operator_array_to_object, STRICT, 1, 1},
     {"$arrayElemAt", run_element, STRICT, 2, 2},
     {"$first $last", run_element, STRICT, 1, 1},
-    {"$year $month $dayOfMonth $dayOfWeek $hour $minute $second", run_date_part, STRICT, 1, 1},
+    {"$year $month $dayOfMonth $dayOfWeek $dayOfYear $hour $minute $second $millisecond", run_date_part, STRICT, 1, 1},
 };
 
 static const struct expression_operator *find_operator(struct doc_context *context, const char *name)
@@ -351,11 +380,18 @@ bool expression_check(struct doc_context *context, struct bson expression)
     if (found == NULL) return false;
     if (first.rest.n != 0) return doc_fail(context, DOC_BAD_VALUE, "%s must be its object's only field", first.name);
     if (found->run == run_literal) return true;
-    if (found->fields != NULL && first.value.type == BSON_DOCUMENT) {
-        doc_check_fields(context, first.value, first.name, found->fields);
-        size_t optional = bson_get(first.value, "as").type != BSON_MISSING;
-        if (bson_count(first.value) - optional < (found->run == run_condition ? 3 : found->run == run_each ? 2 : 1))
-            doc_fail(context, DOC_BAD_VALUE, "%s lacks one of: %s", first.name, found->fields);
+    if (found->required != NULL && first.value.type == BSON_DOCUMENT) {
+        for (struct bson_field field = bson_fields(first.value); bson_next(&field);)
+            if (!doc_name_in(field.name, found->required) &&
+                (found->optional == NULL || !doc_name_in(field.name, found->optional)))
+                doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
+                         first.name);
+        for (const char *name = found->required; *name != 0; name += strspn(name, " ")) {
+            struct bytes word = bytes_of(name, strcspn(name, " "));
+            if (bson_get_bytes(first.value, word).type == BSON_MISSING)
+                doc_fail(context, DOC_BAD_VALUE, "%s needs all of: %s", first.name, found->required);
+            name += word.n;
+        }
         return check_children(context, first.value);
     }
     size_t count = first.value.type == BSON_ARRAY ? bson_count(first.value) : 1;
@@ -376,19 +412,37 @@ static struct bson follow(struct doc_context *context, struct bson value, const 
     return doc_end(&array);
 }
 
+const struct variable *expression_variable(const struct variable *variables, const char *name)
+{
+    while (variables != NULL && strcmp(variables->name, name) != 0) variables = variables->outer;
+    return variables;
+}
+
+const struct variable *expression_bind(struct doc_context *context, struct bson definitions, struct bson root,
+                                       const struct variable *outer)
+{
+    const struct variable *variables = outer;
+    if (definitions.type != BSON_MISSING) doc_expect(context, definitions, BSON_DOCUMENT, "a list of variables");
+    for (struct bson_field field = bson_fields(definitions); bson_next(&field) && doc_poll(context);) {
+        struct variable variable = {field.name, expression_run(context, field.value, root, outer), variables};
+        variables = arena_copy(&context->arena, &variable, sizeof variable);
+    }
+    return variables;
+}
+
 static struct bson read_variable(struct doc_context *context, const char *path, struct bson root,
                                  const struct variable *variables)
 {
     const char *name = arena_string(&context->arena, doc_path_head(path));
-    for (; variables != NULL; variables = variables->outer)
-        if (strcmp(variables->name, name) == 0) return follow(context, variables->value, doc_path_tail(path));
+    const struct variable *found = expression_variable(variables, name);
+    if (found != NULL) return follow(context, found->value, doc_path_tail(path));
     if (doc_name_in(name, "ROOT CURRENT")) return follow(context, root, doc_path_tail(path));
     if (strcmp(path, "NOW") == 0) return doc_wide(context, BSON_DATE, (int64_t)context->now_ms);
     if (strcmp(name, "REMOVE") != 0) doc_unsupported(context, "variable", name);
     return BSON_NONE;
 }
 
-static struct bson run_operator(struct call *call)
+static struct bson run_operator(struct operator_call *call)
 {
     const struct expression_operator *found = find_operator(call->context, call->name);
     if (found == NULL) return BSON_NULL_VALUE;
@@ -406,11 +460,13 @@ struct bson expression_run(struct doc_context *context, struct bson expression, 
                            const struct variable *variables)
 {
     const char *text = bson_text(expression);
+    if (variables == NULL) variables = context->variables;
     if (*text == '$')
         return text[1] == '$' ? read_variable(context, text + 2, root, variables) : follow(context, root, text + 1);
     if (!bson_is_container(expression)) return expression;
     struct bson_field first = bson_first(expression);
-    if (*first.name == '$') return run_operator(&(struct call){context, first.name, first.value, root, variables});
+    if (*first.name == '$')
+        return run_operator(&(struct operator_call){context, first.name, first.value, root, variables});
     struct doc_builder built = doc_begin(context, expression.type);
     for (struct bson_field field = bson_fields(expression); bson_next(&field) && doc_poll(context);) {
         struct bson value = expression_run(context, field.value, root, variables);

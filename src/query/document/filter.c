@@ -210,6 +210,22 @@ static void add_operators(struct doc_context *context, struct filter *all, const
         if (!doc_name_in(field.name, "$regex $options")) add_operator(context, all, path, field);
 }
 
+/* {$eq: ["$path", "$$variable"]} in a $lookup implies a condition that an index can serve. */
+static void add_implied(struct doc_context *context, struct filter *all, struct bson expression)
+{
+    for (struct bson_field part = bson_fields(bson_get(expression, "$and")); bson_next(&part);)
+        add_implied(context, all, part.value);
+    struct bson operands = bson_get(expression, "$eq");
+    for (int side = 0; side < 2 && operands.type == BSON_ARRAY; side++) {
+        const char *path = bson_text(bson_get(operands, side == 0 ? "0" : "1"));
+        const char *name = bson_text(bson_get(operands, side == 0 ? "1" : "0"));
+        if (path[0] != '$' || path[1] == '$' || strncmp(name, "$$", 2) != 0) continue;
+        const struct variable *variable = expression_variable(context->variables, name + 2);
+        if (variable != NULL && !bson_is_nullish(variable->value) && variable->value.type != BSON_ARRAY)
+            add(context, all, FILTER_EQ, path + 1, variable->value);
+    }
+}
+
 static void add_query(struct doc_context *context, struct filter *all, struct bson query)
 {
     doc_expect(context, query, BSON_DOCUMENT, "a query");
@@ -225,7 +241,7 @@ static void add_query(struct doc_context *context, struct filter *all, struct bs
             for (struct bson_field element = bson_fields(field.value); bson_next(&element) && doc_poll(context);)
                 add_query(context, add_group(context, group, FILTER_AND), element.value);
         } else if (strcmp(field.name, "$expr") == 0) {
-            expression_check(context, field.value);
+            if (expression_check(context, field.value)) add_implied(context, all, field.value);
             add(context, all, FILTER_EXPRESSION, NULL, field.value);
         } else if (strcmp(field.name, "$comment") != 0) {
             doc_fail(context, DOC_BAD_VALUE, "unknown or unsupported top level operator: %s", field.name);

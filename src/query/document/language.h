@@ -64,10 +64,14 @@ struct variable {
     struct bson value;
     const struct variable *outer;
 };
+const struct variable *expression_variable(const struct variable *variables, const char *name); /* or NULL */
+/* Evaluates each field of `definitions`, which may be missing, and adds it to the outer variables. */
+const struct variable *expression_bind(struct doc_context *context, struct bson definitions, struct bson root,
+                                       const struct variable *outer);
 bool expression_check(struct doc_context *context, struct bson expression);
 struct bson expression_run(struct doc_context *context, struct bson expression, struct bson root,
                            const struct variable *variables);
-#define ACCUMULATORS "$sum $avg $min $max $first $last $push $addToSet $mergeObjects $count"
+#define ACCUMULATORS "$sum $avg $min $max $first $last $push $addToSet $mergeObjects $count $stdDevPop $stdDevSamp"
 struct bson expression_accumulate(struct doc_context *context, const char *accumulator, struct doc_list values);
 
 /* ---- projection.c ---- */
@@ -75,6 +79,8 @@ struct bson expression_accumulate(struct doc_context *context, const char *accum
 enum projection_use { PROJECT_FIND, PROJECT_STAGE, PROJECT_ADD_FIELDS };
 struct projection;
 struct projection *projection_parse(struct doc_context *context, struct bson fields, enum projection_use use);
+/* For a find, whose filter chooses the element that "field.$" stands for. */
+struct projection *projection_parse_find(struct doc_context *context, struct bson fields, const struct filter *filter);
 struct bson projection_apply(struct doc_context *context, const struct projection *projection, struct bson document);
 bool sort_check(struct doc_context *context, struct bson order);
 struct bytes sort_key(struct doc_context *context, struct bson order, struct bson document);
@@ -84,7 +90,7 @@ void sort_list(struct doc_context *context, struct bson order, struct doc_list *
 
 /* How $lookup reads another collection. */
 struct pipeline_source {
-    struct doc_list (*find)(void *ctx, const char *collection, struct bson query);
+    struct doc_list (*find)(void *ctx, const char *collection, const struct filter *filter);
     void *ctx;
 };
 /* Running a pipeline on no documents checks it. */

@@ -155,6 +155,30 @@ static void run_group(struct stage *stage)
     }
 }
 
+static void run_sort_by_count(struct stage *stage)
+{
+    struct doc_context *context = stage->context;
+    struct doc_builder group = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&group, "_id", stage->operand);
+    doc_put(&group, "count", doc_of(context, "$count", BSON_EMPTY));
+    stage->operand = doc_end(&group);
+    run_group(stage);
+    if (doc_ok(context)) sort_list(context, doc_of(context, "count", doc_integer(context, -1)), &stage->output);
+}
+
+/* A leading $match is applied while the other collection is read. */
+static struct bson look_up(struct stage *stage, const char *from, struct bson query, struct bson stages)
+{
+    struct doc_context *context = stage->context;
+    struct doc_builder both = doc_begin(context, BSON_ARRAY);
+    doc_put(&both, "", query);
+    doc_put(&both, "", bson_get(bson_first(stages).value, "$match"));
+    const struct filter *filter = filter_parse(context, doc_of(context, "$and", doc_end(&both)));
+    struct doc_list found = stage->source->find(stage->source->ctx, from, filter);
+    return doc_array_of(context,
+                        stages.type != BSON_MISSING ? pipeline_run(context, stages, found, stage->source) : found);
+}
+
 static void run_lookup(struct stage *stage)
 {
     struct doc_context *context = stage->context;
@@ -162,7 +186,10 @@ static void run_lookup(struct stage *stage)
     const char *local = bson_text(bson_get(stage->operand, "localField"));
     const char *foreign = bson_text(bson_get(stage->operand, "foreignField"));
     struct bson stages = bson_get(stage->operand, "pipeline");
-    doc_check_fields(context, stage->operand, stage->name, "from as localField foreignField pipeline");
+    doc_check_fields(context, stage->operand, stage->name, "from as localField foreignField pipeline let");
+    struct bson definitions = bson_get(stage->operand, "let");
+    const struct variable *outer = context->variables;
+    expression_check(context, definitions);
     if (*from == 0 || *as == 0 || (*local == 0) != (*foreign == 0) || (*local == 0 && stages.type == BSON_MISSING))
         doc_fail(context, DOC_FAILED_TO_PARSE, "$lookup needs from, as, and localField and foreignField or a pipeline");
     doc_check_path(context, as);
@@ -173,9 +200,10 @@ static void run_lookup(struct stage *stage)
             struct doc_list wanted = doc_path_elements(context, document, local);
             query = doc_of(context, foreign, doc_of(context, "$in", doc_array_of(context, wanted)));
         }
-        struct doc_list found = stage->source->find(stage->source->ctx, from, query);
-        if (stages.type != BSON_MISSING) found = pipeline_run(context, stages, found, stage->source);
-        emit_new(stage, doc_path_set(context, document, as, doc_array_of(context, found)));
+        context->variables = expression_bind(context, definitions, document, outer);
+        struct bson found = look_up(stage, from, query, stages);
+        context->variables = outer;
+        emit_new(stage, doc_path_set(context, document, as, found));
     }
 }
 
@@ -204,6 +232,7 @@ static const struct {
     {"$count", run_count},
     {"$unwind", run_unwind},
     {"$group", run_group},
+    {"$sortByCount", run_sort_by_count},
     {"$lookup", run_lookup},
     {"$facet", run_facet},
 };

@@ -13,6 +13,8 @@ struct projection {
     bool computes;                  /* it, or a node below it */
     bool includes, excludes;        /* of the root: what fields other than _id ask for */
     enum projection_use use;        /* of the root */
+    const struct filter *query;     /* of the root of a find */
+    const char *positional;         /* of the root: the path before ".$" */
     struct projection *children, *next;
 };
 
@@ -53,6 +55,11 @@ static void check_slice(struct doc_context *context, struct bson operand)
 static void add_field(struct doc_context *context, struct projection *root, const char *path, struct bson value)
 {
     struct bson_field first = bson_first(value);
+    size_t length = strlen(path);
+    if (root->query != NULL && length > 2 && strcmp(path + length - 2, ".$") == 0 && bson_is_true(value)) {
+        if (root->positional != NULL) doc_fail(context, DOC_BAD_VALUE, "a projection has at most one positional path");
+        path = root->positional = arena_string(&context->arena, bytes_of(path, length - 2));
+    }
     if (!doc_check_path(context, path)) return;
     if (value.type == BSON_DOCUMENT && *first.name != '$' && (*first.name != 0 || root->use != PROJECT_ADD_FIELDS)) {
         if (*first.name == 0) doc_fail(context, DOC_BAD_VALUE, "the projection of '%s' is empty", path);
@@ -73,9 +80,11 @@ static void add_field(struct doc_context *context, struct projection *root, cons
     }
 }
 
-struct projection *projection_parse(struct doc_context *context, struct bson fields, enum projection_use use)
+static struct projection *parse(struct doc_context *context, struct bson fields, enum projection_use use,
+                                const struct filter *query)
 {
     struct projection *root = ARENA_NEW(&context->arena, struct projection);
+    root->query = query;
     root->use = use;
     if (use != PROJECT_FIND || !bson_is_nullish(fields)) doc_expect(context, fields, BSON_DOCUMENT, "a projection");
     for (struct bson_field field = bson_fields(fields); bson_next(&field) && doc_poll(context);)
@@ -86,6 +95,38 @@ struct projection *projection_parse(struct doc_context *context, struct bson fie
     if (id != NULL && id->action == INCLUDE && !root->excludes) root->includes = true;
     if (id == NULL && root->includes) add_path(context, root, "_id", INCLUDE);
     return root;
+}
+
+struct projection *projection_parse(struct doc_context *context, struct bson fields, enum projection_use use)
+{
+    return parse(context, fields, use, NULL);
+}
+
+struct projection *projection_parse_find(struct doc_context *context, struct bson fields, const struct filter *filter)
+{
+    return parse(context, fields, PROJECT_FIND, filter);
+}
+
+/* Leaves only the element that the query matched in the first array on the positional path. */
+static struct bson keep_matched_element(struct doc_context *context, const struct projection *root,
+                                        struct bson document)
+{
+    struct bson value = document;
+    size_t position = 0;
+    const char *rest = root->positional;
+    for (; rest != NULL && value.type == BSON_DOCUMENT; rest = doc_path_tail(rest))
+        value = bson_get_bytes(value, doc_path_head(rest));
+    if (value.type != BSON_ARRAY) return document;
+    filter_match(context, root->query, document, &position);
+    struct doc_list elements = doc_list_of(context, value);
+    if (position == 0 || position > elements.count) {
+        doc_fail(context, DOC_BAD_VALUE, "the positional projection of '%s' found no matching element",
+                 root->positional);
+        return document;
+    }
+    size_t length = rest != NULL ? (size_t)(rest - root->positional) - 1 : strlen(root->positional);
+    return doc_path_set(context, document, arena_string(&context->arena, bytes_of(root->positional, length)),
+                        doc_array_of(context, (struct doc_list){&elements.entries[position - 1], 1}));
 }
 
 static struct bson select_elements(struct doc_context *context, const struct projection *node, struct bson array)
@@ -139,7 +180,8 @@ static struct bson project(struct doc_context *context, const struct projection 
 struct bson projection_apply(struct doc_context *context, const struct projection *projection, struct bson document)
 {
     if (projection->children == NULL) return document;
-    return project(context, projection, projection->includes, document, document);
+    struct bson kept = projection->positional != NULL ? keep_matched_element(context, projection, document) : document;
+    return project(context, projection, projection->includes, kept, document);
 }
 
 /* ---- sorting ---- */

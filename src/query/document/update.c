@@ -4,7 +4,7 @@
 #include "query/document/language.h"
 
 #define OPERATORS \
-    "$set $setOnInsert $unset $inc $mul $min $max $currentDate $rename $push $addToSet $pop $pull $pullAll"
+    "$set $setOnInsert $unset $inc $mul $min $max $currentDate $rename $push $addToSet $pop $pull $pullAll $bit"
 
 struct change {
     const char *operation, *path;
@@ -62,6 +62,10 @@ static void check_operand(struct doc_context *context, struct change *change)
         doc_fail(context, DOC_TYPE_MISMATCH, "Cannot apply %s with a non-numeric argument", change->operation);
     } else if (is(change, "$pop") && bson_number(operand) != 1 && bson_number(operand) != -1) {
         doc_fail(context, DOC_FAILED_TO_PARSE, "$pop expects 1 or -1");
+    } else if (is(change, "$bit")) {
+        doc_check_fields(context, operand, "$bit", "and or xor");
+        for (struct bson_field field = bson_fields(operand); bson_next(&field);)
+            if (!bson_is_integer(field.value)) doc_fail(context, DOC_BAD_VALUE, "$bit needs integers");
     } else if (is(change, "$pull")) {
         change->condition = filter_parse_element(context, operand);
     } else if (is(change, "$pullAll") && doc_expect(context, operand, BSON_ARRAY, "$pullAll")) {
@@ -241,11 +245,28 @@ static struct bson change_number(struct doc_context *context, const struct chang
     return result;
 }
 
+static struct bson change_bits(struct doc_context *context, const struct change *change, struct bson old)
+{
+    if (old.type != BSON_MISSING && !bson_is_integer(old)) {
+        doc_fail(context, DOC_BAD_VALUE, "Cannot apply $bit to the non-integer field '%s'", change->path);
+        return old;
+    }
+    int64_t bits = (int64_t)bson_number(old);
+    bool is_wide = old.type == BSON_INT64;
+    for (struct bson_field field = bson_fields(change->operand); bson_next(&field);) {
+        int64_t mask = (int64_t)bson_number(field.value);
+        bits = field.name[0] == 'a' ? bits & mask : field.name[0] == 'o' ? bits | mask : bits ^ mask;
+        is_wide |= field.value.type == BSON_INT64;
+    }
+    return is_wide ? doc_wide(context, BSON_INT64, bits) : doc_integer(context, bits);
+}
+
 static struct bson change_value(struct doc_context *context, const struct change *change, struct bson old)
 {
     if (is(change, "$set $setOnInsert")) return change->operand;
     if (is(change, "$unset")) return BSON_NONE;
     if (is(change, "$inc $mul")) return change_number(context, change, old);
+    if (is(change, "$bit")) return change_bits(context, change, old);
     if (is(change, "$min $max")) {
         int order = bson_compare(change->operand, old);
         return old.type == BSON_MISSING || (is(change, "$min") ? order < 0 : order > 0) ? change->operand : old;

@@ -94,6 +94,8 @@ const char *cluster_table_name(struct system_scan *scan, uint32_t id); /* borrow
 /* cairn.entries (entries.c) */
 bool entries_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column entry_columns[];
+bool documents_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column document_columns[];
 
 /* ---- the relations, each as X(oid, name), and the functions that make their rows ---- */
 

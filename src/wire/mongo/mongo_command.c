@@ -1,36 +1,14 @@
-/* mongo_command.c - the table of commands, what is checked before one runs, and the handshake.
+/* mongo_command.c - the table of commands, and what is checked before one runs.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "wire/mongo/mongo_internal.h"
 
-enum { WIRE_VERSION = 17, SESSION_TIMEOUT_MINUTES = 30 }; /* MongoDB 6.0 */
-
-/* Every read is linearizable and every write is on a majority, so read and write concerns ask for nothing more. */
+/* Every write is on a majority, so a write concern asks for nothing more. */
 #define COMMON_FIELDS                                                                                        \
     "$db lsid $clusterTime $readPreference readConcern writeConcern maxTimeMS comment txnNumber autocommit " \
     "startTransaction apiVersion apiStrict apiDeprecationErrors"
 
 /* ---- commands that touch no data ---- */
-
-static void hello(struct mongo_command *command)
-{
-    struct doc_context *context = &command->context;
-    struct doc_builder *reply = &command->reply;
-    doc_put(reply, strcmp(command->name, "hello") == 0 ? "isWritablePrimary" : "ismaster", bson_bool(true));
-    doc_put(reply, "helloOk", bson_bool(true));
-    doc_put_integer(reply, "maxBsonObjectSize", BSON_BYTES_MAX);
-    doc_put_integer(reply, "maxMessageSizeBytes", MONGO_MESSAGE_BYTES_MAX);
-    doc_put_integer(reply, "maxWriteBatchSize", MONGO_BATCH_MAX);
-    doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
-    doc_put_integer(reply, "logicalSessionTimeoutMinutes", SESSION_TIMEOUT_MINUTES);
-    doc_put_integer(reply, "minWireVersion", 0);
-    doc_put_integer(reply, "maxWireVersion", WIRE_VERSION);
-    doc_put(reply, "readOnly", bson_bool(false));
-    if (command_field(command, "saslSupportedMechs").type == BSON_MISSING) return;
-    struct doc_builder mechanisms = doc_begin(context, BSON_ARRAY);
-    doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
-    doc_put(reply, "saslSupportedMechs", doc_end(&mechanisms));
-}
 
 static void build_info(struct mongo_command *command)
 {
@@ -51,7 +29,11 @@ enum trait {
     ANONYMOUS = 1,     /* needs no login */
     STORED = 2,        /* reads or writes data */
     TRANSACTIONAL = 4, /* may be part of a client's transaction */
+    CACHES = 8,        /* only reads or writes documents, and so may use cached descriptors */
+    ONLY_READS = 16,
     DATA = STORED | TRANSACTIONAL,
+    WRITE = DATA | CACHES,
+    READ = DATA | CACHES | ONLY_READS,
 };
 
 static const struct command_kind {
@@ -61,20 +43,21 @@ static const struct command_kind {
     unsigned privileges; /* on the command's database */
     const char *fields;  /* beside the common ones; NULL: any, since drivers probe with them */
 } kinds[] = {
-    {"find", mongo_find, DATA, MAY_READ, "filter sort projection skip limit batchSize singleBatch allowDiskUse"},
-    {"insert", mongo_insert, DATA, MAY_INSERT, "documents ordered bypassDocumentValidation"},
-    {"update", mongo_update, DATA, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation"},
-    {"delete", mongo_delete, DATA, MAY_READ | MAY_DELETE, "deletes ordered"},
-    {"findAndModify findandmodify", mongo_find_and_modify, DATA, MAY_WRITE,
-     "query sort remove update new fields upsert arrayFilters bypassDocumentValidation"},
-    {"getMore", mongo_get_more, DATA, MAY_READ, "collection batchSize"},
+    {"find", mongo_find, READ, MAY_READ, "filter sort projection skip limit batchSize singleBatch allowDiskUse hint"},
+    {"insert", mongo_insert, WRITE, MAY_INSERT, "documents ordered bypassDocumentValidation"},
+    {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation"},
+    {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered"},
+    {"findAndModify findandmodify", mongo_find_and_modify, WRITE, MAY_WRITE,
+     "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation"},
+    {"getMore", mongo_get_more, READ, MAY_READ, "collection batchSize"},
     {"killCursors", mongo_kill_cursors, TRANSACTIONAL, 0, "cursors"},
-    {"aggregate", mongo_aggregate, DATA, MAY_READ, "pipeline cursor allowDiskUse bypassDocumentValidation"},
-    {"count", mongo_count, DATA, MAY_READ, "query skip limit"},
-    {"distinct", mongo_distinct, DATA, MAY_READ, "key query"},
+    {"aggregate", mongo_aggregate, READ, MAY_READ, "pipeline cursor hint allowDiskUse bypassDocumentValidation"},
+    {"count", mongo_count, READ, MAY_READ, "query skip limit hint"},
+    {"distinct", mongo_distinct, READ, MAY_READ, "key query"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
     {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
     {"create", mongo_create, DATA, MAY_ADMINISTER, ""},
+    {"collMod", mongo_modify_collection, STORED, MAY_ADMINISTER, "index"},
     {"drop", mongo_drop, STORED, MAY_ADMINISTER, ""},
     {"dropDatabase", mongo_drop_database, STORED, MAY_ADMINISTER, ""},
     {"renameCollection", mongo_rename_collection, STORED, 0, "to dropTarget"},
@@ -83,7 +66,7 @@ static const struct command_kind {
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
     {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
     {"listDatabases", mongo_list_databases, STORED, 0, "filter nameOnly authorizedDatabases"},
-    {"hello isMaster ismaster", hello, ANONYMOUS, 0, NULL},
+    {"hello isMaster ismaster", mongo_hello, ANONYMOUS, 0, NULL},
     {"buildInfo buildinfo", build_info, ANONYMOUS, 0, ""},
     {"ping endSessions", acknowledge, ANONYMOUS, 0, ""},
     {"saslStart", mongo_sasl_start, ANONYMOUS, 0, "mechanism payload autoAuthorize options"},
@@ -129,8 +112,8 @@ static void check_options(struct mongo_command *command, const struct command_ki
     struct bson concern = command_field(command, "readConcern");
     if (concern.type != BSON_MISSING) doc_check_fields(context, concern, "readConcern", "level afterClusterTime");
     if (!names_transaction(command)) {
-        if (command_field(command, "txnNumber").type != BSON_MISSING)
-            doc_fail(context, DOC_NOT_IMPLEMENTED, "retryable writes are not supported: set retryWrites=false");
+        if (command_field(command, "txnNumber").type != BSON_MISSING && kind->traits != WRITE)
+            doc_fail(context, DOC_INVALID_OPTIONS, "%s is not a retryable write", command->name);
         if (strcmp(bson_text(bson_get(concern, "level")), "snapshot") == 0)
             doc_unsupported(context, "outside a transaction, read concern", "snapshot");
         if (doc_name_in(command->name, "commitTransaction abortTransaction"))
@@ -172,7 +155,10 @@ void mongo_command_run(struct mongo_command *command)
         mongo_transaction_leave(command, transaction, failed);
     } else if ((kind->traits & STORED) != 0) {
         context->session = data_session_open(command->server->options.data);
+        context->cache = (kind->traits & CACHES) != 0 ? &command->server->cache : NULL;
+        command->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
         run_with_session(command, kind);
+        mongo_put_operation_time(command, data_token(context->session));
         data_session_close(context->session);
     } else {
         kind->run(command);
@@ -199,10 +185,15 @@ struct bson mongo_command_reply(struct mongo_command *command)
     struct doc_builder reply = doc_begin(context, BSON_DOCUMENT), labels = doc_begin(context, BSON_ARRAY);
     doc_put(&reply, "ok", doc_double(context, 0));
     mongo_put_error(&reply, context);
-    if (context->code == DOC_WRITE_CONFLICT || context->code == DOC_NO_SUCH_TRANSACTION ||
-        context->status == ST_UNAVAILABLE)
+    bool may_pass = context->code == DOC_UNAVAILABLE || context->code == DOC_SHUTTING_DOWN;
+    bool in_statement = command->in_transaction && strcmp(command->name, "commitTransaction") != 0;
+    if (command->in_transaction &&
+        (may_pass || context->code == DOC_WRITE_CONFLICT || context->code == DOC_NO_SUCH_TRANSACTION))
         doc_put_text(&labels, "", "TransientTransactionError");
-    if (command->in_transaction && labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
+    if (!in_statement && command_field(command, "txnNumber").type != BSON_MISSING &&
+        (may_pass || context->code == DOC_OUTCOME_UNKNOWN))
+        doc_put_text(&labels, "", "RetryableWriteError");
+    if (labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
     return doc_end(&reply);
 }
 
@@ -222,8 +213,7 @@ static enum status run_attempt(struct data_session *session, void *ctx, struct e
     doc_clear_error(context);
     arena_release(&context->arena, attempt->mark);
     attempt->body(attempt->command, attempt->ctx);
-    if (doc_ok(context)) return ST_OK;
-    return error_set(err, context->status != ST_OK ? context->status : ST_INVALID, "%s", context->message);
+    return doc_status(context, err);
 }
 
 bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx)
@@ -232,13 +222,23 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
     struct attempt attempt = {command, body, ctx, arena_mark(&context->arena)};
     struct error err;
     if (!doc_ok(context)) return false;
-    if (command->in_transaction) body(command, ctx);
-    else doc_check_status(context, txn_run(context->session, TXN_REPEATABLE_READ, run_attempt, &attempt, &err), &err);
-    return doc_ok(context);
+    if (command->in_transaction) {
+        body(command, ctx);
+        return doc_ok(context);
+    }
+    enum txn_isolation isolation = command->reads_nearby ? TXN_READ_COMMITTED : TXN_REPEATABLE_READ;
+    enum status st = txn_run(context->session, isolation, run_attempt, &attempt, &err);
+    while (st == ST_STALE && context->cache != NULL) {
+        collection_cache_clear(context->cache);
+        st = txn_run(context->session, isolation, run_attempt, &attempt, &err);
+    }
+    return doc_check_status(context, st, &err);
 }
 
 struct collection *mongo_open_target(struct mongo_command *command, bool writing)
 {
-    return collection_open(&command->context, command->table, command->message.database,
-                           bson_text(bson_first(command->message.body).value), writing);
+    struct collection *collection = collection_open(&command->context, command->table, command->message.database,
+                                                    bson_text(bson_first(command->message.body).value), writing);
+    collection_hint(collection, command_field(command, "hint"));
+    return collection;
 }

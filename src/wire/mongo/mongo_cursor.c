@@ -1,7 +1,7 @@
 /* mongo_cursor.c - find, and the cursors that hand out results in batches.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A find without a sort order holds only its place, and reads on from there for each batch. Other cursors hold their
+ * A find without a sort order or a small limit holds only its place, and reads on from there for each batch. Other cursors hold their
  * remaining documents. */
 #include "base/mem.h"
 #include "wire/mongo/mongo_internal.h"
@@ -177,14 +177,15 @@ static void read_page(struct mongo_command *command, void *ctx)
     struct doc_context *context = &command->context;
     struct bson find = {BSON_DOCUMENT, buf_view(&cursor->held)};
     bool is_first = strcmp(command->name, "getMore") != 0;
-    *page = (struct page){command, cursor, projection_parse(context, bson_get(find, "projection"), PROJECT_FIND),
+    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
+    *page = (struct page){command, cursor, projection_parse_find(context, bson_get(find, "projection"), filter),
                           batch_begin(command, command_field(command, "batchSize"), is_first),
                           .remaining = cursor->remaining};
     if (cursor->place.n != 0) page->last_id = bson_get((struct bson){BSON_DOCUMENT, buf_view(&cursor->place)}, "_id");
     if (page->last_id.type == BSON_MISSING) page->skip = doc_size(context, bson_get(find, "skip"), "skip");
-    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
     struct collection *collection = collection_open(context, command->table, cursor->database,
                                                     bson_text(bson_first(find).value), false);
+    collection_hint(collection, bson_get(find, "hint"));
     if (is_first) cursor->collection_id = collection->indexes[0].id;
     if (cursor->collection_id != collection->indexes[0].id)
         doc_fail(context, DOC_CURSOR_NOT_FOUND, "the collection of this cursor was dropped");
@@ -205,19 +206,24 @@ static void reply_page(struct mongo_command *command, struct cursor *cursor)
     reply_batch(command, cursor, &page.batch, page.has_more);
 }
 
-static void read_sorted(struct mongo_command *command, void *ctx)
+struct selection mongo_selection_of(struct doc_context *context, struct bson find)
+{
+    sort_check(context, bson_get(find, "sort"));
+    return (struct selection){filter_parse(context, bson_get(find, "filter")), bson_get(find, "sort"),
+                              doc_size(context, bson_get(find, "skip"), "skip"),
+                              doc_size(context, bson_get(find, "limit"), "limit")};
+}
+
+static void read_at_once(struct mongo_command *command, void *ctx)
 {
     struct doc_list *results = ctx;
     struct doc_context *context = &command->context;
-    size_t skip = doc_size(context, command_field(command, "skip"), "skip");
-    size_t limit = doc_size(context, command_field(command, "limit"), "limit");
-    const struct projection *projection = projection_parse(context, command_field(command, "projection"), PROJECT_FIND);
-    const struct filter *filter = filter_parse(context, command_field(command, "filter"));
-    struct doc_list found = collection_find(mongo_open_target(command, false), filter, command_field(command, "sort"),
-                                            limit != 0 ? skip + limit : 0);
-    *results = (struct doc_list){0};
-    for (size_t i = skip; i < found.count && doc_poll(context); i++)
-        doc_list_add(context, results, projection_apply(context, projection, found.entries[i].value));
+    struct selection selection = mongo_selection_of(context, command->message.body);
+    const struct projection *projection = projection_parse_find(context, command_field(command, "projection"),
+                                                                selection.filter);
+    *results = collection_find(mongo_open_target(command, false), selection);
+    for (size_t i = 0; i < results->count && doc_poll(context); i++)
+        results->entries[i].value = projection_apply(context, projection, results->entries[i].value);
 }
 
 void mongo_find(struct mongo_command *command)
@@ -225,14 +231,15 @@ void mongo_find(struct mongo_command *command)
     struct doc_context *context = &command->context;
     struct bson order = command_field(command, "sort");
     if (!sort_check(context, order)) return;
-    if (bson_count(order) > (bson_number(bson_get(order, "_id")) == 1 ? 1 : 0)) {
+    size_t limit = doc_size(context, command_field(command, "limit"), "limit");
+    bool sorts = bson_count(order) > (bson_number(bson_get(order, "_id")) == 1 ? 1 : 0);
+    if (sorts || (limit != 0 && limit <= FIRST_BATCH_COUNT)) {
         struct doc_list results = {0};
-        if (mongo_atomically(command, read_sorted, &results))
+        if (mongo_atomically(command, read_at_once, &results))
             mongo_reply_documents(command, results, command_field(command, "batchSize"));
         return;
     }
     struct cursor *cursor = cursor_new(command);
-    size_t limit = doc_size(context, command_field(command, "limit"), "limit");
     cursor->reads_on = true;
     cursor->remaining = limit != 0 ? limit : SIZE_MAX;
     buf_put_bytes(&cursor->held, command->message.body.data);

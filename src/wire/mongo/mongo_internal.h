@@ -15,6 +15,7 @@ struct mongo_server {
     struct list connections;
     struct map cursors;      /* by id */
     struct map transactions; /* by a hash of the session's id and the user */
+    struct collection_cache cache;
     size_t cursor_bytes;
     struct env_timer sweep_timer;
     bool sweeping, closed;
@@ -41,6 +42,7 @@ struct mongo_command {
     const char *name;
     uint32_t table;
     bool in_transaction; /* one of the client's */
+    bool reads_nearby;   /* from any replica, without a snapshot */
     struct doc_builder reply;
 };
 
@@ -61,10 +63,24 @@ struct bson mongo_command_reply(struct mongo_command *command);
 void mongo_put_error(struct doc_builder *into, const struct doc_context *context);
 /* Runs the body in the client's transaction, or else in one of its own, which is repeated after a conflict. */
 bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx);
-/* Opens the collection that the command's first field names. */
+/* Opens the collection that the command's first field names, with the command's hint. */
 struct collection *mongo_open_target(struct mongo_command *command, bool writing);
 
+/* ---- mongo_topology.c, mongo_expiry.c ---- */
+
+void mongo_hello(struct mongo_command *command);
+/* Sets the session's level if the read preference lets replicas answer, and returns whether it does. */
+bool mongo_read_nearby(struct mongo_command *command);
+void mongo_put_operation_time(struct mongo_command *command, hlc_t time);
+bool mongo_is_first(struct data *data); /* whether this node has the lowest id of those that are up */
+void mongo_expire(void *data);          /* a fiber that runs until the node stops */
+
 /* ---- mongo_transaction.c ---- */
+
+/* Runs one statement of a write as mongo_atomically does, and returns the document that it gave. If the write is
+ * retryable and has been made before, this returns the earlier document instead. */
+struct bson mongo_write_once(struct mongo_command *command, size_t statement,
+                             struct bson (*write)(struct mongo_command *command, void *ctx), void *ctx);
 
 struct mongo_transaction;
 /* Starts or continues the transaction that the command names, and lends its session to the command. NULL: it failed. */
@@ -78,6 +94,7 @@ void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns);
 /* Replies with the first batch, and keeps the rest in a cursor. */
 void mongo_reply_documents(struct mongo_command *command, struct doc_list documents, struct bson batch_size);
 void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns);
+struct selection mongo_selection_of(struct doc_context *context, struct bson find); /* from a find command */
 void mongo_find(struct mongo_command *command);
 void mongo_get_more(struct mongo_command *command);
 void mongo_kill_cursors(struct mongo_command *command);
@@ -95,6 +112,7 @@ void mongo_delete(struct mongo_command *command);
 void mongo_find_and_modify(struct mongo_command *command);
 
 void mongo_create(struct mongo_command *command);
+void mongo_modify_collection(struct mongo_command *command);
 void mongo_drop(struct mongo_command *command);
 void mongo_drop_database(struct mongo_command *command);
 void mongo_rename_collection(struct mongo_command *command);

@@ -23,7 +23,7 @@ static void run_language(struct doc_context *context, struct bson body)
     if (doc_ok(context)) update_make_upsert(context, update, filter);
     check_result(context, doc_ok(context) ? update_apply(context, update, filter, document) : document);
 
-    const struct projection *projection = projection_parse(context, bson_get(body, "p"), PROJECT_FIND);
+    const struct projection *projection = projection_parse_find(context, bson_get(body, "p"), filter);
     check_result(context, doc_ok(context) ? projection_apply(context, projection, document) : document);
 
     struct doc_list input = {0};

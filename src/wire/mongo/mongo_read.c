@@ -40,13 +40,13 @@ struct lookup {
     struct collection *last;
 };
 
-static struct doc_list look_up(void *ctx, const char *name, struct bson query)
+static struct doc_list look_up(void *ctx, const char *name, const struct filter *filter)
 {
     struct lookup *lookup = ctx;
     struct mongo_command *command = lookup->command;
     if (lookup->last == NULL || strcmp(lookup->last->name, name) != 0)
         lookup->last = collection_open(&command->context, command->table, command->message.database, name, false);
-    return collection_find(lookup->last, filter_parse(&command->context, query), BSON_NONE, 0);
+    return collection_find(lookup->last, (struct selection){filter});
 }
 
 /* Whether the stage is {$group: {_id: NUMBER, NAME: {$sum: 1}}}, which drivers send to count documents. */
@@ -68,30 +68,41 @@ static struct bson take_stage(struct bson_field *stages, const char *name)
     return operand;
 }
 
-/* A leading $match, $sort and $limit, and a count, are done while the collection is read. */
+/* The leading stages that can be done while the collection is read. */
+static struct selection take_selection(struct doc_context *context, struct bson_field *stages)
+{
+    struct selection selection = {filter_parse(context, take_stage(stages, "$match"))};
+    selection.order = take_stage(stages, "$sort");
+    selection.skip = doc_size(context, take_stage(stages, "$skip"), "$skip");
+    selection.limit = doc_size(context, take_stage(stages, "$limit"), "$limit");
+    sort_check(context, selection.order);
+    return selection;
+}
+
 static void read_aggregate(struct mongo_command *command, void *ctx)
 {
     struct doc_list *results = ctx;
     struct doc_context *context = &command->context;
     struct bson_field stages = bson_fields(command_field(command, "pipeline")), counted;
-    const struct filter *filter = filter_parse(context, take_stage(&stages, "$match"));
-    struct bson order = take_stage(&stages, "$sort");
-    size_t limit = doc_size(context, take_stage(&stages, "$limit"), "$limit");
+    struct selection selection = take_selection(context, &stages);
     struct doc_builder rest = doc_begin(context, BSON_ARRAY);
     while (bson_next(&stages)) doc_put(&rest, "", stages.value);
     struct collection *collection = mongo_open_target(command, false);
     struct bson only = rest.count == 1 ? bson_first(doc_end(&rest)).value : BSON_NONE;
     *results = (struct doc_list){0};
-    if (limit == 0 && is_counting_group(only, &counted)) {
-        size_t count = count_matches(collection, filter);
+    if (selection.skip == 0 && selection.limit == 0 && is_counting_group(only, &counted)) {
+        size_t count = count_matches(collection, selection.filter);
         struct doc_builder group = doc_begin(context, BSON_DOCUMENT);
         doc_put(&group, "_id", doc_path_get(only, "$group._id"));
         doc_put_integer(&group, counted.name, (int64_t)count);
         if (count != 0) doc_list_add(context, results, doc_end(&group));
         return;
     }
+    struct error err;
+    if (rest.count != 0 && !command->reads_nearby) /* a $lookup must see the same moment */
+        doc_check_status(context, txn_snapshot(context->session, &command->table, 1, &err), &err);
     struct lookup lookup = {command};
-    *results = pipeline_run(context, doc_end(&rest), collection_find(collection, filter, order, limit),
+    *results = pipeline_run(context, doc_end(&rest), collection_find(collection, selection),
                             &(struct pipeline_source){look_up, &lookup});
 }
 
@@ -157,24 +168,51 @@ void mongo_distinct(struct mongo_command *command)
 
 /* ---- explain ---- */
 
+static struct selection explained_selection(struct doc_context *context, struct bson explained)
+{
+    const char *name = bson_first(explained).name;
+    struct bson_field stages = bson_fields(bson_get(explained, "pipeline"));
+    if (strcmp(name, "find") == 0) return mongo_selection_of(context, explained);
+    if (strcmp(name, "aggregate") == 0) return take_selection(context, &stages);
+    if (doc_name_in(name, "update delete"))
+        return (struct selection){
+            filter_parse(context, doc_path_get(explained, name[0] == 'u' ? "updates.0.q" : "deletes.0.q"))};
+    if (!doc_name_in(name, "count distinct findAndModify")) doc_unsupported(context, "explain of", name);
+    sort_check(context, bson_get(explained, "sort"));
+    return (struct selection){filter_parse(context, bson_get(explained, "query")), bson_get(explained, "sort"),
+                              .limit = name[0] == 'f'};
+}
+
+static struct bson plan_stage(struct doc_context *context, const char *name, struct bson input)
+{
+    struct doc_builder stage = doc_begin(context, BSON_DOCUMENT);
+    doc_put_text(&stage, "stage", name);
+    doc_put(&stage, input.type == BSON_ARRAY ? "inputStages" : "inputStage", input);
+    return doc_end(&stage);
+}
+
 static void read_plan(struct mongo_command *command, void *ctx)
 {
     struct doc_context *context = &command->context;
-    struct bson find = command_field(command, "explain");
-    if (strcmp(bson_first(find).name, "find") != 0) doc_unsupported(context, "explain of", bson_first(find).name);
-    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
+    struct bson explained = command_field(command, "explain"), *plan = ctx;
+    struct selection selection = explained_selection(context, explained);
     struct collection *collection = collection_open(context, command->table, command->message.database,
-                                                    bson_text(bson_first(find).value), false);
-    const struct collection_index *index = doc_ok(context) ? collection_plan(collection, filter) : NULL;
-    struct doc_builder plan = doc_begin(context, BSON_DOCUMENT), input = doc_begin(context, BSON_DOCUMENT);
-    doc_put_text(&plan, "stage", index != NULL ? "FETCH" : "COLLSCAN");
-    if (index != NULL) {
-        doc_put_text(&input, "stage", "IXSCAN");
-        doc_put(&input, "keyPattern", index->pattern);
-        doc_put(&input, "indexName", bson_get(index->definition, "name"));
-        doc_put(&plan, "inputStage", doc_end(&input));
+                                                    bson_text(bson_first(explained).value), false);
+    collection_hint(collection, bson_get(explained, "hint"));
+    if (!doc_ok(context)) return;
+    bool sorts = false;
+    struct doc_list scans = collection_explain(collection, selection, &sorts);
+    for (size_t i = 0; i < scans.count; i++) {
+        struct doc_builder scan = doc_begin(context, BSON_DOCUMENT);
+        doc_put_text(&scan, "stage", "IXSCAN");
+        doc_put(&scan, "keyPattern", bson_get(scans.entries[i].value, "key"));
+        doc_put(&scan, "indexName", bson_get(scans.entries[i].value, "name"));
+        scans.entries[i].value = doc_end(&scan);
     }
-    *(struct bson *)ctx = doc_end(&plan);
+    if (scans.count == 0) *plan = plan_stage(context, "COLLSCAN", BSON_NONE);
+    else if (scans.count == 1) *plan = plan_stage(context, "FETCH", scans.entries[0].value);
+    else *plan = plan_stage(context, "FETCH", plan_stage(context, "OR", doc_array_of(context, scans)));
+    if (sorts) *plan = plan_stage(context, "SORT", *plan);
 }
 
 void mongo_explain(struct mongo_command *command)

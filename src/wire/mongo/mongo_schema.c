@@ -45,6 +45,27 @@ void mongo_create_indexes(struct mongo_command *command)
     doc_put_integer(&command->reply, "numIndexesAfter", (int64_t)counts[1]);
 }
 
+static void modify_collection(struct mongo_command *command, void *ctx)
+{
+    struct doc_context *context = &command->context;
+    struct collection *collection = mongo_open_target(command, true);
+    struct bson change = command_field(command, "index");
+    if (!require_existing(collection) ||
+        !doc_check_fields(context, change, "index", "name keyPattern expireAfterSeconds"))
+        return;
+    for (size_t i = 0; i < collection->index_count; i++) {
+        const struct collection_index *index = &collection->indexes[i];
+        if (bson_compare(bson_get(change, "name"), bson_get(index->definition, "name")) != 0 &&
+            bson_compare(bson_get(change, "keyPattern"), index->pattern) != 0)
+            continue;
+        collection_set_expiry(collection, i, bson_get(change, "expireAfterSeconds"));
+        return;
+    }
+    doc_fail(context, DOC_INDEX_NOT_FOUND, "cannot find the index");
+}
+
+void mongo_modify_collection(struct mongo_command *command) { mongo_atomically(command, modify_collection, NULL); }
+
 /* ---- dropping: each body fills a list of garbage ---- */
 
 static void drop_then_purge(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx))

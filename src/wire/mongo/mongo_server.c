@@ -225,6 +225,7 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
     server->env = env_loop_env(data_loop(options->data));
     list_init(&server->connections);
     env_timer_init(data_loop(options->data), &server->sweep_timer, on_sweep);
+    if (options->shard == 0) data_spawn(options->data, mongo_expire, options->data);
     return server;
 }
 
@@ -261,6 +262,7 @@ void mongo_server_free(struct mongo_server *server)
     ASSERT(list_empty(&server->connections));
     mongo_cursors_expire(server, UINT64_MAX);
     mongo_transactions_expire(server, UINT64_MAX);
+    collection_cache_clear(&server->cache);
     map_deinit(&server->cursors);
     map_deinit(&server->transactions);
     mem_free(server);

@@ -18,6 +18,7 @@ struct mongo_server;
 struct mongo_server_options {
     struct data *data;
     uint16_t shard, shard_count;
+    const char *replica_set;     /* the name that drivers are told; "": the node is a router. It outlives the server */
     struct budget_share *budget; /* for the buffers of connections; may be NULL */
     /* Has mongo_server_receive called with the job on that shard. Returns false if the node is stopping. */
     bool (*send)(void *ctx, uint16_t shard, struct mongo_job *job);

@@ -1,12 +1,13 @@
-/* mongo_transaction.c - the transactions of clients' sessions.
+/* mongo_transaction.c - the transactions and the retryable writes of clients' sessions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "query/document/record.h"
 #include "wire/mongo/mongo_internal.h"
 
 enum { SESSIONS_MAX = 100000, SESSION_ID_BYTES_MAX = 128 };
-#define IDLE_NS         (60 * NS_PER_S)   /* then an open transaction is aborted */
-#define REMEMBERED_NS   (1800 * NS_PER_S) /* how long a repeated commit still learns the outcome */
+#define IDLE_NS         (60 * NS_PER_S) /* then an open transaction is aborted */
+#define DESERTED_NS     (2 * NS_PER_S)  /* the same on a secondary: the driver has gone on with the new primary */
 #define LOCK_TIMEOUT_NS NS_PER_S
 
 enum outcome { ABORTED, OPEN, COMMITTED, UNKNOWN };
@@ -20,6 +21,56 @@ struct mongo_transaction {
     bool in_use;
     uint64_t used_ns;
 };
+
+/* ---- writing once ---- */
+
+static bool read_number(struct mongo_command *command, int64_t *out_number)
+{
+    struct bson id = command_field(command, "lsid");
+    if (id.type == BSON_DOCUMENT && id.data.n <= SESSION_ID_BYTES_MAX &&
+        bson_whole(command_field(command, "txnNumber"), out_number) && *out_number >= 0)
+        return true;
+    return doc_fail(&command->context, DOC_INVALID_OPTIONS, "txnNumber must not be negative, and needs an lsid");
+}
+
+struct single_write {
+    struct bson (*write)(struct mongo_command *command, void *ctx);
+    void *ctx;
+    size_t statement;
+    int64_t number; /* -1: it is not retryable */
+    struct bson result;
+};
+
+static void write_unless_recorded(struct mongo_command *command, void *ctx)
+{
+    struct single_write *single = ctx;
+    struct doc_context *context = &command->context;
+    if (single->number < 0) {
+        single->result = single->write(command, single->ctx);
+        return;
+    }
+    struct bytes key = record_key(context, command->principal.role_id, command_field(command, "lsid"),
+                                  single->statement);
+    struct session_record last = record_read(context, command->table, key);
+    single->result = last.result;
+    if (last.number > single->number || (last.number == single->number && strcmp(last.command, command->name) != 0))
+        doc_fail(context, DOC_TRANSACTION_TOO_OLD, "the session has used txnNumber %lld for another command",
+                 (long long)last.number);
+    if (last.number == single->number || !doc_ok(context)) return;
+    single->result = single->write(command, single->ctx);
+    record_write(context, command->table, key, (struct session_record){single->number, command->name, single->result});
+}
+
+struct bson mongo_write_once(struct mongo_command *command, size_t statement,
+                             struct bson (*write)(struct mongo_command *command, void *ctx), void *ctx)
+{
+    struct single_write single = {write, ctx, statement, -1};
+    if (!command->in_transaction && command_field(command, "txnNumber").type != BSON_MISSING)
+        read_number(command, &single.number);
+    return mongo_atomically(command, write_unless_recorded, &single) ? single.result : BSON_NONE;
+}
+
+/* ---- transactions ---- */
 
 static struct mongo_transaction *find_session(struct mongo_command *command, bool create)
 {
@@ -50,34 +101,54 @@ static void end(struct mongo_transaction *transaction, enum outcome outcome)
     transaction->outcome = outcome;
 }
 
-/* A commit that this node knows nothing of may have succeeded before a restart, so it must not look like an abort:
- * the driver would run the transaction again. */
+/* A commit is a write that is made once. Its result is the truth that `ctx` points at. */
+static struct bson give_outcome(struct mongo_command *command, void *ctx) { return bson_bool(*(bool *)ctx); }
+
+/* The transaction ran on another node, or before a restart. If its commit has left no record, the record that is written
+ * here keeps it from ever committing. Only then may the driver be told to run it again. */
+static void settle_commit(struct mongo_command *command, int64_t number)
+{
+    struct doc_context *context = &command->context;
+    struct single_write single = {give_outcome, &(bool){false}, 0, number};
+    struct error err;
+    context->session = data_session_open(command->server->options.data);
+    command->in_transaction = false;
+    doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
+    bool known = mongo_atomically(command, write_unless_recorded, &single);
+    command->in_transaction = true;
+    mongo_put_operation_time(command, data_token(context->session));
+    data_session_close(context->session);
+    context->session = NULL;
+    doc_clear_error(context);
+    if (!known)
+        doc_fail(context, DOC_OUTCOME_UNKNOWN, "the outcome of transaction %lld is not known", (long long)number);
+    else if (!bson_is_true(single.result))
+        doc_fail(context, DOC_NO_SUCH_TRANSACTION, "Transaction %lld has been aborted", (long long)number);
+}
+
 static void refuse_ended(struct mongo_command *command, const struct mongo_transaction *transaction, int64_t number)
 {
-    bool known = transaction != NULL && transaction->number == number && transaction->outcome != UNKNOWN;
-    if (strcmp(command->name, "commitTransaction") != 0 || (known && transaction->outcome == ABORTED))
+    bool aborted = transaction != NULL && transaction->number == number && transaction->outcome == ABORTED;
+    if (aborted || strcmp(command->name, "commitTransaction") != 0)
         doc_fail(&command->context, DOC_NO_SUCH_TRANSACTION, "Transaction %lld is not open", (long long)number);
-    else if (!known)
-        doc_fail(&command->context, DOC_OUTCOME_UNKNOWN, "the outcome of transaction %lld is not known",
-                 (long long)number);
+    else if (transaction == NULL || transaction->number != number || transaction->outcome == UNKNOWN)
+        settle_commit(command, number);
 }
 
 struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
-    struct bson id = command_field(command, "lsid");
     bool starts = bson_is_true(command_field(command, "startTransaction"));
     int64_t number = 0;
     command->in_transaction = true;
-    if (id.type != BSON_DOCUMENT || id.data.n > SESSION_ID_BYTES_MAX ||
-        bson_is_true(command_field(command, "autocommit")) ||
-        !bson_whole(command_field(command, "txnNumber"), &number)) {
-        doc_fail(context, DOC_INVALID_OPTIONS, "a transaction needs lsid, txnNumber and autocommit: false");
-        return NULL;
-    }
+    if (bson_is_true(command_field(command, "autocommit")))
+        doc_fail(context, DOC_INVALID_OPTIONS, "a transaction needs autocommit: false");
+    if (!doc_ok(context) || !read_number(command, &number)) return NULL;
     struct mongo_transaction *transaction = find_session(command, starts);
     if (transaction != NULL && transaction->in_use) {
-        doc_fail(context, DOC_OPERATION_FAILED, "another command of this session is still running");
+        bool commits = strcmp(command->name, "commitTransaction") == 0;
+        doc_fail(context, commits ? DOC_OUTCOME_UNKNOWN : DOC_OPERATION_FAILED,
+                 "another command of this session is still running");
         return NULL;
     }
     if (transaction != NULL && starts && number > transaction->number) {
@@ -96,13 +167,24 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
     return transaction;
 }
 
+/* A transaction that wrote nothing needs no record: running it again does no harm. */
+static enum outcome commit(struct mongo_command *command, const struct mongo_transaction *transaction)
+{
+    struct doc_context *context = &command->context;
+    struct single_write single = {give_outcome, &(bool){true}, 0, transaction->number, bson_bool(true)};
+    struct error err;
+    if (txn_savepoint(transaction->session) != 0) write_unless_recorded(command, &single);
+    if (doc_ok(context) && !bson_is_true(single.result))
+        doc_fail(context, DOC_NO_SUCH_TRANSACTION, "Transaction %lld has been aborted", (long long)single.number);
+    if (doc_ok(context)) doc_check_status(context, txn_commit(transaction->session, &err), &err);
+    mongo_put_operation_time(command, data_token(transaction->session));
+    return doc_ok(context) ? COMMITTED : context->status == ST_OUTCOME_UNKNOWN ? UNKNOWN : ABORTED;
+}
+
 void mongo_transaction_leave(struct mongo_command *command, struct mongo_transaction *transaction, bool failed)
 {
     if (!failed && strcmp(command->name, "commitTransaction") == 0) {
-        struct error err;
-        enum status st = txn_commit(transaction->session, &err);
-        doc_check_status(&command->context, st, &err);
-        end(transaction, st == ST_OK ? COMMITTED : st == ST_OUTCOME_UNKNOWN ? UNKNOWN : ABORTED);
+        end(transaction, commit(command, transaction));
     } else if (failed || command->server->closed || strcmp(command->name, "abortTransaction") == 0) {
         end(transaction, ABORTED);
     }
@@ -113,14 +195,15 @@ void mongo_transaction_leave(struct mongo_command *command, struct mongo_transac
 void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns)
 {
     if (server->transactions.count == 0) return;
+    bool is_secondary = server->options.replica_set[0] != 0 && now_ns != UINT64_MAX &&
+                        !mongo_is_first(server->options.data);
     struct map all = map_copy(&server->transactions);
     uint64_t hash;
     void *value;
     for (size_t at = 0; map_each(&all, &at, &hash, &value);) {
         struct mongo_transaction *transaction = value;
-        if (transaction->in_use || now_ns - transaction->used_ns < IDLE_NS) continue;
-        if (transaction->outcome == OPEN) end(transaction, ABORTED);
-        if (now_ns - transaction->used_ns < REMEMBERED_NS) continue;
+        if (transaction->in_use || now_ns - transaction->used_ns < (is_secondary ? DESERTED_NS : IDLE_NS)) continue;
+        end(transaction, ABORTED);
         map_remove(&server->transactions, hash);
         buf_deinit(&transaction->owner);
         mem_free(transaction);

@@ -42,10 +42,10 @@ static bool batch_goes_on(struct batch *batch, size_t index)
     return !batch->ordered;
 }
 
-static void batch_end(struct mongo_command *command, struct batch *batch, size_t count)
+static void batch_end(struct doc_builder *reply, struct batch *batch, size_t count)
 {
-    doc_put_integer(&command->reply, "n", (int64_t)count);
-    if (batch->errors.count != 0) doc_put(&command->reply, "writeErrors", doc_end(&batch->errors));
+    doc_put_integer(reply, "n", (int64_t)count);
+    if (batch->errors.count != 0) doc_put(reply, "writeErrors", doc_end(&batch->errors));
 }
 
 /* ---- insert ---- */
@@ -53,91 +53,112 @@ static void batch_end(struct mongo_command *command, struct batch *batch, size_t
 struct insertion {
     struct batch batch;
     bool deferred;
-    size_t count;
 };
 
-static void insert_all(struct mongo_command *command, void *ctx)
+static struct bson insert_all(struct mongo_command *command, void *ctx)
 {
     struct insertion *insertion = ctx;
     struct doc_context *context = &command->context;
     struct collection *collection = mongo_open_target(command, true);
     collection_create(collection);
     insertion->batch.errors = doc_begin(context, BSON_ARRAY);
-    insertion->count = 0;
+    size_t count = 0;
     for (size_t i = 0; i < insertion->batch.statements.count && doc_poll(context); i++) {
         struct arena_mark mark = arena_mark(&context->arena);
         struct bson document = collection_prepare(context, insertion->batch.statements.entries[i].value);
         collection_write(collection, BSON_NONE, document, insertion->deferred);
         if (doc_ok(context)) {
-            insertion->count++;
+            count++;
             arena_release(&context->arena, mark);
         }
-        if (!batch_goes_on(&insertion->batch, i)) return;
+        if (!batch_goes_on(&insertion->batch, i)) break;
     }
+    struct doc_builder result = doc_begin(context, BSON_DOCUMENT);
+    batch_end(&result, &insertion->batch, count);
+    return doc_end(&result);
 }
 
 /* The first attempt leaves duplicates for the commit to find. If there is one, the second checks each document. */
 void mongo_insert(struct mongo_command *command)
 {
     struct insertion insertion = {batch_begin(command, "documents"), !command->in_transaction};
-    if (!mongo_atomically(command, insert_all, &insertion) && command->context.status == ST_EXISTS &&
-        insertion.deferred) {
+    struct bson result = mongo_write_once(command, 0, insert_all, &insertion);
+    if (command->context.status == ST_EXISTS && insertion.deferred) {
         doc_clear_error(&command->context);
         insertion.deferred = false;
-        mongo_atomically(command, insert_all, &insertion);
+        result = mongo_write_once(command, 0, insert_all, &insertion);
     }
-    if (doc_ok(&command->context)) batch_end(command, &insertion.batch, insertion.count);
+    for (struct bson_field field = bson_fields(result); bson_next(&field);)
+        doc_put(&command->reply, field.name, field.value);
 }
 
 /* ---- one change to the documents that match ---- */
 
 struct change {
-    struct bson query, order, array_filters;
+    struct bson query, order, array_filters, hint;
     struct bson update; /* missing: delete */
     struct bson fields; /* of the document that findAndModify returns */
     bool many, upsert, returns_document, returns_new;
-    /* Results: */
+};
+
+struct effect {
     size_t matched, modified;
     struct bson upserted_id, returned;
 };
 
-static void apply_change(struct mongo_command *command, void *ctx)
+static struct bson effect_encode(struct doc_context *context, struct effect effect)
 {
-    struct change *change = ctx;
+    struct doc_builder fields = doc_begin(context, BSON_DOCUMENT);
+    doc_put_integer(&fields, "n", (int64_t)effect.matched);
+    doc_put_integer(&fields, "m", (int64_t)effect.modified);
+    doc_put(&fields, "id", effect.upserted_id);
+    doc_put(&fields, "value", effect.returned);
+    return doc_end(&fields);
+}
+
+static struct effect effect_decode(struct bson fields)
+{
+    return (struct effect){(size_t)bson_number(bson_get(fields, "n")), (size_t)bson_number(bson_get(fields, "m")),
+                           bson_get(fields, "id"), bson_get(fields, "value")};
+}
+
+static struct bson apply_change(struct mongo_command *command, void *ctx)
+{
+    const struct change *change = ctx;
     struct doc_context *context = &command->context;
     const struct filter *filter = filter_parse(context, change->query);
-    const struct projection *projection = projection_parse(context, change->fields, PROJECT_FIND);
+    const struct projection *projection = projection_parse_find(context, change->fields, filter);
     const struct update *update = NULL;
     if (change->update.type != BSON_MISSING) update = update_parse(context, change->update, change->array_filters);
     if (update != NULL && change->many && update_is_replacement(update))
         doc_fail(context, DOC_FAILED_TO_PARSE, "multi update is not supported for replacement-style update");
     sort_check(context, change->order);
     struct collection *collection = mongo_open_target(command, true);
-    struct doc_list found = collection_find(collection, filter, change->order, change->many ? 0 : 1);
-    collection_lock(collection, found);
-    change->matched = found.count;
-    change->modified = 0;
-    change->upserted_id = change->returned = BSON_NONE;
+    collection_hint(collection, change->hint);
+    struct doc_list found = collection_find(
+        collection, (struct selection){filter, change->order, .limit = change->many ? 0 : 1, .locks = true});
+    struct effect effect = {.matched = found.count};
     for (size_t i = 0; i < found.count && doc_poll(context); i++) {
         struct arena_mark mark = arena_mark(&context->arena);
         struct bson before = found.entries[i].value, after = BSON_NONE;
         if (update != NULL) after = collection_prepare(context, update_apply(context, update, filter, before));
         if (!bytes_equal(before.data, after.data)) {
             collection_write(collection, before, after, false);
-            change->modified++;
+            effect.modified++;
         }
-        if (change->returns_document) change->returned = change->returns_new ? after : before;
+        if (change->returns_document) effect.returned = change->returns_new ? after : before;
         else if (doc_ok(context)) arena_release(&context->arena, mark);
     }
     if (found.count == 0 && change->upsert && doc_ok(context)) {
         struct bson document = collection_prepare(context, update_make_upsert(context, update, filter));
         collection_create(collection);
         collection_write(collection, BSON_NONE, document, false);
-        change->upserted_id = bson_get(document, "_id");
-        if (change->returns_new) change->returned = document;
+        effect.upserted_id = bson_get(document, "_id");
+        if (change->returns_new) effect.returned = document;
     }
-    if (change->returned.type != BSON_MISSING && doc_ok(context))
-        change->returned = projection_apply(context, projection, change->returned);
+    if (effect.returned.type != BSON_MISSING && doc_ok(context))
+        effect.returned = projection_apply(context, projection, effect.returned);
+    return effect_encode(context, effect);
 }
 
 static struct change parse_update(struct mongo_command *command, struct bson statement)
@@ -145,9 +166,10 @@ static struct change parse_update(struct mongo_command *command, struct bson sta
     struct change change = {.query = bson_get(statement, "q"),
                             .update = bson_or_null(bson_get(statement, "u")),
                             .array_filters = bson_get(statement, "arrayFilters"),
+                            .hint = bson_get(statement, "hint"),
                             .many = bson_is_true(bson_get(statement, "multi")),
                             .upsert = bson_is_true(bson_get(statement, "upsert"))};
-    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert");
+    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert hint");
     if (change.upsert) mongo_require(command, command->message.database, MAY_INSERT);
     return change;
 }
@@ -155,10 +177,10 @@ static struct change parse_update(struct mongo_command *command, struct bson sta
 static struct change parse_delete(struct mongo_command *command, struct bson statement)
 {
     int64_t limit = 0;
-    doc_check_fields(&command->context, statement, "delete", "q limit");
+    doc_check_fields(&command->context, statement, "delete", "q limit hint");
     if (!bson_whole(bson_get(statement, "limit"), &limit) || limit < 0 || limit > 1)
         doc_fail(&command->context, DOC_FAILED_TO_PARSE, "The limit field in delete objects must be 0 or 1");
-    return (struct change){.query = bson_get(statement, "q"), .many = limit == 0};
+    return (struct change){.query = bson_get(statement, "q"), .hint = bson_get(statement, "hint"), .many = limit == 0};
 }
 
 static void run_changes(struct mongo_command *command, bool updates)
@@ -172,24 +194,25 @@ static void run_changes(struct mongo_command *command, bool updates)
         struct bson statement = batch.statements.entries[i].value;
         struct change change = updates ? parse_update(command, statement) : parse_delete(command, statement);
         doc_expect(context, change.query, BSON_DOCUMENT, "q");
-        if (!mongo_atomically(command, apply_change, &change)) {
+        struct effect effect = effect_decode(mongo_write_once(command, i, apply_change, &change));
+        if (!doc_ok(context)) {
             if (!batch_goes_on(&batch, i)) break;
             continue;
         }
-        matched += change.matched;
-        modified += change.modified;
+        matched += effect.matched;
+        modified += effect.modified;
         struct buf id = {0}; /* it outlives the statement's memory */
-        buf_put_bytes(&id, change.upserted_id.data);
+        buf_put_bytes(&id, effect.upserted_id.data);
         arena_release(&context->arena, mark);
-        if (change.upserted_id.type != BSON_MISSING) {
+        if (effect.upserted_id.type != BSON_MISSING) {
             struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
             doc_put_integer(&entry, "index", (int64_t)i);
-            doc_put(&entry, "_id", (struct bson){change.upserted_id.type, buf_view(&id)});
+            doc_put(&entry, "_id", (struct bson){effect.upserted_id.type, buf_view(&id)});
             doc_put(&upserted, "", doc_end(&entry));
         }
         buf_deinit(&id);
     }
-    batch_end(command, &batch, matched + upserted.count);
+    batch_end(&command->reply, &batch, matched + upserted.count);
     if (updates) doc_put_integer(&command->reply, "nModified", (int64_t)modified);
     if (upserted.count != 0) doc_put(&command->reply, "upserted", doc_end(&upserted));
 }
@@ -212,11 +235,12 @@ void mongo_find_and_modify(struct mongo_command *command)
     bool removes = bson_is_true(command_field(command, "remove"));
     if (removes != (change.update.type == BSON_MISSING) || (removes && (change.upsert || change.returns_new)))
         doc_fail(context, DOC_FAILED_TO_PARSE, "give either an update, or remove=true without new and upsert");
-    if (!mongo_atomically(command, apply_change, &change)) return;
+    struct effect effect = effect_decode(mongo_write_once(command, 0, apply_change, &change));
+    if (!doc_ok(context)) return;
     struct doc_builder outcome = doc_begin(context, BSON_DOCUMENT);
-    doc_put_integer(&outcome, "n", change.matched != 0 || change.upserted_id.type != BSON_MISSING);
-    if (!removes) doc_put(&outcome, "updatedExisting", bson_bool(change.matched != 0));
-    doc_put(&outcome, "upserted", change.upserted_id);
+    doc_put_integer(&outcome, "n", effect.matched != 0 || effect.upserted_id.type != BSON_MISSING);
+    if (!removes) doc_put(&outcome, "updatedExisting", bson_bool(effect.matched != 0));
+    doc_put(&outcome, "upserted", effect.upserted_id);
     doc_put(&command->reply, "lastErrorObject", doc_end(&outcome));
-    doc_put(&command->reply, "value", bson_or_null(change.returned));
+    doc_put(&command->reply, "value", bson_or_null(effect.returned));
 }

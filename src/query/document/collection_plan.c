@@ -1,0 +1,192 @@
+/* collection_plan.c - chooses the index that serves a filter and an order. It reads nothing.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collection_internal.h"
+
+enum { BOUND_BYTES_MAX = 4096 };
+/* What an index gains by each thing that it serves. */
+enum { SCORE_BOUND = 2, SCORE_ORDER = 3, SCORE_AMONG = 6, SCORE_EQUAL = 8, SCORE_WHOLE_KEY = 1000 };
+
+static bool is_lower_bound(const struct filter *filter)
+{
+    return filter->kind == FILTER_GT || filter->kind == FILTER_GTE;
+}
+static bool is_upper_bound(const struct filter *filter)
+{
+    return filter->kind == FILTER_LT || filter->kind == FILTER_LTE;
+}
+
+/* Whether a document that matches the value must have an element that compares with it. */
+static bool is_plain(struct bson value)
+{
+    return !bson_is_nullish(value) && value.type != BSON_ARRAY && value.type != BSON_REGEX &&
+           value.type != BSON_MIN_KEY && value.type != BSON_MAX_KEY && value.data.n <= BOUND_BYTES_MAX;
+}
+
+/* ---- partial indexes ---- */
+
+struct implication {
+    struct doc_context *context;
+    const struct filter *wanted;
+    bool holds;
+};
+
+static bool value_satisfies(const struct implication *implication, struct bson value)
+{
+    struct filter wanted = *implication->wanted;
+    wanted.path = NULL;
+    if (wanted.kind == FILTER_TYPE && bson_is_number(value)) return false; /* it equals numbers of other types */
+    return is_plain(value) && filter_match(implication->context, &wanted, value, NULL);
+}
+
+static void note_implication(void *ctx, const struct filter *given)
+{
+    struct implication *implication = ctx;
+    const struct filter *wanted = implication->wanted;
+    if (given->path == NULL || strcmp(given->path, wanted->path) != 0 || implication->holds) return;
+    if (given->kind == FILTER_IN) {
+        implication->holds = true;
+        for (size_t i = 0; i < given->set.count; i++)
+            implication->holds &= value_satisfies(implication, given->set.entries[i].value);
+        return;
+    }
+    bool is_range = is_lower_bound(given) || is_upper_bound(given);
+    bool bounds_alike = (is_lower_bound(given) && is_lower_bound(wanted)) ||
+                        (is_upper_bound(given) && is_upper_bound(wanted));
+    if (given->kind == wanted->kind && given->kind != FILTER_TYPE && bson_compare(given->operand, wanted->operand) == 0)
+        implication->holds = true;
+    else if (given->kind == FILTER_EQ || bounds_alike || (is_range && wanted->kind == FILTER_EXISTS))
+        implication->holds = value_satisfies(implication, given->operand);
+}
+
+/* True only if every document that matches `given` also matches `wanted`. */
+static bool implies(struct doc_context *context, const struct filter *given, const struct filter *wanted)
+{
+    if (wanted->kind == FILTER_AND || wanted->kind == FILTER_OR) {
+        for (const struct filter *child = wanted->children; child != NULL; child = child->next)
+            if (implies(context, given, child) == (wanted->kind == FILTER_OR)) return wanted->kind == FILTER_OR;
+        return wanted->kind == FILTER_AND;
+    }
+    bool is_simple = (wanted->kind >= FILTER_EQ && wanted->kind <= FILTER_IN) || wanted->kind == FILTER_EXISTS ||
+                     wanted->kind == FILTER_TYPE;
+    struct implication implication = {context, wanted};
+    if (is_simple && wanted->path != NULL) filter_each_conjunct(given, note_implication, &implication);
+    return implication.holds;
+}
+
+/* ---- bounds and order ---- */
+
+static bool can_bound(const struct field_bounds *bounds, struct bson value)
+{
+    return value.type == BSON_NULL ? bounds->allows_null : is_plain(value);
+}
+
+static void note_condition(void *ctx, const struct filter *condition)
+{
+    struct field_bounds *bounds = ctx;
+    if (condition->path == NULL || strcmp(condition->path, bounds->path) != 0) return;
+    if (condition->kind == FILTER_IN) {
+        for (size_t i = 0; i < condition->set.count; i++)
+            if (!can_bound(bounds, condition->set.entries[i].value)) return;
+        bounds->among = condition;
+    }
+    if (!can_bound(bounds, condition->operand)) return;
+    if (condition->kind == FILTER_EQ) bounds->equal = condition;
+    if (is_lower_bound(condition)) bounds->low = condition;
+    if (is_upper_bound(condition)) bounds->high = condition;
+}
+
+/* Keys ascend in every field, whatever the index's pattern says, so a scan gives all fields one direction. The entries
+ * of an index that is not unique end in _id. */
+static bool gives_order(const struct collection_index *index, struct bson_field indexed, struct bson order)
+{
+    long double direction = bson_number(bson_first(order).value);
+    for (struct bson_field wanted = bson_fields(order); bson_next(&wanted);) {
+        bool has_field = bson_next(&indexed);
+        if (bson_number(wanted.value) != direction) return false;
+        if (!has_field) return !index->unique && strcmp(wanted.name, "_id") == 0;
+        if (strcmp(wanted.name, indexed.name) != 0) return false;
+    }
+    return direction != 0;
+}
+
+static struct index_plan plan_index(struct collection *collection, const struct collection_index *index,
+                                    const struct filter *filter, struct bson order)
+{
+    struct doc_context *context = collection->context;
+    struct index_plan plan = {index, stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""))};
+    bool is_id = index == collection->indexes;
+    plan.is_whole_key = is_id || index->unique;
+    struct bson_field before = bson_fields(index->pattern);
+    for (struct bson_field field = before; bson_next(&field); before = field) {
+        struct field_bounds bounds = {field.name, is_id};
+        filter_each_conjunct(filter, note_condition, &bounds);
+        if (bounds.equal == NULL || plan.prefix.n > DATA_KEY_MAX / 2) {
+            plan.next = bounds;
+            plan.score += bounds.among != NULL ? SCORE_AMONG
+                                               : SCORE_BOUND * ((bounds.low != NULL) + (bounds.high != NULL));
+            plan.is_whole_key &= bounds.among != NULL && field.rest.n == 0;
+            break;
+        }
+        plan.prefix = stored_key_join(context, plan.prefix, doc_key(context, bounds.equal->operand));
+        plan.score += SCORE_EQUAL;
+    }
+    plan.gives_order = !plan.is_whole_key && plan.next.among == NULL && (plan.score != 0 || !index->sparse) &&
+                       gives_order(index, before, order);
+    plan.score += (plan.is_whole_key ? SCORE_WHOLE_KEY : 0) + (plan.gives_order ? SCORE_ORDER : 0);
+    return plan;
+}
+
+struct index_plan plan_choose(struct collection *collection, const struct filter *filter, struct bson order)
+{
+    struct index_plan best = {0};
+    for (size_t i = 0; i < collection->index_count; i++) {
+        const struct collection_index *index = &collection->indexes[i];
+        if (collection->hint != NULL && collection->hint != index) continue;
+        if (index->partial != NULL && !implies(collection->context, filter, index->partial)) continue;
+        struct index_plan plan = plan_index(collection, index, filter, order);
+        if (index->partial != NULL && !index->sparse) plan.score++; /* it has fewer entries than there are documents */
+        if (plan.score > best.score) best = plan;
+        if (i == 0 && plan.is_whole_key) break;
+    }
+    return best;
+}
+
+struct union_search {
+    struct collection *collection;
+    const struct filter *found;
+};
+
+static void note_union(void *ctx, const struct filter *condition)
+{
+    struct union_search *search = ctx;
+    struct doc_context *context = search->collection->context;
+    bool served = condition->kind == FILTER_OR && search->found == NULL;
+    struct arena_mark mark = arena_mark(&context->arena);
+    for (const struct filter *branch = condition->children; served && branch != NULL; branch = branch->next)
+        served = plan_choose(search->collection, branch, BSON_NONE).index != NULL && doc_poll(context);
+    arena_release(&context->arena, mark);
+    if (served) search->found = condition;
+}
+
+const struct filter *plan_union(struct collection *collection, const struct filter *filter)
+{
+    struct union_search search = {collection};
+    filter_each_conjunct(filter, note_union, &search);
+    return search.found;
+}
+
+void collection_hint(struct collection *collection, struct bson hint)
+{
+    if (bson_is_nullish(hint) || (hint.type == BSON_DOCUMENT && bson_count(hint) == 0) || !collection->exists) return;
+    for (size_t i = 0; i < collection->index_count; i++) {
+        const struct collection_index *index = &collection->indexes[i];
+        if (bson_compare(hint, bson_get(index->definition, hint.type == BSON_STRING ? "name" : "key")) == 0)
+            collection->hint = index;
+    }
+    if (collection->hint == NULL)
+        doc_fail(collection->context, DOC_BAD_VALUE, "hint provided does not correspond to an existing index");
+    else if (collection->hint->sparse || collection->hint->partial != NULL)
+        doc_unsupported(collection->context, "a hint of the sparse or partial index",
+                        bson_text(bson_get(collection->hint->definition, "name")));
+    collection_confirm_failure(collection);
+}

@@ -1,0 +1,18 @@
+/* convert.h - conversions between the types of BSON, as $toString, $toInt and their kin make them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_DOCUMENT_CONVERT_H
+#define CAIRN_QUERY_DOCUMENT_CONVERT_H
+
+#include "query/document/document.h"
+
+#define ISO_DATE_FORMAT "%Y-%m-%dT%H:%M:%S.%LZ"
+
+/* To a string, bool, int, long, double, date or ObjectId. */
+struct bson convert(struct doc_context *context, struct bson value, enum bson_type type);
+/* Returns false unless the value is a string, number, bool, date or ObjectId. */
+bool convert_put_text(struct buf *out, struct bson value);
+/* In UTC. Returns false if the format has a specifier other than %Y %m %d %H %M %S %L %j %w %u %%. */
+bool convert_put_date(struct buf *out, const char *format, int64_t time_ms);
+void convert_put_hex(struct buf *out, struct bytes data);
+
+#endif

@@ -1,0 +1,113 @@
+/* documents.c - cairn.documents(database, collection, filter): the documents of a collection as rows of jsonb.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Documents are read in pages, as a MongoDB cursor reads them: each page has a snapshot of its own. */
+#include "data/access/access.h"
+#include "query/document/collection.h"
+#include "query/document/json.h"
+#include "query/func/func_internal.h"
+#include "query/session/session_internal.h"
+#include "query/system/system_internal.h"
+
+enum { PAGE_BYTES = 1 << 20 };
+enum { ID, DOCUMENT, COLUMN_COUNT };
+
+struct reading {
+    uint8_t *page; /* documents, one after the other */
+    size_t capacity, size, next;
+    struct bson last; /* the document before `next` */
+    bool has_more;
+};
+
+struct page_read {
+    struct doc_context context;
+    struct buf documents;
+    uint32_t table;
+    const char *database, *name;
+    struct bson query, after;
+};
+
+static bool add_to_page(void *documents, struct bson document)
+{
+    buf_put_bytes(documents, document.data);
+    return ((struct buf *)documents)->n < PAGE_BYTES;
+}
+
+static enum status scan_page(struct data_session *session, void *ctx, struct error *err)
+{
+    struct page_read *read = ctx;
+    struct doc_context *context = &read->context;
+    doc_clear_error(context);
+    buf_clear(&read->documents);
+    const struct filter *filter = filter_parse(context, read->query);
+    struct collection *collection = collection_open(context, read->table, read->database, read->name, false);
+    if (doc_ok(context) && !collection->exists) return ST_NOT_FOUND;
+    collection_scan(collection, filter, read->after, add_to_page, &read->documents);
+    return doc_status(context, err);
+}
+
+/* A collection belongs to a database of its own, so the caller needs the grant itself, also through a view. */
+static enum status check_and_scan(struct sql_session *session, struct page_read *read, struct error *err)
+{
+    struct data *data = data_of(session->data);
+    enum status st = access_check(data_access(data), session->principal,
+                                  (struct access_object){ON_DATABASE, read->database}, MAY_READ, err);
+    if (st == ST_OK) st = data_internal_table(session->data, DOCUMENT_TABLE, &read->table, err);
+    return st == ST_OK ? txn_run(read->context.session, TXN_REPEATABLE_READ, scan_page, read, err) : st;
+}
+
+static bool read_page(struct call *call, const struct value *args, struct reading *reading)
+{
+    struct sql_session *session = call->context->session;
+    struct sql_error *error = call->context->error;
+    struct data *data = data_of(session->data);
+    struct page_read read = {.context = {.session = data_session_open(data),
+                                         .caller = session->data,
+                                         .now_ms = env_wall_ms(env_loop_env(data_loop(data)))},
+                             .database = arena_string(call->context->arena, value_view(args[0])),
+                             .name = arena_string(call->context->arena, value_view(args[1])),
+                             .after = bson_get(reading->last, "_id")};
+    if (call->argument_count > 2) read.query = document_from_jsonb(&read.context, value_view(args[2]));
+    enum status st = doc_status(&read.context, &session->data_error);
+    if (st == ST_OK) st = check_and_scan(session, &read, &session->data_error);
+    if (st == ST_OK) {
+        if (read.documents.n > reading->capacity) {
+            reading->capacity = MAX(read.documents.n, 2 * reading->capacity);
+            reading->page = arena_alloc(call->state_arena, reading->capacity);
+        }
+        if (read.documents.n != 0) memcpy(reading->page, read.documents.p, read.documents.n);
+        *reading = (struct reading){reading->page, reading->capacity, read.documents.n,
+                                    .has_more = read.documents.n >= PAGE_BYTES};
+    }
+    data_session_close(read.context.session);
+    arena_deinit(&read.context.arena);
+    buf_deinit(&read.documents);
+    if (st == ST_NOT_FOUND)
+        return sql_fail(error, "42P01", "collection \"%.*s.%.*s\" does not exist", SHOWN(value_view(args[0])),
+                        SHOWN(value_view(args[1])));
+    if (st == ST_DENIED) return sql_fail(error, "42501", "permission denied: %s", session->data_error.text);
+    if (st == ST_INVALID) return sql_fail(error, "22023", "%s", session->data_error.text);
+    return session_data_ok(session, st, error);
+}
+
+bool documents_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if (state->data == NULL) {
+        state->data = ARENA_NEW(call->state_arena, struct reading);
+        ((struct reading *)state->data)->has_more = true;
+    }
+    struct reading *reading = state->data;
+    if (reading->next == reading->size && reading->has_more && !read_page(call, args, reading)) return false;
+    if (reading->next == reading->size) return end_of_set(state);
+    const uint8_t *next = reading->page + reading->next;
+    reading->last = (struct bson){BSON_DOCUMENT, bytes_of(next, get_u32(next))};
+    reading->next += reading->last.data.n;
+    return document_to_text(call->context, bson_get(reading->last, "_id"), &row[ID]) &&
+           document_to_jsonb(call->context, reading->last, &row[DOCUMENT]);
+}
+
+const struct function_column document_columns[] = {
+    [ID] = {"id", TYPE_TEXT},
+    [DOCUMENT] = {"document", TYPE_JSONB},
+    [COLUMN_COUNT] = {0},
+};

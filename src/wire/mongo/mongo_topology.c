@@ -1,0 +1,111 @@
+/* mongo_topology.c - how a node presents itself to drivers, and how their read preferences become consistency levels.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Every node serves every request, which is what drivers expect of the routers of a sharded cluster. As a replica set,
+ * the nodes name one primary only because drivers need one. */
+#include "env/clock_guard.h"
+#include "query/document/record.h"
+#include "session/gate/gate.h"
+#include "wire/mongo/mongo_internal.h"
+
+enum { WIRE_VERSION = 17 /* MongoDB 6.0 */, MEMBERS_MAX = 50 };
+
+/* The node with the lowest id that is up; NULL before this node knows the cluster. */
+static const struct gate_node *first_node(const struct gate_map *map)
+{
+    const struct gate_node *first = NULL;
+    for (const struct gate_node *node = map->nodes; node < map->nodes + map->node_count; node++)
+        if ((node->up || node->self) && (first == NULL || node->node_id < first->node_id)) first = node;
+    return first;
+}
+
+bool mongo_is_first(struct data *data)
+{
+    struct gate_map map;
+    gate_map(data_gate(data), 0, &map);
+    const struct gate_node *first = first_node(&map);
+    return first != NULL && first->self;
+}
+
+static const char *address_of(struct doc_context *context, const struct gate_node *node)
+{
+    bool needs_brackets = strchr(node->host, ':') != NULL && node->host[0] != '[';
+    return arena_printf(&context->arena, needs_brackets ? "[%s]:%u" : "%s:%u", node->host, node->port);
+}
+
+/* Returns whether this node is the primary. */
+static bool put_replica_set(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct doc_builder *reply = &command->reply, hosts = doc_begin(context, BSON_ARRAY);
+    struct gate_map map;
+    gate_map(data_gate(command->server->options.data), 0, &map);
+    const struct gate_node *primary = first_node(&map);
+    for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count; node++) {
+        if (hosts.count < MEMBERS_MAX || node == primary) doc_put_text(&hosts, "", address_of(context, node));
+        if (node->self) doc_put_text(reply, "me", address_of(context, node));
+    }
+    doc_put_text(reply, "setName", command->server->options.replica_set);
+    doc_put(reply, "hosts", doc_end(&hosts));
+    if (primary != NULL) doc_put_text(reply, "primary", address_of(context, primary));
+    doc_put(reply, "secondary", bson_bool(primary != NULL && !primary->self));
+    /* Drivers need not avoid a stale node: the node enforces maxStalenessSeconds itself, for each partition. */
+    doc_put(reply, "lastWrite",
+            doc_of(context, "lastWriteDate", doc_wide(context, BSON_DATE, (int64_t)context->now_ms)));
+    return primary != NULL && primary->self;
+}
+
+void mongo_hello(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct doc_builder *reply = &command->reply;
+    bool is_writable = true;
+    if (command->server->options.replica_set[0] != 0) is_writable = put_replica_set(command);
+    else doc_put_text(reply, "msg", "isdbgrid");
+    doc_put(reply, strcmp(command->name, "hello") == 0 ? "isWritablePrimary" : "ismaster", bson_bool(is_writable));
+    doc_put(reply, "helloOk", bson_bool(true));
+    doc_put_integer(reply, "maxBsonObjectSize", BSON_BYTES_MAX);
+    doc_put_integer(reply, "maxMessageSizeBytes", MONGO_MESSAGE_BYTES_MAX);
+    doc_put_integer(reply, "maxWriteBatchSize", MONGO_BATCH_MAX);
+    doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
+    doc_put_integer(reply, "logicalSessionTimeoutMinutes", RECORD_MINUTES);
+    doc_put_integer(reply, "minWireVersion", 0);
+    doc_put_integer(reply, "maxWireVersion", WIRE_VERSION);
+    doc_put(reply, "readOnly", bson_bool(false));
+    if (command_field(command, "saslSupportedMechs").type == BSON_MISSING) return;
+    struct doc_builder mechanisms = doc_begin(context, BSON_ARRAY);
+    doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
+    doc_put(reply, "saslSupportedMechs", doc_end(&mechanisms));
+}
+
+/* ---- consistency ---- */
+
+/* A BSON timestamp has seconds in its upper half. The lower half takes the milliseconds and the logical counter. */
+void mongo_put_operation_time(struct mongo_command *command, hlc_t time)
+{
+    uint64_t seconds = hlc_ms(time) / 1000, stamp = seconds << 32 | (time - hlc_from_ms(seconds * 1000));
+    if (time != 0)
+        doc_put(&command->reply, "operationTime", doc_wide(&command->context, BSON_TIMESTAMP, (int64_t)stamp));
+}
+
+/* Where a hint cannot be followed, the read stays linearizable, which satisfies every hint. */
+bool mongo_read_nearby(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct bson preference = command_field(command, "$readPreference");
+    if (!doc_name_in(bson_text(bson_get(preference, "mode")), "secondary secondaryPreferred nearest")) return false;
+    struct bson concern = command_field(command, "readConcern"), after = bson_get(concern, "afterClusterTime");
+    if (strcmp(bson_text(bson_get(concern, "level")), "linearizable") == 0) return false;
+    if (after.type == BSON_TIMESTAMP) {
+        uint64_t stamp = get_u64(after.data.p);
+        hlc_t time = hlc_from_ms((stamp >> 32) * 1000) + (uint32_t)stamp;
+        if (hlc_ms(time) > context->now_ms || gate_clock(data_gate(data_of(context->session)))->fenced) return false;
+        data_see(context->session, time);
+    }
+    int64_t staleness_s = 0;
+    struct level level = {.kind = LEVEL_SESSION};
+    if (bson_whole(bson_get(preference, "maxStalenessSeconds"), &staleness_s) && staleness_s > 0)
+        level = (struct level){.kind = LEVEL_BOUNDED, .within_ns = (uint64_t)MIN(staleness_s, 3600) * NS_PER_S};
+    data_set_level(context->session, level);
+    return true;
+}

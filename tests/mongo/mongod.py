@@ -1,0 +1,50 @@
+"""Real MongoDB servers on loopback, to compare Cairn with.
+
+They come from conda-forge into build/conda/mongodb, or under CAIRN_CONDA_ROOT, unless CAIRN_MONGOD names the program.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from cluster import PATIENCE_SECONDS, free_port
+from pymongo import MongoClient
+
+
+def program() -> Path:
+    if "CAIRN_MONGOD" in os.environ:
+        return Path(os.environ["CAIRN_MONGOD"])
+    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / "mongodb"
+    if not (prefix / "bin" / "mongod").exists():
+        if shutil.which("micromamba") is None:
+            print("skipped: this needs micromamba, to install mongodb")
+            sys.exit(77)
+        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", "mongodb=8"], check=True)
+    return prefix / "bin" / "mongod"
+
+
+def connect(port: int, **options: Any) -> Any:
+    patience = 1000 * PATIENCE_SECONDS
+    return MongoClient("127.0.0.1", port, serverSelectionTimeoutMS=patience, connectTimeoutMS=patience, **options)
+
+
+@contextmanager
+def mongod(*options: str) -> Iterator[tuple[int, int]]:
+    """Gives the server's port and process id."""
+    port = free_port()
+    with tempfile.TemporaryDirectory(prefix="cairn-mongod-") as directory:
+        command = [str(program()), "--dbpath", directory, "--bind_ip", "127.0.0.1", "--port", str(port),
+                   "--nounixsocket", "--setParameter", "diagnosticDataCollectionEnabled=false", *options]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            try:
+                with connect(port) as client:
+                    client.admin.command("ping")
+                yield port, process.pid
+            finally:
+                process.kill()
