@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/dynamo/dynamo_internal.h"
 
-enum { PAGE_BYTES = 1 << 20, SEGMENTS_MAX = 1000000, PAGE_ROWS_HINT_MAX = 1000 };
+enum { PAGE_BYTES = 1 << 20, SEGMENTS_MAX = 1000000 };
+/* Rows in the first read; later ones grow. Each entry of an index brings a whole item, however large. */
+enum { FIRST_TABLE_ROWS = 256, FIRST_INDEX_ROWS = 32 };
 enum selection { SELECT_ALL, SELECT_PROJECTED, SELECT_SPECIFIC, SELECT_COUNT };
 
 struct page {
@@ -297,20 +299,21 @@ static bool answer_page(struct dynamo_request *request, struct page *page)
 {
     struct value position[1 + ORDER_KEYS_MAX];
     struct table_range ranges[1 + ORDER_KEYS_MAX] = {page->range};
-    struct table_scan_options options = {page->table->relation,
-                                         page->index->stored,
-                                         ranges,
-                                         1,
-                                         .backward = !page->forward,
-                                         .rows_hint = (uint64_t)MIN(page->limit, PAGE_ROWS_HINT_MAX)};
+    bool secondary = page->index != &page->table->primary;
+    struct table_scan_options options = {
+        page->table->relation,
+        page->index->stored,
+        ranges,
+        1,
+        .backward = !page->forward,
+        .rows_hint = (uint64_t)MIN(page->limit, secondary ? FIRST_INDEX_ROWS : FIRST_TABLE_ROWS)};
     struct bytes start = {0};
     if (!parameter_node(request->parameters, "ExclusiveStartKey", JSON_KIND_OBJECT, &start, request->err) ||
         (start.p != NULL && !read_start(request, page, start, position)))
         return false;
     if (start.p != NULL) options.range_count = ranges_after(page, position, ranges);
     /* An index needs a snapshot, so that each entry leads to the item as it was when the entry was read. */
-    if (page->index == &page->table->primary)
-        embedded_set_reads(request->session, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
+    if (!secondary) embedded_set_reads(request->session, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
     if (page->selection != SELECT_COUNT) json_begin_array(&request->answer, "Items");
     if (options.range_count > 0 && !read_items(request, page, &options)) return false;
     if (!page->full) end_items(request, page);

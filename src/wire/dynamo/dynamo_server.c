@@ -6,8 +6,10 @@
 #include "base/mem.h"
 #include "wire/dynamo/dynamo_internal.h"
 
-#define TARGET_PREFIX "DynamoDB_20120810."
-#define CONTENT_TYPE  "application/x-amz-json-1.0"
+#define TARGET_PREFIX   "DynamoDB_20120810."
+#define CONTENT_TYPE    "application/x-amz-json-1.0"
+/* A SQL transaction may hold an item for long. SDKs give up after a minute and send the request again. */
+#define LOCK_TIMEOUT_NS (30 * NS_PER_S)
 
 enum { LOOP_PARSE_BYTES_MAX = 64 << 10, REQUEST_MEMORY_BYTES_MAX = 256 << 20, MEMORY_PER_BODY_BYTE = 4 };
 
@@ -75,6 +77,7 @@ static bool run_attempt(void *ctx, struct sql_error *err)
     request->answer = transaction->answer;
     request->charge_count = 0;
     buf_clear(&request->error_members);
+    data_set_lock_timeout(sql_session_data(request->session), LOCK_TIMEOUT_NS);
     return transaction->body(request, transaction->ctx);
 }
 

@@ -59,7 +59,10 @@ static bool expect(struct parser *parser, const char *lower_case)
     return take(parser, lower_case) || fail_syntax(parser);
 }
 
-static bool starts_with(const struct parser *parser, char c) { return parser->token.n > 1 && parser->token.p[0] == c; }
+static bool starts_with(const struct parser *parser, uint8_t c)
+{
+    return parser->token.n > 1 && parser->token.p[0] == c;
+}
 
 static bool at_name(const struct parser *parser)
 {
