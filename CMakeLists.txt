@@ -61,7 +61,7 @@ target_include_directories(llhttp SYSTEM PUBLIC ${LLHTTP_INCLUDE})
 target_compile_options(llhttp PRIVATE -w)
 
 # Lowest first. A layer links all layers before it.
-set(LAYERS base env mesh consensus store table model replica cluster session data blob query job wire node sim cli)
+set(LAYERS base env mesh consensus store table model replica cluster session data blob query job wire backup node sim cli)
 set(BELOW "")
 foreach(layer IN LISTS LAYERS)
   if(layer STREQUAL sim)
@@ -110,6 +110,8 @@ target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgC
 pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd liblz4)
 target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS snappy)
 target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's
+
+target_link_libraries(cairn_backup PRIVATE PkgConfig::FILE_FORMATS PkgConfig::JANSSON)
 
 # Redis scripts.
 pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1 lua5.1-cjson lua5.1-bitop)

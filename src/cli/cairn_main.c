@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "cli/backup.h"
 #include "cli/cli.h"
 #include "cli/job.h"
 #include "node/settings.h"
@@ -79,7 +80,13 @@ static const struct cli_command commands[] = {
      "withdraw a change\n"
      "that has not happened yet.",
      partition_main, partition_help},
-    {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are backups of one node",
+    {"backup",
+     "create --to PLACE | schedule --to PLACE --every TIME | list | verify [NAME] | restore [NAME] --from PLACE | expect AGE",
+     "backs up a whole cluster as it was at one moment, and restores it",
+     "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
+     "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.",
+     backup_main, backup_help},
+    {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
      "keep it safe.",
      checkpoint_main, checkpoint_help},

@@ -3,6 +3,7 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "data/transfer.h"
 #include "model/catalog/catalog.h"
 #include "session/admin/table_change.h"
 
@@ -68,20 +69,27 @@ static void on_changed(struct table_change *change)
     fiber_wake(w->fiber);
 }
 
-static enum status change_table(struct data_session *s, enum table_verb verb, const struct table_definition *definition,
-                                struct error *err)
+enum status data_change_table(struct data_session *s, const struct table_change *change, struct error *err)
 {
+    struct waited_change w = {.change = *change, .fiber = fiber_current()};
     enum status st = session_check(s, err);
-    if (st != ST_OK) return st;
-    struct waited_change w = {.change = {.verb = (uint8_t)verb, .definition = *definition, .done = on_changed},
-                              .fiber = fiber_current()};
+    if (st != ST_OK) {
+        borders_deinit(&w.change.borders);
+        return st;
+    }
+    w.change.done = on_changed;
     table_change_submit(s->data->gate, &w.change);
     while (!w.done) fiber_suspend();
     return w.change.status == ST_OK ? ST_OK : error_set(err, w.change.status, "%s", w.change.err.text);
 }
 
-/* Afterwards this node knows every table that existed when it was called. */
-static enum status catch_up(struct data_session *s, struct error *err)
+static enum status change_table(struct data_session *s, enum table_verb verb, const struct table_definition *definition,
+                                struct error *err)
+{
+    return data_change_table(s, &(struct table_change){.verb = (uint8_t)verb, .definition = *definition}, err);
+}
+
+enum status data_catch_up(struct data_session *s, struct error *err)
 {
     struct table_definition none;
     definition_init(&none);
@@ -91,7 +99,7 @@ static enum status catch_up(struct data_session *s, struct error *err)
 enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_table, struct error *err)
 {
     struct gate *gate = s->data->gate;
-    enum status st = gate_table_named(gate, name) == NULL ? catch_up(s, err) : ST_OK;
+    enum status st = gate_table_named(gate, name) == NULL ? data_catch_up(s, err) : ST_OK;
     if (st != ST_OK) return st;
     const struct catalog_table *t = gate_table_named(gate, name);
     if (t == NULL)
@@ -123,10 +131,10 @@ enum status data_internal_table(struct data_session *s, const char *name, uint32
     struct table_definition definition;
     if (data_internal_table_find(s->data, name, out_table) == ST_OK) return ST_OK;
     enum status st = define_internal(name, &definition, err);
-    if (st == ST_OK) st = catch_up(s, err);
+    if (st == ST_OK) st = data_catch_up(s, err);
     if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
     st = change_table(s, TABLE_CREATE, &definition, err);
-    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = catch_up(s, err);
+    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);
     if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
     return error_set(err, ST_UNAVAILABLE, "the internal table '%s' could not be created in time", name);
 }

@@ -7,6 +7,7 @@
 #include "blob/files/names.h"
 #include "data/data.h"
 #include "node/admin/node_login.h"
+#include "node/admin/node_transfer.h"
 #include "node/node_jobs.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/hdfs/hdfs.h"
@@ -28,6 +29,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
 {
     const struct shard *s = ctx;
     if (head->path[0] != '/') return false;
+    if (node_is_backup_route(head->path)) return true;
     if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
     struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
     if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
@@ -101,6 +103,10 @@ static void serve(void *ctx)
     bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
     uint64_t began_ns = env_now_ns(s->node->env);
     mem_free(request);
+    if (node_is_backup_route(http_transfer_head(t)->path)) {
+        node_serve_backup(s, t, peer);
+        return;
+    }
     if (node_is_job_route(http_transfer_head(t)->path)) {
         node_serve_jobs(s, t, peer);
         return;

@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "backup/server.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "data/data_node.h"
+#include "data/transfer.h"
 #include "job/runner.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
@@ -514,7 +516,8 @@ static bool holds_copies(const struct catalog *c, uint64_t node_id)
 /* The partitions that a newer catalog wants otherwise: their leaders here have to be told soon. */
 static void mark_changed(struct shard *s, const struct catalog *old, const struct catalog *c)
 {
-    uint64_t since = old != NULL ? catalog_since(c, old->epoch) : 0, self = s->node_id;
+    bool same_history = old != NULL && data_history_held(old) == data_history_held(c);
+    uint64_t since = same_history ? catalog_since(c, old->epoch) : 0, self = s->node_id;
     struct catalog_partition p;
     for (struct catalog_at at = {0}; catalog_each_since(c, since, &at, &p);)
         if (has_copy(&p, self)) steer_soon(s, p.id);
@@ -577,6 +580,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
     if (s->catalog == NULL) start_job_runner(s);
+    if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
     s->catalog = c;

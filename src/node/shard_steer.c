@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
 #include "cluster/control/move.h"
+#include "data/transfer.h"
 #include "node/node_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
@@ -124,7 +125,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     if (!replica_leads(r)) return RECONCILED_ALL;
     if (registers_term(s, r)) return RECONCILED_NOT_YET;
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
-    if (t != NULL) replica_want_retention(r, t->is.retention_ms);
+    if (t != NULL) replica_want_retention(r, data_wanted_retention_ms(s->catalog, t));
     catalog_wanted(&p, &wanted);
     shard_want_acks(t, &wanted);
     if (t != NULL) wanted.epoch = MAX(wanted.epoch, t->epoch);

@@ -3,8 +3,10 @@
  *
  * Clocks only decide when a ticket has expired. A wrong clock can make an upload or a read fail, but can't free the blob of a
  * file: the commit that adopts a blob and the collector both change its ticket, and only one of them succeeds. */
+#include "base/mutation.h"
 #include "blob/chunk/calls.h"
 #include "blob/keeper/keeper_internal.h"
+#include "data/transfer.h"
 
 enum { CHUNKS_PER_COMMIT = 1024 };
 
@@ -94,6 +96,8 @@ static enum status collect_page(struct blob_client *c, const struct page *page)
     for (const struct data_row *row = page->rows; row < page->rows + page->count; row++)
         if (ticket_key_decode(row->key, &blob) && is_expired(c, row->value))
             collection.keys[collection.count++] = row->key;
+    /* A backup may still have to read what has been deleted since it began. */
+    if (data_history_held(c->service->catalog) && !MUTATION("backup_lets_chunks_go")) return ST_OK;
     while (st == ST_OK && collection.count > 0) {
         st = blob_transact(c, BLOB_LATEST, collect_body, &collection);
         if (st != ST_OK) break;

@@ -3,6 +3,7 @@
 #include "model/txn/txn.h"
 
 #include "base/mutation.h"
+#include "model/kv/move/kv_handover.h"
 #include "model/txn/txn_internal.h"
 #include "model/view/op_overlay.h"
 
@@ -44,6 +45,9 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     case TXN_OP_FORGET: return txn_op_forget(run);
     default: break;
     }
+    if (opcode == TXN_OP_HELD_TIME) return txn_op_held_time(run);
+    if (opcode == TXN_OP_EXPORT && handover_serves(&run->kv.view->counters->handover)) return txn_op_export(run);
+    if (opcode == TXN_OP_IMPORT && run->kv.view->counters->handover.state == HANDOVER_NONE) return txn_op_import(run);
     if (run->kv.view->counters->handover.state != HANDOVER_NONE || is_dealt(run->kv.view->by))
         return txn_refuse(run, "a table has no transactions while it is being repartitioned");
     switch (opcode) {
@@ -60,7 +64,7 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
 
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
-    if (op->opcode < TXN_OP_READ || op->opcode > TXN_OP_FORGET) return ST_VERSION;
+    if (op->opcode < TXN_OP_READ || op->opcode > TXN_OP_IMPORT) return ST_VERSION;
     struct kv_made made = kv_made_for(op);
     struct txn_run run = {0};
     enum status st;
@@ -119,6 +123,8 @@ static void txn_reads(const struct op *op, struct op_view *view, op_reads_each e
     if (!txn_op_writes(op->opcode) || !txn_header_get(&body, &header)) return;
     if (op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_COMMIT) {
         items = txn_items_of(op->opcode, body, &makes_record);
+    } else if (op->opcode == TXN_OP_IMPORT) {
+        txn_import_reads(body, view, each, ctx);
     } else if (op->opcode == TXN_OP_RESOLVE) {
         txn_directory_row(view, &row);
         each(ctx, buf_view(&row), (struct bytes){0}, true);
@@ -151,7 +157,9 @@ static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
 
 static uint64_t txn_timestamps(const struct op *op)
 {
-    return op->opcode == TXN_OP_COMMIT || op->opcode == TXN_OP_RESOLVE ? TXN_PIECE_INCARNATIONS : 1;
+    return op->opcode == TXN_OP_COMMIT || op->opcode == TXN_OP_RESOLVE || op->opcode == TXN_OP_IMPORT
+               ? TXN_PIECE_INCARNATIONS
+               : 1;
 }
 
 static hlc_t txn_above(const struct op *op)

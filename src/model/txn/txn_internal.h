@@ -59,6 +59,10 @@ enum status txn_op_commit(struct txn_run *run);
 enum status txn_op_resolve(struct txn_run *run);
 enum status txn_op_settle(struct txn_run *run);
 enum status txn_op_forget(struct txn_run *run);
+enum status txn_op_held_time(struct txn_run *run);
+enum status txn_op_export(struct txn_run *run);
+enum status txn_op_import(struct txn_run *run);
+void txn_import_reads(struct reader body, struct op_view *view, op_reads_each each, void *ctx);
 
 /* txn_piece.c. Validates a piece and collects its intents; says whether it writes keys, and whether it has an ITEM_GUARDED. */
 struct piece_summary {

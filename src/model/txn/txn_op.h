@@ -47,9 +47,15 @@ enum txn_opcode {
     TXN_OP_RESOLVE,
     TXN_OP_SETTLE,
     TXN_OP_FORGET,
+    TXN_OP_HELD_TIME, /* these three: txn_transfer.h */
+    TXN_OP_EXPORT,
+    TXN_OP_IMPORT,
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
-static inline bool txn_op_writes(uint16_t opcode) { return opcode >= TXN_OP_PREPARE && opcode <= TXN_OP_FORGET; }
+static inline bool txn_op_writes(uint16_t opcode)
+{
+    return (opcode >= TXN_OP_PREPARE && opcode <= TXN_OP_FORGET) || opcode == TXN_OP_IMPORT;
+}
 static inline bool txn_op_uses_locks(uint16_t opcode) { return opcode >= TXN_OP_LOCK && opcode <= TXN_OP_LOCKS; }
 
 /* A COMMIT or RESOLVE takes this many timestamps, so one piece can create as many collections or long strings. */

@@ -40,6 +40,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_CERTIFICATE_EXPIRING] = {"CertificateExpiring", "warning", 0,
                                     "The node's certificate, or its authority, expires within 30 days.",
                                     "Renew it with 'cairn cert'. The node needs no restart."},
+    [ALERT_BACKUP_OVERDUE] =
+        {"BackupOverdue", "warning", 0, "The last good backup is older than expected, or there is none.",
+         "Look at the output of 'cairn backup schedule' or 'cairn backup create'. 'cairn backup expect' changes the limit."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
@@ -84,6 +87,7 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
         if (!(node->faults & ALERT_BIT(ALERT_NODE_DOWN))) evaluate_node(node, out_findings);
         else if (facts->without_majority == 0) add(out_findings, ALERT_NODE_DOWN, node->id, of_outage);
     }
+    if (facts->backup_overdue) add(out_findings, ALERT_BACKUP_OVERDUE, 0, 0);
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
     if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);

@@ -23,6 +23,7 @@ enum alert_kind {
     ALERT_HOT_KEY,
     ALERT_LONG_TRANSACTION,
     ALERT_CERTIFICATE_EXPIRING,
+    ALERT_BACKUP_OVERDUE,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
@@ -44,6 +45,7 @@ struct cluster_facts {
     size_t node_count;
     size_t without_majority, short_of_replicas; /* partitions */
     bool lost_writes;
+    bool backup_overdue;
 };
 
 struct finding {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/server.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "cluster/control/move.h"
@@ -272,6 +273,7 @@ static void evaluate(struct alerts *alerts)
     struct buf findings = {0};
     gather_nodes(alerts, nodes);
     gather_partitions(s, nodes, &facts);
+    facts.backup_overdue = backup_is_overdue(catalog, env_wall_ms(s->node->env));
     alert_evaluate(&facts, &findings);
     size_t first = 0;
     while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))

@@ -3,60 +3,26 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "query/catalog/database_registry.h"
 #include "query/session/session_internal.h"
 
-enum { OID_DEFAULT_DATABASE = 1, GARBAGE_BATCH = 64 };
+enum { GARBAGE_BATCH = 64 };
 
-/* Tools such as createdb connect to `postgres` when they have no other database to go to. */
-static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE}, {5, "postgres"}};
-
-struct table_name {
-    char text[24];
-};
-
-static const char *table_name(struct table_name *name, uint32_t oid)
-{
-    snprintf(name->text, sizeof name->text, "sql.%u", oid);
-    return name->text;
-}
-
-static uint32_t built_in_oid(const char *name)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(built_in); i++)
-        if (strcmp(built_in[i].name, name) == 0) return built_in[i].oid;
-    return 0;
-}
+static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE},
+                                                 {OID_POSTGRES_DATABASE, "postgres"}};
 
 static bool open_table(struct sql_session *session, uint32_t oid, uint32_t *out, struct sql_error *err)
 {
-    struct table_name name;
-    return session_data_ok(session,
-                           data_internal_table(session->side, table_name(&name, oid), out, &session->data_error), err);
-}
-
-static struct bytes registry_key(struct arena *arena, const char *name)
-{
-    size_t length = strlen(name);
-    uint8_t *key = arena_alloc(arena, 5 + length);
-    put_be32(key, PREFIX_DATABASE);
-    memcpy(key + 4, name, length + 1);
-    return bytes_of(key, 4 + length);
+    struct database_table_name name;
+    return session_data_ok(
+        session, data_internal_table(session->side, database_table_name(&name, oid), out, &session->data_error), err);
 }
 
 static bool find_oid(struct sql_session *session, const char *name, uint32_t *out, struct sql_error *err)
 {
-    *out = built_in_oid(name);
-    if (*out != 0) return true;
-    uint32_t registry;
-    if (!open_table(session, OID_DEFAULT_DATABASE, &registry, err)) return false;
-    struct bytes key = registry_key(&session->arena, name);
-    struct data_value stored;
-    enum status st = data_get(session->side, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored,
-                              &session->data_error);
-    if (!session_data_ok(session, st, err)) return false;
-    if (!stored.found || stored.value.n != 4) return sql_fail(err, "3D000", "database \"%s\" does not exist", name);
-    *out = get_be32(stored.value.p);
-    return true;
+    enum status st = database_registry_find(session->side, name, out, &session->data_error);
+    if (st == ST_NOT_FOUND) return sql_fail(err, "3D000", "database \"%s\" does not exist", name);
+    return session_data_ok(session, st, err);
 }
 
 bool database_open(struct sql_session *session, const char *name, struct sql_database **out, struct sql_error *err)
@@ -76,8 +42,8 @@ bool database_open(struct sql_session *session, const char *name, struct sql_dat
 
 bool database_find_default(struct data *data, uint32_t *out_table)
 {
-    struct table_name name;
-    return data_internal_table_find(data, table_name(&name, OID_DEFAULT_DATABASE), out_table) == ST_OK;
+    struct database_table_name name;
+    return data_internal_table_find(data, database_table_name(&name, OID_DEFAULT_DATABASE), out_table) == ST_OK;
 }
 
 void database_free(struct sql_database *database)
@@ -116,21 +82,9 @@ bool database_list(struct sql_session *session, struct arena *arena, struct data
     return session_data_ok(session, st, err);
 }
 
-/* The database's own table is made when a client first connects to it. */
 bool database_create(struct sql_session *session, const char *name, struct sql_error *err)
 {
-    uint32_t registry;
-    if (!open_table(session, OID_DEFAULT_DATABASE, &registry, err)) return false;
-    struct catalog_key counter;
-    int64_t number;
-    enum status st = data_sequence(session->side, registry, catalog_key(&counter, PREFIX_OID_COUNTER, 1), 1, &number,
-                                   &session->data_error);
-    if (!session_data_ok(session, st, err)) return false;
-    uint8_t oid[4];
-    put_be32(oid, OID_FIRST_USER + (uint32_t)number);
-    st = built_in_oid(name) != 0 ? ST_EXISTS
-                                 : data_insert(session->side, registry, registry_key(&session->arena, name),
-                                               bytes_of(oid, 4), &session->data_error);
+    enum status st = database_registry_add(session->side, name, &session->data_error);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
     return session_data_ok(session, st, err);
 }
@@ -143,10 +97,13 @@ bool database_drop(struct sql_session *session, const char *name, struct sql_err
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "dropping the built-in database \"%s\" is not supported", name);
     if (!open_table(session, OID_DEFAULT_DATABASE, &registry, err)) return false;
-    struct table_name table;
-    enum status st = data_internal_table_drop(session->side, table_name(&table, oid), &session->data_error);
+    struct database_table_name table;
+    enum status st = data_internal_table_drop(session->side, database_table_name(&table, oid), &session->data_error);
+    struct buf key = {0};
+    database_registry_key(name, &key);
     if (st == ST_OK || st == ST_NOT_FOUND)
-        st = data_delete(session->side, registry, registry_key(&session->arena, name), &session->data_error);
+        st = data_delete(session->side, registry, buf_view(&key), &session->data_error);
+    buf_deinit(&key);
     return session_data_ok(session, st, err);
 }
 

@@ -155,8 +155,10 @@ struct http_caller *http_call_start(struct env_loop *loop, const struct http_cal
     }
     llhttp_init(&c->parser, HTTP_RESPONSE, &settings);
     buf_printf(&c->request, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n", o->method, o->path, o->address);
+    bool has_type = o->headers != NULL && strstr(o->headers, "Content-Type:") != NULL;
     if (o->body.n > 0 || strcmp(o->method, "POST") == 0 || strcmp(o->method, "PUT") == 0)
-        buf_printf(&c->request, "Content-Type: application/json\r\nContent-Length: %zu\r\n", o->body.n);
+        buf_printf(&c->request, "%sContent-Length: %zu\r\n", has_type ? "" : "Content-Type: application/json\r\n",
+                   o->body.n);
     buf_printf(&c->request, "%s\r\n", o->headers != NULL ? o->headers : "");
     buf_put_bytes(&c->request, o->body);
     c->stream = o->outside ? tls_connect(loop, o->tls, o->address, &client_events, c, on_connected)

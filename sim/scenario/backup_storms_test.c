@@ -1,0 +1,415 @@
+/* backup_storms_test.c - backups under faults show one moment, and restore under faults into a cluster of another size.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * test-tier: full
+ *
+ * Clients move money between strings and the fields of hashes, in all partitions, and overwrite files that describe themselves.
+ * A backup may fail under faults, but one that succeeds must have a total of zero, and every transfer that was acknowledged before
+ * it began. `backup_storms_test FIRST LAST` runs those seeds instead. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "backup/backup_internal.h"
+#include "backup/http_wait.h"
+#include "sim/scenario/rig_test_util.h"
+
+#define F(name) (1u << FAULT_##name)
+enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 4096, SEEDS = 6 };
+
+static const uint32_t faults = F(KILL) | F(POWER) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) | F(RESET) |
+                               F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(CLOCK_JUMP) | F(DISK_SLOW) | F(STOP) |
+                               F(FRAME_DROP) | F(FRAME_REPEAT) | F(FRAME_DELAY) | F(SPLIT) | F(MERGE);
+
+static struct scenario {
+    struct world *world;
+    struct sim_cluster *cluster;
+    struct backup_options options;
+    struct rng rng;
+    void (*act)(void);
+    bool finished;
+    unsigned tellers;
+    int64_t acknowledged; /* transfers */
+    int64_t in_last_backup;
+    unsigned failed_attempts;
+    char finding[500];
+} now;
+
+#define FIND(...) (now.finding[0] == 0 ? (void)snprintf(now.finding, sizeof now.finding, __VA_ARGS__) : (void)0)
+
+/* ---- a storage that outlives worlds, in the harness's memory ---- */
+
+static struct object {
+    char folder[16], name[80];
+    void *data; /* NULL: unused */
+    size_t size;
+} objects[OBJECTS_MAX];
+
+static struct object *find_object(struct storage_name name)
+{
+    struct object *unused = NULL;
+    for (struct object *o = objects; o < objects + OBJECTS_MAX; o++) {
+        if (o->data == NULL && unused == NULL) unused = o;
+        if (o->data != NULL && strcmp(o->name, name.name) == 0 && strcmp(o->folder, name.folder) == 0) return o;
+    }
+    ASSERT(unused != NULL);
+    return unused;
+}
+
+static enum status memory_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
+{
+    struct object *o = find_object(name);
+    free(o->data);
+    *o = (struct object){.data = malloc(data.n), .size = data.n};
+    ASSERT(o->data != NULL);
+    memcpy(o->data, data.p, data.n);
+    snprintf(o->folder, sizeof o->folder, "%s", name.folder);
+    snprintf(o->name, sizeof o->name, "%s", name.name);
+    return ST_OK;
+}
+
+static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
+{
+    const struct object *o = find_object(name);
+    if (o->data == NULL) return error_set(err, ST_NOT_FOUND, "no such object");
+    buf_put(out, o->data, o->size);
+    return ST_OK;
+}
+
+static enum status memory_remove(struct storage *s, struct storage_name name, struct error *err)
+{
+    struct object *o = find_object(name);
+    free(o->data);
+    o->data = NULL;
+    return ST_OK;
+}
+
+static enum status memory_list(struct storage *s, const char *folder, struct buf *out, struct error *err)
+{
+    for (const struct object *o = objects; o < objects + OBJECTS_MAX; o++)
+        if (o->data != NULL && strcmp(o->folder, folder) == 0) buf_put(out, o->name, strlen(o->name) + 1);
+    return ST_OK;
+}
+
+static enum status memory_sync(struct storage *s, const char *folder, struct error *err) { return ST_OK; }
+
+static const struct storage_ops memory_ops = {memory_put, memory_get, memory_remove, memory_list, memory_sync};
+static struct storage memory = {&memory_ops, "memory"};
+
+/* ---- clients ---- */
+
+static const char *any_address(void)
+{
+    return sim_cluster_addresses(now.cluster)[rng_below(&now.rng, *sim_cluster_address_count(now.cluster))];
+}
+
+struct conversation {
+    struct fiber *fiber;
+    char reply[200];
+    bool ended;
+};
+
+static void on_reply(struct env_stream *s, void *ctx, struct bytes data)
+{
+    struct conversation *c = ctx;
+    size_t length = strlen(c->reply);
+    snprintf(c->reply + length, sizeof c->reply - length, "%.*s", (int)data.n, (const char *)data.p);
+    c->ended = strchr(c->reply, '\n') != NULL;
+    fiber_wake(c->fiber);
+}
+
+static void on_closed(struct env_stream *s, void *ctx, enum status st, const char *text)
+{
+    ((struct conversation *)ctx)->ended = true;
+    fiber_wake(((struct conversation *)ctx)->fiber);
+}
+
+static void on_connected(struct env_stream *s, void *ctx, enum status st)
+{
+    if (st != ST_OK) on_closed(s, ctx, st, "");
+}
+
+/* Sends a Redis command, which it frees. False unless the reply is an integer. */
+static bool ask(struct buf *command, int64_t *out)
+{
+    static const struct env_stream_events events = {.data = on_reply, .closed = on_closed};
+    struct conversation c = {fiber_current()};
+    struct env_stream *stream = env_connect(now.options.loop, any_address(), &events, &c, on_connected);
+    buf_printf(command, "\r\n");
+    env_stream_write(stream, buf_view(command));
+    buf_deinit(command);
+    for (int waits = 0; !c.ended && waits < 3; waits++) fiber_suspend_for(NS_PER_S);
+    env_stream_close(stream);
+    *out = strtoll(c.reply + 1, NULL, 10);
+    return c.reply[0] == ':' && strchr(c.reply, '\n') != NULL;
+}
+
+static void transfer_forever(void *unused)
+{
+    unsigned teller = now.tellers++;
+    for (int64_t reply;; fiber_sleep(rng_below(&now.rng, 10 * NS_PER_MS))) {
+        struct buf command = {0};
+        unsigned from = (unsigned)rng_below(&now.rng, ACCOUNTS), to = (unsigned)rng_below(&now.rng, ACCOUNTS);
+        buf_printf(&command,
+                   "EVAL \"redis.call('HINCRBY', KEYS[2], ARGV[2], ARGV[1]) "
+                   "if redis.call('DECRBY', KEYS[1], ARGV[1]) == 0 then redis.call('DEL', KEYS[1]) end "
+                   "return redis.call('INCR', KEYS[3])\" 3 string%u hash%u count%u %d field%u",
+                   from, to, teller, rng_chance(&now.rng, 2) ? 1 : -1, from);
+        if (ask(&command, &reply)) now.acknowledged++;
+    }
+}
+
+static int request(const char *method, const char *path, struct bytes body, struct buf *answer)
+{
+    struct http_call_options options = {any_address(), method,  path,         "x-amz-user-agent: sim\r\n",
+                                        body,          1 << 20, 10 * NS_PER_S};
+    return http_call_wait(now.options.loop, options, answer, NULL);
+}
+
+static void file_content(uint64_t seed, struct buf *out)
+{
+    struct rng rng;
+    rng_init(&rng, seed);
+    buf_clear(out);
+    buf_put_u64(out, seed);
+    for (uint64_t words = 50 + rng_below(&rng, 800); words != 0; words--) buf_put_u64(out, rng_next(&rng));
+}
+
+static bool write_file(unsigned number)
+{
+    struct buf content = {0}, answer = {0};
+    char path[32];
+    snprintf(path, sizeof path, "/bucket/%u", number);
+    file_content(rng_next(&now.rng), &content);
+    bool written = request("PUT", path, buf_view(&content), &answer) == 200;
+    if (!written) request("PUT", "/bucket", (struct bytes){0}, &answer);
+    buf_deinit(&content);
+    buf_deinit(&answer);
+    return written;
+}
+
+static void overwrite_forever(void *unused)
+{
+    for (;; fiber_sleep(200 * NS_PER_MS)) write_file((unsigned)rng_below(&now.rng, FILES));
+}
+
+/* ---- the first cluster ---- */
+
+static int64_t number_of(struct bytes text)
+{
+    int64_t number = 0;
+    if (!bytes_to_i64(text, &number)) FIND("a value is no number");
+    return number;
+}
+
+static void check_backup(struct backup_run *run, const char *name, int64_t acknowledged)
+{
+    struct backup_manifest manifest;
+    struct buf content = {0};
+    struct key_record record;
+    struct txn_element field;
+    struct bytes value;
+    int64_t total = 0, transfers = 0;
+    if (backup_open(run, name, &manifest) != ST_OK || backup_verify(run, &manifest) != ST_OK) FIND("%s", run->err.text);
+    for (size_t i = 0; i < manifest.block_count; i++)
+        if (manifest.inventory.tables[manifest.blocks[i].table].id == TABLE_DEFAULT)
+            (void)repository_get_block(run, &manifest.blocks[i].block, &content, NULL);
+    for (struct reader in = reader_of(buf_view(&content)); key_record_get(&in, &record);) {
+        if (key_record_string(&record, &value)) *(record.key.p[0] == 'c' ? &transfers : &total) += number_of(value);
+        for (struct reader fields = reader_of(record.elements); txn_element_get(&fields, &field);)
+            total += number_of(field.value);
+    }
+    if (total != 0) FIND("backup %s has a total of %" PRId64, name, total);
+    if (transfers < acknowledged) FIND("backup %s lacks %" PRId64 " transfers", name, acknowledged - transfers);
+    now.in_last_backup = transfers;
+    buf_deinit(&content);
+    backup_manifest_deinit(&manifest);
+}
+
+static void make_backups(void)
+{
+    char name[BACKUP_NAME_BYTES];
+    for (unsigned i = 0; i < FILES; i++)
+        while (!write_file(i)) fiber_sleep(100 * NS_PER_MS);
+    for (unsigned i = 0; i < TELLERS; i++) fiber_start(now.options.fibers, transfer_forever, NULL);
+    fiber_start(now.options.fibers, overwrite_forever, NULL);
+    fiber_sleep(NS_PER_S);
+    for (unsigned made = 0; made < BACKUPS && now.finding[0] == 0; fiber_sleep(200 * NS_PER_MS)) {
+        struct backup_run run = {now.options};
+        int64_t acknowledged = now.acknowledged;
+        run.options.address = any_address();
+        run.options.bytes_per_s = made % 4 == 3 ? 1500 : 0; /* so that deleted files are due to be freed meanwhile */
+        if (backup_create(&run, (struct create_options){.keep = 1}, name) == ST_OK) {
+            check_backup(&run, name, acknowledged);
+            made++;
+        } else if (++now.failed_attempts == ATTEMPTS_MAX || strstr(run.err.text, "was freed") != NULL) {
+            FIND("no backup: %s", run.err.text);
+        }
+        backup_run_deinit(&run);
+    }
+}
+
+/* ---- the second ---- */
+
+static void restore(void)
+{
+    for (unsigned attempt = 0; now.finding[0] == 0; attempt++) {
+        struct backup_run run = {now.options};
+        struct backup_manifest manifest;
+        struct restore_options options = {.resume = attempt % 2 != 0};
+        run.options.address = any_address();
+        run.options.bytes_per_s = 3000;
+        run.options.patience_ns = 2 * NS_PER_S * (1 + attempt); /* so that some attempts give up half way */
+        ASSERT(backup_open(&run, NULL, &manifest) == ST_OK);
+        enum status st = backup_restore(&run, &manifest, &options);
+        backup_manifest_deinit(&manifest);
+        backup_run_deinit(&run);
+        /* The last request of an earlier attempt may have succeeded without its answer. */
+        if (st == ST_OK || strstr(run.err.text, "the cluster is not empty") != NULL) return;
+        if (attempt == ATTEMPTS_MAX) FIND("no restore: %s", run.err.text);
+        now.failed_attempts++;
+        fiber_sleep(NS_PER_S);
+    }
+}
+
+static int64_t sum_of(const char *prefix, unsigned count, const char *script)
+{
+    int64_t sum = 0, value = 0;
+    for (unsigned i = 0, attempts = 0; i < count; attempts++) {
+        struct buf command = {0};
+        ASSERT(attempts < 200);
+        buf_printf(&command, "EVAL \"%s\" 1 %s%u", script, prefix, i);
+        if (!ask(&command, &value)) continue;
+        sum += value;
+        i++;
+    }
+    return sum;
+}
+
+static void check_restored(void)
+{
+    const char *string = "return tonumber(redis.call('GET', KEYS[1]) or 0)";
+    const char *hash = "local n = 0 for _, v in ipairs(redis.call('HVALS', KEYS[1])) do n = n + v end return n";
+    int64_t total = sum_of("string", ACCOUNTS, string) + sum_of("hash", ACCOUNTS, hash);
+    if (total != 0) FIND("the restored total is %" PRId64, total);
+    if (sum_of("count", TELLERS, string) != now.in_last_backup)
+        FIND("the restored cluster has other transfers than the backup");
+    for (unsigned i = 0; i < FILES; i++) {
+        struct buf answer = {0}, expected = {0};
+        char path[32];
+        snprintf(path, sizeof path, "/bucket/%u", i);
+        int status = request("GET", path, (struct bytes){0}, &answer);
+        if (status == 200 && answer.n >= 8) file_content(get_u64(answer.p), &expected);
+        if (status != 200 || !bytes_equal(buf_view(&answer), buf_view(&expected)))
+            FIND("%s is wrong: status %d", path, status);
+        buf_deinit(&answer);
+        buf_deinit(&expected);
+    }
+}
+
+/* ---- worlds ---- */
+
+static void act_and_finish(void *unused)
+{
+    now.act();
+    now.finished = true;
+}
+
+static void start_client(void *unused, struct env *env, struct env_loop **loops, unsigned loop_count)
+{
+    now.options = (struct backup_options){loops[0],
+                                          fiber_pool_new(loops[0]),
+                                          env_worker_new(env, "backup", 1),
+                                          &memory,
+                                          .authorization = "",
+                                          .parallel = 3,
+                                          .patience_ns = 30 * NS_PER_S,
+                                          .block_bytes = 64};
+    fiber_start(now.options.fibers, act_and_finish, NULL);
+}
+
+static void run_client(const char *host, void (*act)(void))
+{
+    struct sim_node *machine = world_node_new(now.world, host);
+    now.act = act;
+    now.finished = false;
+    world_start(machine, 1, start_client, NULL);
+    for (unsigned seconds = 0; !now.finished && seconds < 1500; seconds++) world_run(now.world, NS_PER_S);
+    if (!now.finished) FIND("%s does not finish", host);
+    if (sim_cluster_finding(now.cluster) != NULL) FIND("%s", sim_cluster_finding(now.cluster));
+    world_crash(machine, SIM_KILL);
+}
+
+static void begin_world(uint64_t seed, unsigned nodes)
+{
+    now.world = world_new(seed);
+    now.cluster = sim_cluster_new(now.world, &(struct sim_cluster_options){.nodes = nodes,
+                                                                           .shards = 1,
+                                                                           .partitions = nodes + 1,
+                                                                           .fault_every_ns = 1500 * NS_PER_MS,
+                                                                           .faults = faults});
+    now.cluster->base.files = (struct blob_limits){.inline_bytes = 300,
+                                                   .chunk_bytes = 3000,
+                                                   .volume_bytes = 64 << 10,
+                                                   .free_after_ns = 3 * NS_PER_S,
+                                                   .upload_expiry_ns = 6 * NS_PER_S,
+                                                   .pause_ns = 600 * NS_PER_MS,
+                                                   .scrub_pause_ns = 5 * NS_PER_S};
+    world_run(now.world, 6 * NS_PER_S);
+    sim_cluster_disturb(now.cluster, true);
+}
+
+static bool run_seed(uint64_t seed)
+{
+    now = (struct scenario){0};
+    rng_init(&now.rng, seed);
+    begin_world(seed, 3 + seed % 2);
+    run_client("backup", make_backups);
+    world_free(now.world);
+    if (now.finding[0] == 0) {
+        begin_world(seed + 1000, seed % 2 != 0 ? 3 : 5);
+        run_client("restore", restore);
+        sim_cluster_heal(now.cluster);
+        world_run(now.world, 20 * NS_PER_S);
+        if (now.finding[0] == 0) run_client("check", check_restored);
+        world_free(now.world);
+    }
+    if (now.acknowledged < 100) FIND("the clients did too little");
+    printf("seed %" PRIu64 ": %" PRId64 " transfers, %u failed attempts: %s\n", seed, now.acknowledged,
+           now.failed_attempts, now.finding[0] != 0 ? now.finding : "good");
+    fflush(stdout);
+    for (struct object *o = objects; o < objects + OBJECTS_MAX; o++) free(o->data);
+    memset(objects, 0, sizeof objects);
+    return now.finding[0] == 0;
+}
+
+static void backups_show_one_moment(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(run_seed(seed));
+}
+
+static void planted_bugs_are_caught(void **state)
+{
+#ifdef CAIRN_MUTATIONS
+    static const char *const bugs[] = {"backup_reads_newest", "backup_reads_newest_elements", "backup_lets_chunks_go",
+                                       "backup_ignores_intents"};
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        uint64_t seed = 1;
+        while (seed <= 2 * SEEDS && !caught(bugs[i], run_seed, seed)) seed++;
+        if (seed > 2 * SEEDS) fail_msg("%s was not caught", bugs[i]);
+        print_message("%s: caught with seed %" PRIu64 "\n", bugs[i], seed);
+    }
+#else
+    skip();
+#endif
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(backups_show_one_moment),
+                                       cmocka_unit_test(planted_bugs_are_caught)};
+    if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
+    bool good = true;
+    for (uint64_t seed = strtoull(argv[1], NULL, 10); seed <= strtoull(argv[argc - 1], NULL, 10); seed++)
+        good = run_seed(seed) && good;
+    return good ? 0 : 1;
+}

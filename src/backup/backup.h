@@ -1,0 +1,77 @@
+/* backup.h - makes, checks, removes and restores backups, as a client of a cluster.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    what `cairn backup` does. docs/internals/backup.md explains the design.
+ * Errors:     a call that fails leaves its text in run->err. Requests that a node could not serve are repeated, on other nodes
+ *             too, until none has succeeded for options.patience_ns.
+ * Threading:  one fiber calls; a call starts others and waits for them. */
+#ifndef CAIRN_BACKUP_BACKUP_H
+#define CAIRN_BACKUP_BACKUP_H
+
+#include "backup/manifest.h"
+#include "backup/storage.h"
+#include "env/fiber.h"
+
+struct backup_options {
+    struct env_loop *loop;
+    struct fiber_pool *fibers;
+    struct env_worker *worker; /* hashes and compresses */
+    struct storage *storage;
+    const char *address;       /* of a node; NULL for calls that need no cluster */
+    const char *authorization; /* a whole header line, or "" */
+    unsigned parallel;
+    uint64_t bytes_per_s; /* 0: no limit */
+    uint64_t patience_ns;
+    uint32_t block_bytes; /* on average; a page of an export has four times as many. The simulator makes it small */
+    void (*note)(const char *text); /* tells the user of something that is no error; may be NULL */
+};
+#define BACKUP_BLOCK_BYTES (256u << 10)
+
+struct backup_progress {
+    const char *stage;     /* NULL: none */
+    uint64_t done, total;  /* steps of the stage */
+    uint64_t keys, bytes;  /* copied or checked; bytes before compression */
+    uint64_t stored_bytes; /* that a backup has added to the storage */
+};
+
+/* Set `options` and zero the rest. */
+struct backup_run {
+    struct backup_options options;
+    struct backup_progress progress;
+    struct error err;
+
+    /* Internal. */
+    struct inventory cluster;
+    size_t node; /* which is asked: 0 is options.address, and the cluster's addresses follow */
+    uint64_t throttled_until_ns;
+    bool failed; /* the other fibers should stop */
+};
+void backup_run_deinit(struct backup_run *run);
+
+struct create_options {
+    bool full;     /* rely on no block that the storage has */
+    uint64_t keep; /* remove all but so many backups afterwards; 0: none is removed */
+};
+enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES]);
+/* Has the cluster raise an alert when its last good backup is older than this. 0: never. */
+enum status backup_expect(struct backup_run *run, uint64_t max_age_ms);
+
+/* Appends the names of the backups, oldest first, each in BACKUP_NAME_BYTES. */
+enum status backup_list(struct backup_run *run, struct buf *out_names);
+/* `name` NULL: the newest. */
+enum status backup_open(struct backup_run *run, const char *name, struct backup_manifest *out);
+/* Reads every block, and checks it against its hash. */
+enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
+
+enum restore_scope { RESTORE_ALL, RESTORE_TABLE, RESTORE_DATABASE, RESTORE_BUCKET };
+struct restore_options {
+    enum restore_scope scope;
+    const char *name, *new_name; /* unless RESTORE_ALL */
+    const char *except;          /* RESTORE_ALL: tables to leave out, separated by commas; may be NULL */
+    bool resume;                 /* finish the same restore, which was interrupted */
+};
+/* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
+enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
+                           const struct restore_options *options);
+
+#endif

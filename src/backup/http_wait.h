@@ -1,0 +1,11 @@
+/* http_wait.h - an HTTP request that a fiber waits for.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_BACKUP_HTTP_WAIT_H
+#define CAIRN_BACKUP_HTTP_WAIT_H
+
+#include "wire/http/http.h"
+
+/* Replaces the content of `out` by the answer's body, and returns its status. 0: there was no answer, and `err` says why. */
+int http_call_wait(struct env_loop *loop, struct http_call_options options, struct buf *out, struct error *err);
+
+#endif

@@ -1,0 +1,43 @@
+/* protocol.h - the requests that the program which backs up or restores sends to a node.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each is POST /api/backup/VERB with a binary body. The body begins with the cluster's id, or zeros for any cluster. A node keeps
+ * nothing between requests, and every request may be repeated, so any node can take over from another. Numbers are varints.
+ *
+ *   verb       rest of the body                                    answer
+ *   inventory  -                                                   an inventory
+ *   hold       owner, how often it has been renewed                -
+ *   moment     owner                                               an inventory with its moment
+ *   release    owner, the moment of the finished backup, or 0      -
+ *   expect     the age in ms at which a backup is overdue, or 0    -
+ *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
+ *   read-chunk blob id, index                                      its bytes
+ *   mark       the value of RESTORE_SETTING                        -
+ *   create     definition, boundaries                              the table's id
+ *   configure  definition: the default table gets its options      -
+ *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
+ *   database   name: an SQL database, which is created if need be  its oid
+ *   import     table, kind and argument of the source, salt, records
+ *   insert     table, key lp, value                                -
+ *   put-chunk  blob id, index, data slots, parity slots, bytes     -
+ *   adopt      blob ids                                            -
+ *   imported   table: what nodes have cached of it is out of date  -
+ *   finish     a policy whose roles are added; clears the mark     the names that existed already, as text */
+#ifndef CAIRN_BACKUP_PROTOCOL_H
+#define CAIRN_BACKUP_PROTOCOL_H
+
+#define BACKUP_ROUTE           "/api/backup/"
+#define BACKUP_CONTENT_TYPE    "application/octet-stream"
+
+/* A block holds at least one record, and a value of a multi-master table is one record. */
+#define BACKUP_MESSAGE_MAX     (256u << 20)
+
+/* A hold that has not been renewed for so long is released. */
+#define BACKUP_HOLD_NS         (30 * NS_PER_S)
+
+/* Settings of the catalog. */
+#define RESTORE_SETTING        "restore-unfinished"
+#define BACKUP_LAST_SETTING    "backup-last-ms"
+#define BACKUP_MAX_AGE_SETTING "backup-max-age-ms"
+
+#endif

@@ -1,0 +1,336 @@
+/* restore.c - brings a backup, or a part of it, into a cluster.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   choose ─► check the blocks ─► check the cluster ─► mark ─► tables ─► chunks ─► records ─► users, and unmark
+ *
+ * Every step from the mark on can be repeated, so an interrupted restore is resumed by running it again. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup/restore_internal.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "table/replica_sets.h"
+
+enum { BOUNDARIES_MAX = 255, BLOBS_PER_REQUEST = 1000, MARK_BYTES = 34 };
+
+static const struct inventory_table *source_table(const struct restore *r, size_t index)
+{
+    return &r->manifest->inventory.tables[index];
+}
+
+static size_t chunk_count(const struct restore *r) { return r->chunks.n / sizeof(size_t); }
+
+static const struct chunk_block *chunk_at(const struct restore *r, size_t index)
+{
+    return &r->manifest->chunks[((const size_t *)(void *)r->chunks.p)[index]];
+}
+
+/* For requests whose answer is an id. */
+static enum status call_for_id(struct restore *r, const char *verb, struct buf *body, uint32_t *out)
+{
+    struct buf answer = {0};
+    enum status st = run_call(r->run, verb, body, &answer, &r->run->err);
+    struct reader in = reader_of(buf_view(&answer));
+    if (st == ST_OK) *out = (uint32_t)reader_varint(&in);
+    buf_deinit(&answer);
+    return st;
+}
+
+/* ---- before anything is written ---- */
+
+static enum status check_blocks(struct restore *r)
+{
+    struct buf refs = {0};
+    for (size_t i = 0; i < r->manifest->block_count; i++)
+        if (r->tables[r->manifest->blocks[i].table].chosen)
+            buf_put(&refs, &r->manifest->blocks[i].block, sizeof(struct block_ref));
+    for (size_t i = 0; i < chunk_count(r); i++) buf_put(&refs, &chunk_at(r, i)->block, sizeof(struct block_ref));
+    enum status st = repository_check_blocks(r->run, (void *)refs.p, refs.n / sizeof(struct block_ref));
+    r->run->progress.bytes = 0;
+    buf_deinit(&refs);
+    return st;
+}
+
+/* Plain keys fit any table of plain keys. Other kinds need a table like their own. */
+static bool same_kind(const struct table_definition *a, const struct table_definition *b)
+{
+    if (!is_dealt(a->by) || !is_dealt(b->by)) return is_dealt(a->by) == is_dealt(b->by);
+    if (definition_merges(a) && definition_merges(b)) return sets_count(a->by) == sets_count(b->by);
+    return a->by.kind == b->by.kind && a->by.argument == b->by.argument && definition_agrees(a) == definition_agrees(b);
+}
+
+static enum status check_kinds(struct restore *r)
+{
+    for (size_t i = 0; i < r->manifest->inventory.table_count; i++) {
+        const struct table_definition *source = &source_table(r, i)->definition;
+        const struct inventory_table *existing = inventory_table_named(&r->run->cluster, r->tables[i].name);
+        if (!r->tables[i].chosen || source_table(r, i)->salted_in != 0) continue;
+        if (existing != NULL && !same_kind(source, &existing->definition))
+            return error_set(&r->run->err, ST_EXISTS,
+                             "table '%s' exists with another replication or partitioning: drop it, or "
+                             "restore it alone with --table and --as",
+                             r->tables[i].name);
+        if (existing == NULL && definition_agrees(source) && source->replicas > r->run->cluster.node_count)
+            return error_set(&r->run->err, ST_UNSUPPORTED,
+                             "table '%s' needs %u nodes for its quorums, and the cluster has %zu: "
+                             "add nodes, or leave it out with --except",
+                             source->name, source->replicas, r->run->cluster.node_count);
+    }
+    return ST_OK;
+}
+
+static uint64_t restore_identity(const struct restore *r)
+{
+    const struct restore_options *options = r->options;
+    uint64_t hash = hash64(buf_view(&r->manifest->inventory.encoded), options->scope);
+    if (options->scope == RESTORE_ALL) return hash64(bytes_str(options->except != NULL ? options->except : ""), hash);
+    return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
+}
+
+/* The mark is "IDENTITY SALT" in hex. It says that what the tables hold was put there by this restore. */
+static enum status claim_target(struct restore *r)
+{
+    struct bytes found = r->run->cluster.restore_mark;
+    struct buf body = {0};
+    char identity[MARK_BYTES], mark[MARK_BYTES];
+    snprintf(identity, sizeof identity, "%016" PRIx64 " ", restore_identity(r));
+    snprintf(mark, sizeof mark, "%.*s", (int)found.n, found.n != 0 ? (const char *)found.p : "");
+    bool interrupted = strncmp(mark, identity, strlen(identity)) == 0;
+    if (r->options->resume && !interrupted)
+        return error_set(&r->run->err, ST_INVALID,
+                         "there is nothing to resume: the cluster's last restore was finished, or was another");
+    if (r->options->resume) {
+        r->salt = strtoull(mark + strlen(identity), NULL, 16);
+        return ST_OK;
+    }
+    enum status st = restore_check_empty(r);
+    if (st == ST_EXISTS && interrupted)
+        return error_set(&r->run->err, st,
+                         "the same restore was begun before and not finished: add --resume to finish it");
+    if (st != ST_OK) return st;
+    r->salt = env_random_u64(env_loop_env(r->run->options.loop)) | 1;
+    buf_printf(&body, "%s%016" PRIx64, identity, r->salt);
+    return run_call(r->run, "mark", &body, NULL, &r->run->err);
+}
+
+static enum status open_database(struct restore *r)
+{
+    struct buf body = {0};
+    uint32_t oid = 0;
+    buf_put_bytes(&body, bytes_str(r->options->new_name));
+    enum status st = call_for_id(r, "database", &body, &oid);
+    return st == ST_OK ? restore_name_database(r, oid) : st;
+}
+
+/* ---- tables ---- */
+
+/* An ordered table begins with the source's partitions, so that all nodes take part in filling it. */
+static uint32_t put_boundaries(struct bytes boundaries, struct buf *out)
+{
+    size_t count = 0;
+    uint32_t kept = 0;
+    for (struct reader in = reader_of(boundaries); reader_left(&in) != 0; count++) point_get(&in);
+    struct reader in = reader_of(boundaries);
+    for (size_t i = 1, step = count / (BOUNDARIES_MAX + 1) + 1; i <= count; i++) {
+        struct point at = point_get(&in);
+        if (i % step != 0) continue;
+        point_put(&at, out);
+        kept++;
+    }
+    return kept;
+}
+
+static enum status create_table(struct restore *r, size_t index)
+{
+    const struct inventory_table *source = source_table(r, index);
+    struct table_definition definition = source->definition;
+    struct buf body = {0}, boundaries = {0};
+    if (strcmp(definition.name, r->tables[index].name) != 0 || definition.database == 0)
+        definition.database = TABLE_NO_DATABASE;
+    snprintf(definition.name, sizeof definition.name, "%s", r->tables[index].name);
+    const struct inventory_table *base = inventory_table_named(&r->manifest->inventory, definition.colocated);
+    const struct restored_table *restored_base = base != NULL ? &r->tables[base - r->manifest->inventory.tables] : NULL;
+    bool colocated = restored_base != NULL && restored_base->id != 0;
+    snprintf(definition.colocated, sizeof definition.colocated, "%s", colocated ? restored_base->name : "");
+    if (colocated) {
+        definition.partitions = definition.replicas = 0;
+    } else if (place_ordered(definition.by)) {
+        definition.partitions = 1 + (is_directory(definition.by) ? 0 : put_boundaries(source->boundaries, &boundaries));
+    } else if (definition.by.kind == EVERYWHERE) {
+        definition.partitions = sets_count(definition.by);
+        definition.by.argument = 0;
+        definition.replicas = (uint8_t)MIN(definition.replicas, r->run->cluster.node_count);
+        if (definition.replicas != source->definition.replicas)
+            run_note(r->run, "table '%s' gets as many replicas as the cluster has nodes: %u", definition.name,
+                     definition.replicas);
+    }
+    definition_encode(&definition, &body);
+    buf_put_bytes(&body, buf_view(&boundaries));
+    buf_deinit(&boundaries);
+    enum status st = call_for_id(r, "create", &body, &r->tables[index].id);
+    return st == ST_OK ? run_call_inventory(r->run, "inventory", &body) : st;
+}
+
+static enum status salt_key_again(struct restore *r, size_t index)
+{
+    const struct inventory_table *parts = source_table(r, index);
+    struct buf body = {0};
+    buf_put_lp(&body, bytes_str(r->tables[index].name));
+    buf_put_lp(&body, parts->salted_key);
+    buf_put_varint(&body, parts->definition.by.kind);
+    buf_put_varint(&body, parts->definition.by.argument);
+    return call_for_id(r, "salt", &body, &r->tables[index].id);
+}
+
+/* A table that exists keeps its options, unless it is the default table, which always exists. */
+static enum status open_table(struct restore *r, size_t index)
+{
+    const struct inventory_table *source = source_table(r, index);
+    const struct inventory_table *existing = inventory_table_named(&r->run->cluster, r->tables[index].name);
+    if (source->salted_in != 0) return salt_key_again(r, index);
+    if (existing == NULL) return create_table(r, index);
+    r->tables[index].id = existing->id;
+    if (source->id != TABLE_DEFAULT || existing->id != TABLE_DEFAULT) return ST_OK;
+    struct buf body = {0};
+    definition_encode(&source->definition, &body);
+    return run_call(r->run, "configure", &body, NULL, &r->run->err);
+}
+
+static enum status open_tables(struct restore *r)
+{
+    r->run->progress.stage = "creating tables";
+    for (size_t i = 0; i < r->manifest->inventory.table_count; i++) {
+        enum status st = r->tables[i].chosen ? open_table(r, i) : ST_OK;
+        if (st != ST_OK) return error_prefix(&r->run->err, st, "table '%s': ", r->tables[i].name);
+    }
+    return ST_OK;
+}
+
+/* ---- content ---- */
+
+static enum status restore_chunk(void *ctx, size_t index, struct error *err)
+{
+    struct restore *r = ctx;
+    const struct chunk_block *chunk = chunk_at(r, index);
+    struct blob_id blob = restored_blob(r, chunk->id.blob);
+    struct layout layout = restored_layout(r, chunk->layout);
+    struct buf body = {0};
+    buf_put(&body, &blob, sizeof blob);
+    buf_put_varint(&body, chunk->id.index);
+    buf_put_varint(&body, layout.data);
+    buf_put_varint(&body, layout.parity);
+    enum status st = repository_get_block(r->run, &chunk->block, &body, err);
+    if (st == ST_OK) st = run_call(r->run, "put-chunk", &body, NULL, err);
+    buf_deinit(&body);
+    run_count_bytes(r->run, chunk->block.size);
+    return st;
+}
+
+/* Before the rows that refer to the blobs: an interruption between the two then wastes space, and loses nothing. */
+static enum status adopt_blobs(struct restore *r)
+{
+    struct buf body = {0};
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < chunk_count(r); i++) {
+        struct blob_id blob = restored_blob(r, chunk_at(r, i)->id.blob);
+        if (chunk_at(r, i)->id.index == 0) buf_put(&body, &blob, sizeof blob);
+        if (body.n == BLOBS_PER_REQUEST * sizeof blob || i + 1 == chunk_count(r))
+            st = run_call(r->run, "adopt", &body, NULL, &r->run->err);
+    }
+    return st;
+}
+
+static enum status restore_block(struct restore *r, struct translator *translator, const struct table_block *block,
+                                 struct error *err)
+{
+    struct partitioner source = source_table(r, block->table)->definition.by;
+    struct buf content = {0}, body = {0};
+    buf_put_varint(&body, r->tables[block->table].id);
+    buf_put_varint(&body, source.kind);
+    buf_put_varint(&body, source.argument);
+    buf_put_varint(&body, r->salt);
+    size_t header = body.n;
+    enum status st = repository_get_block(r->run, &block->block, &content, err);
+    if (st == ST_OK) st = translate_records(translator, buf_view(&content), &body, err);
+    size_t size = body.n - header;
+    if (st == ST_OK && size != 0) st = run_call(r->run, "import", &body, NULL, err);
+    buf_deinit(&content);
+    buf_deinit(&body);
+    run_count_bytes(r->run, size);
+    return st == ST_OK ? ST_OK : error_prefix(err, st, "table '%s': ", r->tables[block->table].name);
+}
+
+/* Blocks that lie next to each other go to one partition. Steps that run at the same time take blocks that lie far apart. */
+static size_t spread(size_t index, size_t count, size_t lanes)
+{
+    size_t lane_length = count / lanes;
+    return index < lane_length * lanes ? index % lanes * lane_length + index / lanes : index;
+}
+
+/* Restores a block, and those that continue its last key. */
+static enum status restore_blocks(void *ctx, size_t index, struct error *err)
+{
+    struct restore *r = ctx;
+    const struct table_block *end = r->manifest->blocks + r->manifest->block_count;
+    const struct table_block *block = r->manifest->blocks +
+                                      spread(index, r->manifest->block_count, r->run->options.parallel);
+    struct translator translator = {r, block->table};
+    enum status st;
+    if (!r->tables[block->table].chosen || block->continues) return ST_OK;
+    do st = restore_block(r, &translator, block++, err);
+    while (st == ST_OK && block < end && block->continues && block->table == translator.table && !r->run->failed);
+    translator_deinit(&translator);
+    return st;
+}
+
+static enum status finish(struct restore *r)
+{
+    struct buf body = {0}, kept = {0};
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < r->manifest->inventory.table_count; i++) {
+        if (!r->tables[i].chosen || !definition_is_internal(&source_table(r, i)->definition)) continue;
+        buf_put_varint(&body, r->tables[i].id);
+        st = run_call(r->run, "imported", &body, NULL, &r->run->err);
+    }
+    if (st != ST_OK) return st;
+    if (r->options->scope == RESTORE_ALL) buf_put_bytes(&body, r->manifest->inventory.policy);
+    st = run_call(r->run, "finish", &body, &kept, &r->run->err);
+    if (st == ST_OK && kept.n != 0)
+        run_note(r->run, "these users and roles exist already, and were left as they are: %.*s", (int)kept.n,
+                 (const char *)kept.p);
+    buf_deinit(&kept);
+    return st;
+}
+
+static enum status write_all(struct restore *r)
+{
+    enum status st = open_tables(r);
+    if (st == ST_OK) st = run_parallel(r->run, "restoring files", chunk_count(r), restore_chunk, r);
+    if (st == ST_OK) st = adopt_blobs(r);
+    if (st == ST_OK) st = run_parallel(r->run, "restoring tables", r->manifest->block_count, restore_blocks, r);
+    if (st == ST_OK) st = finish(r);
+    return st == ST_OK ? ST_OK
+                       : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
+}
+
+enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
+                           const struct restore_options *options)
+{
+    struct restore r = {run, manifest, options, mem_zalloc((manifest->inventory.table_count + 1) * sizeof *r.tables)};
+    enum status st = restore_choose(&r);
+    if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
+    if (st == ST_OK) st = check_blocks(&r);
+    if (st == ST_OK && options->scope == RESTORE_DATABASE) st = open_database(&r);
+    if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
+    if (st == ST_OK) st = check_kinds(&r);
+    if (st == ST_OK) st = claim_target(&r);
+    if (st == ST_OK) st = write_all(&r);
+    else error_prefix(&run->err, st, "nothing was restored: ");
+    run->progress.stage = NULL;
+    mem_free(r.tables);
+    buf_deinit(&r.blobs);
+    buf_deinit(&r.chunks);
+    return st;
+}

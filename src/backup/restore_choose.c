@@ -1,0 +1,394 @@
+/* restore_choose.c - which part of a backup is restored, and what changes on the way. Only this file of a restore knows how SQL
+ * databases and buckets lie in internal tables.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup/restore_internal.h"
+#include "blob/chunk/content.h"
+#include "blob/files/manifest.h"
+#include "blob/files/names.h"
+#include "query/catalog/database_registry.h"
+
+static const char *source_name(const struct restore *r, uint32_t table)
+{
+    return r->manifest->inventory.tables[table].definition.name;
+}
+
+static bool has_prefix(struct bytes text, struct bytes prefix)
+{
+    return text.n >= prefix.n && bytes_equal(bytes_of(text.p, prefix.n), prefix);
+}
+
+/* Calls `each` for the records of a table of the backup, in order, until it sets *stop. */
+static enum status
+each_record(struct restore *r, const char *table,
+            enum status (*each)(struct restore *r, void *ctx, const struct key_record *record, bool *stop), void *ctx)
+{
+    struct buf content = {0};
+    struct key_record record;
+    enum status st = ST_OK;
+    bool stop = false;
+    for (size_t i = 0; st == ST_OK && !stop && i < r->manifest->block_count; i++) {
+        if (strcmp(source_name(r, r->manifest->blocks[i].table), table) != 0) continue;
+        buf_clear(&content);
+        st = repository_get_block(r->run, &r->manifest->blocks[i].block, &content, &r->run->err);
+        for (struct reader in = reader_of(buf_view(&content)); st == ST_OK && !stop && key_record_get(&in, &record);)
+            st = each(r, ctx, &record, &stop);
+    }
+    buf_deinit(&content);
+    return st;
+}
+
+/* Gathers a string from its records. Returns true when *out is complete. */
+static bool gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out)
+{
+    struct txn_element piece;
+    if (key_record_string(record, out)) return true;
+    for (struct reader in = reader_of(record->elements); txn_element_get(&in, &piece);)
+        buf_put_bytes(long_value, piece.value);
+    *out = buf_view(long_value);
+    if (record->head.n != 0) buf_clear(long_value);
+    return record->head.n != 0;
+}
+
+/* ---- databases ---- */
+
+struct table_name {
+    char text[TABLE_NAME_MAX + 1];
+};
+
+static const char *database_table(struct table_name *name, uint32_t oid)
+{
+    struct database_table_name plain;
+    snprintf(name->text, sizeof name->text, "%c%s", TABLE_INTERNAL_MARK, database_table_name(&plain, oid));
+    return name->text;
+}
+
+/* What follows the name of the database's own table, in the name of one of its tables; NULL for another table. */
+static const char *within_database(const char *table, uint32_t oid)
+{
+    struct table_name own;
+    size_t length = strlen(database_table(&own, oid));
+    return strncmp(table, own.text, length) == 0 && (table[length] == 0 || table[length] == '.') ? table + length
+                                                                                                 : NULL;
+}
+
+static bool is_registry_row(const char *table, struct bytes key)
+{
+    struct table_name registry;
+    return database_registry_has_key(key) && strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
+}
+
+static enum status find_database(struct restore *r, void *key, const struct key_record *record, bool *stop)
+{
+    struct bytes oid;
+    int order = bytes_compare(record->key, buf_view(key));
+    if (order == 0 && key_record_string(record, &oid) && oid.n == 4) r->source_oid = get_be32(oid.p);
+    *stop = order >= 0;
+    return ST_OK;
+}
+
+static enum status choose_database(struct restore *r)
+{
+    struct table_name registry;
+    struct buf key = {0};
+    enum status st = ST_OK;
+    database_registry_key(r->options->name, &key);
+    r->source_oid = database_built_in_oid(r->options->name);
+    if (r->source_oid == 0) st = each_record(r, database_table(&registry, OID_DEFAULT_DATABASE), find_database, &key);
+    buf_deinit(&key);
+    if (st == ST_OK && r->source_oid == 0)
+        return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no SQL database '%.80s'", r->options->name);
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
+        r->tables[i].chosen = within_database(source_name(r, i), r->source_oid) != NULL;
+    return st;
+}
+
+enum status restore_name_database(struct restore *r, uint32_t oid)
+{
+    struct table_name own;
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
+        if (!r->tables[i].chosen) continue;
+        int length = snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s%s", database_table(&own, oid),
+                              within_database(source_name(r, i), r->source_oid));
+        if (length > (int)TABLE_NAME_MAX)
+            return error_set(&r->run->err, ST_TOO_LARGE, "a table's name would be too long");
+    }
+    return ST_OK;
+}
+
+/* ---- buckets ---- */
+
+/* If the row belongs to the bucket: what follows the bucket's name in its key. Unfinished multipart uploads are left out. */
+static bool within_bucket(struct bytes key, const char *bucket, struct bytes *out_rest)
+{
+    size_t length = 1 + strlen(bucket);
+    if (key.n < length || !has_prefix(bytes_of(key.p + 1, key.n - 1), bytes_str(bucket))) return false;
+    *out_rest = bytes_of(key.p + length, key.n - length);
+    if (key.p[0] == ROW_BUCKET) return out_rest->n == 0;
+    return (key.p[0] == ROW_FILE || key.p[0] == ROW_LISTING) && out_rest->n != 0 && out_rest->p[0] == 0;
+}
+
+static enum status undecodable(struct error *err)
+{
+    return error_set(err, ST_CORRUPT, "the backup has a file whose description can't be decoded");
+}
+
+struct bucket_survey {
+    bool found;
+    struct buf long_value;
+};
+
+static enum status survey_bucket(struct restore *r, void *ctx, const struct key_record *record, bool *stop)
+{
+    struct bucket_survey *survey = ctx;
+    struct bytes rest, value;
+    struct file file = {0};
+    *stop = record->key.n != 0 && record->key.p[0] > ROW_FILE;
+    if (!within_bucket(record->key, r->options->name, &rest)) return ST_OK;
+    survey->found = true;
+    if (record->key.p[0] != ROW_FILE || !gather_value(record, &survey->long_value, &value)) return ST_OK;
+    if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
+    for (struct extent extent; extent_next(&file.extents, &extent);)
+        if (extent.chunk_bytes != 0) buf_put(&r->blobs, &extent.blob, sizeof extent.blob);
+    return ST_OK;
+}
+
+static int compare_blobs(const void *a, const void *b) { return memcmp(a, b, sizeof(struct blob_id)); }
+
+static enum status choose_bucket(struct restore *r)
+{
+    struct bucket_survey survey = {0};
+    enum status st = name_check_bucket(r->options->new_name, &r->run->err);
+    if (st == ST_OK) st = each_record(r, FILES_TABLE, survey_bucket, &survey);
+    buf_deinit(&survey.long_value);
+    if (st == ST_OK && !survey.found)
+        return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no bucket '%.80s'", r->options->name);
+    if (r->blobs.n != 0) qsort(r->blobs.p, r->blobs.n / sizeof(struct blob_id), sizeof(struct blob_id), compare_blobs);
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
+        r->tables[i].chosen = strcmp(source_name(r, i), FILES_TABLE) == 0;
+    return st;
+}
+
+/* A single bucket may return to the cluster that still has its blobs, and a blob must have one owner. So they get new ids. */
+struct blob_id restored_blob(const struct restore *r, struct blob_id blob)
+{
+    if (r->options->scope == RESTORE_BUCKET) put_u64(blob.bytes + 8, get_u64(blob.bytes + 8) ^ r->salt);
+    return blob;
+}
+
+struct layout restored_layout(const struct restore *r, struct layout layout)
+{
+    return layout_is_coded(layout) && layout_slots(layout) > r->run->cluster.node_count ? LAYOUT_DEFAULT : layout;
+}
+
+/* ---- choosing ---- */
+
+static bool is_listed(const char *list, const char *name)
+{
+    for (size_t length; list != NULL && *list != 0; list += length + (list[length] == ',')) {
+        length = strcspn(list, ",");
+        if (bytes_equal(bytes_of(list, length), bytes_str(name))) return true;
+    }
+    return false;
+}
+
+/* The parts of a salted key bear the name of their table, and so are chosen with it. */
+static enum status choose_table(struct restore *r)
+{
+    const struct inventory *inventory = &r->manifest->inventory;
+    const struct inventory_table *table = inventory_table_named(inventory, r->options->name);
+    if (table == NULL || definition_is_internal(&table->definition))
+        return error_set(&r->run->err, ST_NOT_FOUND,
+                         "the backup has no key-value table '%.80s'; an SQL table is restored with its database",
+                         r->options->name);
+    for (uint32_t i = 0; i < inventory->table_count; i++) {
+        r->tables[i].chosen = inventory->tables[i].id == table->id || inventory->tables[i].salted_in == table->id;
+        snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", r->options->new_name);
+    }
+    return definition_name(&(struct table_definition){0}, bytes_str(r->options->new_name), &r->run->err);
+}
+
+static enum status choose_all(struct restore *r)
+{
+    const struct inventory *inventory = &r->manifest->inventory;
+    const char *except = r->options->except;
+    size_t unknown = except != NULL;
+    for (const char *c = except; c != NULL && *c != 0; c++) unknown += *c == ',';
+    for (uint32_t i = 0; i < inventory->table_count; i++) {
+        const struct inventory_table *table = &inventory->tables[i];
+        r->tables[i].chosen = definition_is_internal(&table->definition) || !is_listed(except, table->definition.name);
+        unknown -= !r->tables[i].chosen && table->salted_in == 0;
+    }
+    if (unknown == 0) return ST_OK;
+    return error_set(&r->run->err, ST_NOT_FOUND, "not all of '%.200s' are key-value tables of the backup", except);
+}
+
+enum status restore_choose(struct restore *r)
+{
+    static enum status (*const choosers[])(struct restore * r) = {[RESTORE_ALL] = choose_all,
+                                                                  [RESTORE_TABLE] = choose_table,
+                                                                  [RESTORE_DATABASE] = choose_database,
+                                                                  [RESTORE_BUCKET] = choose_bucket};
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
+        snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", source_name(r, i));
+    enum status st = choosers[r->options->scope](r);
+    size_t blob_count = r->blobs.n / sizeof(struct blob_id);
+    for (size_t i = 0; st == ST_OK && i < r->manifest->chunk_count; i++) {
+        const struct chunk_block *chunk = &r->manifest->chunks[i];
+        bool in_bucket = blob_count != 0 && bsearch(&chunk->id.blob, r->blobs.p, blob_count, sizeof(struct blob_id),
+                                                    compare_blobs) != NULL;
+        if (r->options->scope == RESTORE_ALL || in_bucket) buf_put(&r->chunks, &i, sizeof i);
+    }
+    return st;
+}
+
+/* ---- is the cluster empty there? ---- */
+
+static bool is_in_the_way(const struct restore *r, const char *table, struct bytes key)
+{
+    struct bytes rest;
+    if (r->options->scope == RESTORE_BUCKET) return within_bucket(key, r->options->new_name, &rest);
+    if (r->options->scope == RESTORE_DATABASE) return !is_registry_row(table, key);
+    return strcmp(table, FILES_TABLE) != 0 || key.n == 0 || key.p[0] != ROW_REPORT;
+}
+
+static enum status find_obstacle(struct restore *r, const struct inventory_table *table, bool *out_found)
+{
+    struct table_reader reader = {table, .keys_only = true};
+    struct export_position first = {0};
+    struct key_record record;
+    struct buf bucket = {0};
+    enum status st = ST_OK;
+    place_all(table->definition.by, &first.at, &reader.until);
+    if (r->options->scope == RESTORE_BUCKET) buf_printf(&bucket, "%c%s", ROW_BUCKET, r->options->new_name);
+    if (bucket.n != 0) export_position_put_key(table->definition.by, buf_view(&bucket), &reader.position);
+    else export_position_put(&first, &reader.position);
+    *out_found = false;
+    for (bool more = true; more; more = st == ST_OK && !*out_found && reader.position.n != 0 && bucket.n == 0) {
+        struct bytes records = {0};
+        st = table_reader_next(r->run, &reader, &records, &r->run->err);
+        for (struct reader in = reader_of(records); key_record_get(&in, &record);)
+            *out_found = *out_found || is_in_the_way(r, table->definition.name, record.key);
+    }
+    buf_deinit(&bucket);
+    table_reader_deinit(&reader);
+    return st;
+}
+
+static enum status refuse_overwriting(struct restore *r, const char *table)
+{
+    static const char *const nouns[] = {
+        [RESTORE_TABLE] = "table", [RESTORE_DATABASE] = "database", [RESTORE_BUCKET] = "bucket"};
+    const struct restore_options *options = r->options;
+    if (options->scope != RESTORE_ALL)
+        return error_set(&r->run->err, ST_EXISTS, "%s '%s' %s: drop it, or give another name with --as",
+                         nouns[options->scope], options->new_name,
+                         options->scope == RESTORE_BUCKET ? "already exists" : "is not empty");
+    bool internal = table[0] == TABLE_INTERNAL_MARK;
+    return error_set(
+        &r->run->err, ST_EXISTS,
+        "the cluster is not empty: %stable '%s' holds data. Restore into a new cluster, or restore one table, "
+        "database or bucket",
+        internal ? "the internal " : "", table + internal);
+}
+
+enum status restore_check_empty(struct restore *r)
+{
+    const struct inventory *cluster = &r->run->cluster;
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
+        if (!r->tables[i].chosen || r->manifest->inventory.tables[i].salted_in != 0) continue;
+        for (const struct inventory_table *table = cluster->tables; table < cluster->tables + cluster->table_count;
+             table++) {
+            bool found = table->salted_in != 0; /* a salted key */
+            if (strcmp(table->definition.name, r->tables[i].name) != 0) continue;
+            enum status st = found ? ST_OK : find_obstacle(r, table, &found);
+            if (st != ST_OK) return st;
+            if (found) return refuse_overwriting(r, table->definition.name);
+        }
+    }
+    return ST_OK;
+}
+
+/* ---- translating ---- */
+
+static enum status change_blobs(struct translator *t, struct bytes value, struct error *err)
+{
+    struct file file = {0};
+    struct buf extents = {0};
+    if (!manifest_decode(value, &file)) return undecodable(err);
+    for (struct extent extent; extent_next(&file.extents, &extent); extent_put(&extents, &extent))
+        extent.blob = restored_blob(t->restore, extent.blob);
+    file.extents = buf_view(&extents);
+    manifest_encode(&file, &t->value);
+    buf_deinit(&extents);
+    return ST_OK;
+}
+
+static enum status insert_long_row(struct translator *t, struct error *err)
+{
+    struct buf body = {0};
+    buf_put_varint(&body, t->restore->tables[t->table].id);
+    buf_put_lp(&body, buf_view(&t->key));
+    buf_put_bytes(&body, buf_view(&t->value));
+    t->restore->run->progress.keys++;
+    return run_call(t->restore->run, "insert", &body, NULL, err);
+}
+
+/* Rows of the table of files that change: those of buckets, and all of a single bucket. */
+static enum status rewrite_row(struct translator *t, const struct key_record *record, struct buf *out,
+                               struct error *err)
+{
+    const struct restore_options *options = t->restore->options;
+    uint8_t kind = record->key.p[0];
+    struct bytes rest = record->key, value;
+    enum status st = ST_OK;
+    buf_clear(&t->key);
+    buf_clear(&t->value);
+    if (options->scope == RESTORE_BUCKET && !within_bucket(record->key, options->name, &rest)) return ST_OK;
+    if (!gather_value(record, &t->long_value, &value)) return ST_OK;
+    if (options->scope == RESTORE_BUCKET) buf_printf(&t->key, "%c%s", kind, options->new_name);
+    buf_put_bytes(&t->key, rest);
+    if (kind == ROW_FILE) st = change_blobs(t, value, err);
+    else buf_put_bytes(&t->value, value);
+    if (kind == ROW_BUCKET && value.n >= 2) { /* files/files_internal.h has the format */
+        struct layout layout = restored_layout(t->restore, (struct layout){value.p[0], value.p[1]});
+        if (layout.data != value.p[0])
+            run_note(t->restore->run, "bucket '%.*s' gets 3 replicas: the cluster has too few nodes for erasure %u+%u",
+                     (int)t->key.n - 1, (const char *)t->key.p + 1, value.p[0], value.p[1]);
+        t->value.p[0] = layout.data;
+        t->value.p[1] = layout.parity;
+    }
+    if (st != ST_OK) return st;
+    if (record->elements.n != 0) return insert_long_row(t, err);
+    key_record_put_string(buf_view(&t->key), buf_view(&t->value), out);
+    t->restore->run->progress.keys++;
+    return ST_OK;
+}
+
+enum status translate_records(struct translator *t, struct bytes records, struct buf *out, struct error *err)
+{
+    const char *table = source_name(t->restore, t->table);
+    enum restore_scope scope = t->restore->options->scope;
+    bool is_files = strcmp(table, FILES_TABLE) == 0;
+    struct reader in = reader_of(records);
+    struct key_record record;
+    enum status st = ST_OK;
+    while (st == ST_OK && key_record_get(&in, &record)) {
+        if (is_files && record.key.n != 0 && (scope == RESTORE_BUCKET || record.key.p[0] == ROW_BUCKET)) {
+            st = rewrite_row(t, &record, out, err);
+        } else if (scope != RESTORE_DATABASE || !is_registry_row(table, record.key)) {
+            key_record_put(&record, out);
+            t->restore->run->progress.keys += record.head.n != 0;
+        }
+    }
+    return in.failed ? error_set(err, ST_CORRUPT, "the backup has a record that can't be decoded") : st;
+}
+
+void translator_deinit(struct translator *t)
+{
+    buf_deinit(&t->key);
+    buf_deinit(&t->value);
+    buf_deinit(&t->long_value);
+}

@@ -1,0 +1,223 @@
+/* server.c - a node's part in backups: holds history, chooses the moment, and exports.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The hold is a setting of the catalog, "OWNER RENEWALS". Nothing rests on it for correctness: a partition that has lost the
+ * history of a moment refuses to export it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup/inventory.h"
+#include "backup/server_internal.h"
+#include "base/diag.h"
+#include "blob/transfer.h"
+#include "model/catalog/catalog.h"
+
+#define REQUEST_NS (60 * NS_PER_S)
+
+static uint64_t setting_number(const struct catalog *catalog, const char *name)
+{
+    return strtoull(catalog_setting(catalog, name), NULL, 10);
+}
+
+static enum status set_number(struct served *r, const char *name, uint64_t number)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRIu64, number);
+    return data_set_setting(r->session, name, text, r->err);
+}
+
+bool backup_is_overdue(const struct catalog *catalog, uint64_t wall_ms)
+{
+    uint64_t max_age_ms = setting_number(catalog, BACKUP_MAX_AGE_SETTING);
+    return max_age_ms != 0 && wall_ms - MIN(setting_number(catalog, BACKUP_LAST_SETTING), wall_ms) > max_age_ms;
+}
+
+static enum status serve_expect(struct served *r)
+{
+    uint64_t max_age_ms = reader_varint(&r->in);
+    return reader_done(&r->in) ? set_number(r, BACKUP_MAX_AGE_SETTING, max_age_ms) : served_malformed(r);
+}
+
+/* ---- the hold ---- */
+
+/* Clocks are not compared: the hold has lapsed when its value has stayed the same for a while. */
+static void watch_hold(void *data)
+{
+    struct data_session *session = data_session_open(data);
+    struct gate *gate = data_gate(data);
+    char seen[CATALOG_NAME_MAX + 1];
+    struct error err;
+    while (data_history_held(gate_catalog(gate))) {
+        snprintf(seen, sizeof seen, "%s", catalog_setting(gate_catalog(gate), DATA_HOLD_SETTING));
+        if (data_sleep(session, BACKUP_HOLD_NS, &err) != ST_OK) break;
+        if (data_catch_up(session, &err) != ST_OK || seen[0] == 0) continue;
+        if (strcmp(seen, catalog_setting(gate_catalog(gate), DATA_HOLD_SETTING)) != 0) continue;
+        if (data_set_setting(session, DATA_HOLD_SETTING, "", &err) == ST_OK) diag(DIAG_WARN, "backup.abandoned");
+    }
+    data_session_close(session);
+}
+
+void backup_watch_hold(struct data *data, const struct catalog *old, const struct catalog *catalog)
+{
+    if (data_history_held(catalog) && !data_history_held(old) && !data_stopping(data))
+        data_spawn(data, watch_hold, data);
+}
+
+/* 0: nobody holds the history. */
+static uint64_t hold_owner(struct served *r) { return setting_number(gate_catalog(r->gate), DATA_HOLD_SETTING); }
+
+static enum status check_owner(struct served *r, uint64_t owner)
+{
+    enum status st = data_catch_up(r->session, r->err);
+    if (st != ST_OK || hold_owner(r) == owner) return st;
+    return error_set(r->err, ST_TOO_OLD,
+                     "the cluster stopped keeping history for this backup, which was silent for too long");
+}
+
+static enum status serve_hold(struct served *r)
+{
+    uint64_t owner = reader_varint(&r->in), renewals = reader_varint(&r->in);
+    char value[48];
+    if (!reader_done(&r->in) || owner == 0) return served_malformed(r);
+    enum status st = renewals != 0 ? check_owner(r, owner) : data_catch_up(r->session, r->err);
+    if (st != ST_OK) return st;
+    if (hold_owner(r) != 0 && hold_owner(r) != owner)
+        return error_set(r->err, ST_BUSY, "another backup of this cluster is running");
+    snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, owner, renewals);
+    return data_set_setting(r->session, DATA_HOLD_SETTING, value, r->err);
+}
+
+static enum status serve_release(struct served *r)
+{
+    uint64_t owner = reader_varint(&r->in);
+    hlc_t finished = reader_varint(&r->in);
+    if (!reader_done(&r->in)) return served_malformed(r);
+    enum status st = finished != 0 ? set_number(r, BACKUP_LAST_SETTING, hlc_ms(finished)) : ST_OK;
+    if (st == ST_OK) st = data_catch_up(r->session, r->err);
+    return st == ST_OK && hold_owner(r) == owner ? data_set_setting(r->session, DATA_HOLD_SETTING, "", r->err) : st;
+}
+
+/* ---- the moment ---- */
+
+static void put_inventory(struct served *r, hlc_t moment)
+{
+    inventory_encode(gate_catalog(r->gate), access_policy(data_access(data_of(r->session))), moment, r->out);
+}
+
+static enum status serve_inventory(struct served *r)
+{
+    enum status st = data_catch_up(r->session, r->err);
+    if (st == ST_OK) put_inventory(r, 0);
+    return st;
+}
+
+/* The latest time of any partition, once all of them keep history: so the moment has every acknowledged write. */
+static enum status find_moment(struct served *r, const struct catalog *catalog, hlc_t *out)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < catalog->table_count; i++) {
+        const struct catalog_table *table = &catalog->tables[i];
+        if (table->successor_of != 0 || table->id == TABLE_CATALOG || table->is.by.kind == EVERYWHERE) continue;
+        if (table->salt.of != 0 && table->salt.state != SALT_SALTED)
+            return error_set(r->err, ST_BUSY, "a key of table '%s' is being salted or unsalted", table->is.name);
+        st = data_held_time(r->session, table->id, out, r->err);
+        if (st != ST_OK) error_prefix(r->err, st, "table '%s': ", table->is.name);
+    }
+    return st == ST_NOT_FOUND ? ST_BUSY : st; /* dropped meanwhile */
+}
+
+static enum status serve_moment(struct served *r)
+{
+    uint64_t owner = reader_varint(&r->in);
+    hlc_t moment = 0;
+    enum status st = reader_done(&r->in) ? check_owner(r, owner) : served_malformed(r);
+    if (st != ST_OK) return st;
+    struct catalog *before = catalog_ref((struct catalog *)gate_catalog(r->gate));
+    st = find_moment(r, before, &moment);
+    if (st == ST_OK) st = check_owner(r, owner);
+    if (st == ST_OK && gate_catalog(r->gate)->tables_epoch != before->tables_epoch)
+        st = error_set(r->err, ST_BUSY, "tables keep being created, changed or dropped");
+    catalog_unref(before);
+    if (st == ST_OK) put_inventory(r, moment);
+    return st;
+}
+
+/* ---- reading ---- */
+
+static enum status serve_export(struct served *r)
+{
+    struct data_export request = {.table = (uint32_t)reader_varint(&r->in)};
+    request.rows = (uint32_t)reader_varint(&r->in);
+    request.ts = reader_varint(&r->in);
+    request.keys_only = reader_varint(&r->in) != 0;
+    request.bytes_max = reader_varint(&r->in);
+    request.until = point_get(&r->in);
+    request.position = served_rest(r);
+    return r->in.failed ? served_malformed(r) : data_export(r->session, &request, r->out, r->err);
+}
+
+static enum status serve_read_chunk(struct served *r)
+{
+    struct chunk_id id;
+    reader_take(&r->in, &id.blob, sizeof id.blob);
+    id.index = (uint32_t)reader_varint(&r->in);
+    return reader_done(&r->in) ? chunk_export(r->files, id, r->out) : served_malformed(r);
+}
+
+/* ---- dispatch ---- */
+
+static const struct {
+    const char *verb;
+    enum status (*serve)(struct served *r);
+} handlers[] = {
+    {"inventory", serve_inventory},   {"hold", serve_hold},         {"moment", serve_moment},
+    {"release", serve_release},       {"expect", serve_expect},     {"export", serve_export},
+    {"read-chunk", serve_read_chunk}, {"mark", serve_mark},         {"create", serve_create},
+    {"configure", serve_configure},   {"salt", serve_salt},         {"database", serve_database},
+    {"import", serve_import},         {"insert", serve_insert},     {"put-chunk", serve_put_chunk},
+    {"adopt", serve_adopt},           {"imported", serve_imported}, {"finish", serve_finish},
+};
+
+static int http_status_of(enum status st)
+{
+    switch (st) {
+    case ST_OK: return 200;
+    case ST_INVALID:
+    case ST_TOO_LARGE:
+    case ST_UNSUPPORTED: return 400;
+    case ST_NOT_FOUND: return 404;
+    case ST_DENIED:
+    case ST_EXISTS:
+    case ST_TOO_OLD:
+    case ST_DISK_FULL: return 409;
+    case ST_CORRUPT: return 500;
+    default: return 503;
+    }
+}
+
+static enum status serve(struct served *r, const char *verb)
+{
+    static const uint8_t any[CLUSTER_ID_BYTES];
+    uint8_t wanted[CLUSTER_ID_BYTES];
+    const struct catalog *catalog = gate_catalog(r->gate);
+    reader_take(&r->in, wanted, sizeof wanted);
+    if (r->in.failed) return served_malformed(r);
+    if (catalog == NULL) return error_set(r->err, ST_UNAVAILABLE, "the node has not joined its cluster yet");
+    if (memcmp(wanted, any, sizeof any) != 0 && memcmp(wanted, catalog->cluster_id, sizeof wanted) != 0)
+        return error_set(r->err, ST_UNAVAILABLE, "the node belongs to another cluster");
+    enum status st = gate_require_version(r->gate, CLUSTER_VERSION_2, "backups", r->err);
+    if (st != ST_OK) return st;
+    for (size_t i = 0; i < ARRAY_COUNT(handlers); i++)
+        if (strcmp(verb, handlers[i].verb) == 0) return handlers[i].serve(r);
+    return error_set(r->err, ST_NOT_FOUND, "there is no route " BACKUP_ROUTE "%.40s", verb);
+}
+
+int backup_serve(struct blob_client *client, struct principal principal, const char *verb, struct bytes body,
+                 struct buf *out)
+{
+    struct served r = {client, client->session, data_gate(data_of(client->session)), principal, reader_of(body),
+                       out,    &client->err};
+    data_set_deadline(client->session, REQUEST_NS);
+    return http_status_of(serve(&r, verb));
+}

@@ -1,0 +1,22 @@
+/* server.h - a node's part in backups: answers the requests of protocol.h.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the shard. backup_serve needs a fiber. */
+#ifndef CAIRN_BACKUP_SERVER_H
+#define CAIRN_BACKUP_SERVER_H
+
+#include "blob/client.h"
+#include "data/access/access.h"
+
+/* The caller has checked that the principal is an administrator. Returns an HTTP status: 503 if the request should be repeated.
+ * An error's text is in client->err. */
+int backup_serve(struct blob_client *client, struct principal principal, const char *verb, struct bytes body,
+                 struct buf *out);
+
+/* Call it on one shard for each new catalog; `old` may be NULL. Releases a hold whose owner has gone. */
+void backup_watch_hold(struct data *data, const struct catalog *old, const struct catalog *catalog);
+
+/* Whether backups are expected, and the last good one is too old. */
+bool backup_is_overdue(const struct catalog *catalog, uint64_t wall_ms);
+
+#endif

@@ -1,0 +1,40 @@
+/* server_internal.h - what the handlers of backup requests share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_BACKUP_SERVER_INTERNAL_H
+#define CAIRN_BACKUP_SERVER_INTERNAL_H
+
+#include "backup/protocol.h"
+#include "backup/server.h"
+#include "data/transfer.h"
+#include "session/gate/gate.h"
+
+struct served {
+    struct blob_client *files;
+    struct data_session *session;
+    struct gate *gate;
+    struct principal principal;
+    struct reader in;
+    struct buf *out;
+    struct error *err;
+};
+
+static inline struct bytes served_rest(struct served *r) { return reader_bytes(&r->in, reader_left(&r->in)); }
+static inline enum status served_malformed(struct served *r)
+{
+    return error_set(r->err, ST_INVALID, "the request is malformed");
+}
+
+/* server_restore.c */
+enum status serve_mark(struct served *r);
+enum status serve_create(struct served *r);
+enum status serve_configure(struct served *r);
+enum status serve_salt(struct served *r);
+enum status serve_database(struct served *r);
+enum status serve_import(struct served *r);
+enum status serve_insert(struct served *r);
+enum status serve_put_chunk(struct served *r);
+enum status serve_adopt(struct served *r);
+enum status serve_imported(struct served *r);
+enum status serve_finish(struct served *r);
+
+#endif

@@ -1,0 +1,194 @@
+/* server_restore.c - a node's part in a restore: creates tables and databases, and writes records, chunks and users.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "backup/server_internal.h"
+#include "base/mem.h"
+#include "blob/transfer.h"
+#include "model/catalog/catalog.h"
+#include "query/catalog/database_registry.h"
+#include "session/admin/table_change.h"
+
+enum status serve_mark(struct served *r)
+{
+    char value[64];
+    struct bytes mark = served_rest(r);
+    if (mark.n == 0 || mark.n >= sizeof value) return served_malformed(r);
+    snprintf(value, sizeof value, "%.*s", (int)mark.n, (const char *)mark.p);
+    return data_set_setting(r->session, RESTORE_SETTING, value, r->err);
+}
+
+/* ---- tables ---- */
+
+enum status serve_create(struct served *r)
+{
+    struct table_change change = {.verb = TABLE_CREATE};
+    struct buf borders = {0};
+    if (!definition_decode(&r->in, &change.definition)) return served_malformed(r);
+    for (; reader_left(&r->in) != 0 && change.borders.count < TABLE_PARTITIONS_MAX; change.borders.count++) {
+        struct point at = point_get(&r->in);
+        buf_put(&borders, &at, sizeof at);
+    }
+    change.borders.at = (void *)borders.p;
+    if (!reader_done(&r->in)) {
+        buf_deinit(&borders);
+        return served_malformed(r);
+    }
+    struct error refusal = {0};
+    enum status created = data_change_table(r->session, &change, &refusal);
+    enum status st = data_catch_up(r->session, r->err);
+    if (st != ST_OK) return st;
+    const struct catalog_table *table = gate_any_table_named(r->gate, bytes_str(change.definition.name));
+    if (table == NULL) return error_set(r->err, created != ST_OK ? created : ST_NOT_FOUND, "%s", refusal.text);
+    buf_put_varint(r->out, table->id);
+    return ST_OK;
+}
+
+enum status serve_configure(struct served *r)
+{
+    struct table_change change = {.verb = TABLE_ALTER,
+                                  .given = 1u << TABLE_OPTION_CONSISTENCY | 1u << TABLE_OPTION_RETENTION |
+                                           1u << TABLE_OPTION_VALUE_MAX | 1u << TABLE_OPTION_KEYS_MAX |
+                                           1u << TABLE_OPTION_BYTES_MAX | 1u << TABLE_OPTION_EVICTION |
+                                           1u << TABLE_OPTION_NOTIFY};
+    if (!definition_decode(&r->in, &change.definition) || !reader_done(&r->in)) return served_malformed(r);
+    return data_change_table(r->session, &change, r->err);
+}
+
+enum status serve_salt(struct served *r)
+{
+    struct table_change change = {.verb = TABLE_SALT};
+    struct bytes name = reader_lp(&r->in), key = reader_lp(&r->in);
+    uint64_t kind = reader_varint(&r->in), parts = reader_varint(&r->in);
+    if (!reader_done(&r->in) || !keys_have_parts((struct partitioner){(uint8_t)kind})) return served_malformed(r);
+    definition_init(&change.definition);
+    enum status st = definition_name(&change.definition, name, r->err);
+    if (st == ST_OK) st = table_change_key(&change, key, parts, bytes_str(salt_kind_name((uint8_t)kind)), r->err);
+    if (st == ST_OK) st = data_catch_up(r->session, r->err);
+    if (st != ST_OK) return st;
+    const struct catalog_table *table = gate_table_named(r->gate, name);
+    const struct catalog_table *salted = table != NULL ? gate_parts_of(r->gate, table, key) : NULL;
+    if (salted != NULL && salted->salt.state == SALT_SALTED) {
+        buf_put_varint(r->out, salted->id);
+        return ST_OK;
+    }
+    if (salted == NULL) st = data_change_table(r->session, &change, r->err);
+    return st == ST_OK ? error_set(r->err, ST_BUSY, "a key is still being salted") : st;
+}
+
+enum status serve_database(struct served *r)
+{
+    char name[DATABASE_NAME_MAX + 1];
+    struct bytes given = served_rest(r);
+    uint32_t oid;
+    if (given.n == 0 || given.n >= sizeof name || memchr(given.p, 0, given.n) != NULL)
+        return error_set(r->err, ST_INVALID, "the name of a database has 1 to %d bytes", DATABASE_NAME_MAX);
+    snprintf(name, sizeof name, "%.*s", (int)given.n, (const char *)given.p);
+    enum status st = database_registry_add(r->session, name, r->err);
+    if (st == ST_OK || st == ST_EXISTS) st = database_registry_find(r->session, name, &oid, r->err);
+    if (st == ST_OK) buf_put_varint(r->out, oid);
+    return st;
+}
+
+/* ---- rows and chunks ---- */
+
+enum status serve_import(struct served *r)
+{
+    uint32_t table = (uint32_t)reader_varint(&r->in);
+    struct partitioner source = {.kind = (uint8_t)reader_varint(&r->in)};
+    source.argument = (uint16_t)reader_varint(&r->in);
+    uint64_t salt = reader_varint(&r->in);
+    return r->in.failed ? served_malformed(r) : data_import(r->session, table, source, salt, served_rest(r), r->err);
+}
+
+enum status serve_insert(struct served *r)
+{
+    uint32_t table = (uint32_t)reader_varint(&r->in);
+    struct bytes key = reader_lp(&r->in);
+    if (r->in.failed) return served_malformed(r);
+    enum status st = data_insert(r->session, table, key, served_rest(r), r->err);
+    return st == ST_EXISTS ? ST_OK : st;
+}
+
+enum status serve_put_chunk(struct served *r)
+{
+    struct chunk_id id;
+    reader_take(&r->in, &id.blob, sizeof id.blob);
+    id.index = (uint32_t)reader_varint(&r->in);
+    struct layout layout = {.data = (uint8_t)reader_varint(&r->in)};
+    layout.parity = (uint8_t)reader_varint(&r->in);
+    return r->in.failed ? served_malformed(r) : chunk_import(r->files, id, layout, served_rest(r));
+}
+
+enum status serve_adopt(struct served *r)
+{
+    if (reader_left(&r->in) % sizeof(struct blob_id) != 0) return served_malformed(r);
+    return blobs_adopt_imported(r->files, served_rest(r));
+}
+
+static enum status announce_change(struct data_session *s, void *table, struct error *err)
+{
+    txn_changes_guarded(s, *(uint32_t *)table);
+    return ST_OK;
+}
+
+enum status serve_imported(struct served *r)
+{
+    uint32_t table = (uint32_t)reader_varint(&r->in);
+    if (!reader_done(&r->in)) return served_malformed(r);
+    return txn_run(r->session, TXN_READ_COMMITTED, announce_change, &table, r->err);
+}
+
+/* ---- users ---- */
+
+static void add_change(struct buf *changes, struct policy_change change) { buf_put(changes, &change, sizeof change); }
+
+/* The grants and keys of a role, once all roles exist. */
+static void add_rights(const struct policy *from, const struct role *role, struct buf *changes)
+{
+    size_t count;
+    const struct grant *grants = policy_grants_of(from, role->id, &count);
+    for (size_t i = 0; i < count; i++)
+        add_change(changes, (struct policy_change){POLICY_GRANT, role->name,
+                                                   .object = {grants[i].type, grants[i].name, grants[i].object_id},
+                                                   .label = grants[i].label, .privileges = grants[i].privileges});
+    for (size_t i = 0; role->can_log_in && i < from->key_count; i++)
+        if (from->keys[i].role_id == role->id)
+            add_change(changes, (struct policy_change){POLICY_ADD_KEY, role->name, .key = from->keys[i]});
+}
+
+/* A role whose name exists is left as it is, so that whoever runs the restore keeps the login. */
+static enum status add_roles(struct served *r, const struct policy *from)
+{
+    struct access *access = data_access(data_of(r->session));
+    const struct policy *existing = access_policy(access);
+    struct buf changes = {0}, rights = {0};
+    for (size_t i = 0; i < from->role_count; i++) {
+        const struct role *role = &from->roles[i];
+        if (policy_role_named(existing, bytes_str(role->name)) != NULL) {
+            buf_printf(r->out, "%s%s", r->out->n != 0 ? ", " : "", role->name);
+            continue;
+        }
+        add_change(&changes, (struct policy_change){POLICY_CREATE_ROLE, role->name});
+        add_change(&changes, (struct policy_change){POLICY_SET_LOGIN, role->name, .can_log_in = role->can_log_in});
+        add_change(&changes, (struct policy_change){POLICY_SET_PASSWORD, role->name, .password = role->password});
+        add_rights(from, role, &rights);
+    }
+    buf_put_bytes(&changes, buf_view(&rights));
+    size_t count = changes.n / sizeof(struct policy_change);
+    enum status st = count != 0 ? access_change(access, r->principal, (void *)changes.p, count, r->err) : ST_OK;
+    buf_deinit(&changes);
+    buf_deinit(&rights);
+    return st;
+}
+
+/* One request, because the first users lock the cluster against the next. */
+enum status serve_finish(struct served *r)
+{
+    struct policy policy = {0};
+    if (!policy_decode(served_rest(r), &policy)) return served_malformed(r);
+    enum status st = data_catch_up(r->session, r->err);
+    if (st == ST_OK) st = add_roles(r, &policy);
+    policy_deinit(&policy);
+    return st == ST_OK ? data_set_setting(r->session, RESTORE_SETTING, "", r->err) : st;
+}

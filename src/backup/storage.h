@@ -1,0 +1,48 @@
+/* storage.h - the place that backups are kept in: a directory, or a prefix of an S3 bucket.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    named objects in folders. An object is whole or absent, also after a crash.
+ * Errors:     ST_NOT_FOUND from `get`; otherwise the text names the place and the cause.
+ * Threading:  fibers of one loop; several calls may be under way. */
+#ifndef CAIRN_BACKUP_STORAGE_H
+#define CAIRN_BACKUP_STORAGE_H
+
+#include "env/env.h"
+
+struct storage;
+
+struct storage_name {
+    const char *folder, *name;
+};
+
+struct storage_ops {
+    enum status (*put)(struct storage *s, struct storage_name name, struct bytes data, struct error *err);
+    enum status (*get)(struct storage *s, struct storage_name name, struct buf *out, struct error *err);
+    enum status (*remove)(struct storage *s, struct storage_name name, struct error *err);
+    /* Appends the names in the folder, each with its terminating zero. A folder that does not exist is empty. */
+    enum status (*list)(struct storage *s, const char *folder, struct buf *out, struct error *err);
+    /* What was put into the folder, or removed from it, survives a power cut from now on. */
+    enum status (*sync)(struct storage *s, const char *folder, struct error *err);
+    void (*close)(struct storage *s);
+};
+
+struct storage {
+    const struct storage_ops *ops;
+    const char *location; /* as the user gave it; borrowed */
+};
+
+#define STORAGE_OBJECT_MAX ((size_t)2 << 30)
+#define STORAGE_S3_SCHEME  "s3://"
+
+struct storage *storage_open_directory(struct env *env, struct env_worker *worker, const char *path);
+
+/* All borrowed. Without a key, requests are not signed. */
+struct s3_account {
+    const char *endpoint; /* "https://host[:port]" */
+    const char *region, *key, *secret, *session_token;
+};
+/* `url` is "s3://BUCKET[/PREFIX]". ST_INVALID. */
+enum status storage_open_s3(struct env_loop *loop, const char *url, const struct s3_account *account,
+                            struct storage **out, struct error *err);
+
+#endif

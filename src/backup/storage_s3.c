@@ -1,0 +1,253 @@
+/* storage_s3.c - backups in an S3 bucket, addressed by path and signed with version 4.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <time.h>
+
+#include "backup/http_wait.h"
+#include "backup/storage.h"
+#include "base/mem.h"
+#include "blob/digest.h"
+#include "env/fiber.h"
+#include "env/tls.h"
+#include "wire/http/http_text.h"
+#include "wire/s3/s3_xml.h"
+
+enum { ATTEMPTS_MAX = 6, HEX_BYTES = 2 * DIGEST_BYTES_MAX + 1 };
+#define TIMEOUT_NS (300 * NS_PER_S)
+
+struct s3_storage {
+    struct storage storage;
+    struct env_loop *loop;
+    struct s3_account account;
+    struct tls_context *tls; /* NULL: plain HTTP */
+    char address[300], bucket[64];
+    char prefix[800]; /* empty, or ends with '/' */
+};
+
+struct s3_call {
+    const char *method;
+    struct buf path, query; /* encoded as the signature needs them; the query's names are sorted */
+    struct bytes body;
+};
+
+static struct s3_storage *s3_of(struct storage *s) { return CONTAINER_OF(s, struct s3_storage, storage); }
+
+static void put_sha256(struct bytes data, char out[HEX_BYTES])
+{
+    struct digest_value hash = digest_of(DIGEST_SHA256, data);
+    digest_hex(digest_view(&hash), out);
+}
+
+static struct digest_value signing_key(const struct s3_account *account, struct bytes day)
+{
+    const char *const scope[] = {account->region, "s3", "aws4_request"};
+    struct buf secret = {0};
+    buf_printf(&secret, "AWS4%s", account->secret);
+    struct digest_value key = digest_hmac(DIGEST_SHA256, buf_view(&secret), day);
+    for (size_t i = 0; i < ARRAY_COUNT(scope); i++)
+        key = digest_hmac(DIGEST_SHA256, digest_view(&key), bytes_str(scope[i]));
+    buf_deinit(&secret);
+    return key;
+}
+
+/* Appends whole header lines. AWS's "Signature Version 4" describes the steps. */
+static void put_headers(const struct s3_storage *s3, const struct s3_call *call, struct buf *out)
+{
+    const struct s3_account *account = &s3->account;
+    const char *token = account->session_token;
+    const char *names = token != NULL ? "host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
+                                      : "host;x-amz-content-sha256;x-amz-date";
+    char when[20], payload[HEX_BYTES], hex[HEX_BYTES];
+    time_t now = (time_t)(env_wall_ms(env_loop_env(s3->loop)) / 1000);
+    struct tm parts;
+    strftime(when, sizeof when, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+    put_sha256(call->body, payload);
+    buf_printf(out, "Content-Type: application/octet-stream\r\nx-amz-content-sha256: %s\r\nx-amz-date: %s\r\n", payload,
+               when);
+    if (account->key == NULL) return;
+
+    struct buf text = {0};
+    buf_printf(&text, "%s\n", call->method);
+    buf_put_bytes(&text, buf_view(&call->path));
+    buf_put_u8(&text, '\n');
+    buf_put_bytes(&text, buf_view(&call->query));
+    buf_printf(&text, "\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n", s3->address, payload, when);
+    if (token != NULL) buf_printf(&text, "x-amz-security-token:%s\n", token);
+    buf_printf(&text, "\n%s\n%s", names, payload);
+    put_sha256(buf_view(&text), hex);
+    buf_clear(&text);
+    buf_printf(&text, "AWS4-HMAC-SHA256\n%s\n%.8s/%s/s3/aws4_request\n%s", when, when, account->region, hex);
+    struct digest_value key = signing_key(account, bytes_of(when, 8));
+    struct digest_value signature = digest_hmac(DIGEST_SHA256, digest_view(&key), buf_view(&text));
+    digest_hex(digest_view(&signature), hex);
+    buf_deinit(&text);
+    if (token != NULL) buf_printf(out, "x-amz-security-token: %s\r\n", token);
+    buf_printf(
+        out,
+        "Authorization: AWS4-HMAC-SHA256 Credential=%s/%.8s/%s/s3/aws4_request, SignedHeaders=%s, Signature=%s\r\n",
+        account->key, when, account->region, names, hex);
+}
+
+static enum status refusal(struct s3_storage *s3, int status, struct bytes answer, struct error *err)
+{
+    struct s3_element *error = NULL;
+    (void)s3_xml_parse(answer, "Error", 0, &error, NULL);
+    const char *code = error != NULL ? s3_xml_child_text(error, "Code") : NULL;
+    const char *message = error != NULL ? s3_xml_child_text(error, "Message") : NULL;
+    enum status st = code != NULL && strcmp(code, "NoSuchKey") == 0 ? ST_NOT_FOUND : ST_IO;
+    st = error_set(err, st, "%s: HTTP status %d %s: %s", s3->storage.location, status, code != NULL ? code : "",
+                   message != NULL ? message : "the answer is not one of S3");
+    s3_xml_free(error);
+    return st;
+}
+
+/* Frees the call. */
+static enum status send_call(struct s3_storage *s3, struct s3_call *call, struct buf *answer, struct error *err)
+{
+    struct buf target = {0}, headers = {0};
+    int status = 0;
+    buf_put_bytes(&target, buf_view(&call->path));
+    if (call->query.n != 0) buf_put_u8(&target, '?');
+    buf_put_bytes(&target, buf_view(&call->query));
+    buf_put_u8(&target, 0);
+    for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (status == 0 || status == 429 || status >= 500); attempt++) {
+        if (attempt != 0) fiber_sleep(100 * NS_PER_MS << attempt);
+        buf_clear(&headers);
+        put_headers(s3, call, &headers);
+        buf_put_u8(&headers, 0);
+        struct http_call_options options = {s3->address,
+                                            call->method,
+                                            (const char *)target.p,
+                                            (const char *)headers.p,
+                                            call->body,
+                                            STORAGE_OBJECT_MAX,
+                                            TIMEOUT_NS,
+                                            true,
+                                            s3->tls};
+        status = http_call_wait(s3->loop, options, answer, err);
+    }
+    buf_deinit(&target);
+    buf_deinit(&headers);
+    buf_deinit(&call->path);
+    buf_deinit(&call->query);
+    if (status == 0) return ST_IO;
+    return status / 100 == 2 ? ST_OK : refusal(s3, status, buf_view(answer), err);
+}
+
+/* `out` may be NULL. */
+static enum status call_object(struct storage *s, struct s3_call call, struct storage_name name, struct buf *out,
+                               struct error *err)
+{
+    struct s3_storage *s3 = s3_of(s);
+    struct buf answer = {0};
+    buf_printf(&call.path, "/%s/", s3->bucket);
+    http_escape(s3->prefix, true, &call.path);
+    buf_printf(&call.path, "%s/", name.folder);
+    http_escape(name.name, false, &call.path);
+    enum status st = send_call(s3, &call, &answer, err);
+    if (st == ST_OK && out != NULL) buf_put_bytes(out, buf_view(&answer));
+    buf_deinit(&answer);
+    return st;
+}
+
+static enum status s3_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
+{
+    return call_object(s, (struct s3_call){"PUT", .body = data}, name, NULL, err);
+}
+
+static enum status s3_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
+{
+    return call_object(s, (struct s3_call){"GET"}, name, out, err);
+}
+
+static enum status s3_remove(struct storage *s, struct storage_name name, struct error *err)
+{
+    return call_object(s, (struct s3_call){"DELETE"}, name, NULL, err);
+}
+
+/* Replaces `token`, encoded, by that of the next page; by nothing after the last. */
+static enum status list_page(struct s3_storage *s3, const char *folder, struct buf *token, struct buf *out,
+                             struct error *err)
+{
+    struct s3_call call = {"GET"};
+    struct s3_element *root = NULL;
+    struct buf answer = {0};
+    buf_printf(&call.path, "/%s", s3->bucket);
+    if (token->n != 0) buf_printf(&call.query, "continuation-token=%.*s&", (int)token->n, (const char *)token->p);
+    buf_printf(&call.query, "list-type=2&prefix=");
+    http_escape(s3->prefix, false, &call.query);
+    buf_printf(&call.query, "%s%%2F", folder);
+    buf_clear(token);
+    enum status st = send_call(s3, &call, &answer, err);
+    if (st == ST_OK) st = s3_xml_parse(buf_view(&answer), "ListBucketResult", 0, &root, err);
+    size_t skipped = strlen(s3->prefix) + strlen(folder) + 1;
+    for (const struct s3_element *e = st == ST_OK ? root->first_child : NULL; e != NULL; e = e->next) {
+        const char *key = strcmp(e->name, "Contents") == 0 ? s3_xml_child_text(e, "Key") : NULL;
+        if (key != NULL && strlen(key) > skipped) buf_put(out, key + skipped, strlen(key + skipped) + 1);
+        if (strcmp(e->name, "NextContinuationToken") == 0) http_escape(e->text, false, token);
+    }
+    s3_xml_free(root);
+    buf_deinit(&answer);
+    return st;
+}
+
+static enum status s3_list(struct storage *s, const char *folder, struct buf *out, struct error *err)
+{
+    struct buf token = {0};
+    enum status st;
+    do st = list_page(s3_of(s), folder, &token, out, err);
+    while (st == ST_OK && token.n != 0);
+    buf_deinit(&token);
+    return st;
+}
+
+static enum status s3_sync(struct storage *s, const char *folder, struct error *err) { return ST_OK; }
+
+static void s3_close(struct storage *s)
+{
+    tls_context_close(s3_of(s)->tls);
+    mem_free(s3_of(s));
+}
+
+static enum status parse_url(const char *url, struct s3_storage *s3, struct error *err)
+{
+    const char *bucket = url + strlen(STORAGE_S3_SCHEME);
+    size_t length = strspn(bucket, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+    const char *prefix = bucket + length + strspn(bucket + length, "/");
+    if (length == 0 || length >= sizeof s3->bucket || (bucket[length] != 0 && bucket[length] != '/') ||
+        strlen(prefix) + 2 > sizeof s3->prefix)
+        return error_set(err, ST_INVALID, "'%.100s' is not of the form s3://BUCKET/PREFIX", url);
+    snprintf(s3->bucket, sizeof s3->bucket, "%.*s", (int)length, bucket);
+    snprintf(s3->prefix, sizeof s3->prefix, "%s%s", prefix, prefix[0] == 0 || strrchr(prefix, 0)[-1] == '/' ? "" : "/");
+    return ST_OK;
+}
+
+static enum status parse_endpoint(const char *endpoint, struct s3_storage *s3, struct error *err)
+{
+    bool encrypted = strncmp(endpoint, "https://", 8) == 0;
+    const char *host = encrypted || strncmp(endpoint, "http://", 7) == 0 ? strchr(endpoint, '/') + 2 : "";
+    size_t length = strcspn(host, "/?#@ ");
+    if (length == 0 || length + 5 > sizeof s3->address || (host[length] != 0 && strcmp(host + length, "/") != 0))
+        return error_set(err, ST_INVALID, "the endpoint '%.100s' is not of the form https://HOST[:PORT]", endpoint);
+    bool has_port = host[length - 1] != ']' && memchr(host, ':', length) != NULL;
+    const char *default_port = encrypted ? ":443" : ":80";
+    snprintf(s3->address, sizeof s3->address, "%.*s%s", (int)length, host, has_port ? "" : default_port);
+    return encrypted ? tls_context_open(NULL, TLS_CLIENT, &s3->tls, err) : ST_OK;
+}
+
+static bool fits_header(const char *text) { return text == NULL || strpbrk(text, "\r\n ") == NULL; }
+
+enum status storage_open_s3(struct env_loop *loop, const char *url, const struct s3_account *account,
+                            struct storage **out, struct error *err)
+{
+    static const struct storage_ops ops = {s3_put, s3_get, s3_remove, s3_list, s3_sync, s3_close};
+    if (!fits_header(account->key) || !fits_header(account->region) || !fits_header(account->session_token))
+        return error_set(err, ST_INVALID, "the access key, the session token or the region has white space in it");
+    struct s3_storage *s3 = mem_zalloc(sizeof *s3);
+    *s3 = (struct s3_storage){{&ops, url}, loop, *account};
+    enum status st = parse_url(url, s3, err);
+    if (st == ST_OK) st = parse_endpoint(account->endpoint, s3, err);
+    if (st == ST_OK) *out = &s3->storage;
+    else s3_close(&s3->storage);
+    return st;
+}

@@ -1,0 +1,329 @@
+/* backup.c - cairn backup: makes, lists, verifies and restores backups of a whole cluster.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "backup/backup.h"
+#include "base/units.h"
+#include "cli/connection.h"
+#include "env/real.h"
+
+#define PATIENCE_NS (120 * NS_PER_S)
+#define RETRY_NS    (300 * NS_PER_S) /* after a scheduled backup has failed */
+
+static struct {
+    const char *address, *to, *from, *endpoint, *table, *database, *bucket, *as, *except;
+    uint64_t keep, every_ns, rate, parallel;
+    bool full, resume, quiet;
+} options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
+
+static const struct cli_option option_table[] = {
+    {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule: a directory of this machine, or s3://BUCKET/PREFIX"},
+    {"from", CLI_TEXT, &options.from, "PLACE", "list, verify, restore: likewise"},
+    {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
+    {"keep", CLI_NUMBER, &options.keep, "N", "create, schedule: removes all but the newest N backups [keeps all]", 1},
+    {"full", CLI_FLAG, &options.full, NULL, "create, schedule: writes every block, also those that the place has"},
+    {"every", CLI_DURATION, &options.every_ns, "TIME", "schedule: the time between two backups", NS_PER_S,
+     8760 * (3600 * NS_PER_S)},
+    {"table", CLI_TEXT, &options.table, "NAME", "restore: only this key-value table"},
+    {"database", CLI_TEXT, &options.database, "NAME", "restore: only this SQL database"},
+    {"bucket", CLI_TEXT, &options.bucket, "NAME", "restore: only this bucket"},
+    {"as", CLI_TEXT, &options.as, "NAME", "restore: gives the table, database or bucket another name"},
+    {"except", CLI_TEXT, &options.except, "NAME,…", "restore: everything but these key-value tables"},
+    {"resume", CLI_FLAG, &options.resume, NULL, "restore: finishes the same restore, which was interrupted"},
+    {"rate", CLI_SIZE, &options.rate, "SIZE",
+     "bytes a second to read from or write to the cluster; 0: no limit [256MiB]"},
+    {"parallel", CLI_NUMBER, &options.parallel, "N", "requests under way at once [4]", 1, 64},
+    {"quiet", CLI_FLAG, &options.quiet, NULL, "shows no progress"},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
+};
+
+void backup_help(void)
+{
+    cli_options_help(option_table, ARRAY_COUNT(option_table));
+    printf("\nS3 takes $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY, $AWS_SESSION_TOKEN and $AWS_REGION.\n"
+           "\nExample: cairn backup create --to /mnt/backups/shop --keep 14\n"
+           "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n");
+}
+
+struct command {
+    const struct verb *verb;
+    const char *argument; /* NULL: none */
+    struct backup_run run;
+    struct env_timer progress_timer;
+    enum status status;
+};
+
+/* ---- progress ---- */
+
+static bool line_is_open; /* a terminal shows a line of progress that the next one replaces */
+
+static void clear_progress(void)
+{
+    if (line_is_open) fputs("\r\033[K", stderr);
+    line_is_open = false;
+}
+
+static void print_note(const char *text)
+{
+    clear_progress();
+    cli_error("%s", text);
+}
+
+static uint64_t progress_interval_ns(void) { return isatty(STDERR_FILENO) ? NS_PER_S / 4 : 10 * NS_PER_S; }
+
+static void show_progress(struct env_timer *timer)
+{
+    const struct backup_progress *progress = &CONTAINER_OF(timer, struct command, progress_timer)->run.progress;
+    char keys[32], bytes[32];
+    env_timer_start(timer, progress_interval_ns());
+    clear_progress();
+    if (progress->stage == NULL) return;
+    fputs(progress->stage, stderr);
+    if (progress->done < progress->total)
+        fprintf(stderr, ": %" PRIu64 " of %" PRIu64 ", %s keys, %s", progress->done, progress->total,
+                cli_thousands(progress->keys, keys), cli_bytes(progress->bytes, bytes));
+    line_is_open = isatty(STDERR_FILENO);
+    if (!line_is_open) fputc('\n', stderr);
+}
+
+/* ---- verbs ---- */
+
+static uint64_t now_ns(const struct backup_run *run) { return env_now_ns(env_loop_env(run->options.loop)); }
+
+static enum status create(struct backup_run *run, const char *unused)
+{
+    char name[BACKUP_NAME_BYTES], keys[32], bytes[32], stored[32], took[32];
+    uint64_t began_ns = now_ns(run);
+    enum status st = backup_create(run, (struct create_options){options.full, options.keep}, name);
+    if (st != ST_OK) return error_prefix(&run->err, st, "no backup was made: ");
+    clear_progress();
+    printf("%s: %s keys and %s in %s; %s added to %s\n", name, cli_thousands(run->progress.keys, keys),
+           cli_bytes(run->progress.bytes, bytes), cli_time(now_ns(run) - began_ns, took),
+           cli_bytes(run->progress.stored_bytes, stored), options.to);
+    fflush(stdout);
+    return ST_OK;
+}
+
+/* So that a restart does not shift the schedule. */
+static uint64_t first_wait_ns(struct backup_run *run)
+{
+    struct backup_manifest newest;
+    if (backup_open(run, NULL, &newest) != ST_OK) return 0;
+    uint64_t wall_ms = env_wall_ms(env_loop_env(run->options.loop));
+    uint64_t age_ms = wall_ms - MIN(hlc_ms(newest.inventory.moment), wall_ms);
+    backup_manifest_deinit(&newest);
+    return age_ms < options.every_ns / NS_PER_MS ? options.every_ns - age_ms * NS_PER_MS : 0;
+}
+
+static enum status schedule(struct backup_run *run, const char *unused)
+{
+    bool expected = false;
+    for (uint64_t due_ns = now_ns(run) + first_wait_ns(run);;) {
+        if (due_ns > now_ns(run)) fiber_sleep(due_ns - MIN(now_ns(run), due_ns));
+        backup_run_deinit(run);
+        *run = (struct backup_run){run->options};
+        due_ns = now_ns(run) + options.every_ns;
+        if (create(run, NULL) != ST_OK) {
+            print_note(run->err.text);
+            due_ns = MIN(due_ns, now_ns(run) + RETRY_NS);
+        }
+        expected = expected || backup_expect(run, 2 * options.every_ns / NS_PER_MS) == ST_OK;
+    }
+    return ST_OK;
+}
+
+static enum status expect(struct backup_run *run, const char *age)
+{
+    uint64_t age_ns;
+    if (age == NULL || !parse_duration_ns(age, &age_ns))
+        return error_set(&run->err, ST_INVALID,
+                         "give the age at which a backup is overdue, such as 26h; or 0s for no alert");
+    enum status st = backup_expect(run, (age_ns + NS_PER_MS - 1) / NS_PER_MS);
+    if (st == ST_OK) printf("done\n");
+    return st;
+}
+
+static void print_backup(const char *name, const struct backup_manifest *manifest)
+{
+    uint64_t keys = 0, table_bytes = 0, file_bytes = 0;
+    char texts[3][32];
+    for (size_t i = 0; i < manifest->block_count; i++) {
+        keys += manifest->blocks[i].keys;
+        table_bytes += manifest->blocks[i].block.size;
+    }
+    for (size_t i = 0; i < manifest->chunk_count; i++) file_bytes += manifest->chunks[i].block.size;
+    printf("%-20s  %5zu  %15s  %10s  %10s\n", name, manifest->inventory.node_count, cli_thousands(keys, texts[0]),
+           cli_bytes(table_bytes, texts[1]), cli_bytes(file_bytes, texts[2]));
+}
+
+static enum status list(struct backup_run *run, const char *unused)
+{
+    struct buf names = {0};
+    size_t damaged = 0;
+    enum status st = backup_list(run, &names);
+    if (st == ST_OK && names.n == 0) printf("%s holds no backups\n", options.from);
+    if (names.n != 0) printf("%-20s  %5s  %15s  %10s  %10s\n", "NAME", "NODES", "KEYS", "TABLES", "FILES");
+    for (size_t at = 0; st == ST_OK && at < names.n; at += BACKUP_NAME_BYTES) {
+        const char *name = (const char *)names.p + at;
+        struct backup_manifest manifest;
+        if (backup_open(run, name, &manifest) == ST_OK) {
+            print_backup(name, &manifest);
+        } else {
+            print_note(run->err.text);
+            damaged++;
+        }
+        backup_manifest_deinit(&manifest);
+    }
+    buf_deinit(&names);
+    return damaged == 0 ? st : error_set(&run->err, ST_CORRUPT, "%zu of the backups can't be read", damaged);
+}
+
+static enum status verify(struct backup_run *run, const char *wanted)
+{
+    struct backup_manifest manifest;
+    char name[BACKUP_NAME_BYTES], blocks[32], bytes[32];
+    enum status st = backup_open(run, wanted, &manifest);
+    if (st == ST_OK) st = backup_verify(run, &manifest);
+    backup_name(manifest.inventory.moment, name);
+    clear_progress();
+    if (st == ST_OK)
+        printf("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks),
+               cli_bytes(run->progress.bytes, bytes));
+    backup_manifest_deinit(&manifest);
+    return st;
+}
+
+static enum status restore(struct backup_run *run, const char *wanted)
+{
+    struct restore_options what = {.except = options.except, .resume = options.resume};
+    const char *const names[] = {
+        [RESTORE_TABLE] = options.table, [RESTORE_DATABASE] = options.database, [RESTORE_BUCKET] = options.bucket};
+    for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_BUCKET; scope++)
+        if (names[scope] != NULL) what.scope = scope;
+    what.name = names[what.scope];
+    what.new_name = options.as != NULL ? options.as : what.name;
+
+    struct backup_manifest manifest;
+    char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
+    uint64_t began_ns = now_ns(run);
+    enum status st = backup_open(run, wanted, &manifest);
+    if (st == ST_OK) st = backup_restore(run, &manifest, &what);
+    backup_name(manifest.inventory.moment, name);
+    clear_progress();
+    if (st == ST_OK)
+        printf("restored %s keys and %s of %s in %s\n", cli_thousands(run->progress.keys, keys),
+               cli_bytes(run->progress.bytes, bytes), name, cli_time(now_ns(run) - began_ns, took));
+    backup_manifest_deinit(&manifest);
+    return st;
+}
+
+static const struct verb {
+    const char *name;
+    enum status (*run)(struct backup_run *run, const char *argument);
+    const char **place; /* the option that it needs */
+    bool takes_argument;
+} verbs[] = {
+    {"create", create, &options.to},         {"schedule", schedule, &options.to},       {"list", list, &options.from},
+    {"verify", verify, &options.from, true}, {"restore", restore, &options.from, true}, {"expect", expect, NULL, true},
+};
+
+/* ---- running one ---- */
+
+/* NULL if the options fit the verb. */
+static const char *misuse(const struct verb *verb, int argc)
+{
+    int parts = (options.table != NULL) + (options.database != NULL) + (options.bucket != NULL);
+    if (verb == NULL || (argc == 3 && !verb->takes_argument))
+        return "write: cairn backup create | schedule | list | verify [NAME] | restore [NAME] | expect AGE";
+    if ((verb->place == &options.to) != (options.to != NULL))
+        return "create and schedule, and nothing else, need --to PLACE";
+    if ((verb->place == &options.from) != (options.from != NULL))
+        return "list, verify and restore, and nothing else, need --from PLACE";
+    if ((verb->run == schedule) != (options.every_ns != 0)) return "schedule, and nothing else, needs --every TIME";
+    if (options.to == NULL && (options.keep != 0 || options.full))
+        return "--keep and --full are for create and schedule";
+    if (verb->run != restore && (parts != 0 || options.except != NULL || options.resume))
+        return "a backup is always of the whole cluster: --table, --database, --bucket, --except and --resume are for restore";
+    if (parts + (options.except != NULL) > 1) return "give only one of --table, --database, --bucket and --except";
+    return options.as != NULL && parts == 0 ? "--as needs --table, --database or --bucket" : NULL;
+}
+
+static const char *variable(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != 0 ? value : otherwise;
+}
+
+static enum status open_place(struct backup_run *run, const char *place)
+{
+    struct backup_options *o = &run->options;
+    if (strstr(place, "://") == NULL) {
+        o->storage = storage_open_directory(env_loop_env(o->loop), o->worker, place);
+        return ST_OK;
+    }
+    struct s3_account account = {.endpoint = options.endpoint != NULL ? options.endpoint
+                                                                      : variable("AWS_ENDPOINT_URL", NULL),
+                                 .region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "us-east-1")),
+                                 .key = variable("AWS_ACCESS_KEY_ID", NULL),
+                                 .secret = variable("AWS_SECRET_ACCESS_KEY", ""),
+                                 .session_token = variable("AWS_SESSION_TOKEN", NULL)};
+    if (strncmp(place, STORAGE_S3_SCHEME, strlen(STORAGE_S3_SCHEME)) != 0)
+        return error_set(&run->err, ST_INVALID, "'%.100s' is neither a directory nor s3://BUCKET/PREFIX", place);
+    if (account.endpoint == NULL)
+        return error_set(&run->err, ST_INVALID,
+                         "name the S3 service with --s3-endpoint https://HOST, or $AWS_ENDPOINT_URL");
+    return storage_open_s3(o->loop, place, &account, &o->storage, &run->err);
+}
+
+static void run_command(void *ctx)
+{
+    struct command *c = ctx;
+    if (!options.quiet) env_timer_start(&c->progress_timer, progress_interval_ns());
+    c->status = c->verb->place != NULL ? open_place(&c->run, *c->verb->place) : ST_OK;
+    if (c->status == ST_OK) c->status = c->verb->run(&c->run, c->argument);
+    if (c->status != ST_OK) print_note(c->run.err.text);
+    if (c->run.options.storage != NULL) c->run.options.storage->ops->close(c->run.options.storage);
+    env_timer_stop(&c->progress_timer);
+    env_real_loop_stop(c->run.options.loop);
+}
+
+int backup_main(int argc, char **argv)
+{
+    struct command c = {0};
+    if (!cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2)) return EXIT_USAGE;
+    for (size_t i = 0; argc > 1 && i < ARRAY_COUNT(verbs); i++)
+        if (strcmp(argv[1], verbs[i].name) == 0) c.verb = &verbs[i];
+    if (misuse(c.verb, argc) != NULL) {
+        cli_error("%s", misuse(c.verb, argc));
+        return EXIT_USAGE;
+    }
+    umask(077); /* a backup has all data, and the secrets of access keys */
+    struct env *env = env_real_new();
+    struct env_loop *loop = env_real_loop_new(env);
+    c.argument = argc == 3 ? argv[2] : NULL;
+    c.run.options = (struct backup_options){.loop = loop,
+                                            .fibers = fiber_pool_new(loop),
+                                            .worker = env_worker_new(env, "backup", (unsigned)options.parallel),
+                                            .address = options.address,
+                                            .authorization = connection_http_header(),
+                                            .parallel = (unsigned)options.parallel,
+                                            .bytes_per_s = options.rate,
+                                            .patience_ns = PATIENCE_NS,
+                                            .block_bytes = BACKUP_BLOCK_BYTES,
+                                            .note = print_note};
+    env_timer_init(loop, &c.progress_timer, show_progress);
+    fiber_start(c.run.options.fibers, run_command, &c);
+    env_real_loop_run(loop);
+    backup_run_deinit(&c.run);
+    env_worker_free(c.run.options.worker);
+    fiber_pool_free(c.run.options.fibers);
+    env_real_loop_free(loop);
+    env_real_free(env);
+    return c.status == ST_OK ? EXIT_OK : EXIT_FAILED;
+}

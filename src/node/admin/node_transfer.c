@@ -1,0 +1,83 @@
+/* node_transfer.c - what routes share that run in a fiber and have large bodies; and the routes of backups.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "node/admin/node_transfer.h"
+
+#include "backup/protocol.h"
+#include "backup/server.h"
+#include "node/admin/node_login.h"
+#include "node/admin/node_pages.h"
+#include "wire/http/http_guard.h"
+
+int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, unsigned privileges,
+                   struct principal *out, struct error *err)
+{
+    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
+    const struct access_object cluster = {ON_CLUSTER};
+    struct http_request request = http_transfer_request(t);
+    if (http_guard_read(&request, node_knows_host, s, err) != ST_OK) return 403;
+    enum status st = ST_OK;
+    *out = request.principal;
+    if (authorization != NULL && access_is_locked(s->access))
+        st = access_login_http(s->access, peer, bytes_str(authorization), out, err);
+    if (st == ST_OK) st = access_check(s->access, *out, cluster, 0, err);
+    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st != ST_OK) return node_http_login_status(st);
+    return access_check(s->access, *out, cluster, privileges, err) == ST_OK ? 200 : 403;
+}
+
+int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_max, struct buf *out, struct error *err)
+{
+    const struct http_head *head = http_transfer_head(t);
+    const char *given = pairs_get(head->headers, "content-type");
+    struct bytes piece;
+    if (strcmp(head->method, "POST") != 0) {
+        http_transfer_header(t, "Allow", "POST");
+        error_set(err, ST_INVALID, "this route takes POST");
+        return 405;
+    }
+    if (given == NULL || !bytes_equal_nocase(bytes_of(given, strcspn(given, "; ")), type)) {
+        error_set(err, ST_INVALID, "the body must have the Content-Type %s", type);
+        return 415;
+    }
+    while (out->n <= bytes_max) {
+        if (http_transfer_read(t, &piece, err) != ST_OK) return 400;
+        if (piece.n == 0) return 200;
+        buf_put_bytes(out, piece);
+        http_transfer_hold(t, out->n);
+    }
+    error_set(err, ST_TOO_LARGE, "the request is larger than %zu MiB", bytes_max >> 20);
+    return 413;
+}
+
+void transfer_finish(struct http_transfer *t, int status, const char *type, struct bytes body, const struct error *err)
+{
+    struct buf refusal = {0};
+    struct json j = {&refusal};
+    if (status != 200) {
+        json_begin_object(&j, NULL);
+        json_put_text(&j, "error", err->text);
+        json_end_object(&j);
+        buf_put_u8(&refusal, '\n');
+    }
+    http_transfer_answer(t, status, status == 200 ? type : JSON_TYPE, status == 200 ? body : buf_view(&refusal));
+    buf_deinit(&refusal);
+    http_transfer_end(t);
+}
+
+bool node_is_backup_route(const char *path) { return strncmp(path, BACKUP_ROUTE, strlen(BACKUP_ROUTE)) == 0; }
+
+void node_serve_backup(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    const char *verb = http_transfer_head(t)->path + strlen(BACKUP_ROUTE);
+    struct blob_client client;
+    struct principal principal;
+    struct buf body = {0}, answer = {0};
+    blob_client_open(&client, s->blobs);
+    int status = transfer_admit(s, t, peer, MAY_ADMINISTER, &principal, &client.err);
+    if (status == 200) status = transfer_read_body(t, BACKUP_CONTENT_TYPE, BACKUP_MESSAGE_MAX, &body, &client.err);
+    if (status == 200) status = backup_serve(&client, principal, verb, buf_view(&body), &answer);
+    blob_client_close(&client);
+    buf_deinit(&body);
+    transfer_finish(t, status, BACKUP_CONTENT_TYPE, buf_view(&answer), &client.err);
+    buf_deinit(&answer);
+}

@@ -1,0 +1,77 @@
+/* database_registry.c - which SQL databases exist, and where their rows are.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/database_registry.h"
+
+#include <stdio.h>
+
+#include "query/session/session_internal.h"
+
+const char *database_table_name(struct database_table_name *name, uint32_t oid)
+{
+    snprintf(name->text, sizeof name->text, "sql.%u", oid);
+    return name->text;
+}
+
+/* Tools such as createdb connect to `postgres` when they have no other database to go to. */
+uint32_t database_built_in_oid(const char *name)
+{
+    if (strcmp(name, SQL_DEFAULT_DATABASE) == 0) return OID_DEFAULT_DATABASE;
+    return strcmp(name, "postgres") == 0 ? OID_POSTGRES_DATABASE : 0;
+}
+
+void database_registry_key(const char *name, struct buf *out)
+{
+    buf_put_be32(out, PREFIX_DATABASE);
+    buf_put_bytes(out, bytes_str(name));
+}
+
+static struct bytes counter_key(struct catalog_key *key) { return catalog_key(key, PREFIX_OID_COUNTER, 1); }
+
+bool database_registry_has_key(struct bytes key)
+{
+    struct catalog_key counter;
+    return (key.n >= 4 && get_be32(key.p) == PREFIX_DATABASE) || bytes_equal(key, counter_key(&counter));
+}
+
+static enum status open_registry(struct data_session *s, uint32_t *out, struct error *err)
+{
+    struct database_table_name name;
+    return data_internal_table(s, database_table_name(&name, OID_DEFAULT_DATABASE), out, err);
+}
+
+enum status database_registry_find(struct data_session *s, const char *name, uint32_t *out_oid, struct error *err)
+{
+    struct buf storage = {0};
+    struct data_value stored;
+    uint32_t registry;
+    *out_oid = database_built_in_oid(name);
+    if (*out_oid != 0) return ST_OK;
+    database_registry_key(name, &storage);
+    struct bytes key = buf_view(&storage);
+    enum status st = open_registry(s, &registry, err);
+    if (st == ST_OK) st = data_get(s, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err);
+    buf_deinit(&storage);
+    if (st != ST_OK) return st;
+    if (!stored.found || stored.value.n != 4)
+        return error_set(err, ST_NOT_FOUND, "database \"%s\" does not exist", name);
+    *out_oid = get_be32(stored.value.p);
+    return ST_OK;
+}
+
+/* The database's own table is made when a client first connects to it. */
+enum status database_registry_add(struct data_session *s, const char *name, struct error *err)
+{
+    struct catalog_key counter;
+    struct buf key = {0};
+    uint32_t registry;
+    int64_t number = 0;
+    uint8_t oid[4];
+    if (database_built_in_oid(name) != 0) return error_set(err, ST_EXISTS, "the database is built in");
+    enum status st = open_registry(s, &registry, err);
+    if (st == ST_OK) st = data_sequence(s, registry, counter_key(&counter), 1, &number, err);
+    put_be32(oid, OID_FIRST_USER + (uint32_t)number);
+    database_registry_key(name, &key);
+    if (st == ST_OK) st = data_insert(s, registry, buf_view(&key), bytes_of(oid, sizeof oid), err);
+    buf_deinit(&key);
+    return st;
+}
