@@ -18,6 +18,7 @@ enum { FILES_MAX = 100, POLL_FAILURES_MAX = 50, NOT_GIVEN = JOB_REDUCERS_MAX + 1
 
 static struct {
     const char *address, *input, *output, *mapper, *combiner, *reducer, *file;
+    const char *statements, *database, *format;
     uint64_t reducers, split_bytes, task_memory_bytes, task_output_bytes, task_time_ns;
     bool no_wait, json;
     const char *files[FILES_MAX];
@@ -25,7 +26,7 @@ static struct {
     uint64_t id;
 } options = {.address = DEFAULT_ADDRESS, .reducers = NOT_GIVEN};
 
-/* The first COMMON_OPTIONS belong to every verb, and the others to mapreduce. */
+/* The first COMMON_OPTIONS belong to every verb, and the others to mapreduce or sql. */
 enum { COMMON_OPTIONS = 2 };
 static const struct cli_option job_options[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
@@ -36,20 +37,23 @@ static const struct cli_option job_options[] = {
     {"reducer", CLI_TEXT, &options.reducer, "COMMAND", "reads those lines sorted by key [none]", 0, 0},
     {"combiner", CLI_TEXT, &options.combiner, "COMMAND", "reduces each mapper's output first [none]", 0, 0},
     {"reducers", CLI_NUMBER, &options.reducers, "N", "reduce tasks, and so output files [1]", 0, JOB_REDUCERS_MAX},
-    {"file", CLI_TEXT, &options.file, "FILE", "a local file for the programs' directory; may be repeated", 0, 0},
+    {"file", CLI_TEXT, &options.file, "FILE", "a local file for the programs (may be repeated), or with SQL", 0, 0},
     {"split-size", CLI_SIZE, &options.split_bytes, "SIZE", "of the input of one map task [64MiB]", 1, 1ull << 50},
     {"task-memory", CLI_SIZE, &options.task_memory_bytes, "SIZE", "that each process may use [1GiB]", 1, 1ull << 50},
     {"task-output", CLI_SIZE, &options.task_output_bytes, "SIZE", "that a program may write [4GiB]", 1, 1ull << 50},
     {"task-time", CLI_DURATION, &options.task_time_ns, "TIME", "for which a program may run [1h]", NS_PER_MS,
      30ull * 24 * 3600 * NS_PER_S},
     {"no-wait", CLI_FLAG, &options.no_wait, NULL, "return as soon as the job is submitted", 0, 0},
+    {"database", CLI_TEXT, &options.database, "NAME", "of a SQL job [cairn]", 0, 0},
+    {"format", CLI_TEXT, &options.format, "NAME", "of a SQL job's output: csv, json, parquet or text [csv]", 0, 0},
 };
 
 void job_help(void)
 {
     cli_options_help(job_options, ARRAY_COUNT(job_options));
     printf(
-        "\nExample: cairn job mapreduce --input /logs/in --output /logs/out --mapper 'cut -f 2' --reducer 'uniq -c'\n");
+        "\nExample: cairn job mapreduce --input /logs/in --output /logs/out --mapper 'cut -f 2' --reducer 'uniq -c'\n"
+        "         cairn job sql --output /logs/hosts \"SELECT host, count(*) FROM read_csv('/logs/in') GROUP BY 1\"\n");
 }
 
 /* ---- requests ---- */
@@ -145,6 +149,7 @@ static void print_job(const json_t *job)
     char text[128];
     printf("%-10s %" PRIu64 "\n", "job", remote_number(job, "id"));
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++) print_field(texts[i], remote_text(job, texts[i]));
+    print_indented(stdout, remote_text(job, "sql"));
     print_field("submitted", time_of(job, "submitted_ms", text));
     print_field("ended", time_of(job, "ended_ms", text));
     print_field("tasks", progress_of(job, text));
@@ -195,17 +200,24 @@ static void print_state(const json_t *job)
     printf("job %" PRIu64 " %s\n", remote_number(job, "id"), remote_text(job, "state"));
 }
 
-/* ---- mapreduce ---- */
+/* ---- mapreduce and sql ---- */
+
+/* Reads one byte more than a job may have, so that the excess shows. */
+static enum status read_file(const char *path, struct buf *content, struct error *err)
+{
+    FILE *file = fopen(path, "rb");
+    if (file == NULL) return error_set(err, ST_IO, "can't open '%s': %s", path, strerror(errno));
+    buf_reserve(content, JOB_FILES_BYTES_MAX + 1);
+    content->n = fread(content->p, 1, JOB_FILES_BYTES_MAX + 1, file);
+    enum status st = ferror(file) ? error_set(err, ST_IO, "can't read '%s': %s", path, strerror(errno)) : ST_OK;
+    fclose(file);
+    return st;
+}
 
 static enum status put_file(struct json *j, const char *path, struct error *err)
 {
     struct buf content = {0}, hex = {0};
-    FILE *file = fopen(path, "rb");
-    if (file == NULL) return error_set(err, ST_IO, "can't open '%s': %s", path, strerror(errno));
-    buf_reserve(&content, JOB_FILES_BYTES_MAX + 1);
-    content.n = fread(content.p, 1, JOB_FILES_BYTES_MAX + 1, file);
-    enum status st = ferror(file) ? error_set(err, ST_IO, "can't read '%s': %s", path, strerror(errno)) : ST_OK;
-    fclose(file);
+    enum status st = read_file(path, &content, err);
     if (st == ST_OK && j->out->n / 2 + content.n > JOB_FILES_BYTES_MAX + (64 << 10))
         st = error_set(err, ST_TOO_LARGE, "the files of a job may have %d MiB together", JOB_FILES_BYTES_MAX >> 20);
     digest_hex(buf_view(&content), (char *)buf_extend(&hex, 2 * content.n + 1));
@@ -215,6 +227,25 @@ static enum status put_file(struct json *j, const char *path, struct error *err)
     json_end_object(j);
     buf_deinit(&content);
     buf_deinit(&hex);
+    return st;
+}
+
+static enum status make_sql_submission(struct buf *out, struct error *err)
+{
+    struct json j = {out};
+    struct buf text = {0};
+    enum status st = options.statements == NULL ? read_file(options.files[0], &text, err) : ST_OK;
+    if (st == ST_OK && text.n != 0 && memchr(text.p, 0, text.n) != NULL)
+        st = error_set(err, ST_INVALID, "'%s' is not text", options.files[0]);
+    buf_put_u8(&text, 0);
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "type", "sql");
+    json_put_text(&j, "sql", options.statements != NULL ? options.statements : (const char *)text.p);
+    if (options.database != NULL) json_put_text(&j, "database", options.database);
+    if (options.output != NULL) json_put_text(&j, "output", remote_path(options.output));
+    if (options.format != NULL) json_put_text(&j, "format", options.format);
+    json_end_object(&j);
+    buf_deinit(&text);
     return st;
 }
 
@@ -274,11 +305,12 @@ static enum status report_end(struct remote *r, const json_t *job)
     return error_set(&r->err, ST_INVALID, "job %" PRIu64 " failed: %s", options.id, remote_text(job, "error"));
 }
 
-static enum status mapreduce(struct remote *r, void *unused)
+static enum status submit(struct remote *r, void *ctx)
 {
+    const enum job_kind *kind = ctx;
     struct buf body = {0};
     json_t *job = NULL;
-    enum status st = make_submission(&body, &r->err);
+    enum status st = (*kind == JOB_SQL ? make_sql_submission : make_submission)(&body, &r->err);
     if (st == ST_OK) st = call(r, "POST", NULL, buf_view(&body), &job);
     options.id = remote_number(job, "id");
     if (st == ST_OK && options.no_wait) {
@@ -333,7 +365,16 @@ static enum status ask(struct remote *r, void *ctx)
 
 static bool lacks_mapreduce_options(void)
 {
-    return options.input == NULL || options.output == NULL || options.mapper == NULL;
+    return options.input == NULL || options.output == NULL || options.mapper == NULL || options.database != NULL ||
+           options.format != NULL;
+}
+
+static bool fits_sql(int argc)
+{
+    return (size_t)argc + options.file_count == 3 && options.input == NULL && options.mapper == NULL &&
+           options.combiner == NULL && options.reducer == NULL && options.reducers == NOT_GIVEN &&
+           options.split_bytes == 0 && options.task_memory_bytes == 0 && options.task_output_bytes == 0 &&
+           options.task_time_ns == 0;
 }
 
 static bool has_mapreduce_options(void)
@@ -356,15 +397,20 @@ int job_main(int argc, char **argv)
         return EXIT_USAGE;
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "mapreduce") == 0 && argc == 2 && !lacks_mapreduce_options())
-        return remote_command(options.address, mapreduce, NULL);
+        return remote_command(options.address, submit, &(enum job_kind){JOB_MAPREDUCE});
+    options.statements = argc > 2 ? argv[2] : NULL;
+    if (strcmp(name, "sql") == 0 && fits_sql(argc))
+        return remote_command(options.address, submit, &(enum job_kind){JOB_SQL});
     for (size_t i = 0; i < ARRAY_COUNT(verbs) && !has_mapreduce_options(); i++) {
         bool fits = verbs[i].action == NULL ? argc == 2 : argc == 3 && parse_number(argv[2], &options.id);
         if (fits && strcmp(name, verbs[i].name) == 0) return remote_command(options.address, ask, &verbs[i]);
     }
-    if (strcmp(name, "sql") == 0) cli_error("SQL jobs are not supported: run the statement with 'cairn sql'");
+    if (strcmp(name, "sql") == 0)
+        cli_error(
+            "cairn job sql takes the statements or one --file, and may have --output, --format, --database and --no-wait");
     else if (strcmp(name, "run") == 0) cli_error("topologies are not supported: the one kind of job is mapreduce");
     else
         cli_error(
-            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, list, show ID, logs ID or cancel ID");
+            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, list, show ID, logs ID or cancel ID");
     return EXIT_USAGE;
 }

@@ -4,7 +4,7 @@
  * Purpose:    a sandbox is a temporary directory with two files that only the node uses, the input and the output, and a
  *             working directory for the programs. If the node is root, programs run as the user "nobody".
  *             A program's process group is killed when the program ends, and also when the node dies.
- * Threading:  every call blocks, so make it on a worker. A real machine only: the simulator has no programs. */
+ * Threading:  every call blocks, so make it on a worker. The simulator has sandbox_calls of its own. */
 #ifndef CAIRN_ENV_PROGRAM_H
 #define CAIRN_ENV_PROGRAM_H
 
@@ -15,7 +15,8 @@
 
 struct sandbox;
 
-/* `owner` is the node's data directory. It tells this node's sandboxes from those of other nodes on the machine. */
+/* `owner` is the node's data directory. It tells this node's sandboxes from those of other nodes on the machine. If
+ * programs run as another user, the directory is closed to all but its owner. */
 enum status sandbox_open(const char *owner, struct sandbox **out, struct error *err);
 void sandbox_close(struct sandbox *box);      /* removes the directory; NULL is fine */
 void sandbox_remove_stale(const char *owner); /* those that a crash has left; call it before the first sandbox_open */
@@ -41,5 +42,17 @@ struct program {
 /* Runs the program, and replaces the data by its standard output. ST_INVALID: the program failed or broke a limit, and the
  * text goes on from its name ("exited with status 1"). ST_CANCELLED: it was stopped. ST_IO: the machine failed. */
 enum status sandbox_run(struct sandbox *box, const struct program *program, struct error *err);
+
+/* The functions above, for code that also runs in the simulator. */
+struct sandbox_calls {
+    enum status (*open)(const char *owner, struct sandbox **out, struct error *err);
+    void (*close)(struct sandbox *box);
+    void (*remove_stale)(const char *owner);
+    enum status (*add_file)(struct sandbox *box, const char *name, struct bytes content, struct error *err);
+    enum status (*write)(struct sandbox *box, struct bytes data, struct error *err);
+    enum status (*read)(struct sandbox *box, size_t max, struct buf *out, struct error *err);
+    enum status (*run)(struct sandbox *box, const struct program *program, struct error *err);
+};
+extern const struct sandbox_calls real_sandboxes;
 
 #endif

@@ -90,6 +90,13 @@ static void remove_tree(int parent, const char *name, unsigned depth)
     unlinkat(parent, name, AT_REMOVEDIR);
 }
 
+static bool close_to_others(const char *directory)
+{
+    struct stat status;
+    return stat(directory, &status) == 0 &&
+           ((status.st_mode & 077) == 0 || chmod(directory, status.st_mode & 07700) == 0);
+}
+
 void sandbox_remove_stale(const char *owner)
 {
     char prefix[40];
@@ -103,6 +110,7 @@ void sandbox_remove_stale(const char *owner)
             remove_tree(dirfd(directory), entry->d_name, 0);
     }
     closedir(directory);
+    if (geteuid() == 0) (void)close_to_others(owner); /* other nodes on this machine may run programs first */
 }
 
 static void choose_user(struct sandbox *box)
@@ -141,6 +149,7 @@ static bool open_directories(struct sandbox *box)
 enum status sandbox_open(const char *owner, struct sandbox **out, struct error *err)
 {
     char prefix[40];
+    if (geteuid() == 0 && !close_to_others(owner)) return system_error(err, "close the data directory to programs");
     struct sandbox *box = mem_zalloc(sizeof *box);
     box->directory = box->work = box->data = -1;
     choose_user(box);
@@ -363,3 +372,6 @@ enum status sandbox_run(struct sandbox *box, const struct program *program, stru
     box->read_offset = 0;
     return st;
 }
+
+const struct sandbox_calls real_sandboxes = {sandbox_open,  sandbox_close, sandbox_remove_stale, sandbox_add_file,
+                                             sandbox_write, sandbox_read,  sandbox_run};

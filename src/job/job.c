@@ -20,7 +20,11 @@ const char *job_state_name(enum job_state state)
     return names[state];
 }
 
-const char *job_stage_name(enum job_stage stage) { return stage == STAGE_MAP ? "map" : "reduce"; }
+const char *job_stage_name(enum job_stage stage)
+{
+    static const char *const names[STAGE_COUNT] = {"map", "reduce", "sql"};
+    return names[stage];
+}
 
 const char *attempt_outcome_name(enum attempt_outcome outcome)
 {
@@ -149,9 +153,12 @@ void job_encode(const struct job *job, struct buf *out)
     buf_put_varint(out, job->submitted_ms);
     buf_put_varint(out, job->ended_ms);
     put_spec(out, &job->spec);
+    buf_put_varint(out, job->role_id);
+    buf_put_varint(out, job->by_node);
     for (size_t i = 0; i < STAGE_COUNT; i++) {
         buf_put_varint(out, job->stages[i].tasks);
         buf_put_varint(out, job->stages[i].done);
+        buf_put_varint(out, job->stages[i].run_ms);
     }
     buf_put_varint(out, job->counters.count);
     for (size_t i = 0; i < job->counters.count; i++) {
@@ -171,9 +178,12 @@ bool job_decode(struct bytes value, struct job *out)
     out->submitted_ms = reader_varint(&r);
     out->ended_ms = reader_varint(&r);
     take_spec(&r, &out->spec);
+    out->role_id = reader_varint(&r);
+    out->by_node = take_at_most(&r, 1) != 0;
     for (size_t i = 0; i < STAGE_COUNT; i++) {
         out->stages[i].tasks = reader_varint(&r);
         out->stages[i].done = reader_varint(&r);
+        out->stages[i].run_ms = reader_varint(&r);
     }
     out->counters.count = take_at_most(&r, JOB_COUNTERS_MAX);
     for (size_t i = 0; i < out->counters.count; i++) {
@@ -193,6 +203,10 @@ void task_encode(const struct task *task, struct buf *out)
     buf_put_varint(out, task->failures);
     buf_put_varint(out, task->node);
     buf_put_varint(out, task->ready_ms);
+    buf_put_varint(out, task->started_ms);
+    buf_put_varint(out, task->slow_attempt);
+    buf_put_varint(out, task->slow_node);
+    buf_put_varint(out, task->is_repeated);
     put_text(out, task->path);
     put_text(out, task->etag);
     buf_put_varint(out, task->offset);
@@ -209,6 +223,10 @@ bool task_decode(struct bytes value, struct task *out)
     out->failures = reader_varint(&r);
     out->node = reader_varint(&r);
     out->ready_ms = reader_varint(&r);
+    out->started_ms = reader_varint(&r);
+    out->slow_attempt = reader_varint(&r);
+    out->slow_node = reader_varint(&r);
+    out->is_repeated = take_at_most(&r, 1) != 0;
     take_text(&r, out->path, sizeof out->path);
     take_text(&r, out->etag, sizeof out->etag);
     out->offset = reader_varint(&r);
@@ -248,6 +266,7 @@ void task_output_encode(const struct task_output *output, struct buf *out)
     buf_put_varint(out, output->size);
     put_text(out, output->etag);
     buf_put_lp(out, output->slices);
+    buf_put_lp(out, output->task);
 }
 
 bool task_output_decode(struct bytes value, struct task_output *out)
@@ -257,5 +276,6 @@ bool task_output_decode(struct bytes value, struct task_output *out)
     out->size = reader_varint(&r);
     take_text(&r, out->etag, sizeof out->etag);
     out->slices = reader_lp(&r);
+    out->task = reader_lp(&r);
     return reader_done(&r);
 }

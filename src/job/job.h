@@ -24,7 +24,7 @@ enum {
 /* The numbers of these four enums are stored. */
 enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_KIND_COUNT };
 enum job_state { JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED, JOB_STATE_COUNT };
-enum job_stage { STAGE_MAP, STAGE_REDUCE, STAGE_COUNT };
+enum job_stage { STAGE_MAP, STAGE_REDUCE, STAGE_SQL, STAGE_COUNT };
 enum attempt_outcome {
     ATTEMPT_SUCCEEDED,
     ATTEMPT_FAILED,  /* its program failed; the task is tried again, a few times */
@@ -41,7 +41,7 @@ struct job_counters {
     } items[JOB_COUNTERS_MAX];
 };
 
-/* What the user asks for. */
+/* What the user asks for. Of a SQL job, `input` is the database, and `mapper` the start of its statements. */
 struct job_spec {
     char input[JOB_PATH_BYTES], output[JOB_PATH_BYTES];
     char mapper[JOB_COMMAND_BYTES], combiner[JOB_COMMAND_BYTES], reducer[JOB_COMMAND_BYTES]; /* "": none */
@@ -56,8 +56,11 @@ struct job {
     enum job_state state;
     uint64_t submitted_ms, ended_ms;
     struct job_spec spec;
+    uint64_t role_id; /* with by_node, the principal of a SQL job */
+    bool by_node;
     struct {
         uint64_t tasks, done;
+        uint64_t run_ms; /* of the attempts that succeeded */
     } stages[STAGE_COUNT];
     struct job_counters counters; /* of the attempts that succeeded */
     char error[512], error_output[JOB_STDERR_BYTES + 1];
@@ -71,10 +74,13 @@ struct task_id {
 
 struct task {
     struct task_id id;
-    uint64_t attempt;  /* the latest, from 1; only that one may end the task */
-    uint64_t failures; /* attempts whose program failed */
-    uint64_t node;     /* that runs the latest attempt; 0: none does */
-    uint64_t ready_ms; /* from this wall time on the task may be claimed: the end of a lease, or of a pause */
+    uint64_t attempt;    /* the latest, from 1 */
+    uint64_t failures;   /* attempts whose program failed */
+    uint64_t node;       /* that runs the latest attempt; 0: none does */
+    uint64_t ready_ms;   /* from this wall time on the task may be claimed: the end of a lease, or of a pause */
+    uint64_t started_ms; /* of the latest attempt */
+    uint64_t slow_attempt, slow_node; /* an earlier attempt that runs on, and may still end the task; 0: none */
+    bool is_repeated;                 /* it was done and counted, but its output has been lost */
     /* The input of a map task: the lines that begin in this range of a file, and the nodes that store it. */
     char path[JOB_PATH_BYTES], etag[FILE_ETAG_MAX + 1];
     uint64_t offset, length;
@@ -96,6 +102,7 @@ struct task_output {
     char etag[FILE_ETAG_MAX + 1];
     /* Shuffle output is a sequence of runs, and a run has one slice for each reducer. These are their lengths, as varints. */
     struct bytes slices;
+    struct bytes task; /* its last row, to run it again; the scheduler sets this */
 };
 
 const char *job_kind_name(enum job_kind kind);
@@ -105,7 +112,7 @@ const char *attempt_outcome_name(enum attempt_outcome outcome);
 
 static inline enum job_stage job_last_stage(const struct job *job)
 {
-    return job->spec.reducers != 0 ? STAGE_REDUCE : STAGE_MAP;
+    return job->kind == JOB_SQL ? STAGE_SQL : job->spec.reducers != 0 ? STAGE_REDUCE : STAGE_MAP;
 }
 
 /* Splits "/bucket/path". The result points into `path` and `bucket`. */

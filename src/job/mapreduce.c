@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "env/program.h"
 #include "job/scheduler.h"
 
@@ -62,13 +63,14 @@ static void call_on_worker(void *ctx)
 {
     struct sandbox_call *call = ctx;
     struct execution *e = call->execution;
+    const struct sandbox_calls *calls = e->host->sandboxes;
     switch (call->kind) {
-    case CALL_OPEN: call->status = sandbox_open(e->host->dir, &e->sandbox, e->err); break;
-    case CALL_ADD_FILE: call->status = sandbox_add_file(e->sandbox, call->name, call->data, e->err); break;
-    case CALL_WRITE: call->status = sandbox_write(e->sandbox, call->data, e->err); break;
-    case CALL_READ: call->status = sandbox_read(e->sandbox, PIECE_BYTES, call->out, e->err); break;
-    case CALL_RUN: call->status = sandbox_run(e->sandbox, call->program, e->err); break;
-    case CALL_CLOSE: sandbox_close(e->sandbox); break;
+    case CALL_OPEN: call->status = calls->open(e->host->dir, &e->sandbox, e->err); break;
+    case CALL_ADD_FILE: call->status = calls->add_file(e->sandbox, call->name, call->data, e->err); break;
+    case CALL_WRITE: call->status = calls->write(e->sandbox, call->data, e->err); break;
+    case CALL_READ: call->status = calls->read(e->sandbox, PIECE_BYTES, call->out, e->err); break;
+    case CALL_RUN: call->status = calls->run(e->sandbox, call->program, e->err); break;
+    case CALL_CLOSE: calls->close(e->sandbox); break;
     }
 }
 
@@ -158,6 +160,7 @@ static enum status fetch_slices(struct execution *e, uint32_t map)
     struct buf value = {0};
     enum status st = job_row_get(&e->store, key, DATA_NO_LOCK, &row);
     if (st != ST_OK) return st;
+    if (!row.found) return error_set(e->err, ST_UNAVAILABLE, "map task %" PRIu32 " is being run again", map);
     buf_put_bytes(&value, row.value);
     if (!task_output_decode(buf_view(&value), &output)) st = job_row_corrupt(&e->store);
     struct reader r = reader_of(output.slices);
@@ -166,6 +169,13 @@ static enum status fetch_slices(struct execution *e, uint32_t map)
         if (length != 0 && slice % e->job.spec.reducers == e->task->id.index)
             st = content_stream(&e->store.client, output.extents, offset, length, write_input, e);
         offset += length;
+    }
+    bool is_unreadable = st == ST_UNAVAILABLE || st == ST_CORRUPT;
+    if (is_unreadable && MUTATION("lost_shuffle_block_ignored")) st = ST_OK;
+    else if (is_unreadable && e->task->attempt > 1) { /* the first time, a node may only be restarting */
+        struct error cause = *e->err;
+        (void)task_repeat(&e->store, (struct task_id){e->job.id, STAGE_MAP, map}, output.extents);
+        error_set(e->err, st, "the output of map task %" PRIu32 " can't be read: %s", map, cause.text);
     }
     buf_deinit(&value);
     return st;
@@ -324,7 +334,7 @@ static enum status store_shuffle(struct execution *e)
     return st;
 }
 
-/* Shuffle output gets the redundancy of the output's bucket, so a node's death loses none of it. */
+/* Shuffle output gets the redundancy of the output's bucket, so a node's death rarely loses any. */
 static enum status store_output(struct execution *e)
 {
     char name[JOB_PATH_BYTES];

@@ -14,6 +14,7 @@ struct task_host {
     struct blob_service *files;
     struct env_worker *worker; /* with a thread for each attempt that may run */
     const char *dir;           /* of the node */
+    const struct sandbox_calls *sandboxes;
 };
 
 /* The task has been claimed. Setting *stop ends the attempt soon. */

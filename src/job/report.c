@@ -47,6 +47,11 @@ static enum status put_running_task(struct job_store *s, void *ctx, const struct
 {
     struct task task;
     if (!task_decode(row->value, &task)) return job_row_corrupt(s);
+    if (task.slow_node != 0) {
+        json_begin_object(ctx, NULL);
+        put_attempt_id(ctx, task.id, task.slow_attempt, task.slow_node);
+        json_end_object(ctx);
+    }
     if (task.node == 0) return ST_OK;
     json_begin_object(ctx, NULL);
     put_attempt_id(ctx, task.id, task.attempt, task.node);
@@ -69,7 +74,7 @@ static enum status put_attempt(struct job_store *s, void *ctx, const struct data
 
 static void put_details(struct json *j, const struct job *job)
 {
-    json_put_text(j, "mapper", job->spec.mapper);
+    json_put_text(j, job->kind == JOB_SQL ? "sql" : "mapper", job->spec.mapper);
     json_put_text(j, "combiner", job->spec.combiner);
     json_put_text(j, "reducer", job->spec.reducer);
     json_put_text(j, "error", job->error);
@@ -111,7 +116,7 @@ static enum status report_body(struct data_session *session, void *ctx, struct e
         put_summary(&j, &job);
         put_details(&j, &job);
         json_begin_array(&j, "running");
-        st = job_row_scan(s, job_key_of_job(JOB_ROW_TASK, job.id), put_running_task, &j);
+        st = job_row_scan(s, job_key_of_job(task_row_of(job_last_stage(&job)), job.id), put_running_task, &j);
     }
     json_end_array(&j);
     json_end_object(&j);

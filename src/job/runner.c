@@ -14,7 +14,7 @@
 struct slot {
     struct runner *runner;
     bool busy;
-    atomic_bool stop;
+    struct task_control control;
     uint64_t renewed_ns;
     struct task task;
 };
@@ -34,10 +34,17 @@ static void run_attempt(void *ctx)
 {
     struct slot *slot = ctx;
     struct runner *r = slot->runner;
-    mapreduce_run(&r->host, &slot->task, &slot->stop);
+    if (slot->task.id.stage == STAGE_SQL) r->options.run_sql(r->options.ctx, &slot->task, &slot->control);
+    else mapreduce_run(&r->host, &slot->task, &slot->control.stop);
     slot->busy = false;
     r->busy--;
     if (r->waiting) fiber_wake(r->fiber);
+}
+
+static void stop_attempt(struct slot *slot)
+{
+    atomic_store(&slot->control.stop, true);
+    if (slot->control.interrupt != NULL) slot->control.interrupt(slot->control.ctx);
 }
 
 static void renew_leases(struct runner *r)
@@ -45,7 +52,7 @@ static void renew_leases(struct runner *r)
     for (unsigned i = 0; i < r->options.slots; i++) {
         struct slot *slot = &r->slots[i];
         if (!slot->busy || env_now_ns(r->env) - slot->renewed_ns < RENEW_NS) continue;
-        if (task_renew(&r->store, slot->task.id, slot->task.attempt) == ST_STALE) atomic_store(&slot->stop, true);
+        if (task_renew(&r->store, slot->task.id, slot->task.attempt) == ST_STALE) stop_attempt(slot);
         slot->renewed_ns = env_now_ns(r->env);
     }
 }
@@ -56,12 +63,14 @@ static bool claim_task(struct runner *r)
     if (r->busy == r->options.slots) return false;
     struct slot *slot = r->slots;
     while (slot->busy) slot++;
-    enum status st = task_claim(&r->store, gate_self(data_gate(r->options.data)), &slot->task);
+    uint64_t node = gate_self(data_gate(r->options.data));
+    enum status st = task_claim(&r->store, JOB_ROW_SQL_TASK, node, &slot->task);
+    if (st == ST_NOT_FOUND && r->options.sandboxes != NULL) st = task_claim(&r->store, JOB_ROW_TASK, node, &slot->task);
     if (st != ST_OK) return st == ST_STALE; /* another node was quicker */
     slot->runner = r;
     slot->busy = true;
     slot->renewed_ns = env_now_ns(r->env);
-    atomic_store(&slot->stop, false);
+    atomic_store(&slot->control.stop, false);
     r->busy++;
     data_spawn(r->options.data, run_attempt, slot);
     return true;
@@ -74,25 +83,33 @@ static void pause_runner(struct runner *r)
     r->waiting = false;
 }
 
-static void remove_stale_sandboxes(void *ctx) { sandbox_remove_stale(((const struct runner *)ctx)->options.dir); }
+static void remove_stale_sandboxes(void *ctx)
+{
+    const struct task_host *host = ctx;
+    host->sandboxes->remove_stale(host->dir);
+}
 
 static void run(void *ctx)
 {
     struct runner *r = ctx;
     r->fiber = fiber_current();
-    r->host = (struct task_host){r->options.files, env_worker_new(r->env, "job", r->options.slots), r->options.dir};
+    r->host = (struct task_host){r->options.files, NULL, r->options.dir, r->options.sandboxes};
     job_store_open(&r->store, r->options.files);
-    fiber_offload(r->host.worker, remove_stale_sandboxes, r);
+    data_set_lock_timeout(r->store.client.session,
+                          RENEW_NS); /* one task's long commit must not cost the others their leases */
+    if (r->host.sandboxes != NULL) {
+        r->host.worker = env_worker_new(r->env, "job", r->options.slots);
+        fiber_offload(r->host.worker, remove_stale_sandboxes, &r->host);
+    }
     while (!data_stopping(r->options.data)) {
-        /* The first submission creates the table. Until then a runner sends nothing. */
         bool has_table = data_internal_table_find(r->options.data, JOB_TABLE, &r->store.table) == ST_OK;
         renew_leases(r);
         if (!has_table || !claim_task(r)) pause_runner(r);
     }
-    for (unsigned i = 0; i < r->options.slots; i++) atomic_store(&r->slots[i].stop, true);
+    for (unsigned i = 0; i < r->options.slots; i++) stop_attempt(&r->slots[i]);
     while (r->busy > 0) pause_runner(r);
     job_store_close(&r->store);
-    env_worker_free(r->host.worker);
+    if (r->host.worker != NULL) env_worker_free(r->host.worker);
     mem_free(r);
 }
 

@@ -6,14 +6,25 @@
 #ifndef CAIRN_JOB_RUNNER_H
 #define CAIRN_JOB_RUNNER_H
 
-struct blob_service;
-struct data;
+#include <stdatomic.h>
+
+#include "job/store.h"
+
+/* How the runner ends an attempt early. */
+struct task_control {
+    atomic_bool stop;
+    void (*interrupt)(void *ctx); /* called after `stop` is set, if the attempt has set it */
+    void *ctx;
+};
 
 struct job_runner_options {
     struct data *data;
     struct blob_service *files;
-    const char *dir; /* of the node; borrowed */
-    unsigned slots;  /* attempts at a time */
+    const char *dir;                       /* of the node; borrowed */
+    unsigned slots;                        /* attempts at a time */
+    const struct sandbox_calls *sandboxes; /* NULL: this node runs no programs */
+    void (*run_sql)(void *ctx, const struct task *task, struct task_control *control);
+    void *ctx;
 };
 
 void job_runner_start(struct job_runner_options options);

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/mutation.h"
 #include "blob/files/tree.h"
 
 enum {
@@ -51,7 +52,7 @@ enum status job_start(struct job_store *s, struct job *job, struct bytes tasks, 
 {
     struct job_key key = job_key_of_job(JOB_ROW_LAST_ID, 0);
     int64_t id = 0;
-    ASSERT(job->state == JOB_RUNNING && job->stages[STAGE_MAP].tasks > 0);
+    ASSERT(job->state == JOB_RUNNING);
     enum status st = data_sequence(s->client.session, s->table, bytes_of(key.bytes, key.length), 1, &id,
                                    &s->client.err);
     if (st != ST_OK) return st;
@@ -73,7 +74,7 @@ static enum status end_job(struct job_store *s, struct job *job, enum job_state 
 {
     job->state = state;
     job->ended_ms = blob_wall_ms(&s->client);
-    enum status st = job_rows_delete(s, job_key_of_job(JOB_ROW_TASK, job->id));
+    enum status st = job_rows_delete(s, job_key_of_job(task_row_of(job_last_stage(job)), job->id));
     if (st == ST_OK) st = job_row_scan(s, job_key_of_job(JOB_ROW_OUTPUT, job->id), release_output, NULL);
     if (st == ST_OK) st = job_row_delete(s, job_key_of_job(JOB_ROW_FILES, job->id));
     return st == ST_OK ? job_put(s, job) : st;
@@ -131,36 +132,58 @@ static enum status publish(struct job_store *s, struct job *job)
 
 /* ---- claiming tasks ---- */
 
-/* Locks the task, if its latest attempt is still this one. */
+/* Locks the task, if this is still its latest attempt or its slow one. */
 static enum status lock_task(struct job_store *s, struct task_id id, uint64_t attempt, struct task *out)
 {
     struct data_value row;
-    enum status st = job_row_get(s, job_key_of_task(JOB_ROW_TASK, id), DATA_EXCLUSIVE, &row);
+    enum status st = job_row_get(s, job_key_of_task(task_row_of(id.stage), id), DATA_EXCLUSIVE, &row);
     if (st != ST_OK) return st;
     if (row.found && !task_decode(row.value, out)) return job_row_corrupt(s);
-    if (row.found && out->attempt == attempt) return ST_OK;
+    if (row.found && (out->attempt == attempt || (out->slow_node != 0 && out->slow_attempt == attempt))) return ST_OK;
     return error_set(&s->client.err, ST_STALE, "the attempt no longer holds its task");
 }
 
 struct claim {
     uint64_t node, now_ms;
     size_t candidates;
-    bool found;
+    uint64_t mapping_job; /* the last job that was seen to have a map task: its reduce tasks must wait */
+    bool found, duplicates;
     struct task chosen;
     struct task *claimed;
 };
+
+static enum status consider_straggler(struct job_store *s, struct claim *claim, const struct task *task)
+{
+    struct job job;
+    if (claim->found || task->node == 0 || task->node == claim->node || task->slow_node != 0 ||
+        task->id.stage == STAGE_SQL || task->attempt >= TASK_ATTEMPTS_MAX ||
+        claim->now_ms < task->started_ms + STRAGGLER_MS_MIN)
+        return ST_OK;
+    enum status st = job_get(s, task->id.job, DATA_NO_LOCK, &job);
+    if (st != ST_OK) return st;
+    uint64_t done = job.stages[task->id.stage].done, run_ms = job.stages[task->id.stage].run_ms;
+    if (2 * done < job.stages[task->id.stage].tasks ||
+        (claim->now_ms - task->started_ms) * done < STRAGGLER_FACTOR * run_ms)
+        return ST_OK;
+    claim->chosen = *task;
+    claim->found = claim->duplicates = true;
+    return ST_OK;
+}
 
 static enum status consider_task(struct job_store *s, void *ctx, const struct data_row *row)
 {
     struct claim *claim = ctx;
     struct task task;
     if (!task_decode(row->value, &task)) return job_row_corrupt(s);
-    if (task.ready_ms > claim->now_ms) return ST_OK;
+    if (task.id.stage == STAGE_MAP) claim->mapping_job = task.id.job;
+    else if (task.id.job == claim->mapping_job) return ST_OK;
+    if (task.ready_ms > claim->now_ms) return consider_straggler(s, claim, &task);
     bool is_near = task.near_count == 0;
     for (size_t i = 0; i < task.near_count; i++) is_near = is_near || task.near[i] == claim->node;
-    if (is_near || (!claim->found && claim->now_ms - task.ready_ms >= NEAR_WAIT_MS)) {
+    if (is_near || ((!claim->found || claim->duplicates) && claim->now_ms - task.ready_ms >= NEAR_WAIT_MS)) {
         claim->chosen = task;
         claim->found = true;
+        claim->duplicates = false;
     }
     return is_near || ++claim->candidates == CANDIDATES_MAX ? ST_CLOSED : ST_OK;
 }
@@ -171,20 +194,27 @@ static enum status claim_body(struct job_store *s, void *ctx)
     struct task *task = claim->claimed;
     enum status st = lock_task(s, claim->chosen.id, claim->chosen.attempt, task);
     if (st != ST_OK) return st;
-    if (task->ready_ms > claim->now_ms) return error_set(&s->client.err, ST_STALE, "the lease has been renewed");
-    if (task->node != 0)
+    if (task->attempt != claim->chosen.attempt ||
+        (claim->duplicates ? task->node == 0 : task->ready_ms > claim->now_ms))
+        return error_set(&s->client.err, ST_STALE, "the task has changed meanwhile");
+    if (claim->duplicates) {
+        task->slow_attempt = task->attempt;
+        task->slow_node = task->node;
+    } else if (task->node != 0) {
         st = attempt_put(s, &(struct attempt){task->id, task->attempt, task->node, ATTEMPT_LOST,
                                               "the node did not renew its lease"});
+    }
     task->attempt++;
     task->node = claim->node;
-    task->ready_ms = blob_wall_ms(&s->client) + TASK_LEASE_MS;
+    task->started_ms = blob_wall_ms(&s->client);
+    task->ready_ms = task->started_ms + TASK_LEASE_MS;
     return st == ST_OK ? task_put(s, task) : st;
 }
 
-enum status task_claim(struct job_store *s, uint64_t node, struct task *out)
+enum status task_claim(struct job_store *s, enum job_row kind, uint64_t node, struct task *out)
 {
     struct claim claim = {.node = node, .now_ms = blob_wall_ms(&s->client), .claimed = out};
-    enum status st = job_row_scan(s, job_key_of_kind(JOB_ROW_TASK), consider_task, &claim);
+    enum status st = job_row_scan(s, job_key_of_kind(kind), consider_task, &claim);
     if (st != ST_OK) return st;
     return claim.found ? job_transact(s, claim_body, &claim)
                        : error_set(&s->client.err, ST_NOT_FOUND, "no task is ready");
@@ -200,7 +230,7 @@ static enum status renew_body(struct job_store *s, void *ctx)
     const struct renewal *renewal = ctx;
     struct task task;
     enum status st = lock_task(s, renewal->id, renewal->attempt, &task);
-    if (st != ST_OK || task.node == 0) return st;
+    if (st != ST_OK || task.node == 0 || task.attempt != renewal->attempt) return st; /* a slow one has no lease */
     task.ready_ms = blob_wall_ms(&s->client) + TASK_LEASE_MS;
     return task_put(s, &task);
 }
@@ -234,24 +264,42 @@ static enum status start_reducers(struct job_store *s, const struct job *job)
     return st;
 }
 
+/* Removes the task's row, which fences its other attempt, and keeps its output. */
+static enum status end_task(struct job_store *s, const struct ending *ending, const struct task *task)
+{
+    struct task_output output = *ending->output;
+    struct buf row = {0};
+    bool was_slow = ending->attempt->number != task->attempt;
+    struct attempt other = {task->id, was_slow ? task->attempt : task->slow_attempt,
+                            was_slow ? task->node : task->slow_node, ATTEMPT_LOST, "another attempt was quicker"};
+    enum status st = other.node != 0 ? attempt_put(s, &other) : ST_OK;
+    if (st == ST_OK) st = content_adopt(&s->client, output.extents);
+    if (st == ST_OK) st = job_row_delete(s, job_key_of_task(task_row_of(task->id.stage), task->id));
+    if (st != ST_OK) return st;
+    task_encode(task, &row);
+    output.task = buf_view(&row);
+    buf_clear(&s->value);
+    task_output_encode(&output, &s->value);
+    buf_deinit(&row);
+    return job_row_put(s, job_key_of_task(JOB_ROW_OUTPUT, task->id), buf_view(&s->value));
+}
+
 static enum status succeed_body(struct job_store *s, void *ctx)
 {
     const struct ending *ending = ctx;
     struct task_id id = ending->attempt->task;
-    struct job job;
-    struct task task;
+    struct job job = {0};
+    struct task task = {id};
     enum status st = record_attempt(s, ending->attempt, &job, &task);
-    if (st == ST_OK) st = content_adopt(&s->client, ending->output->extents);
-    if (st == ST_OK) st = job_row_delete(s, job_key_of_task(JOB_ROW_TASK, id));
-    if (st != ST_OK) return st;
-    buf_clear(&s->value);
-    task_output_encode(ending->output, &s->value);
-    st = job_row_put(s, job_key_of_task(JOB_ROW_OUTPUT, id), buf_view(&s->value));
-    if (st != ST_OK) return st;
+    if (st == ST_STALE && job.state == JOB_RUNNING && MUTATION("both_attempts_committed")) st = ST_OK;
+    if (st == ST_OK) st = end_task(s, ending, &task);
+    if (st != ST_OK || task.is_repeated) return st;
+    job.stages[id.stage].run_ms += MAX(blob_wall_ms(&s->client), task.started_ms) - task.started_ms;
     for (size_t i = 0; i < ending->counters->count; i++)
         if (!job_count(&job.counters, ending->counters->items[i].name, ending->counters->items[i].value))
             return error_set(&s->client.err, ST_TOO_LARGE, "the job has more than %d counters", JOB_COUNTERS_MAX);
     if (++job.stages[id.stage].done < job.stages[id.stage].tasks) return job_put(s, &job);
+    if (id.stage == STAGE_SQL) return end_job(s, &job, JOB_SUCCEEDED);
     if (id.stage == job_last_stage(&job)) return publish(s, &job);
     st = start_reducers(s, &job);
     return st == ST_OK ? job_put(s, &job) : st;
@@ -264,6 +312,13 @@ enum status task_succeed(struct job_store *s, const struct attempt *attempt, con
     return job_transact(s, succeed_body, &(struct ending){attempt, output, counters});
 }
 
+enum status task_succeed_within(struct job_store *s, const struct attempt *attempt, const struct task_output *output,
+                                const struct job_counters *counters)
+{
+    ASSERT(attempt->outcome == ATTEMPT_SUCCEEDED && txn_active(s->client.session));
+    return succeed_body(s, &(struct ending){attempt, output, counters});
+}
+
 static enum status fail_body(struct job_store *s, void *ctx)
 {
     const struct attempt *attempt = ((const struct ending *)ctx)->attempt;
@@ -272,13 +327,18 @@ static enum status fail_body(struct job_store *s, void *ctx)
     enum status st = record_attempt(s, attempt, &job, &task);
     if (st != ST_OK) return st;
     task.failures += attempt->outcome == ATTEMPT_FAILED;
-    if (attempt->outcome != ATTEMPT_REFUSED && task.failures < TASK_FAILURES_MAX && task.attempt < TASK_ATTEMPTS_MAX) {
-        task.node = 0;
-        task.ready_ms = blob_wall_ms(&s->client) + RETRY_PAUSE_MS * task.attempt;
+    if (attempt->outcome != ATTEMPT_REFUSED && task.failures < TASK_FAILURES_MAX &&
+        attempt->number < TASK_ATTEMPTS_MAX) {
+        if (attempt->number != task.attempt) {
+            task.slow_attempt = task.slow_node = 0;
+        } else {
+            task.node = 0;
+            task.ready_ms = blob_wall_ms(&s->client) + RETRY_PAUSE_MS * task.attempt;
+        }
         return task_put(s, &task);
     }
     snprintf(job.error, sizeof job.error, "%s task %" PRIu32 ", attempt %" PRIu64 ": %s", job_stage_name(task.id.stage),
-             task.id.index, task.attempt, attempt->error);
+             task.id.index, attempt->number, attempt->error);
     memcpy(job.error_output, attempt->error_output, sizeof job.error_output);
     return end_job(s, &job, JOB_FAILED);
 }
@@ -287,4 +347,36 @@ enum status task_fail(struct job_store *s, const struct attempt *attempt)
 {
     ASSERT(attempt->outcome != ATTEMPT_SUCCEEDED);
     return job_transact(s, fail_body, &(struct ending){.attempt = attempt});
+}
+
+struct repetition {
+    struct task_id id;
+    struct bytes extents;
+};
+
+static enum status repeat_body(struct job_store *s, void *ctx)
+{
+    const struct repetition *repetition = ctx;
+    struct job_key key = job_key_of_task(JOB_ROW_OUTPUT, repetition->id);
+    struct job job;
+    struct data_value row = {0};
+    struct task_output output;
+    struct task task;
+    enum status st = job_get(s, repetition->id.job, DATA_UPDATE, &job);
+    if (st == ST_OK) st = job_row_get(s, key, DATA_EXCLUSIVE, &row);
+    if (st != ST_OK || !row.found) return st;
+    if (!task_output_decode(row.value, &output) || !task_decode(output.task, &task)) return job_row_corrupt(s);
+    if (!bytes_equal(output.extents, repetition->extents)) return ST_OK;
+    task.node = task.slow_attempt = task.slow_node = 0;
+    task.ready_ms = blob_wall_ms(&s->client);
+    task.is_repeated = true;
+    st = content_release(&s->client, repetition->extents);
+    if (st == ST_OK) st = job_row_delete(s, key);
+    return st == ST_OK ? task_put(s, &task) : st;
+}
+
+enum status task_repeat(struct job_store *s, struct task_id id, struct bytes extents)
+{
+    ASSERT(id.stage == STAGE_MAP);
+    return job_transact(s, repeat_body, &(struct repetition){id, extents});
 }

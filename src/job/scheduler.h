@@ -12,23 +12,30 @@
 
 enum {
     TASK_LEASE_MS = 10000,
-    TASK_FAILURES_MAX = 4,  /* attempts whose program fails */
-    TASK_ATTEMPTS_MAX = 20, /* all attempts, lost ones included */
-    JOBS_KEPT = 1000,       /* a job that has ended is forgotten so many submissions later */
+    TASK_FAILURES_MAX = 4,    /* attempts whose program fails */
+    TASK_ATTEMPTS_MAX = 20,   /* all attempts, lost ones included */
+    STRAGGLER_MS_MIN = 20000, /* a task that runs for so long, and STRAGGLER_FACTOR times the mean of its stage, */
+    STRAGGLER_FACTOR = 3,     /* gets a second attempt on another node once half the stage is done */
+    JOBS_KEPT = 1000,         /* a job that has ended is forgotten so many submissions later */
 };
 
-/* Stores a new job with its map tasks, and sets job->id. `tasks` are encoded tasks, each with a varint length. */
+/* Stores a new job with the tasks of its first stage, and sets job->id. `tasks` are encoded tasks, each with a varint length. */
 enum status job_start(struct job_store *s, struct job *job, struct bytes tasks, struct bytes files);
 /* ST_EXISTS: it has already succeeded or failed. */
 enum status job_cancel(struct job_store *s, uint64_t id);
 
 /* Begins an attempt on this node, of a task whose input lies there if possible. ST_NOT_FOUND: there is no work. */
-enum status task_claim(struct job_store *s, uint64_t node, struct task *out);
+enum status task_claim(struct job_store *s, enum job_row kind, uint64_t node, struct task *out);
 enum status task_renew(struct job_store *s, struct task_id id, uint64_t attempt);
 /* Ends the task, and adopts the blob of its output. ST_EXISTS: the job's output directory has appeared meanwhile. */
 enum status task_succeed(struct job_store *s, const struct attempt *attempt, const struct task_output *output,
                          const struct job_counters *counters);
+/* The same, in the transaction that is open in the store's session. */
+enum status task_succeed_within(struct job_store *s, const struct attempt *attempt, const struct task_output *output,
+                                const struct job_counters *counters);
 /* Offers the task again, or fails the job. */
 enum status task_fail(struct job_store *s, const struct attempt *attempt);
+/* Offers a map task again, if its output is still this one, which can't be read. */
+enum status task_repeat(struct job_store *s, struct task_id id, struct bytes extents);
 
 #endif

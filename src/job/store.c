@@ -146,7 +146,7 @@ enum status task_put(struct job_store *s, const struct task *task)
 {
     buf_clear(&s->value);
     task_encode(task, &s->value);
-    return job_row_put(s, job_key_of_task(JOB_ROW_TASK, task->id), buf_view(&s->value));
+    return job_row_put(s, job_key_of_task(task_row_of(task->id.stage), task->id), buf_view(&s->value));
 }
 
 enum status attempt_put(struct job_store *s, const struct attempt *attempt)

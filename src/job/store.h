@@ -15,12 +15,13 @@
 /* A key is its kind and the job's id (8 bytes). For a task it goes on with the stage (1) and the index (4), and for an
  * attempt with its number (4). Numbers are big-endian. */
 enum job_row {
-    JOB_ROW_ATTEMPT = 'a', /* struct attempt */
-    JOB_ROW_FILES = 'f',   /* the files that the programs get: name and content, each with a varint length */
-    JOB_ROW_JOB = 'j',     /* struct job */
-    JOB_ROW_LAST_ID = 'n', /* with job id 0: a counter */
-    JOB_ROW_OUTPUT = 'o',  /* struct task_output, of a task that is done */
-    JOB_ROW_TASK = 't',    /* struct task, until it is done */
+    JOB_ROW_ATTEMPT = 'a',  /* struct attempt */
+    JOB_ROW_FILES = 'f',    /* the files that the programs get: name and content, each with a varint length; or SQL */
+    JOB_ROW_JOB = 'j',      /* struct job */
+    JOB_ROW_LAST_ID = 'n',  /* with job id 0: a counter */
+    JOB_ROW_OUTPUT = 'o',   /* struct task_output, of a task that is done */
+    JOB_ROW_SQL_TASK = 'q', /* as JOB_ROW_TASK; apart, so that nodes without programs read only these */
+    JOB_ROW_TASK = 't',     /* struct task, until it is done */
 };
 
 struct job_key {
@@ -32,6 +33,10 @@ struct job_key job_key_of_kind(enum job_row kind);
 struct job_key job_key_of_job(enum job_row kind, uint64_t job);
 struct job_key job_key_of_stage(enum job_row kind, uint64_t job, enum job_stage stage);
 struct job_key job_key_of_task(enum job_row kind, struct task_id task);
+static inline enum job_row task_row_of(enum job_stage stage)
+{
+    return stage == STAGE_SQL ? JOB_ROW_SQL_TASK : JOB_ROW_TASK;
+}
 
 struct job_store {
     struct blob_client client;

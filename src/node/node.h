@@ -57,9 +57,10 @@ struct node_options {
     bool always_locked;      /* access_options.always_locked */
     struct host_limits limits;
     struct blob_limits files;
-    char mongo_replica_set[64]; /* "": to MongoDB drivers the node is a router */
-    bool job_programs;          /* the node runs the programs of jobs; never in the simulator */
-    uint16_t job_tasks;         /* … so many at a time; 0: as many as it has shards */
+    char mongo_replica_set[64];            /* "": to MongoDB drivers the node is a router */
+    bool job_programs;                     /* the node runs the programs of jobs */
+    uint16_t job_tasks;                    /* … so many at a time; 0: as many as it has shards */
+    const struct sandbox_calls *sandboxes; /* the simulator's; NULL: real ones */
     /* All partitions of the default table have a leader and this node can serve. Once. May be NULL. */
     void (*ready)(void *ctx);
     /* The node can't go on: the process should end with this text. */

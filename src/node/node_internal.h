@@ -69,6 +69,7 @@ struct shard {
     struct mongo_server *mongo;
     struct http_door *http;
     struct blob_service *blobs;
+    bool runs_jobs; /* its runner has been started */
     struct salvage *salvage;
     struct host **hosts; /* of stores index, index + shards, …: by store / shards */
     size_t host_count;

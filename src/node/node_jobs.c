@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "job/report.h"
 #include "job/scheduler.h"
+#include "job/sql_job.h"
 #include "job/submit.h"
 #include "node/admin/node_login.h"
 #include "wire/http/http_guard.h"
@@ -111,7 +112,7 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
     const char *type = json_string_value(json_object_get(body, "type"));
     enum status st = ST_OK;
     if (type == NULL || strcmp(type, "mapreduce") != 0)
-        return error_set(err, ST_UNSUPPORTED, "'type' must be \"mapreduce\": no other kind of job is supported");
+        return error_set(err, ST_UNSUPPORTED, "'type' must be \"mapreduce\" or \"sql\"");
     job_spec_default(spec);
     for (void *at = json_object_iter(body); st == ST_OK && at != NULL; at = json_object_iter_next(body, at)) {
         const char *name = json_object_iter_key(at);
@@ -124,44 +125,69 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
 
 /* ---- routes ---- */
 
-static enum status submit(struct http_transfer *t, struct job_store *store, uint64_t *out_id)
+static enum status submit_sql(json_t *body, struct principal principal, struct job_store *store, uint64_t *out_id)
+{
+    struct sql_job_request request = {.principal = principal};
+    json_error_t problem;
+    const char *type;
+    if (json_unpack_ex(body, &problem, JSON_STRICT, "{s:s, s:s, s?s, s?s, s?s}", "type", &type, "sql",
+                       &request.statements, "database", &request.database, "output", &request.output, "format",
+                       &request.format) != 0)
+        return error_set(&store->client.err, ST_INVALID,
+                         "a SQL job has the text 'sql', and may have the texts 'database', 'output' and 'format': %s",
+                         problem.text);
+    enum status st = job_store_attach(store);
+    return st == ST_OK ? sql_job_submit(store, &request, out_id) : st;
+}
+
+static enum status submit_mapreduce(const struct shard *s, json_t *body, struct job_store *store, uint64_t *out_id)
 {
     struct job_spec spec;
     struct buf files = {0};
-    json_t *body = NULL;
-    enum status st = read_body(t, &body, &store->client.err);
-    if (st == ST_OK) st = take_spec(body, &spec, &files, &store->client.err);
-    json_decref(body);
+    if (!s->options.job_programs)
+        return error_set(
+            &store->client.err, ST_DENIED,
+            "this node does not run programs: send the job to a node that was started with --job-programs");
+    enum status st = take_spec(body, &spec, &files, &store->client.err);
     if (st == ST_OK) st = job_store_attach(store);
     if (st == ST_OK) st = job_submit(store, &spec, buf_view(&files), out_id);
     buf_deinit(&files);
     return st;
 }
 
-static enum status route_collection(struct shard *s, struct http_transfer *t, struct job_store *store, bool is_post,
-                                    struct buf *out)
+static enum status submit(struct shard *s, struct http_transfer *t, struct principal principal, struct job_store *store,
+                          uint64_t *out_id)
+{
+    json_t *body = NULL;
+    enum status st = read_body(t, &body, &store->client.err);
+    const char *type = json_string_value(json_object_get(body, "type"));
+    if (st == ST_OK && type != NULL && strcmp(type, "sql") == 0) st = submit_sql(body, principal, store, out_id);
+    else if (st == ST_OK) st = submit_mapreduce(s, body, store, out_id);
+    json_decref(body);
+    return st;
+}
+
+static enum status route_collection(struct shard *s, struct http_transfer *t, struct principal principal,
+                                    struct job_store *store, bool is_post, struct buf *out)
 {
     uint64_t id = 0;
     if (!is_post) {
         enum status st = job_store_attach(store);
         return st == ST_OK ? job_report(store, REPORT_ALL_JOBS, 0, out) : st;
     }
-    if (!s->options.job_programs)
-        return error_set(
-            &store->client.err, ST_DENIED,
-            "this node does not run programs: send the job to a node that was started with --job-programs");
-    enum status st = submit(t, store, &id);
+    enum status st = submit(s, t, principal, store, &id);
     buf_printf(out, "{\"id\":%llu}", (unsigned long long)id);
     return st;
 }
 
-static enum status route(struct shard *s, struct http_transfer *t, struct job_store *store, struct buf *out)
+static enum status route(struct shard *s, struct http_transfer *t, struct principal principal, struct job_store *store,
+                         struct buf *out)
 {
     const struct http_head *head = http_transfer_head(t);
     const char *rest = head->path + strlen(PREFIX);
     bool is_post = strcmp(head->method, "POST") == 0, is_get = strcmp(head->method, "GET") == 0;
     uint64_t id = 0;
-    if (rest[0] == 0 && (is_get || is_post)) return route_collection(s, t, store, is_post, out);
+    if (rest[0] == 0 && (is_get || is_post)) return route_collection(s, t, principal, store, is_post, out);
     rest += rest[0] == '/';
     const char *action = rest + strcspn(rest, "/");
     bool is_known = is_post ? strcmp(action, "/cancel") == 0
@@ -200,7 +226,8 @@ static int admit(struct shard *s, struct http_transfer *t, struct error *err)
 }
 
 /* Returns an HTTP status. */
-static int authorize(struct shard *s, struct http_transfer *t, const char *peer, struct error *err)
+static int authorize(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
+                     struct error *err)
 {
     const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
     const struct access_object cluster = {ON_CLUSTER};
@@ -211,6 +238,7 @@ static int authorize(struct shard *s, struct http_transfer *t, const char *peer,
     if (st == ST_OK) st = access_check(s->access, principal, cluster, 0, err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
     if (st != ST_OK) return node_http_login_status(st);
+    *out = principal;
     return http_status_of(access_check(s->access, principal, cluster, MAY_ADMINISTER, err));
 }
 
@@ -218,10 +246,11 @@ void node_serve_jobs(struct shard *s, struct http_transfer *t, const char *peer)
 {
     struct job_store store;
     struct buf answer = {0};
+    struct principal principal = {0};
     job_store_open(&store, s->blobs);
     int status = admit(s, t, &store.client.err);
-    if (status == 200) status = authorize(s, t, peer, &store.client.err);
-    if (status == 200) status = http_status_of(route(s, t, &store, &answer));
+    if (status == 200) status = authorize(s, t, peer, &principal, &store.client.err);
+    if (status == 200) status = http_status_of(route(s, t, principal, &store, &answer));
     if (status != 200) {
         struct json j = {&answer};
         buf_clear(&answer);

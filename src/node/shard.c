@@ -9,7 +9,10 @@
 #include "cluster/control/move.h"
 #include "data/data_node.h"
 #include "data/transfer.h"
+#include "env/program.h"
 #include "job/runner.h"
+#include "job/sql_job.h"
+#include "job/sql_views.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
@@ -540,11 +543,24 @@ static void drive_salter(struct shard *s)
     if (s->index == 0 && n->control != NULL) salter_drive(n->salter, s->catalog, control_term(n->control) != 0);
 }
 
+static void run_sql_task(void *ctx, const struct task *task, struct task_control *control)
+{
+    struct shard *s = ctx;
+    if (s->postgres != NULL) sql_job_run(pg_server_engine(s->postgres), s->blobs, task, control);
+}
+
+/* The first job creates the table. Until then a node does nothing for jobs. */
 static void start_job_runner(struct shard *s)
 {
-    if (s->index != 0 || !s->options.job_programs || data_stopping(s->data)) return;
+    uint32_t table;
+    if (s->index != 0 || s->runs_jobs || data_stopping(s->data) ||
+        data_internal_table_find(s->data, JOB_TABLE, &table) != ST_OK)
+        return;
     unsigned slots = s->options.job_tasks != 0 ? s->options.job_tasks : s->node->shard_count;
-    job_runner_start((struct job_runner_options){s->data, s->blobs, s->node->dir, slots});
+    const struct sandbox_calls *sandboxes = s->options.sandboxes != NULL ? s->options.sandboxes : &real_sandboxes;
+    s->runs_jobs = true;
+    job_runner_start((struct job_runner_options){s->data, s->blobs, s->node->dir, slots,
+                                                 s->options.job_programs ? sandboxes : NULL, run_sql_task, s});
 }
 
 /* Until its groups have left it behind its copies count: entries may be on it and on one more only. So do fragments of files. */
@@ -579,7 +595,6 @@ void shard_set_catalog(struct shard *s, void *arg)
 {
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
-    if (s->catalog == NULL) start_job_runner(s);
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
@@ -607,6 +622,7 @@ void shard_set_catalog(struct shard *s, void *arg)
         s->new_replicas = c->next_replica;
     if (s->index == 0 && self != NULL) node_judge(s->node, self->incarnation);
     end_if_removed(s);
+    start_job_runner(s);
 }
 
 void shard_catalog_saved(struct shard *s, void *arg)
@@ -706,6 +722,7 @@ void shard_open_doors(struct shard *s)
     struct sql_engine_options sql = {.loop = s->loop,
                                      .data = s->data,
                                      .files = s->blobs,
+                                     .list_jobs = job_list_rows,
                                      .column_cache_bytes = n->options.cache_bytes / n->shard_count,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,

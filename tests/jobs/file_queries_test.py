@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""SQL over files on three nodes: inference, splits, directories, COPY TO, the cache, and bad input."""
+"""SQL over files on three nodes: inference, splits, directories, COPY TO, the cache, SQL jobs, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
 import csv
 import gzip
@@ -9,7 +9,8 @@ import random
 import sys
 from decimal import Decimal
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from job_client import Client
 from sql_client import Sql
 
 
@@ -138,11 +139,33 @@ def cached_files_are_never_stale(sql: Sql) -> None:
     assert sql.rows(query) == [(3, 9, "z")]
 
 
+def sql_jobs(sql: Sql) -> None:
+    client = Client(sql.node)
+    job = json.loads(client.ok("job", "sql", "--json", "--output", "/data/report.csv", """
+        CREATE TABLE totals AS SELECT kind, count(*) FROM read_parquet('/data/parquet') GROUP BY 1;
+        SELECT * FROM totals ORDER BY 1 -- the last statement's rows are the output"""))["id"]
+    assert sql.get("/data/report.csv") == b"kind,count\na/b,1000\nc,1000\n,1000\n"
+    assert "SELECT 3\n    COPY 3" in client.ok("job", "logs", str(job))
+    assert sql.rows(f"""SELECT type, j.state, tasks_done, a.state, value FROM cairn.jobs j
+                        JOIN cairn.job_attempts a ON a.job = id JOIN cairn.job_counters c ON c.job = id
+                        WHERE id = {job} AND a.state <> 'lost'""") == [("sql", "succeeded", 1, "succeeded", 6)]
+    for statements, message in {"DELETE FROM totals; COPY totals TO '/data/report.csv'": "already exists",
+                                "SELEC": "syntax error", "TABLE totals": "needs an output",
+                                "DELETE FROM totals; COMMIT": "one transaction"}.items():
+        result = client.run("job", "sql", statements)
+        assert result.returncode == 1 and message in result.stderr, result.stderr
+    job = json.loads(client.ok("job", "sql", "--json", "--no-wait",
+                               "DELETE FROM totals; CREATE TABLE slept AS SELECT pg_sleep(1000)::text"))["id"]
+    wait_until(lambda: sql.rows(f"SELECT 1 FROM cairn.job_attempts WHERE job = {job}"), "the job runs")
+    client.ok("job", "cancel", str(job))
+    assert sql.one("WITH d AS (DELETE FROM totals RETURNING 1) SELECT count(*) FROM d") == 3  # its locks are gone
+
+
 def main() -> None:
     with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         sessions = [Sql(node) for node in cluster.nodes]
         for i, test in enumerate([infers_types, splits_lose_and_repeat_nothing, directories_and_patterns, bad_input,
-                                  copies_to_files, cached_files_are_never_stale]):
+                                  copies_to_files, cached_files_are_never_stale, sql_jobs]):
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
 

@@ -50,6 +50,11 @@ def surroundings_and_retry(client: Client) -> None:
     user, variables, listing = client.parts("/data/who")[0].splitlines()
     assert user != "0" and variables == "/data/one " and listing == "a b"
     assert client.attempts(job)[0]["error"] == "the mapper exited with status 1"
+    if os.geteuid() == 0:
+        job = client.submit(input="/data/one", output="/data/peek", mapper='ls "$(cat where)" 2>&1 || true',
+                            files=[{"name": "where", "text": str(client.node.directory)}])
+        client.wait(job)
+        assert "Permission denied" in client.parts("/data/peek")[0] and client.node.directory.stat().st_mode & 0o77 == 0
 
 
 def failing_programs(client: Client) -> None:
@@ -101,7 +106,7 @@ def bad_requests(client: Client) -> None:
     cases: list[tuple[int, str, dict[str, object]]] = [
         (404, "/data/missing", {"input": "/data/missing"}), (409, "already exists", {"output": "/data/counts"}),
         (400, "compressed", {"input": "/data/text.gz"}), (400, "must be a path", {"output": "relative"}),
-        (400, "no other kind", {"type": "sql"}), (400, "no field 'maper'", {"maper": "cat"}),
+        (400, "must be", {"type": "spark"}), (400, "no field 'maper'", {"maper": "cat"}),
         (400, "needs a mapper", {"mapper": ""}), (400, "or neither", {"reducers": 2}),
         (400, "whole number", {"split_bytes": -1}), (413, "map tasks", {"input": "/data/long", "split_bytes": 1}),
         (400, "plain name", {"files": [{"name": "../x", "text": ""}]}),
@@ -116,7 +121,6 @@ def bad_requests(client: Client) -> None:
         assert connection.getresponse().status == status
         connection.close()
     assert "does not exist" in client.run("job", "show", "999").stderr
-    assert "not supported" in client.run("job", "sql", "SELECT 1").stderr
 
 
 def orderly_stop(cluster: Cluster, shared: Path) -> None:

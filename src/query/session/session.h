@@ -13,6 +13,7 @@
 #include "data/access/access.h"
 #include "env/env.h"
 #include "query/exec/query.h"
+#include "query/system/job_views.h"
 #include "query/value/value.h"
 
 #define SQL_DEFAULT_DATABASE "cairn"
@@ -35,6 +36,7 @@ struct sql_engine_options {
     struct env_loop *loop;
     struct data *data;
     struct blob_service *files;
+    job_lister *list_jobs;
     size_t column_cache_bytes;
     uint16_t shard, shard_count;
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */

@@ -741,6 +741,19 @@ static struct column cluster_locks_columns[] = {
     NULLABLE(4, mode, TEXT),       NULLABLE(5, granted, BOOL), NULLABLE(6, transaction, NUMERIC),
     NULLABLE(7, node, INT8),       NULLABLE(8, age, INTERVAL), NULLABLE(9, blocked_by, NUMERIC)};
 
+static struct column cluster_jobs_columns[] = {NULLABLE(1, id, INT8),           NULLABLE(2, type, TEXT),
+                                               NULLABLE(3, state, TEXT),        NULLABLE(4, submitted, TIMESTAMPTZ),
+                                               NULLABLE(5, ended, TIMESTAMPTZ), NULLABLE(6, input, TEXT),
+                                               NULLABLE(7, output, TEXT),       NULLABLE(8, tasks, INT8),
+                                               NULLABLE(9, tasks_done, INT8),   NULLABLE(10, error, TEXT)};
+
+static struct column cluster_job_attempts_columns[] = {
+    NULLABLE(1, job, INT8),  NULLABLE(2, stage, TEXT), NULLABLE(3, task, INT8),  NULLABLE(4, attempt, INT8),
+    NULLABLE(5, node, INT8), NULLABLE(6, state, TEXT), NULLABLE(7, error, TEXT), NULLABLE(8, log, TEXT)};
+
+static struct column cluster_job_counters_columns[] = {NULLABLE(1, job, INT8), NULLABLE(2, name, TEXT),
+                                                       NULLABLE(3, value, INT8)};
+
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
 /* A relation's `produce` is not told its relation, so each gets a function that knows its columns. */

@@ -126,7 +126,8 @@ extern const struct function_column document_columns[];
 #define EMPTY_STANDARD_VIEWS(X) \
     X(12051, routines) X(12052, triggers)
 #define CLUSTER_VIEWS(X) \
-    X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks)
+    X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
+    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters)
 /* clang-format on */
 
 #define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);

@@ -9,6 +9,7 @@ sys.path.insert(0, str(Path(__file__).parent.parent))
 
 from cluster import Cluster, wait_until  # noqa: E402
 from job_client import MAPPER, REDUCER, Client, check_word_count, is_alive, job_cluster, random_text  # noqa: E402
+from sql_client import Sql  # noqa: E402
 
 TEXT = random_text(3, 40000)
 SLOTS = 6  # three nodes with two each
@@ -70,11 +71,29 @@ def late_attempt_is_refused(cluster: Cluster, shared: Path) -> None:
     check_word_count(client, client.wait(job), TEXT)
 
 
+def sql_job_takes_effect_once(cluster: Cluster) -> None:
+    """The job's node is killed between its two inserts, where the job waits for a lock that the test holds."""
+    sql = Sql(cluster.nodes[0])
+    sql.rows("CREATE TABLE lines (line text); CREATE TABLE gate AS SELECT 1 AS n")
+    insert = "INSERT INTO lines SELECT line FROM read_text('/data/text', split_size => '100KiB')"
+    sql.rows("BEGIN; UPDATE gate SET n = n")
+    job = Client(cluster.nodes[0]).submit(type="sql", sql=f"{insert}; UPDATE gate SET n = n + 1; {insert}")
+    runner = wait_until(lambda: sql.rows("SELECT address FROM cairn.locks JOIN cairn.nodes ON id = node "
+                                         "WHERE NOT granted"), "the job waits")[0][0]
+    victim = next(node for node in cluster.nodes if node.address == runner)
+    victim.kill()
+    sql.connection.close()
+    survivor = next(node for node in cluster.nodes if node is not victim)
+    assert Client(survivor).wait(job)["state"] == "succeeded"
+    assert Sql(survivor).rows("SELECT count(*), (SELECT n FROM gate) FROM lines") == [(2 * TEXT.count("\n"), 2)]
+
+
 def main() -> None:
     with job_cluster(sys.argv[1]) as (cluster, shared):
         Client(cluster.nodes[0]).put("/data/text", TEXT)
         kill_in_each_stage(cluster, shared)
         late_attempt_is_refused(cluster, shared)
+        sql_job_takes_effect_once(cluster)
 
 
 main()
