@@ -31,6 +31,13 @@ void call_deinit(struct call *c)
     buf_deinit(&c->result);
 }
 
+void call_count_read(struct data_session *s, const struct call *c)
+{
+    const struct gate_partition *p = gate_partition_of(s->data->gate, c->request.table, &c->request.at);
+    bool at_leader = c->request.consistency.level.kind == LEVEL_STRONG;
+    if (at_leader && p != NULL && p->leader_node != gate_self(s->data->gate)) s->remote_bytes += c->result.n;
+}
+
 static void on_answered(struct request *r)
 {
     struct call *c = CONTAINER_OF(r, struct call, request);

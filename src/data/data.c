@@ -131,6 +131,7 @@ void data_set_deadline(struct data_session *s, uint64_t timeout_ns)
 
 void data_set_lock_timeout(struct data_session *s, uint64_t timeout_ns) { s->lock_timeout_ns = timeout_ns; }
 void data_set_level(struct data_session *s, struct level level) { s->level = level; }
+uint64_t data_remote_bytes(const struct data_session *s) { return s->remote_bytes; }
 hlc_t data_token(const struct data_session *s) { return s->token; }
 void data_see(struct data_session *s, hlc_t token) { s->token = MAX(s->token, token); }
 

@@ -63,6 +63,8 @@ void data_set_lock_timeout(struct data_session *s, uint64_t timeout_ns); /* for 
 void data_set_level(struct data_session *s, struct level level);
 /* The newest timestamp that the session has read or written at. Later requests see everything up to it. */
 hlc_t data_token(const struct data_session *s);
+uint64_t data_remote_bytes(
+    const struct data_session *s); /* that its reads at a past time have fetched from leaders on other nodes */
 void data_see(struct data_session *s, hlc_t token);
 
 /* Call it often during long work: gives the loop a turn when one is due, and reports a cancel or a passed deadline. */
@@ -81,7 +83,18 @@ enum status data_table(struct data_session *s, struct bytes name, uint32_t *out_
 enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err);
 /* The same without creating it. ST_NOT_FOUND. Does not block: it answers from this node's catalog, which may lag. */
 enum status data_internal_table_find(struct data *d, const char *name, uint32_t *out_table);
+/* Finds it without creating it, however new it is. ST_NOT_FOUND. */
+enum status data_internal_table_open(struct data_session *s, const char *name, uint32_t *out_table, struct error *err);
+struct data_layout {
+    struct bytes borders;      /* the rising keys at which all partitions but the first begin, each lp */
+    uint32_t replicas;         /* as in table/definition.h; 0: the default */
+    const char *colocate_with; /* another internal table, whose borders and nodes it shares; or NULL */
+};
+enum status data_internal_table_create(struct data_session *s, const char *name, const struct data_layout *layout,
+                                       struct error *err);
+/* ST_DENIED while another table is colocated with it. */
 enum status data_internal_table_drop(struct data_session *s, const char *name, struct error *err);
+enum status data_internal_tables_drop(struct data_session *s, const char *name_prefix, struct error *err);
 
 /* The keys from lo up to but not including hi. An empty hi means the end of the table. */
 struct data_range {
@@ -114,6 +127,10 @@ void txn_statement(struct data_session *s);
  * for the first table read; other tables are read at the same timestamp, which may miss their most recent commits. */
 enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err);
 hlc_t txn_snapshot_time(const struct data_session *s); /* 0: none has been taken */
+/* Asks whether other sessions may read a range at this transaction's snapshot in its place: they may unless it has written
+ * there. A SERIALIZABLE transaction then counts as having read the whole range. */
+enum status txn_share_range(struct data_session *s, uint32_t table, struct data_range range, bool *out_shared,
+                            struct error *err);
 
 /* A mark in the transaction's writes. Rolling back to it undoes later writes; locks stay. Neither call blocks. */
 uint64_t txn_savepoint(struct data_session *s);
@@ -155,6 +172,7 @@ enum data_read_flags {
         8, /* commit validates what was read, at any isolation level: for constraint checks without a lock */
     DATA_REVERSE = 16,   /* scans: from the last key down */
     DATA_KEYS_ONLY = 32, /* values come back empty */
+    DATA_NEARBY = 1024,  /* scans at a snapshot: a near follower answers if it has everything up to the snapshot */
 };
 
 struct data_value {
@@ -205,6 +223,8 @@ enum status data_insert(struct data_session *s, uint32_t table, struct bytes key
 
 /* Deletes a range in many small transactions of its own: for keys that nothing refers to any more. Not in a transaction. */
 enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err);
+/* The same for the keys of the whole table that end with these bytes. */
+enum status data_delete_ending_with(struct data_session *s, uint32_t table, struct bytes suffix, struct error *err);
 
 /* Adds delta to a counter, at once and outside any open transaction, and returns the sum. The key's value is decimal text;
  * an absent key counts as 0. */
@@ -226,6 +246,16 @@ struct request;
 void data_submit(struct data *d, struct request *r);
 /* Whether the table can take part in transactions now. */
 bool data_has_transactions(struct data *d, uint32_t table);
+
+/* ---- temporary files: they have no name, and go with the process ---- */
+
+struct env_file;
+/* Both use one of the shard's workers. The first write, with *file NULL, creates the file. */
+enum status data_temporary_write(struct data *d, struct env_file **file, uint64_t offset, struct bytes bytes,
+                                 struct error *err);
+enum status data_temporary_read(struct data *d, struct env_file *file, uint64_t offset, void *out, size_t size,
+                                struct error *err);
+void data_temporary_close(struct data *d, struct env_file *file); /* does not block; NULL is fine */
 
 /* ---- guards: cached keys, such as schemas, that are checked without being read ----
  *

@@ -49,6 +49,7 @@ struct data_session {
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */
     struct buf failed_key;
+    uint64_t remote_bytes;
     uint8_t commit_copies; /* how many disks had its last commit when that was answered */
 };
 
@@ -157,6 +158,7 @@ void calls_run(struct data *d, struct call *calls, size_t count);
 void call_send(struct data *d, struct call *c);
 /* The same, for the partition that it is addressed to and those that follow, up to `end`. */
 void call_send_up_to(struct data *d, struct call *c, const struct point *end);
+void call_count_read(struct data_session *s, const struct call *c); /* for data_remote_bytes */
 /* The status of a call that failed, or whose verdict the caller does not handle itself. */
 enum status call_error(const struct call *c, struct error *err);
 /* Runs one request of any kind, and waits for it; its result is appended to out_result. */

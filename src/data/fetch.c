@@ -142,6 +142,7 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
     }
     if (in.failed || !f->keys[batch.first].done) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
     data_see(s, f->loose ? c->request.consistency.got.ts : c->answer.number);
+    if (s->txn != NULL && s->txn->options.as_of != 0) call_count_read(s, c);
     results_keep(f->results, &c->result);
     return ST_OK;
 }

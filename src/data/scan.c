@@ -4,6 +4,7 @@
  * A page is one partition's answer for the next stretch of the range. The transaction's writes in that stretch are merged into
  * it, a bounded number for each call of data_next. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
 
 #define FIRST_PAGE_ROWS 256u
@@ -138,7 +139,8 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
 {
     struct data_row row;
     struct reader in = c->stored = reader_of(call->answer.rest);
-    while (next_stored(&in, &row)) continue;
+    size_t row_count = 0;
+    while (next_stored(&in, &row)) row_count++;
     reader_u8(&in);
     struct bytes cut = reader_bytes(&in, reader_left(&in));
     if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
@@ -146,7 +148,9 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     c->page = call->result;
     call->result = (struct buf){0};
     c->in_page = true;
-    c->exhausted = cut.n == 0;
+    bool ends_partition = row_count < c->page_rows;
+    c->exhausted = cut.n == 0 ||
+                   (ends_partition && c->txn->options.as_of != 0 && MUTATION("split_off_partition_skipped"));
     set_key(&c->page_lo, c->reverse && cut.n != 0 ? cut : buf_view(&c->lo));
     set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
     set_key(c->reverse ? &c->hi : &c->lo, cut);
@@ -171,6 +175,7 @@ static enum status ask_for_page(struct data_session *s, struct data_cursor *c, b
     call_init(&call, &to, TXN_OP_SCAN, txn_header_for(c->txn, c->table.id, flags));
     call.request.consistency = (struct consistency){.after = loose ? s->token : read_ts};
     if (loose) call.request.consistency.level = s->level;
+    if (read_ts != 0 && c->flags & DATA_NEARBY) call.request.consistency.level.kind = LEVEL_SESSION;
     buf_put_varint(&call.request.body, read_ts);
     buf_put_varint(&call.request.body, c->page_rows);
     buf_put_lp(&call.request.body, buf_view(&c->lo));
@@ -180,6 +185,7 @@ static enum status ask_for_page(struct data_session *s, struct data_cursor *c, b
     enum status st = ST_OK;
     if (verdict == VERDICT_OK) {
         data_see(s, call.answer.number);
+        if (c->txn->options.as_of != 0) call_count_read(c->session, &call);
         st = take_page(c, &call, err);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
         st = guards_refresh(s, &c->table, call.answer.number, err);
@@ -296,4 +302,25 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
     *out_rows = ARRAY_OF(struct data_row, c->rows);
     *out_count = LENGTH_OF(struct data_row, c->rows);
     return ST_OK;
+}
+
+enum status txn_share_range(struct data_session *s, uint32_t table, struct data_range range, bool *out_shared,
+                            struct error *err)
+{
+    struct txn *t = s->txn;
+    struct data_cursor *c = data_scan(s, table, range, 0, 0);
+    enum status st = txn_table(t, table, &c->table, err);
+    struct key_state own = {0};
+    if (st == ST_OK && t->wrote) {
+        set_key(&c->page_lo, range.lo);
+        set_key(&c->page_hi, range.hi);
+        struct write_set_iterator *it = iterate_own(c);
+        while (own.write.kind == 0 && (st = write_set_next(it, &own, err)) == ST_OK) continue;
+        write_set_iterator_free(it);
+        if (st == ST_NOT_FOUND) st = ST_OK;
+    }
+    data_cursor_close(c);
+    *out_shared = own.write.kind == 0;
+    if (st != ST_OK || !*out_shared || t->options.isolation != TXN_SERIALIZABLE || t->options.as_of != 0) return st;
+    return txn_add_range(t, table, ITEM_RANGE, range, t->snapshot, err);
 }

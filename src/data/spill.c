@@ -2,9 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/spill.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/fiber.h"
@@ -62,19 +59,11 @@ struct file_job {
     struct error *err;
 };
 
-static enum status create_file(struct spill *s, struct error *err)
-{
-    char path[600];
-    snprintf(path, sizeof path, "%s/transaction-%016" PRIx64, s->dir, env_random_u64(s->env));
-    enum status st = env_dir_create(s->env, s->dir, err);
-    if (st == ST_OK) st = env_file_open(s->env, path, ENV_CREATE, &s->file, err);
-    return st == ST_OK ? env_unlink(s->env, path, err) : st;
-}
-
 static void write_job(void *ctx)
 {
     struct file_job *j = ctx;
-    j->status = j->spill->file == NULL ? create_file(j->spill, j->err) : ST_OK;
+    j->status = j->spill->file == NULL ? temporary_create(j->spill->env, j->spill->dir, &j->spill->file, j->err)
+                                       : ST_OK;
     if (j->status == ST_OK) j->status = env_file_write(j->spill->file, j->offset, j->text->p, j->text->n, j->err);
 }
 

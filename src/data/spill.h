@@ -11,6 +11,9 @@
 
 struct spill_run;
 
+/* Blocks the thread. */
+enum status temporary_create(struct env *env, const char *dir, struct env_file **out, struct error *err);
+
 struct spill {
     struct env *env;
     struct env_worker *worker;

@@ -126,17 +126,60 @@ enum status data_internal_table_find(struct data *d, const char *name, uint32_t 
     return ST_OK;
 }
 
+enum status data_internal_table_open(struct data_session *s, const char *name, uint32_t *out_table, struct error *err)
+{
+    if (data_internal_table_find(s->data, name, out_table) == ST_OK) return ST_OK;
+    enum status st = data_catch_up(s, err);
+    if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
+    return error_set(err, ST_NOT_FOUND, "the internal table '%s' does not exist", name);
+}
+
+enum status data_internal_table_create(struct data_session *s, const char *name, const struct data_layout *layout,
+                                       struct error *err)
+{
+    struct table_definition definition, base = {0};
+    uint32_t table;
+    enum status st = define_internal(name, &definition, err);
+    if (st == ST_OK && layout->colocate_with != NULL) st = define_internal(layout->colocate_with, &base, err);
+    memcpy(definition.colocated, base.name, sizeof definition.colocated);
+    definition.replicas = (uint8_t)layout->replicas;
+    struct table_change change = {.verb = TABLE_CREATE, .definition = definition};
+    if (st == ST_OK && layout->borders.n != 0) st = borders_of(&definition, layout->borders, 0, &change.borders, err);
+    if (st == ST_OK) st = data_change_table(s, &change, err);
+    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);
+    if (st != ST_OK || data_internal_table_find(s->data, name, &table) == ST_OK) return st;
+    return error_set(err, ST_UNAVAILABLE, "the internal table '%s' could not be created in time", name);
+}
+
 enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err)
 {
-    struct table_definition definition;
-    if (data_internal_table_find(s->data, name, out_table) == ST_OK) return ST_OK;
-    enum status st = define_internal(name, &definition, err);
-    if (st == ST_OK) st = data_catch_up(s, err);
-    if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
-    st = change_table(s, TABLE_CREATE, &definition, err);
-    if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);
-    if (st != ST_OK || data_internal_table_find(s->data, name, out_table) == ST_OK) return st;
-    return error_set(err, ST_UNAVAILABLE, "the internal table '%s' could not be created in time", name);
+    enum status st = data_internal_table_open(s, name, out_table, err);
+    if (st != ST_NOT_FOUND) return st;
+    st = data_internal_table_create(s, name, &(struct data_layout){0}, err);
+    return st == ST_OK ? data_internal_table_find(s->data, name, out_table) : st;
+}
+
+/* One that is colocated with another comes first. */
+static const struct catalog_table *next_to_drop(struct gate *gate, const char *prefix)
+{
+    const struct catalog *catalog = gate_catalog(gate);
+    const struct catalog_table *found = NULL;
+    for (const struct catalog_table *table = catalog->tables; table < catalog->tables + catalog->table_count; table++)
+        if (definition_is_internal(&table->is) && strncmp(table->is.name + 1, prefix, strlen(prefix)) == 0 &&
+            (found == NULL || table->is.colocated[0] != 0))
+            found = table;
+    return found;
+}
+
+enum status data_internal_tables_drop(struct data_session *s, const char *name_prefix, struct error *err)
+{
+    enum status st = data_catch_up(s, err);
+    for (const struct catalog_table *table;
+         st == ST_OK && (table = next_to_drop(s->data->gate, name_prefix)) != NULL;) {
+        st = change_table(s, TABLE_DROP, &table->is, err);
+        if (st == ST_NOT_FOUND) st = data_catch_up(s, err);
+    }
+    return st;
 }
 
 enum status data_internal_table_drop(struct data_session *s, const char *name, struct error *err)

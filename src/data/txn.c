@@ -434,6 +434,7 @@ struct range_deletion {
     struct data_range range;
     struct buf last; /* the last key of this batch */
     size_t count;
+    struct bytes suffix;
 };
 
 static enum status delete_batch(struct data_session *s, void *ctx, struct error *err)
@@ -444,17 +445,18 @@ static enum status delete_batch(struct data_session *s, void *ctx, struct error 
     r->count = 0;
     enum status st = data_next(c, &rows, &r->count, err);
     for (size_t i = 0; i < r->count && st == ST_OK; i++) {
-        st = data_delete(s, r->table, rows[i].key, err);
+        struct bytes key = rows[i].key;
+        if (key.n >= r->suffix.n && bytes_equal(bytes_of(key.p + key.n - r->suffix.n, r->suffix.n), r->suffix))
+            st = data_delete(s, r->table, key, err);
         buf_clear(&r->last);
-        buf_put_bytes(&r->last, rows[i].key);
+        buf_put_bytes(&r->last, key);
     }
     data_cursor_close(c);
     return st;
 }
 
-enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err)
+static enum status delete_in_batches(struct data_session *s, struct range_deletion r, struct error *err)
 {
-    struct range_deletion r = {.table = table, .range = range};
     struct buf from = {0};
     enum status st = ST_OK;
     while (st == ST_OK) {
@@ -465,9 +467,20 @@ enum status data_delete_range(struct data_session *s, uint32_t table, struct dat
         st = data_sleep(s, MIN(DELETE_REST * (env_now_ns(s->data->env) - began_ns), NS_PER_S), err);
         buf_clear(&from);
         buf_put_bytes(&from, buf_view(&r.last));
+        buf_put_u8(&from, 0);
         r.range.lo = buf_view(&from);
     }
     buf_deinit(&from);
     buf_deinit(&r.last);
     return st;
+}
+
+enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err)
+{
+    return delete_in_batches(s, (struct range_deletion){.table = table, .range = range, .suffix = BYTES_LIT("")}, err);
+}
+
+enum status data_delete_ending_with(struct data_session *s, uint32_t table, struct bytes suffix, struct error *err)
+{
+    return delete_in_batches(s, (struct range_deletion){.table = table, .suffix = suffix}, err);
 }

@@ -72,6 +72,7 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_FRAGMENT, /* blob: put, read, probe or drop fragments of chunks */
                  MESH_FRAGMENT_REPLY,
                  MESH_REDIS, /* wire: between Redis front ends (resp_peers.h) */
+                 MESH_QUERY, /* query: between the workers of a distributed query */
                  MESH_KIND_COUNT
 };
 

@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "node/peers.h"
 #include "node/upgrade.h"
+#include "query/expr/host.h"
 #include "query/session/stats.h"
 #include "session/admin/salter.h"
 #include "session/gate/gate.h"
@@ -110,7 +111,8 @@ struct node {
     struct identity identity; /* written by shard 0 before the stores are opened, read by all after */
     struct shard *shards;
     uint16_t shard_count;
-    struct budget *budget;               /* of the memory that clients hold, on all shards */
+    struct budget *budget; /* of the memory that clients hold, on all shards */
+    struct query_budget query_budget;
     struct quota results;                /* of large results between the stores and the doors */
     struct quota building;               /* of large results of writes, while their ops run */
     struct shard_stats *heard;           /* shard 0's: the latest of each shard */

@@ -56,6 +56,8 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         users_on_answer(s, f);
     } else if (f->kind == MESH_FRAGMENT || f->kind == MESH_FRAGMENT_REPLY) {
         blob_service_deliver(s->blobs, f);
+    } else if (f->kind == MESH_QUERY) {
+        if (s->postgres != NULL) sql_engine_deliver(pg_server_engine(s->postgres), f);
     } else if (f->kind == MESH_REDIS) {
         if (s->resp != NULL) resp_door_deliver(s->resp, f);
     } else if (f->endpoint == MESH_NODE) {
@@ -720,6 +722,8 @@ void shard_open_doors(struct shard *s)
                                      .ctx = s};
     s->http = http_door_new(&http);
     struct sql_engine_options sql = {.loop = s->loop,
+                                     .mesh = s->mesh,
+                                     .budget = &n->query_budget,
                                      .data = s->data,
                                      .files = s->blobs,
                                      .list_jobs = job_list_rows,

@@ -858,7 +858,10 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.partitions = reader_u32(r);
     d.database = reader_u8(r);
     struct bytes colocated = reader_lp(r);
-    if (colocated.n != 0 && definition_name(&other, colocated, NULL) != ST_OK) return false;
+    if (colocated.n != 0 && (colocated.p[0] == TABLE_INTERNAL_MARK
+                                 ? definition_internal_name(&other, bytes_of(colocated.p + 1, colocated.n - 1), NULL)
+                                 : definition_name(&other, colocated, NULL)) != ST_OK)
+        return false;
     if (colocated.n != 0) memcpy(d.colocated, other.name, sizeof d.colocated);
     d.replicas = reader_u8(r);
     d.acks = reader_u8(r);

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Random schemas, queries and changes get PostgreSQL's answers, with each join and scan method forced in turn.
 
-Usage: random_test.py CAIRN [FIRST_SEED [SEEDS]]. The last quarter of the seeds runs on three nodes and many partitions.
+Usage: random_test.py CAIRN [FIRST_SEED [SEEDS]]. Half of the seeds run on three nodes and many partitions. There the
+tables are hashed, ranged, colocated or on all nodes, queries are distributed, and some get the least memory.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -16,14 +17,38 @@ STATEMENTS_PER_SEED = 150
 METHODS = ["enable_hashjoin", "enable_nestloop", "enable_seqscan", "enable_indexscan"]
 
 
-def compare_seed(seed, postgres, cairn, after_loading):
+def placement(generator, sql, hashed):
+    """The WITH clause for a CREATE TABLE. `hashed` lists the earlier tables that others can be colocated with."""
+    keys = ["id", "a"] if "KEY (a, id)" in sql else ["id"] if "KEY (id)" in sql else ["id", "a", "b", "s"]
+    key = f"key = '{generator.pick(*keys)}'"
+    kind = generator.pick("hash", "hash", "hash", "range", "all", "plain")
+    if kind == "hash":
+        hashed.append(sql.split()[2])
+        return f" WITH ({key}, colocate_with = '{hashed[0]}')" if hashed[1:] else f" WITH ({key}, partitions = 3)"
+    split = ", split_at = '3,9'" if "PRIMARY" in sql else ""
+    return {"range": f" WITH (partitioning = 'range'{split})", "all": " WITH (replicas = 'all')", "plain": ""}[kind]
+
+
+def random_settings(generator, distributed):
+    settings = {method: not generator.chance(0.25) for method in METHODS}
+    if distributed:
+        settings["cairn.distribute"] = generator.pick("always", "always", "always", "auto")
+        settings["cairn.distributed_joins"] = generator.pick("auto", "broadcast", "shuffle")
+        settings["cairn.statement_memory"] = generator.pick("64kB", "512MB")
+    return ";".join(f"SET {name} = '{value}'" for name, value in settings.items())
+
+
+def compare_seed(seed, postgres, cairn, distributed, after_loading):
     generator = Generator(seed)
     setup = [f"CREATE SCHEMA seed{seed}", f"SET search_path = seed{seed}"]
     for rows in (generator.random.choice([0, 1, 6]), 12, 30, generator.random.choice([200, 1300])):
         setup += generator.create_table(rows)
+    hashed = []
+    ask(cairn, "RESET ALL")
     for sql in setup:
-        for connection in (postgres, cairn):
-            answer = ask(connection, sql)
+        options = placement(generator, sql, hashed) if distributed and sql.startswith("CREATE TABLE") else ""
+        for connection, suffix in ((postgres, ""), (cairn, options)):
+            answer = ask(connection, sql + suffix)
             assert answer.sqlstate is None, f"{sql[:200]}: {answer}"
     after_loading()
     differences = answered = 0
@@ -34,11 +59,13 @@ def compare_seed(seed, postgres, cairn, after_loading):
         if expected.sqlstate == "0A000":  # PostgreSQL lacks some FULL JOINs
             continue
         answered += expected.sqlstate is None
-        disabled = [method for method in METHODS if generator.chance(0.25)]
-        assert not ask(cairn, ";".join(f"SET {method} = {method not in disabled}" for method in METHODS)).sqlstate
+        settings = random_settings(generator, distributed)
+        assert not ask(cairn, settings).sqlstate
         got = ask(cairn, sql, ordered)
+        if got.sqlstate == "53200" and "64kB" in settings:  # windows, kept subqueries and changed rows do not spill
+            got = ask(cairn, f"RESET cairn.statement_memory; {sql}", ordered)
         if got != expected:
-            report(f"-- seed {seed}, disabled: {disabled}\n{sql}", expected, got)
+            report(f"-- seed {seed}: {settings}\n{sql}", expected, got)
             differences += 1
     assert answered > STATEMENTS_PER_SEED * 0.9, f"seed {seed}: PostgreSQL answered only {answered} statements"
     return differences
@@ -55,16 +82,16 @@ def compare_seeds(binary, seeds, nodes, options):
         before = partition_count(cluster)
 
         def wait_for_splits():
-            wait_until(lambda: not options or partition_count(cluster) >= before + 3, "the database has split")
+            wait_until(lambda: not options or partition_count(cluster) >= before + 3, "there are more partitions")
 
-        differences = sum(compare_seed(seed, postgres, cairn, wait_for_splits) for seed in seeds)
-        print(f"seeds {list(seeds)}: {partition_count(cluster) - before} splits, {differences} statements differ")
+        differences = sum(compare_seed(seed, postgres, cairn, nodes > 1, wait_for_splits) for seed in seeds)
+        print(f"seeds {list(seeds)}: {partition_count(cluster) - before} new partitions, {differences} statements differ")
         return differences
 
 
 def main():
     first, count = (int(argument) for argument in (sys.argv[2:] + ["1", "4"][len(sys.argv) - 2:]))
-    middle = first + count - max(1, count // 4)
+    middle = first + count - max(1, count // 2)
     differences = compare_seeds(sys.argv[1], range(first, middle), 1, [])
     differences += compare_seeds(sys.argv[1], range(middle, first + count), 3, ["--split-keys", "100"])
     sys.exit(differences != 0)

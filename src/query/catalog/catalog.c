@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "query/catalog/placement.h"
 #include "query/session/session_internal.h"
 
 enum { OID_BLOCK = 32 };
@@ -165,8 +166,9 @@ void catalog_guard(struct sql_session *session, const struct relation *object)
     /* A plan may be older than the view; then nothing is known of how long its object was current. */
     hlc_t read_at = map_get(&catalog->base->by_oid, object->oid) == object ? catalog->read_at : object->version;
     struct catalog_key key;
-    data_guard(session->data, session->database->table, catalog_key(&key, PREFIX_OBJECT, object->oid), object->version,
-               read_at);
+    if (object->placement.kind == PLACED_IN_DATABASE)
+        data_guard(session->data, session->database->table, catalog_key(&key, PREFIX_OBJECT, object->oid),
+                   object->version, read_at);
     for (size_t i = 0; i < object->column_count; i++) {
         if (object->columns[i].type < TYPE_FIRST_USER) continue;
         const struct relation *enumeration = schema_object(session, object->columns[i].type & ~1u);
@@ -231,8 +233,7 @@ bool catalog_new_oid(struct sql_session *session, uint32_t *out, struct sql_erro
         enum status st = data_sequence(session->side, database->table, catalog_key(&key, PREFIX_OID_COUNTER, 0),
                                        OID_BLOCK, &taken, &session->data_error);
         if (!session_data_ok(session, st, err)) return false;
-        if (taken >= UINT32_MAX - OID_FIRST_USER)
-            return sql_fail(err, "54000", "the database has used up its object ids");
+        if (taken >= INT32_MAX) return sql_fail(err, "54000", "the database has used up its object ids");
         database->oid_end = OID_FIRST_USER + (uint32_t)taken;
         database->next_oid = database->oid_end - OID_BLOCK;
     }
@@ -250,8 +251,24 @@ bool catalog_lock(struct sql_session *session, const struct relation *object, en
     struct data_value stored;
     enum status st = data_get(session->data, table, &object_key, 1, lock, DATA_LATEST, &stored, &session->data_error);
     if (st == ST_OK && stored.version != object->version) return session_stale(session, err);
-    if (st == ST_OK && lock == DATA_EXCLUSIVE && object->kind == OBJECT_TABLE)
-        st = data_lock_range(session->data, table, catalog_range(&key, object->storage_id), 0, &session->data_error);
+    return session_data_ok(session, st, err) &&
+           (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || catalog_lock_rows(session, object, 0, err));
+}
+
+struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)
+{
+    return table->placement.kind == PLACED_IN_DATABASE ? catalog_range(key, table->storage_id) : (struct data_range){0};
+}
+
+bool catalog_lock_rows(struct sql_session *session, const struct relation *table, unsigned flags, struct sql_error *err)
+{
+    struct catalog_key key;
+    uint32_t rows_table;
+    if (!placement_table(session, table, &rows_table, err)) return false;
+    enum status st = data_lock_range(session->data, rows_table, catalog_rows_range(&key, table), flags,
+                                     &session->data_error);
+    if (st == ST_LOCKED && (flags & DATA_NOWAIT) != 0)
+        return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", table->name);
     return session_data_ok(session, st, err);
 }
 
@@ -334,8 +351,11 @@ static enum status release_parts(struct sql_session *session, const struct relat
         for (size_t other = 0; other < part_count(object); other++)
             if (storage_of_part(object, other) == storage_id) storage_id = 0;
         struct catalog_key key;
+        uint8_t garbage[PLACEMENT_GARBAGE_BYTES];
+        bool placed = part == 0 && old->placement.kind != PLACED_IN_DATABASE;
         if (st == ST_OK && storage_id != 0)
-            st = data_put(session->data, table, catalog_key(&key, PREFIX_GARBAGE, storage_id), BYTES_LIT(""),
+            st = data_put(session->data, table, catalog_key(&key, PREFIX_GARBAGE, storage_id),
+                          placed ? placement_garbage(garbage, old->oid, object == NULL) : BYTES_LIT(""),
                           &session->data_error);
     }
     return st;
@@ -357,8 +377,11 @@ static bool change(struct sql_session *session, uint32_t oid, const struct relat
                       &session->data_error);
     else if (st == ST_OK)
         st = data_delete(session->data, table, bytes_of(key.bytes, sizeof key.bytes), &session->data_error);
+    const struct relation *changed = object != NULL ? object : old;
+    bool ok = session_data_ok(session, st, err) && (changed == NULL || changed->placement.kind == PLACED_IN_DATABASE ||
+                                                    placement_mark(session, changed, buf_view(&stored), err));
     buf_deinit(&stored);
-    if (!session_data_ok(session, st, err)) return false;
+    if (!ok) return false;
     struct catalog_change entry = {oid, object != NULL ? object_ref(object) : NULL};
     buf_put(&catalog->changes, &entry, sizeof entry);
     set_view(catalog, view_with(catalog->view, &entry, 1));

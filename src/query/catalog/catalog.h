@@ -21,7 +21,7 @@ enum key_prefix {
     PREFIX_OID_COUNTER, /* one key */
     PREFIX_SEQUENCE,    /* + storage id: a counter */
     PREFIX_STATISTICS,  /* + storage id: see statistics.c */
-    PREFIX_GARBAGE,     /* + storage id: its keys are to be deleted */
+    PREFIX_GARBAGE,     /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
     PREFIX_ADVISORY,    /* + lock number: only locked, never written */
     PREFIX_DATABASE,    /* + name: its oid; in the table of the default database alone */
 };
@@ -135,6 +135,11 @@ bool catalog_new_oid(struct sql_session *session, uint32_t *out, struct sql_erro
  * waits for the transactions that have locked rows of a table, and holds up new ones. */
 bool catalog_lock(struct sql_session *session, const struct relation *object, enum data_lock lock,
                   struct sql_error *err);
+/* Holds up other writers of a table until the transaction ends. flags: DATA_NOWAIT. */
+bool catalog_lock_rows(struct sql_session *session, const struct relation *table, unsigned flags,
+                       struct sql_error *err);
+/* Where a table's rows lie in their Cairn table. For a placed table the range may hold other keys too. */
+struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table);
 /* Stores a new object, or a changed copy of one that catalog_lock has locked. The caller keeps its own reference, and
  * must not change the object any more. Storage ids that it no longer uses are retired. */
 bool catalog_store(struct sql_session *session, struct relation *object, struct sql_error *err);

@@ -4,9 +4,8 @@
 
 #include "base/mem.h"
 #include "query/catalog/database_registry.h"
+#include "query/catalog/placement.h"
 #include "query/session/session_internal.h"
-
-enum { GARBAGE_BATCH = 64 };
 
 static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE},
                                                  {OID_POSTGRES_DATABASE, "postgres"}};
@@ -98,7 +97,9 @@ bool database_drop(struct sql_session *session, const char *name, struct sql_err
         return sql_fail(err, "0A000", "dropping the built-in database \"%s\" is not supported", name);
     if (!open_table(session, OID_DEFAULT_DATABASE, &registry, err)) return false;
     struct database_table_name table;
-    enum status st = data_internal_table_drop(session->side, database_table_name(&table, oid), &session->data_error);
+    const char *placed = arena_printf(&session->arena, "%s.", database_table_name(&table, oid));
+    enum status st = data_internal_tables_drop(session->side, placed, &session->data_error);
+    if (st == ST_OK) st = data_internal_table_drop(session->side, table.text, &session->data_error);
     struct buf key = {0};
     database_registry_key(name, &key);
     if (st == ST_OK || st == ST_NOT_FOUND)
@@ -110,11 +111,14 @@ bool database_drop(struct sql_session *session, const char *name, struct sql_err
 /* ---- garbage ---- */
 
 /* Snapshots that are older than the deletion still read the rows, from the table's history. */
-static enum status delete_storage(struct data_session *data, uint32_t table, uint32_t storage_id, struct error *err)
+static enum status delete_storage(struct data_session *data, const struct sql_database *database,
+                                  const struct data_row *garbage, struct error *err)
 {
+    uint32_t table = database->table, storage_id = get_be32(garbage->key.p + 4);
     static const enum key_prefix spaces[] = {PREFIX_SEQUENCE, PREFIX_STATISTICS, PREFIX_GARBAGE};
     struct catalog_key key;
-    enum status st = data_delete_range(data, table, catalog_range(&key, storage_id), err);
+    enum status st = garbage->value.n != 0 ? placement_collect(data, database, storage_id, err)
+                                           : data_delete_range(data, table, catalog_range(&key, storage_id), err);
     if (st != ST_OK) return st;
     txn_begin(data, (struct txn_options){0});
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(spaces); i++)
@@ -134,18 +138,18 @@ static void collect(void *ctx)
     while (st == ST_OK && database->collect_again) {
         database->collect_again = false;
         struct catalog_key key;
-        struct data_cursor *cursor = data_scan(data, database->table, catalog_range(&key, PREFIX_GARBAGE), 0,
-                                               GARBAGE_BATCH);
-        const struct data_row *rows;
-        size_t count = 0;
-        uint32_t storage_ids[GARBAGE_BATCH];
-        st = data_next(cursor, &rows, &count, &err);
-        count = st == ST_OK ? MIN(count, (size_t)GARBAGE_BATCH) : 0;
-        for (size_t i = 0; i < count; i++) storage_ids[i] = get_be32(rows[i].key.p + 4);
+        struct data_cursor *cursor = data_scan(data, database->table, catalog_range(&key, PREFIX_GARBAGE), DATA_LATEST,
+                                               0);
+        for (size_t count = 1; st == ST_OK && count > 0;) {
+            const struct data_row *rows;
+            st = data_next(cursor, &rows, &count, &err);
+            for (size_t i = 0; st == ST_OK && i < count; i++) {
+                st = delete_storage(data, database, &rows[i], &err);
+                database->collect_again |= st == ST_OK; /* a table that had to stay may now be free to go */
+                if (st == ST_BUSY) st = ST_OK;
+            }
+        }
         data_cursor_close(cursor);
-        for (size_t i = 0; st == ST_OK && i < count; i++)
-            st = delete_storage(data, database->table, storage_ids[i], &err);
-        if (count > 0) database->collect_again = true;
     }
     data_session_close(data);
     database->collecting = false;

@@ -160,6 +160,18 @@ static void transfer_labels(struct transfer *transfer, struct relation *object)
     for (size_t i = 0; i < count; i++) NUMBER(object->label_oids[i]);
 }
 
+static void transfer_placement(struct transfer *transfer, struct placement *placement)
+{
+    NUMBER(placement->kind);
+    if (placement->kind == PLACED_IN_DATABASE) return;
+    ARRAY(placement->key_numbers, placement->key_count);
+    for (size_t i = 0; i < placement->key_count; i++) NUMBER(placement->key_numbers[i]);
+    NUMBER(placement->partitions);
+    NUMBER(placement->replicas);
+    NUMBER(placement->group_oid);
+    TEXT(placement->split_at);
+}
+
 static void transfer_object(struct transfer *transfer, struct relation *object)
 {
     NUMBER(object->oid);
@@ -186,6 +198,7 @@ static void transfer_object(struct transfer *transfer, struct relation *object)
     if (relation_shown_kind(object) == OBJECT_MATERIALIZED_VIEW) NUMBER(object->unpopulated);
     if (object->kind == OBJECT_SEQUENCE) transfer_sequence(transfer, &object->sequence);
     if (object->kind == OBJECT_ENUM) transfer_labels(transfer, object);
+    if (object->kind == OBJECT_TABLE) transfer_placement(transfer, &object->placement);
 }
 
 static struct relation *object_empty(void)

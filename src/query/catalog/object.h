@@ -19,6 +19,8 @@ struct relation_cache {
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
     const void *dynamo_table; /* what the DynamoDB front end has read from the comment, in `arena` */
+    uint32_t table;           /* placement.c's: each is 0 until it is first needed */
+    uint64_t marker_version, marker_read_at;
 };
 
 struct relation *object_new(enum object_kind kind, uint32_t oid, uint32_t namespace_oid, const char *name);

@@ -119,6 +119,23 @@ struct sequence {
     bool of_identity;
 };
 
+enum placement_kind { PLACED_IN_DATABASE, PLACED_BY_HASH, PLACED_BY_RANGE };
+enum { PLACEMENT_ALL_NODES = 255, PLACEMENT_HASHES = 1 << 16 };
+
+/* How a table's rows are partitioned and replicated (placement.h). */
+struct placement {
+    enum placement_kind kind;
+    int16_t *key_numbers; /* column.number of each column of the partition key */
+    size_t key_count;
+    uint32_t partitions; /* that it was made with */
+    uint32_t replicas;   /* 0: the cluster's default */
+    uint32_t group_oid;  /* the table that it is colocated with, or its own */
+    const char *split_at;
+};
+
+/* Of the value_hash of a row's partition key. It is the first two bytes of the stored key. */
+static inline uint16_t placement_hash_of(uint64_t hash) { return (uint16_t)(hash >> 48); }
+
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
@@ -142,6 +159,7 @@ struct relation {
     struct constraint *constraints;
     size_t constraint_count;
     uint32_t storage_id; /* the prefix of its rows; TRUNCATE and rewrites take a new one */
+    struct placement placement;
 
     uint32_t *children; /* the tables whose foreign keys refer to this one; some may no longer do so */
     size_t child_count;

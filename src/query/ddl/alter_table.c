@@ -38,7 +38,7 @@ bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const st
 {
     const struct relation *old = ddl_object(ddl, table->oid);
     struct conversion conversion = {ddl->session, old->column_count, table->column_count, column, expression};
-    return table_renew_storage(ddl, table) && ddl_store(ddl, table) &&
+    return placement_check(ddl, table) && table_renew_storage(ddl, table) && ddl_store(ddl, table) &&
            storage_rewrite(ddl->session, old, table, convert_row, &conversion, ddl->err);
 }
 

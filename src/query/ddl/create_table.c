@@ -306,7 +306,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     if (node->of_typename != NULL) return sql_unsupported(ddl->err, "a typed table");
     struct relation *table;
     if (!table_check_placement(ddl, node->tablespacename, node->access_method) ||
-        !ddl_check_storage_options(ddl, node->options, node->n_options) ||
+        !ddl_check_table_options(ddl, node->options, node->n_options) ||
         !begin_table(ddl, node->relation, node->if_not_exists, node->oncommit, &table))
         return false;
     if (table == NULL) return true;
@@ -328,7 +328,10 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         if (NODE_IS(node->table_elts[i], TABLE_LIKE_CLAUSE) &&
             !copy_constraints(ddl, table->oid, node->table_elts[i]->table_like_clause))
             return false;
-    return constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts);
+    if (!constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts)) return false;
+    if (!placement_is_asked(node->options, node->n_options)) return true;
+    table = ddl_edit(ddl, table->oid);
+    return table != NULL && placement_apply(ddl, table, node->options, node->n_options) && ddl_store(ddl, table);
 }
 
 bool table_fill(struct ddl *ddl, const struct relation *table, struct portal *query, uint64_t *out_rows)
@@ -355,7 +358,7 @@ static bool create_from_query(struct ddl *ddl, struct portal *portal, PgQuery__N
     struct relation *table;
     struct portal *query;
     if (!table_check_placement(ddl, into->table_space_name, into->access_method) ||
-        !ddl_check_storage_options(ddl, into->options, into->n_options) ||
+        !ddl_check_table_options(ddl, into->options, into->n_options) ||
         !begin_table(ddl, into->rel, if_not_exists, into->on_commit, &table))
         return false;
     if (table == NULL) return true;
@@ -368,7 +371,8 @@ static bool create_from_query(struct ddl *ddl, struct portal *portal, PgQuery__N
                            column->type, column->typmod) != NULL;
     }
     uint64_t rows = 0;
-    ok = ok && ddl_store(ddl, table) && (into->skip_data || table_fill(ddl, table, query, &rows));
+    ok = ok && placement_apply(ddl, table, into->options, into->n_options) && ddl_store(ddl, table) &&
+         (into->skip_data || table_fill(ddl, table, query, &rows));
     if (!into->skip_data) snprintf(portal->tag, sizeof portal->tag, "SELECT %" PRIu64, rows);
     portal_free(ddl->session, query);
     return ok;

@@ -104,6 +104,13 @@ bool create_materialized_view(struct ddl *ddl, struct portal *portal);
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node);
 /* Runs the view's query and inserts its rows. */
 bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64_t *out_rows);
+/* ---- placement_ddl.c ---- */
+
+bool ddl_check_table_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count); /* of CREATE TABLE */
+bool placement_is_asked(PgQuery__Node *const *options, size_t count);
+/* For a table that is being edited, and has its primary key but no rows yet. */
+bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count);
+bool placement_check(struct ddl *ddl, const struct relation *table); /* after its columns or primary key changed */
 
 /* ---- index.c ---- */
 

@@ -206,7 +206,7 @@ bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name)
         for (size_t k = 0; k < table->indexes[i].key_count; k++)
             close_gap(&table->indexes[i].keys[k].column, 1, column);
     }
-    return ddl_store(ddl, table) && drop_owned_sequences(ddl, table_oid, number);
+    return placement_check(ddl, table) && ddl_store(ddl, table) && drop_owned_sequences(ddl, table_oid, number);
 }
 
 /* ---- whole objects ---- */

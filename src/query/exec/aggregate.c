@@ -2,14 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A group is a row of a table: its keys, with grouping sets the number of its set, and the states of its aggregates.
- * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended. */
-#include "query/exec/exec_internal.h"
+ * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
+ * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass. */
+#include "query/exec/spill.h"
 
 struct running_aggregate {
     const struct plan_call *plan;
     struct call call;
     size_t state_slot;
-    struct row_table *collected; /* the group's number, the arguments, the sort keys; or NULL */
+    struct row_sorter collected; /* the group's number, the arguments, the sort keys; or it has no table */
 };
 
 struct aggregate_state {
@@ -18,7 +19,31 @@ struct aggregate_state {
     struct running_aggregate *aggregates;
     struct sql_context context;
     size_t position;
+    struct spill_parts parts;
+    bool full;
 };
+
+/* The rows of a group come in the order of the call, and with DISTINCT equal ones come together. */
+static void set_up_collecting(struct exec_operator *op, struct running_aggregate *aggregate)
+{
+    const struct plan_call *call = aggregate->plan;
+    size_t sort_count = call->args.count - call->argument_count,
+           distinct_count = call->distinct ? call->argument_count : 0;
+    struct row_table *table = row_table_new(op->execution, 1 + call->args.count,
+                                            call->distinct ? 1 + distinct_count : 0);
+    struct row_order *order = ARENA_ARRAY(op->execution->arena, struct row_order, 1 + sort_count + distinct_count);
+    table->memory_kind = MEMORY_SPILLABLE;
+    for (size_t k = 0; k < table->key_count; k++)
+        row_table_set_key(table, k, k == 0 ? TYPE_INT8 : call->args.items[k - 1]->type);
+    for (size_t k = 0; k < sort_count + distinct_count; k++) {
+        size_t arg = k < sort_count ? call->argument_count + k : k - sort_count;
+        order[1 + k] = (struct row_order){(int)arg + 1, type_representation(call->args.items[arg]->type),
+                                          k < sort_count && call->order[k].descending,
+                                          k < sort_count && call->order[k].nulls_first};
+    }
+    order[0] = (struct row_order){0, REPR_INTEGER};
+    aggregate->collected = (struct row_sorter){op, table, order, 1 + sort_count + distinct_count};
+}
 
 static void set_up(struct aggregate_state *state)
 {
@@ -35,13 +60,11 @@ static void set_up(struct aggregate_state *state)
                                                  call->resolved.result_type, op->execution->arena},
                                                 width};
         width += call->resolved.function->aggregate->state_count;
-        if (!call->distinct && call->args.count == call->argument_count) continue;
-        aggregate->collected = row_table_new(op->execution, 1 + call->args.count,
-                                             call->distinct ? 1 + call->argument_count : 0);
-        for (size_t k = 0; k < aggregate->collected->key_count; k++)
-            row_table_set_key(aggregate->collected, k, k == 0 ? TYPE_INT8 : call->args.items[k - 1]->type);
+        if (plan->phase == AGGREGATE_WHOLE && (call->distinct || call->args.count != call->argument_count))
+            set_up_collecting(op, aggregate);
     }
     state->groups = row_table_new(op->execution, width, key_count);
+    state->groups->memory_kind = key_count != 0 ? MEMORY_SPILLABLE : MEMORY_PINNED;
     for (size_t k = 0; k < key_count; k++)
         row_table_set_key(state->groups, k, k < plan->keys.count ? plan->keys.items[k].column->type : TYPE_INT4);
     for (size_t i = 0; i < plan->call_count; i++) state->aggregates[i].call.state_arena = &state->groups->arena;
@@ -52,7 +75,8 @@ static bool set_has_key(const struct plan *plan, size_t set, size_t key)
     return plan->grouping_sets == NULL || plan->grouping_sets[set * plan->keys.count + key];
 }
 
-/* `row` has room for a whole group, and its states are zero. `in` may be NULL if the set has no keys. */
+/* `row` has room for a whole group, and its states are zero. `in` may be NULL if the set has no keys. NO_ROW if
+ * the group is new and the table is full. */
 static uint32_t find_group(struct aggregate_state *state, size_t set, const struct batch *in, size_t at,
                            struct value *row)
 {
@@ -62,7 +86,7 @@ static uint32_t find_group(struct aggregate_state *state, size_t set, const stru
                                                          : value_null();
     if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
     uint32_t hash = row_table_hash(state->groups, row), group = row_table_find(state->groups, row, hash, NO_ROW);
-    if (group != NO_ROW) return group;
+    if (group != NO_ROW || state->full) return group;
     row_table_add(state->groups, row, hash);
     return (uint32_t)state->groups->count - 1;
 }
@@ -70,11 +94,12 @@ static uint32_t find_group(struct aggregate_state *state, size_t set, const stru
 static bool step(struct aggregate_state *state, struct running_aggregate *aggregate, uint32_t group,
                  const struct value *arguments)
 {
-    return aggregate->call.function->aggregate->step(&aggregate->call,
-                                                     state->groups->rows[group] + aggregate->state_slot, arguments);
+    const struct aggregate *class = aggregate->call.function->aggregate;
+    return (state->base.plan->phase == AGGREGATE_FINAL ? class->combine : class->step)(
+        &aggregate->call, state->groups->rows[group] + aggregate->state_slot, arguments);
 }
 
-/* groups[set * in->count + row] is the group of a row in a set. */
+/* groups[set * in->count + row] is the group of a row in a set, or NO_ROW. */
 static bool accumulate(struct aggregate_state *state, struct running_aggregate *aggregate, const struct batch *in,
                        const uint32_t *groups)
 {
@@ -92,7 +117,9 @@ static bool accumulate(struct aggregate_state *state, struct running_aggregate *
     const struct value **args = ARENA_ARRAY(&op->scratch, const struct value *, call->args.count);
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, 1 + call->args.count);
     if (!expr_eval_all(exec_evaluator(op), call->args.items, call->args.count, &rows, &op->scratch, args)) return false;
-    size_t skips_null = call->resolved.function->flags & FUNCTION_TAKES_NULL ? 0 : call->argument_count;
+    bool takes_null = (call->resolved.function->flags & FUNCTION_TAKES_NULL) != 0 || op->plan->phase == AGGREGATE_FINAL;
+    size_t skips_null = takes_null ? 0 : call->argument_count;
+    struct row_table *collected = aggregate->collected.table;
     for (size_t r = 0; r < rows.count; r++) {
         bool skipped = false, added;
         batch_read_row(args, call->args.count, r, row + 1);
@@ -100,37 +127,68 @@ static bool accumulate(struct aggregate_state *state, struct running_aggregate *
         for (size_t set = 0; set < op->plan->set_count && !skipped; set++) {
             uint32_t group = groups[set * in->count + (selected != NULL ? selected[r] : r)];
             row[0] = value_int(group);
-            if (call->distinct) row_table_intern(aggregate->collected, row, &added);
-            else if (aggregate->collected != NULL) row_table_add(aggregate->collected, row, 0);
+            if (group == NO_ROW) continue;
+            if (call->distinct) row_table_intern(collected, row, &added);
+            else if (collected != NULL) row_table_add(collected, row, 0);
             else if (!step(state, aggregate, group, row + 1)) return false;
         }
     }
-    return (aggregate->collected == NULL || row_table_check_memory(aggregate->collected)) &&
+    return (collected == NULL || row_sorter_make_room(&aggregate->collected)) &&
            evaluator_work(exec_evaluator(op), rows.count * op->plan->set_count);
+}
+
+/* Runs on disk may repeat a row that is distinct within each. `last` lies in the arena. */
+static bool repeats(const struct row_sorter *sorter, const struct value *row, struct value **last, struct arena *arena)
+{
+    if (*last != NULL && row_compare(sorter->order, sorter->key_count, *last, row) == 0) return true;
+    arena_reset(arena);
+    *last = ARENA_ARRAY(arena, struct value, sorter->table->width);
+    for (size_t c = 0; c < sorter->table->width; c++) (*last)[c] = value_copy(arena, row[c]);
+    return false;
 }
 
 static bool take_collected(struct aggregate_state *state, struct running_aggregate *aggregate)
 {
     struct exec_operator *op = &state->base;
     const struct plan_call *call = aggregate->plan;
-    size_t key_count = call->args.count - call->argument_count;
-    struct row_order *order = ARENA_ARRAY(&op->scratch, struct row_order, key_count);
-    for (size_t k = 0; k < key_count; k++) {
-        size_t arg = call->argument_count + k;
-        order[k] = (struct row_order){(int)arg + 1, type_representation(call->args.items[arg]->type),
-                                      call->order[k].descending, call->order[k].nulls_first};
-    }
-    if (key_count != 0 && !row_table_sort(aggregate->collected, order, key_count)) return false;
-    for (size_t r = 0; r < aggregate->collected->count; r++) {
-        const struct value *row = aggregate->collected->rows[r];
-        if (!step(state, aggregate, (uint32_t)row[0].i, row + 1) || !evaluator_work(exec_evaluator(op), 1))
-            return false;
+    struct row_sorter *sorter = &aggregate->collected;
+    bool spilled = sorter->run_count != 0;
+    bool ok = (!spilled && call->args.count == call->argument_count) || row_sorter_finish(sorter);
+    struct arena last_arena = {0};
+    struct value *last = NULL;
+    for (size_t r = 0; ok; r++) {
+        const struct value *row = r < sorter->table->count ? sorter->table->rows[r] : NULL;
+        if (spilled) ok = row_merger_next(&sorter->merger, &row);
+        if (!ok || row == NULL) break;
+        bool skipped = spilled && call->distinct && repeats(sorter, row, &last, &last_arena);
+        ok = (skipped || step(state, aggregate, (uint32_t)row[0].i, row + 1)) && evaluator_work(exec_evaluator(op), 1);
         if (r % BATCH_ROWS != BATCH_ROWS - 1) continue;
         arena_reset(&op->scratch);
-        if (!row_table_check_memory(state->groups)) return false;
+        ok = ok && row_table_check_memory(state->groups);
     }
-    row_table_clear(aggregate->collected);
-    return true;
+    arena_deinit(&last_arena);
+    row_sorter_clear(sorter);
+    return ok;
+}
+
+/* groups[row] becomes the group of each row in this set, or NO_ROW if the row belongs to another pass. */
+static bool find_groups(struct aggregate_state *state, size_t set, const struct batch *in, uint32_t *groups)
+{
+    struct exec_operator *op = &state->base;
+    size_t width = op->plan->inputs[0]->layout.count;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
+    struct value *aside = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+    const struct value *sets = state->parts.current.depth != 0 ? in->columns[width] : NULL;
+    for (size_t r = 0; r < in->count; r++) {
+        groups[r] = NO_ROW;
+        if (sets != NULL && (size_t)sets[r].i != set) continue;
+        groups[r] = find_group(state, set, in, r, row);
+        if (groups[r] != NO_ROW) continue;
+        batch_read_row(in->columns, width, r, aside);
+        aside[width] = value_int((int64_t)set);
+        if (!spill_parts_add(op, &state->parts, 0, row_table_hash(state->groups, row), aside, width + 1)) return false;
+    }
+    return evaluator_work(exec_evaluator(op), in->count) && row_table_check_memory(state->groups);
 }
 
 static bool consume(struct aggregate_state *state, const struct batch *in)
@@ -138,14 +196,45 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     uint32_t *groups = ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count);
-    struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
-    for (size_t set = 0; set < plan->set_count && state->groups->key_count != 0; set++) {
-        for (size_t r = 0; r < in->count; r++) groups[set * in->count + r] = find_group(state, set, in, r, row);
-        if (!evaluator_work(exec_evaluator(op), in->count) || !row_table_check_memory(state->groups)) return false;
-    }
+    for (size_t set = 0; set < plan->set_count && state->groups->key_count != 0; set++)
+        if (!find_groups(state, set, in, groups + set * in->count)) return false;
     for (size_t i = 0; i < plan->call_count; i++)
         if (!accumulate(state, &state->aggregates[i], in, groups)) return false;
-    return row_table_check_memory(state->groups);
+    if (!row_table_check_memory(state->groups)) return false;
+    state->full |= row_table_is_full(state->groups);
+    return true;
+}
+
+/* Reads the input, or a part that was put aside, to its end. */
+static bool run_pass(struct aggregate_state *state)
+{
+    struct exec_operator *op = &state->base;
+    for (;;) {
+        struct batch in;
+        arena_reset(&op->scratch);
+        if (!spill_parts_input(op, &state->parts, 0, op->plan->inputs[0]->layout.count + 1, BATCH_ROWS, &in))
+            return false;
+        if (in.count == 0) break;
+        if (!consume(state, &in)) return false;
+    }
+    for (size_t i = 0; i < op->plan->call_count; i++)
+        if (state->aggregates[i].collected.table != NULL && !take_collected(state, &state->aggregates[i])) return false;
+    return true;
+}
+
+static void forget_groups(struct aggregate_state *state)
+{
+    row_table_clear(state->groups);
+    state->position = 0;
+    state->full = false;
+}
+
+static void aggregate_close(struct exec_operator *op)
+{
+    struct aggregate_state *state = (struct aggregate_state *)op;
+    spill_parts_clear(op, &state->parts);
+    for (size_t i = 0; state->aggregates != NULL && i < op->plan->call_count; i++)
+        row_sorter_clear(&state->aggregates[i].collected);
 }
 
 static bool aggregate_start(struct exec_operator *op)
@@ -153,35 +242,36 @@ static bool aggregate_start(struct exec_operator *op)
     struct aggregate_state *state = (struct aggregate_state *)op;
     const struct plan *plan = op->plan;
     if (state->groups == NULL) set_up(state);
-    row_table_clear(state->groups);
-    state->position = 0;
+    aggregate_close(op);
+    forget_groups(state);
     state->context = exec_context(op, &op->scratch);
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
-    for (size_t set = 0; set < plan->set_count;
-         set++) { /* a set without keys has its group even if there are no rows */
+    /* A set without keys has its group even if there are no rows. */
+    for (size_t set = 0; set < plan->set_count; set++) {
         size_t k = 0;
         while (k < plan->keys.count && !set_has_key(plan, set, k)) k++;
         if (k == plan->keys.count) find_group(state, set, NULL, 0, row);
     }
-    for (;;) {
-        struct batch in;
-        arena_reset(&op->scratch);
-        if (!exec_input(op, 0, BATCH_ROWS, &in)) return false;
-        if (in.count == 0) break;
-        if (!consume(state, &in)) return false;
-    }
-    for (size_t i = 0; i < plan->call_count; i++)
-        if (state->aggregates[i].collected != NULL && !take_collected(state, &state->aggregates[i])) return false;
-    return true;
+    return run_pass(state);
 }
 
 static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct aggregate_state *state = (struct aggregate_state *)op;
     const struct plan *plan = op->plan;
+    state->context = exec_context(op, &op->scratch);
+    for (bool more; state->position == state->groups->count;) {
+        forget_groups(state);
+        if (!spill_parts_next(op, &state->parts, &more)) return false;
+        if (!more) return true;
+        if (!run_pass(state)) return false;
+    }
+    if (plan->phase == AGGREGATE_PARTIAL) {
+        row_table_give(state->groups, plan->width, &state->position, wanted, &op->scratch, out);
+        return true;
+    }
     size_t count = out->count = MIN(wanted, state->groups->count - state->position);
     struct value *values = batch_allocate(&op->scratch, out->columns, plan->width, count);
-    state->context = exec_context(op, &op->scratch);
     for (size_t r = 0; r < count; r++) {
         const struct value *group = state->groups->rows[state->position++];
         for (size_t k = 0; k < plan->keys.count; k++) values[k * count + r] = group[k];
@@ -193,8 +283,8 @@ static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch
         }
         if (plan->grouping_sets != NULL) values[(plan->width - 1) * count + r] = group[plan->keys.count];
     }
-    if (count == 0) row_table_clear(state->groups);
     return true;
 }
 
-const struct operator_class aggregate_operator = {sizeof(struct aggregate_state), aggregate_start, aggregate_next};
+const struct operator_class aggregate_operator = {sizeof(struct aggregate_state), aggregate_start, aggregate_next,
+                                                  aggregate_close};

@@ -14,6 +14,13 @@
 
 struct exec_operator;
 struct row_table;
+struct task;
+
+struct exec_memory {
+    struct query_budget *budget; /* the node's; may be NULL */
+    size_t bytes_max;
+    size_t bytes[MEMORY_KINDS], reported[MEMORY_KINDS]; /* and how much of them the budget knows of */
+};
 
 struct execution {
     struct evaluator evaluator;
@@ -23,7 +30,8 @@ struct execution {
     struct subquery_run **subqueries; /* by subquery.number; the same */
     struct row_table *tables;         /* all that were made, for freeing */
     struct operator_counts *counts;   /* by plan.number, for EXPLAIN ANALYZE; else NULL */
-    size_t memory_bytes, memory_bytes_max;
+    struct exec_memory memory;
+    struct task *task;  /* if this is a fragment of a distributed query, on one of its workers */
     uint64_t hash_seed; /* 0 until the first hash table needs it */
     uint64_t rounds;    /* of all recursive queries so far */
     uint64_t rows_changed;
@@ -55,7 +63,7 @@ struct exec_operator {
 extern const struct operator_class scan_operator, values_operator, filter_operator, map_operator, expand_operator,
     limit_operator, append_operator, unique_operator, compare_sets_operator, join_operator, aggregate_operator,
     window_operator, sort_operator, recurse_operator, work_scan_operator, cte_scan_operator, lock_operator,
-    change_operator, insert_operator, source_operator;
+    change_operator, insert_operator, source_operator, exchange_operator;
 
 /* ---- operator.c ---- */
 
@@ -66,8 +74,6 @@ struct exec_operator *exec_operator_of(struct execution *execution, const struct
 /* At most `wanted` rows, with the columns of plan->layout; none at the end. */
 bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
 void exec_rewind(struct execution *execution, const struct plan *plan); /* the next pull starts a new run */
-/* Adds the change of one operator's memory, from *counted to `bytes`, to the statement's. Error 53200 above its limit. */
-bool exec_count_memory(struct execution *execution, size_t *counted, size_t bytes);
 
 static inline bool exec_input(struct exec_operator *op, size_t input, size_t wanted, struct batch *out)
 {
@@ -94,7 +100,20 @@ bool batch_filter(struct exec_operator *op, const struct expr *condition, struct
 /* How many rows to ask for after `asked` rows gave none that is wanted. */
 size_t exec_ask_more(const struct plan *plan, size_t asked);
 
-/* ---- row_table.c: rows that an operator keeps. Everything that could spill to disk is in one of these. ---- */
+/* ---- memory.c ---- */
+
+void exec_memory_init(struct execution *execution);
+/* Counts the change of one operator's memory, from *counted to `bytes`. */
+void exec_memory_set(struct exec_memory *memory, enum memory_kind kind, size_t *counted, size_t bytes);
+bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_t own_bytes); /* error 53200 */
+bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes);
+/* For an arena of values that are computed for one batch. */
+static inline size_t exec_scratch_limit(const struct execution *execution)
+{
+    return MAX(execution->memory.bytes_max, (size_t)4 << 20);
+}
+
+/* ---- row_table.c: rows that an operator keeps ---- */
 
 struct row_table {
     struct execution *execution;
@@ -108,6 +127,7 @@ struct row_table {
     enum representation *representations;
     uint32_t *buckets, *chain, *hashes;
     size_t bucket_count, capacity, counted_bytes;
+    enum memory_kind memory_kind; /* an owner that spills sets it, and asks row_table_is_full */
 };
 
 /* The table lives as long as the execution. */
@@ -115,6 +135,11 @@ struct row_table *row_table_new(struct execution *execution, size_t width, size_
 void row_table_set_key(struct row_table *table, size_t key, uint32_t type);
 void row_table_clear(struct row_table *table);        /* and frees its memory */
 bool row_table_check_memory(struct row_table *table); /* call it after each batch */
+static inline bool row_table_is_full(const struct row_table *table)
+{
+    return table->memory_kind == MEMORY_SPILLABLE && table->count != 0 &&
+           exec_memory_is_short(&table->execution->memory, table->counted_bytes);
+}
 uint32_t row_table_hash(const struct row_table *table, const struct value *keys);
 /* Copies the row, with what its values point at. The hash matters only if there are keys. */
 struct value *row_table_add(struct row_table *table, const struct value *row, uint32_t hash);

@@ -2,8 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Left rows are matched against a table of right rows. The methods differ only in how often that table is filled: a
- * hash join fills it once, a lookup join for each left batch, and a lateral join for each left row. */
-#include "query/exec/exec_internal.h"
+ * hash join fills it once, a lookup join for each left batch, and a lateral join for each left row.
+ *
+ * If a hash join's table becomes full, both inputs are divided by their keys, and the parts are joined one by one. */
+#include "query/exec/spill.h"
+
+#define DIVISIONS_MAX 5 /* a part that is still too large has too many rows of one key */
 
 struct join_state {
     struct exec_operator base;
@@ -19,6 +23,7 @@ struct join_state {
     bool left_ended;
     size_t unmatched_position;
     size_t ask;
+    struct spill_parts parts;
 };
 
 /* Rows of the result, or candidates for it. A right row of NO_ROW marks the end of a left row's candidates. */
@@ -42,8 +47,13 @@ static bool join_start(struct exec_operator *op)
         for (size_t k = 0; k < state->key_count; k++)
             row_table_set_key(state->right, k, plan->exprs.items[2 * k + 1]->type);
         state->left_keys = ARENA_ARRAY(op->execution->arena, const struct value *, state->key_count);
-        arena_init(&state->left_arena, op->execution->memory_bytes_max);
+        arena_init(&state->left_arena, exec_scratch_limit(op->execution));
+        if (plan->method == JOIN_HASH && state->key_count != 0 && !plan->in_order && plan->outer.count == 0 &&
+            !plan->is_volatile)
+            state->right->memory_kind = MEMORY_SPILLABLE;
     }
+    state->filled &= state->parts.current.depth == 0;
+    spill_parts_clear(op, &state->parts);
     /* Right rows that depend on no outer column are the same in each run. */
     state->filled &= plan->inputs[1]->outer.count == 0 && !plan->inputs[1]->is_volatile && !keeps_right(plan);
     for (size_t k = 0; k < state->key_count; k++) state->filled &= plan->exprs.items[2 * k + 1]->columns.count == 0;
@@ -92,19 +102,76 @@ static void reverse_chains(struct row_table *table)
     }
 }
 
+static bool pull(struct join_state *state, size_t side, size_t wanted, struct batch *out)
+{
+    return spill_parts_input(&state->base, &state->parts, side, side == 0 ? state->left_width : state->right_width,
+                             wanted, out);
+}
+
+/* Divides a batch of one side, and all later ones. */
+static bool divide_side(struct join_state *state, size_t side, struct batch in)
+{
+    struct exec_operator *op = &state->base;
+    size_t width = side == 0 ? state->left_width : state->right_width;
+    while (in.count != 0) {
+        arena_reset(&op->scratch);
+        const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, state->key_count);
+        struct value *row = ARENA_ARRAY(&op->scratch, struct value, MAX(width, state->key_count));
+        for (size_t k = 0; k < state->key_count; k++)
+            if (!expr_eval(exec_evaluator(op), op->plan->exprs.items[2 * k + side], &in, &op->scratch, &keys[k]))
+                return false;
+        for (size_t r = 0; r < in.count; r++) {
+            batch_read_row(keys, state->key_count, r, row);
+            uint32_t hash = row_table_hash(state->right, row);
+            batch_read_row(in.columns, width, r, row);
+            if (!spill_parts_add(op, &state->parts, side, hash, row, width)) return false;
+        }
+        if (!pull(state, side, BATCH_ROWS, &in)) return false;
+    }
+    return true;
+}
+
+/* Nothing of the current part has been joined yet. Afterwards it looks as if it had no rows. */
+static bool divide(struct join_state *state)
+{
+    struct row_table *right = state->right;
+    struct batch in;
+    for (size_t r = 0; r < right->count; r++)
+        if (!spill_parts_add(&state->base, &state->parts, 1, right->hashes[r], right->rows[r] + state->key_count,
+                             state->right_width))
+            return false;
+    row_table_clear(right);
+    state->left_ended = true;
+    return pull(state, 1, BATCH_ROWS, &in) && divide_side(state, 1, in) && divide_side(state, 0, state->left);
+}
+
 static bool fill_right(struct join_state *state)
 {
     struct exec_operator *op = &state->base;
     row_table_clear(state->right);
     for (;;) {
         struct batch in;
-        if (!exec_input(op, 1, BATCH_ROWS, &in)) return false;
+        if (!pull(state, 1, BATCH_ROWS, &in)) return false;
         if (in.count == 0) break;
         if (!add_right_rows(state, &in)) return false;
         arena_reset(&op->scratch);
+        const struct spill_part *part = &state->parts.current;
+        bool divisible = part->depth == 0 || (part->depth < DIVISIONS_MAX && part->inputs[1].row_count > BATCH_ROWS);
+        if (divisible && row_table_is_full(state->right)) return divide(state);
     }
     reverse_chains(state->right);
     state->filled = true;
+    return true;
+}
+
+static bool next_part(struct join_state *state, bool *out_found)
+{
+    bool divided = state->parts.current.depth != 0 || state->parts.filling != NULL;
+    if (!spill_parts_next(&state->base, &state->parts, out_found)) return false;
+    if (!divided) return true;
+    row_table_clear(state->right);
+    state->left.count = state->left_row = state->unmatched_position = 0;
+    state->filled = state->left_ended = false;
     return true;
 }
 
@@ -123,7 +190,7 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     state->ask = state->ask == 0 ? wanted : MAX(wanted, exec_ask_more(plan, state->ask));
-    if (!exec_input(op, 0, plan->method == JOIN_LATERAL ? 1 : state->ask, &state->left)) return false;
+    if (!pull(state, 0, plan->method == JOIN_LATERAL ? 1 : state->ask, &state->left)) return false;
     state->left_row = 0;
     state->candidate = NO_ROW;
     state->row_matched = false;
@@ -251,7 +318,10 @@ static bool join_next(struct exec_operator *op, size_t wanted, struct batch *out
         if (!state->left_ended && state->left_row == state->left.count && !next_left_batch(state, wanted)) return false;
         if (state->left_ended) {
             out->count = 0;
+            bool more = false;
             if (keeps_right(op->plan)) give_unmatched_right(state, wanted, out);
+            if (out->count == 0 && !next_part(state, &more)) return false;
+            if (more) continue;
             return true;
         }
         struct pairs pairs = new_pairs(&op->scratch, limit);
@@ -268,6 +338,11 @@ static bool join_next(struct exec_operator *op, size_t wanted, struct batch *out
     }
 }
 
-static void join_close(struct exec_operator *op) { arena_deinit(&((struct join_state *)op)->left_arena); }
+static void join_close(struct exec_operator *op)
+{
+    struct join_state *state = (struct join_state *)op;
+    arena_deinit(&state->left_arena);
+    spill_parts_clear(op, &state->parts);
+}
 
 const struct operator_class join_operator = {sizeof(struct join_state), join_start, join_next, join_close};

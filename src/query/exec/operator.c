@@ -1,4 +1,4 @@
-/* operator.c - starts operators, passes batches between them, and bounds a statement's memory.
+/* operator.c - starts operators, and passes batches between them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/exec/exec_internal.h"
 
@@ -25,6 +25,7 @@ static const struct operator_class *const classes[] = {
     [PLAN_DELETE] = &change_operator,
     [PLAN_INSERT] = &insert_operator,
     [PLAN_SOURCE] = &source_operator,
+    [PLAN_EXCHANGE] = &exchange_operator,
 };
 
 void execution_init(struct execution *execution, struct sql_session *session, const struct finished_plan *plan,
@@ -40,8 +41,8 @@ void execution_init(struct execution *execution, struct sql_session *session, co
         .plan = plan,
         .operators = ARENA_ARRAY(arena, struct exec_operator *, plan->operator_count),
         .subqueries = ARENA_ARRAY(arena, struct subquery_run *, plan->subquery_count),
-        .memory_bytes_max = sql_session_query_settings(session)->memory_bytes_max,
     };
+    exec_memory_init(execution);
     const struct plan *top = plan->root;
     execution->counted_change = top->kind == PLAN_MAP ? top->inputs[0] : top;
 }
@@ -67,7 +68,7 @@ struct exec_operator *exec_operator_of(struct execution *execution, const struct
     op->plan = plan;
     op->made.columns = ARENA_ARRAY(execution->arena, const struct value *, plan->width + plan->layout.count);
     op->picked = op->made.columns + plan->width;
-    arena_init(&op->scratch, execution->memory_bytes_max);
+    arena_init(&op->scratch, exec_scratch_limit(execution));
     return op;
 }
 
@@ -118,17 +119,6 @@ bool exec_pull(struct execution *execution, const struct plan *plan, size_t want
     op->given += out->count;
     if (counts != NULL) counts->rows += out->count;
     return true;
-}
-
-bool exec_count_memory(struct execution *execution, size_t *counted, size_t bytes)
-{
-    execution->memory_bytes = execution->memory_bytes - *counted + bytes;
-    *counted = bytes;
-    if (execution->memory_bytes_max == 0 || execution->memory_bytes <= execution->memory_bytes_max) return true;
-    struct sql_error *error = execution->evaluator.context.error;
-    sql_error_set(error, "53200", "out of memory");
-    return sql_detail(error, "The statement's sorts, joins and groups need more than %zu MiB.",
-                      execution->memory_bytes_max >> 20);
 }
 
 size_t exec_ask_more(const struct plan *plan, size_t asked)

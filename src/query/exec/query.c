@@ -3,6 +3,7 @@
 #include "query/exec/query.h"
 
 #include "base/mem.h"
+#include "query/distribute/task.h"
 #include "query/exec/exec_internal.h"
 #include "query/sql/bind.h"
 
@@ -209,7 +210,7 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     uint64_t began_ns = sql_session_clock_ns(session);
     if (query->explain.analyze) {
         execution->counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, query->plan.operator_count);
-        if (!run_to_end(cursor, NULL)) return false;
+        if (!run_to_end(cursor, NULL) || !exchanges_report(execution)) return false;
     }
     struct builder builder;
     builder_init(&builder, session, &cursor->arena, err);

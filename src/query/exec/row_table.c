@@ -34,8 +34,8 @@ void row_table_clear(struct row_table *table)
     arena_deinit(&table->arena);
     table->rows = NULL;
     table->buckets = table->chain = table->hashes = NULL;
-    table->execution->memory_bytes -= table->counted_bytes;
-    table->count = table->capacity = table->bucket_count = table->counted_bytes = 0;
+    exec_memory_set(&table->execution->memory, table->memory_kind, &table->counted_bytes, 0);
+    table->count = table->capacity = table->bucket_count = 0;
 }
 
 bool row_table_check_memory(struct row_table *table)
@@ -44,7 +44,9 @@ bool row_table_check_memory(struct row_table *table)
                      (table->key_count != 0 ? 3 * sizeof(uint32_t) : 0); /* with room to sort */
     if (table->count > NO_ROW / 2)
         return sql_fail(table->execution->evaluator.context.error, "54000", "too many rows in one sort, join or group");
-    return exec_count_memory(table->execution, &table->counted_bytes, table->arena.bytes + table->capacity * per_row);
+    exec_memory_set(&table->execution->memory, table->memory_kind, &table->counted_bytes,
+                    table->arena.bytes + table->capacity * per_row);
+    return exec_memory_check(table->execution, table->memory_kind, table->counted_bytes);
 }
 
 uint32_t row_table_hash(const struct row_table *table, const struct value *keys)

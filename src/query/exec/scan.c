@@ -1,5 +1,7 @@
 /* scan.c - reads a table or an index through storage, and turns its rows into batches.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/data.h"
+#include "query/distribute/task.h"
 #include "query/exec/exec_internal.h"
 #include "query/value/array.h"
 
@@ -104,6 +106,11 @@ static bool open_scan(struct scan_state *state, size_t wanted)
                                          .rows_hint = wanted < BATCH_ROWS ? wanted : 0,
                                          .will_lock = scan->will_lock};
     struct value low = {0}, high = {0}, *tuples;
+    struct table_share share;
+    if (op->plan->shared && op->execution->task != NULL) {
+        share = task_share_of_scan(op->execution->task, scan, &op->scratch);
+        options.share = &share;
+    }
     state->opened = true;
     if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL) {
         size_t count;
@@ -139,13 +146,23 @@ static void take_rows(struct scan_state *state, size_t count, struct batch *out)
     state->row_count -= count;
 }
 
+static bool read_rows(struct scan_state *state)
+{
+    struct exec_operator *op = &state->base;
+    struct data_session *data = sql_session_data(exec_evaluator(op)->session);
+    uint64_t before = data_remote_bytes(data);
+    bool ok = table_scan_next(state->scan, &state->rows, &state->row_count, exec_error(op));
+    if (op->execution->task != NULL && op->execution->counts != NULL)
+        op->execution->counts[op->plan->number].sent_bytes += data_remote_bytes(data) - before;
+    return ok;
+}
+
 static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct scan_state *state = (struct scan_state *)op;
     if (!state->opened && !open_scan(state, wanted)) return false;
     for (; state->scan != NULL; wanted = exec_ask_more(op->plan, wanted)) {
-        if (state->row_count == 0 && !table_scan_next(state->scan, &state->rows, &state->row_count, exec_error(op)))
-            return false;
+        if (state->row_count == 0 && !read_rows(state)) return false;
         if (state->row_count == 0) {
             scan_close(op);
             break;

@@ -1,50 +1,75 @@
 /* sets.c - DISTINCT, INTERSECT and EXCEPT, by hashing.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/exec/exec_internal.h"
+#include "query/exec/spill.h"
 
 struct set_operator {
     struct exec_operator base;
     struct row_table *seen;
 };
 
+/* Once the table of seen keys is full, rows with other keys are put aside for a later pass. */
+struct unique_state {
+    struct exec_operator base;
+    struct row_table *seen;
+    struct spill_parts parts;
+    bool full;
+};
+
+static void unique_close(struct exec_operator *op) { spill_parts_clear(op, &((struct unique_state *)op)->parts); }
+
 static bool unique_start(struct exec_operator *op)
 {
-    struct set_operator *state = (struct set_operator *)op;
+    struct unique_state *state = (struct unique_state *)op;
     struct sort_keys keys = op->plan->keys;
     if (state->seen == NULL) state->seen = row_table_new(op->execution, keys.count, keys.count);
     for (size_t k = 0; k < keys.count; k++) row_table_set_key(state->seen, k, keys.items[k].column->type);
     row_table_clear(state->seen);
+    state->seen->memory_kind = op->plan->in_order ? MEMORY_PINNED : MEMORY_SPILLABLE;
+    state->full = false;
+    unique_close(op);
+    return true;
+}
+
+static bool keep_new_rows(struct unique_state *state, const struct batch *in, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    struct sort_keys keys = op->plan->keys;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, MAX(keys.count, op->plan->width));
+    uint32_t *kept = arena_alloc(&op->scratch, in->count * sizeof *kept);
+    for (uint32_t r = 0; r < in->count; r++) {
+        for (size_t k = 0; k < keys.count; k++) row[k] = in->columns[keys.items[k].column->slot][r];
+        uint32_t hash = row_table_hash(state->seen, row);
+        if (row_table_find(state->seen, row, hash, NO_ROW) != NO_ROW) continue;
+        if (state->full) {
+            batch_read_row(in->columns, op->plan->width, r, row);
+            if (!spill_parts_add(op, &state->parts, 0, hash, row, op->plan->width)) return false;
+            continue;
+        }
+        row_table_add(state->seen, row, hash);
+        kept[out->count++] = r;
+    }
+    batch_gather(&op->scratch, in->columns, op->plan->width, kept, out->count, out->columns);
+    if (!row_table_check_memory(state->seen)) return false;
+    state->full |= row_table_is_full(state->seen);
     return true;
 }
 
 static bool unique_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
-    struct set_operator *state = (struct set_operator *)op;
-    struct sort_keys keys = op->plan->keys;
-    for (;; wanted = exec_ask_more(op->plan, wanted)) {
+    struct unique_state *state = (struct unique_state *)op;
+    for (bool more = true; more && out->count == 0; wanted = exec_ask_more(op->plan, wanted)) {
         struct batch in;
-        if (!exec_input(op, 0, wanted, &in)) return false;
-        if (in.count == 0) {
-            row_table_clear(state->seen);
-            return true;
-        }
-        struct value *row = ARENA_ARRAY(&op->scratch, struct value, keys.count);
-        uint32_t *kept = arena_alloc(&op->scratch, in.count * sizeof *kept);
-        for (uint32_t r = 0; r < in.count; r++) {
-            bool added;
-            for (size_t k = 0; k < keys.count; k++) row[k] = in.columns[keys.items[k].column->slot][r];
-            row_table_intern(state->seen, row, &added);
-            if (added) kept[out->count++] = r;
-        }
-        if (out->count != 0) {
-            batch_gather(&op->scratch, in.columns, op->plan->width, kept, out->count, out->columns);
-            return row_table_check_memory(state->seen);
-        }
         arena_reset(&op->scratch);
+        if (!spill_parts_input(op, &state->parts, 0, op->plan->width, wanted, &in)) return false;
+        if (in.count != 0 ? !keep_new_rows(state, &in, out) : !spill_parts_next(op, &state->parts, &more)) return false;
+        if (in.count != 0) continue;
+        row_table_clear(state->seen);
+        state->full = false;
     }
+    return true;
 }
 
-const struct operator_class unique_operator = {sizeof(struct set_operator), unique_start, unique_next};
+const struct operator_class unique_operator = {sizeof(struct unique_state), unique_start, unique_next, unique_close};
 
 /* ---- INTERSECT and EXCEPT: the right rows are counted, and the left ones stream past them ---- */
 

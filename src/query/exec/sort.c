@@ -1,49 +1,53 @@
 /* sort.c - ORDER BY, which with a LIMIT keeps only the rows that can still matter.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/exec/exec_internal.h"
+#include "query/exec/spill.h"
 
 struct sort_state {
     struct exec_operator base;
-    struct row_table *rows, *spare;
-    struct row_order *order;
+    struct row_sorter sorter;
+    struct row_table *spare;
     size_t position;
 };
 
 /* Keeps the first `needed` rows, and frees the others. */
 static bool cut(struct sort_state *state, size_t needed)
 {
-    struct row_table *all = state->rows;
-    if (!row_table_sort(all, state->order, state->base.plan->keys.count)) return false;
+    struct row_table *all = state->sorter.table;
+    if (!row_table_sort(all, state->sorter.order, state->sorter.key_count)) return false;
     for (size_t i = 0; i < needed; i++) row_table_add(state->spare, all->rows[i], 0);
     row_table_clear(all);
-    state->rows = state->spare;
+    state->sorter.table = state->spare;
     state->spare = all;
-    return row_table_check_memory(state->rows);
+    return true;
 }
 
 /* After a cut, the last row that was kept is one that each later row must beat. */
-static bool add_better_rows(struct sort_state *state, const struct batch *batch, size_t needed)
+static void add_better_rows(struct sort_state *state, const struct batch *batch, size_t needed)
 {
     struct exec_operator *op = &state->base;
+    struct row_table *table = state->sorter.table;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
     for (size_t r = 0; r < batch->count; r++) {
         batch_read_row(batch->columns, op->plan->width, r, row);
-        if (row_compare(state->order, op->plan->keys.count, row, state->rows->rows[needed - 1]) < 0)
-            row_table_add(state->rows, row, 0);
+        if (row_compare(state->sorter.order, state->sorter.key_count, row, table->rows[needed - 1]) < 0)
+            row_table_add(table, row, 0);
     }
     arena_reset(&op->scratch);
-    return row_table_check_memory(state->rows);
 }
+
+static void sort_close(struct exec_operator *op) { row_sorter_clear(&((struct sort_state *)op)->sorter); }
 
 static bool sort_start(struct exec_operator *op)
 {
     struct sort_state *state = (struct sort_state *)op;
-    if (state->rows == NULL) {
-        state->rows = row_table_new(op->execution, op->plan->width, 0);
+    struct row_sorter *sorter = &state->sorter;
+    if (sorter->table == NULL) {
+        *sorter = (struct row_sorter){op, row_table_new(op->execution, op->plan->width, 0),
+                                      row_order_of(op->execution->arena, op->plan->keys), op->plan->keys.count};
         state->spare = row_table_new(op->execution, op->plan->width, 0);
-        state->order = row_order_of(op->execution->arena, op->plan->keys);
+        sorter->table->memory_kind = state->spare->memory_kind = MEMORY_SPILLABLE;
     }
-    row_table_clear(state->rows);
+    row_sorter_clear(sorter);
     state->position = 0;
     int64_t limit = -1, offset = 0;
     if (op->plan->exprs.count != 0 && !exec_limit_values(op, &limit, &offset)) return false;
@@ -51,21 +55,27 @@ static bool sort_start(struct exec_operator *op)
     for (bool was_cut = false;;) {
         struct batch in;
         if (!exec_input(op, 0, BATCH_ROWS, &in)) return false;
-        if (in.count == 0) return row_table_sort(state->rows, state->order, op->plan->keys.count);
-        if (!(was_cut ? add_better_rows(state, &in, needed) : row_table_add_batch(state->rows, &in, NULL)))
-            return false;
-        if (needed == 0 || state->rows->count < 2 * needed + BATCH_ROWS) continue;
-        if (!cut(state, needed)) return false;
-        was_cut = true;
+        bool cuts = needed != 0 && sorter->run_count == 0;
+        if (in.count == 0)
+            return cuts && sorter->table->count > needed ? cut(state, needed) : row_sorter_finish(sorter);
+        if (cuts && was_cut) add_better_rows(state, &in, needed);
+        else if (!row_table_add_batch(sorter->table, &in, NULL)) return false;
+        if (cuts && sorter->table->count >= 2 * needed + BATCH_ROWS / 2) {
+            if (!cut(state, needed)) return false;
+            was_cut = true;
+        }
+        if (!row_sorter_make_room(sorter)) return false;
     }
 }
 
 static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct sort_state *state = (struct sort_state *)op;
-    row_table_give(state->rows, op->plan->width, &state->position, wanted, &op->scratch, out);
-    if (out->count == 0) row_table_clear(state->rows);
+    if (state->sorter.run_count == 0)
+        row_table_give(state->sorter.table, op->plan->width, &state->position, wanted, &op->scratch, out);
+    else if (!row_merger_give(&state->sorter.merger, wanted, &op->scratch, out)) return false;
+    if (out->count == 0) sort_close(op);
     return true;
 }
 
-const struct operator_class sort_operator = {sizeof(struct sort_state), sort_start, sort_next};
+const struct operator_class sort_operator = {sizeof(struct sort_state), sort_start, sort_next, sort_close};

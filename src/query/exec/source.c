@@ -1,5 +1,6 @@
 /* source.c - reads the splits of a source, one after another.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/distribute/task.h"
 #include "query/exec/exec_internal.h"
 #include "query/exec/split_source.h"
 #include "query/files/file_scan.h"
@@ -43,7 +44,10 @@ static bool source_start(struct exec_operator *op)
     source_close(op);
     state->next_split = state->row_count = state->given = 0;
     state->columns = ARENA_ARRAY(&state->arena, const struct value *, op->plan->width);
-    return source->class->list(exec_evaluator(op)->session, source->description, &state->arena, &state->splits,
+    if (op->execution->task != NULL)
+        state->splits = task_splits(op->execution->task, op->plan, &state->arena, &state->split_count);
+    return op->execution->task != NULL ||
+           source->class->list(exec_evaluator(op)->session, source->description, &state->arena, &state->splits,
                                &state->split_count, exec_error(op));
 }
 

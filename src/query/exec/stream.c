@@ -178,7 +178,7 @@ static bool expand_start(struct exec_operator *op)
     state->ordinal = -1;
     if (state->sets == NULL) {
         state->sets = ARENA_ARRAY(op->execution->arena, struct running_set, op->plan->call_count);
-        arena_init(&state->row_arena, op->execution->memory_bytes_max);
+        arena_init(&state->row_arena, exec_scratch_limit(op->execution));
     }
     return true;
 }

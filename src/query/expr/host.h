@@ -5,18 +5,36 @@
 
 #include "base/status.h"
 
+struct data_session;
 struct sql_context;
 struct sql_error;
 struct sql_session;
 
+enum memory_kind { MEMORY_PINNED, MEMORY_SPILLABLE, MEMORY_KINDS };
+
+/* The memory for the operators of all statements on one node. All its shards use it. */
+struct query_budget {
+    size_t bytes_max;
+    _Atomic size_t bytes[MEMORY_KINDS];
+};
+
+enum distribution_setting { DISTRIBUTE_AUTO, DISTRIBUTE_ALWAYS, DISTRIBUTE_NEVER };
+enum join_setting { JOINS_AUTO, JOINS_BROADCAST, JOINS_SHUFFLE };
+
 struct query_settings {
-    size_t memory_bytes_max; /* for the sorts, joins and groups of one statement; error 53200 beyond it */
+    size_t memory_bytes_max; /* for the operators of one statement */
+    enum distribution_setting distribute;
+    enum join_setting distributed_joins;
     /* The planner avoids a method that is disabled where there is another: enable_hashjoin, enable_nestloop,
      * enable_seqscan and enable_indexscan. */
     bool hash_join_disabled, nested_loop_disabled, table_scan_disabled, index_scan_disabled;
 };
 
 const struct query_settings *sql_session_query_settings(struct sql_session *session);
+
+struct query_budget *sql_session_budget(struct sql_session *session); /* NULL: there is none */
+struct data_session *sql_session_data(struct sql_session *session);
+size_t sql_session_node_count(struct sql_session *session); /* that are up */
 
 /* What SQL functions see of the session: time zone, transaction time, and so on. */
 struct sql_context *sql_session_context(struct sql_session *session);

@@ -197,11 +197,29 @@ static bool match_index(const struct request *request, size_t position, struct p
     path->scan.index = index;
     while (path->scan.key_count < index->key_count && match_equal_key(request, exprs->keys[path->scan.key_count], path))
         path->scan.key_count++;
+    if (path->scan.key_count < placement_leading_keys(logical->relation, index)) return false;
     if (path->scan.key_count < index->key_count) match_range(request, exprs->keys[path->scan.key_count], path);
     path->ordered = request->goal.order.count != 0 && gives_order(request, exprs->keys, path);
     path->scan.backward &= path->ordered;
     expr_split(request->planner->builder, EXPR_AND, exprs->predicate, &path->used);
     return request->join_keys.count != 0 ? path->uses_join : path->used.count != 0 || path->ordered;
+}
+
+/* A hashed table without a primary key is still read in one place if its whole partition key is given. */
+static bool match_partition_key(const struct request *request, struct path *path)
+{
+    const struct relation *relation = request->logical->scan->relation;
+    if (relation->placement.kind != PLACED_BY_HASH || relation_primary(relation) != NULL ||
+        request->join_keys.count != 0)
+        return false;
+    *path = (struct path){.scan = *request->logical->scan, .single_values = true};
+    for (size_t *k = &path->scan.key_count; *k < relation->placement.key_count; ++*k) {
+        int column = relation_column_by_number(relation, relation->placement.key_numbers[*k]);
+        if (!match_equal_key(request, expr_column(request->planner->builder, request->logical->produces.ids[column]),
+                             path))
+            return false;
+    }
+    return path->single_values;
 }
 
 static bool reads_one_row(const struct path *path)
@@ -269,6 +287,10 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     estimate_path(&request, &best, rows);
     if (join_keys.count != 0) best.cost = INFINITY;
+    if (match_partition_key(&request, &path)) {
+        estimate_path(&request, &path, rows);
+        best = path;
+    }
     for (size_t i = 0; i < relation->index_count; i++) {
         if (!match_index(&request, i, &path)) continue;
         estimate_path(&request, &path, rows);

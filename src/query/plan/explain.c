@@ -76,7 +76,9 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
                                             [SCAN_KEY_NULL] = "IS NULL",
                                             [SCAN_KEY_JOIN] = "= join key"};
     const struct scan *scan = plan->scan;
-    for (size_t i = 0; i < scan->key_count; i++)
+    for (size_t i = 0; scan->index == NULL && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);
+    end_property(printer, "Partition Key");
+    for (size_t i = 0; scan->index != NULL && i < scan->key_count; i++)
         add_index_condition(printer, plan, i, relations[scan->keys[i].kind], scan->keys[i].value,
                             scan->keys[i].kind == SCAN_KEY_ANY ? ")" : "");
     if (scan->low != NULL)
@@ -94,7 +96,8 @@ static void print_calls(struct printer *printer, const struct plan *plan)
         buf_printf(&printer->text, "%s(%s", call->resolved.function->name, call->distinct ? "DISTINCT " : "");
         if (call->argument_count == 0 && call->resolved.function->kind == FUNCTION_AGGREGATE)
             buf_put_u8(&printer->text, '*');
-        for (size_t i = 0; i < call->argument_count; i++) {
+        if (plan->phase == AGGREGATE_FINAL && call->argument_count != 0) buf_printf(&printer->text, "partial");
+        for (size_t i = 0; i < call->argument_count && plan->phase != AGGREGATE_FINAL; i++) {
             if (i != 0) buf_printf(&printer->text, ", ");
             expr_print(printer->builder, call->args.items[i], &printer->text);
         }
@@ -120,6 +123,9 @@ static void print_properties(struct printer *printer, const struct plan *plan)
         expr_print_column(printer->builder, plan->produces.ids[i], &printer->text);
     }
     end_property(printer, "Columns");
+    for (size_t i = 0; plan->kind == PLAN_EXCHANGE && i < plan->exprs.count; i++)
+        add_item(printer, ", ", plan->exprs.items[i]);
+    end_property(printer, "Hash Key");
     if (plan->kind == PLAN_SORT) print_keys(printer, "Sort Key", plan->keys.items, plan->keys.count);
     if (plan->kind == PLAN_AGGREGATE || plan->kind == PLAN_UNIQUE)
         print_keys(printer, "Group Key", plan->keys.items, plan->keys.count);
@@ -153,12 +159,24 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     };
     static const char *const joins[] = {[JOIN_INNER] = "",     [JOIN_LEFT] = " Left", [JOIN_RIGHT] = " Right",
                                         [JOIN_FULL] = " Full", [JOIN_SEMI] = " Semi", [JOIN_ANTI] = " Anti"};
+    static const char *const phases[] = {
+        [AGGREGATE_WHOLE] = "", [AGGREGATE_PARTIAL] = "Partial ", [AGGREGATE_FINAL] = "Finalize "};
+    static const char *const exchanges[] = {
+        [EXCHANGE_GATHER] = "Gather", [EXCHANGE_BROADCAST] = "Broadcast", [EXCHANGE_SHUFFLE] = "Shuffle"};
+    static const char *const sites[] = {[SITE_ANY] = "",
+                                        [SITE_COPARTITIONED] = "Co-partitioned ",
+                                        [SITE_REPLICATED] = "Replicated ",
+                                        [SITE_BROADCAST] = "Broadcast ",
+                                        [SITE_SHUFFLE] = "Shuffle "};
     switch (plan->kind) {
     case PLAN_SCAN:
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
     case PLAN_SOURCE: return plan->source->class->name;
     case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";
-    case PLAN_AGGREGATE: return plan->keys.count == 0 ? "Aggregate" : "HashAggregate";
+    case PLAN_AGGREGATE:
+        return arena_printf(printer->builder->arena, "%s%sAggregate", phases[plan->phase],
+                            plan->keys.count == 0 ? "" : "Hash");
+    case PLAN_EXCHANGE: return plan->keys.count != 0 ? "Gather Merge" : exchanges[plan->exchange];
     case PLAN_SORT: return plan->exprs.count == 0 ? "Sort" : "Top-N Sort";
     case PLAN_JOIN: break;
     default: return names[plan->kind];
@@ -167,7 +185,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
                          : plan->method == JOIN_LATERAL ? "Lateral"
                          : plan->exprs.count != 0       ? "Hash"
                                                         : "Nested Loop";
-    return arena_printf(printer->builder->arena, "%s%s Join", method, joins[plan->join]);
+    return arena_printf(printer->builder->arena, "%s%s%s Join", sites[plan->site], method, joins[plan->join]);
 }
 
 static const char *source_name(const struct plan *plan)
@@ -224,6 +242,22 @@ static void print_json_title(struct printer *printer, const struct plan *plan)
     buf_printf(out, ", \"Actual Rows\": %.0f, \"Actual Loops\": %" PRIu64, (double)counts->rows / runs, counts->runs);
 }
 
+static void print_number(struct printer *printer, const char *label, uint64_t number)
+{
+    if (printer->options->json) buf_printf(printer->out, ", \"%s\": %" PRIu64, label, number);
+    else buf_printf(printer->out, "%*s%s: %" PRIu64 "\n", printer->indent, "", label, number);
+}
+
+static void print_traffic(struct printer *printer, const struct plan *plan)
+{
+    const struct operator_counts *counts = &printer->counts[plan->number];
+    if (plan->kind == PLAN_EXCHANGE && plan->exchange == EXCHANGE_GATHER)
+        print_number(printer, "Workers", counts->workers);
+    if (plan->kind == PLAN_EXCHANGE || counts->sent_bytes != 0)
+        print_number(printer, "Bytes Between Nodes", counts->sent_bytes);
+    if (counts->spilled_bytes != 0) print_number(printer, "Bytes Spilled", counts->spilled_bytes);
+}
+
 static void print_operator(struct printer *printer, const struct plan *plan, const char *subplan_name,
                            const struct finished_plan *whole);
 
@@ -255,6 +289,7 @@ static void print_operator(struct printer *printer, const struct plan *plan, con
         print_text_title(printer, plan);
     }
     print_properties(printer, plan);
+    if (printer->options->analyze) print_traffic(printer, plan);
     size_t printed = 0;
     for (size_t i = 0; i < plan->input_count; i++) print_child(printer, plan->inputs[i], NULL, &printed);
     for (size_t i = 0; whole != NULL && i < whole->cte_count; i++)

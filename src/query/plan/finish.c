@@ -7,7 +7,7 @@ struct finisher {
     struct builder *builder;
     struct finished_plan *out;
     int *slot_of; /* by column id, for the operator at hand: 1 + the slot, or 0 for an outer column */
-    size_t scan_count;
+    size_t slot_count, scan_count;
     bool has_point_scan;
 };
 
@@ -17,6 +17,11 @@ static struct plan *finish_query(struct finisher *finisher, struct plan *physica
                                  int **out_slots)
 {
     struct arena *arena = finisher->builder->arena;
+    physical = plan_distribute(&finisher->planner, physical);
+    if (finisher->slot_count < finisher->builder->column_count) { /* no slot is set between operators */
+        finisher->slot_count = finisher->builder->column_count + finisher->slot_count;
+        finisher->slot_of = ARENA_ARRAY(arena, int, finisher->slot_count);
+    }
     struct plan *plan = finish(finisher, physical, column_set_of(arena, results));
     *out_slots = ARENA_ARRAY(arena, int, results.count);
     for (size_t i = 0; i < results.count; i++) {
@@ -207,17 +212,13 @@ bool plan_finish(struct builder *builder, const struct plan *logical, struct col
                  struct cte *const *always_run, size_t always_run_count, struct finished_plan *out)
 {
     *out = (struct finished_plan){0};
-    struct finisher finisher = {{builder, sql_session_query_settings(builder->session)},
-                                builder,
-                                out,
-                                ARENA_ARRAY(builder->arena, int, builder->column_count)};
-    size_t column_count = builder->column_count;
+    struct finisher finisher = {{builder, sql_session_query_settings(builder->session)}, builder, out};
     struct plan *physical = optimize(&finisher.planner, logical, (struct expr_list){0}, (struct goal){0});
     out->root = finish_query(&finisher, physical, results, &out->result_slots);
     for (size_t i = 0; i < always_run_count; i++) finish_cte(&finisher, always_run[i]);
-    ASSERT(builder->column_count == column_count);
     const struct plan *below = out->root;
-    while (below->input_count == 1 && below->kind != PLAN_INSERT) below = below->inputs[0];
+    while (below->input_count == 1 && below->kind != PLAN_INSERT && below->kind != PLAN_EXCHANGE)
+        below = below->inputs[0];
     out->point = below->kind == PLAN_SCAN && finisher.scan_count == 1 && finisher.has_point_scan &&
                  out->subquery_count == 0 && out->cte_count == 0;
     return !builder->failed;

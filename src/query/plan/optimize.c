@@ -250,6 +250,7 @@ static struct plan *optimize_extreme(struct planner *planner, const struct plan 
     struct plan *input = optimize(planner, plan_filter(builder, logical->inputs[0], not_null), no_conditions,
                                   (struct goal){{&key, 1}, 1});
     if (!input->ordered) return NULL;
+    input->in_order = true;
     struct plan limit = {.kind = PLAN_LIMIT, .rows = 1, .cost = input->cost};
     expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_int(1)));
     expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_null()));
@@ -265,6 +266,7 @@ static struct plan *optimize_groups(struct planner *planner, const struct plan *
     plan = optimize_through(planner, logical, conditions, key_columns(planner->builder, logical->keys, passing),
                             no_goal);
     plan->rows = group_count(planner, plan);
+    plan->in_order = logical->kind == PLAN_UNIQUE && logical->inputs[0]->kind == PLAN_SORT;
     plan->cost += plan->rows * COST_KEPT_ROW;
     return plan;
 }
@@ -274,6 +276,8 @@ static struct plan *optimize_sort(struct planner *planner, const struct plan *lo
 {
     struct plan *plan = optimize_through(planner, logical, conditions, logical->outputs,
                                          (struct goal){logical->keys, goal.order.count == 0 ? goal.rows : 0});
+    for (struct plan *below = plan; below->input_count != 0 && below->inputs[0]->ordered; below = below->inputs[0])
+        below->inputs[0]->in_order = true;
     if (plan->inputs[0]->ordered) plan = plan->inputs[0];
     else plan->cost += plan->rows * COST_KEPT_ROW * 2;
     plan->ordered = false;
@@ -408,6 +412,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
     case PLAN_UPDATE:
     case PLAN_DELETE:
     case PLAN_INSERT: plan = optimize_change(planner, logical, goal); break;
+    case PLAN_EXCHANGE: ASSERT(!"only a physical plan has exchanges");
     }
     return apply_conditions(planner, plan, conditions);
 }

@@ -39,6 +39,23 @@ enum plan_kind {
      * stored row, then for DO UPDATE the row `excluded`. */
     PLAN_INSERT,
     PLAN_SOURCE, /* produces the columns of `source` */
+    /* Moves its input's rows between workers. exprs: what a shuffle hashes; keys: the order that a gather keeps. */
+    PLAN_EXCHANGE,
+};
+
+enum exchange_kind {
+    EXCHANGE_GATHER, /* to the client's session; all operators below it run on each worker */
+    EXCHANGE_BROADCAST,
+    EXCHANGE_SHUFFLE,
+};
+
+/* How the rows of a distributed join meet. */
+enum join_site { SITE_ANY, SITE_COPARTITIONED, SITE_REPLICATED, SITE_BROADCAST, SITE_SHUFFLE };
+
+enum aggregate_phase {
+    AGGREGATE_WHOLE,
+    AGGREGATE_PARTIAL, /* gives the keys, and then the states of each call */
+    AGGREGATE_FINAL,   /* the `args` of a call are its states */
 };
 
 enum join_kind { JOIN_INNER, JOIN_LEFT, JOIN_RIGHT, JOIN_FULL, JOIN_SEMI, JOIN_ANTI };
@@ -177,7 +194,13 @@ struct plan {
 
     /* Set by the planner. */
     double rows, cost;
-    bool ordered; /* it has the order that its parent asked for */
+    bool ordered;  /* it has the order that its parent asked for */
+    bool in_order; /* and a sort was left out for that, or it is a DISTINCT ON: it may not spill or be spread */
+    bool shared;   /* a scan or a source of which each worker reads its share */
+    enum exchange_kind exchange;
+    uint32_t group_oid; /* a shuffle sends rows to where this colocation group has their hash; 0: evenly */
+    enum join_site site;
+    enum aggregate_phase phase;
 
     /* Set when the plan is finished. The operator works on rows of `width` columns: those that its inputs give, then
      * its own (only its own, unless it passes columns on). It gives those at `picks`, which are `layout`. */

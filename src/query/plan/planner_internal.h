@@ -90,6 +90,13 @@ struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan
 struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal);
 
+/* ---- shippable.c, distribute.c ---- */
+
+bool expr_is_shippable(struct builder *builder, const struct expr *expr);
+bool operator_is_shippable(struct builder *builder, struct plan *plan); /* by itself, without its inputs */
+/* Adds exchanges. It may add columns. */
+struct plan *plan_distribute(struct planner *planner, struct plan *physical);
+
 /* ---- join_order.c ---- */
 
 /* For a filter or an inner join, with all such operators directly below it. */

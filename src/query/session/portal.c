@@ -149,6 +149,20 @@ static const char *command_of(const struct query_description *description)
     return commands[description->kind];
 }
 
+/* A snapshot that a read takes by itself is current only for the Cairn table of that read. */
+static bool snapshot_placed_tables(struct sql_session *session, const struct query_description *description,
+                                   struct sql_error *err)
+{
+    typedef const struct relation *relation_pointer;
+    if (session->run.read_latest || session->storage.placed.n == 0) return true;
+    relation_pointer *read = ARENA_ARRAY(&session->arena, relation_pointer, description->dependency_count);
+    size_t count = 0;
+    for (size_t i = 0; i < description->dependency_count; i++)
+        if (description->dependencies[i].scanned) read[count++] = description->dependencies[i].relation;
+    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes;
+    return count == 0 || loose || storage_snapshot(session, read, count, err);
+}
+
 static bool prepare_storage(struct sql_session *session, const struct query_description *description,
                             struct sql_error *err)
 {
@@ -159,7 +173,9 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
         if (dependency->written && dependency->scanned) session->storage.streaming = false;
         if (dependency->written && (!dependency->relation->temporary || session->transaction.historic))
             writes_lasting = true;
-        if (dependency->relation->kind == OBJECT_TABLE) catalog_guard(session, dependency->relation);
+        uint32_t table;
+        if (dependency->relation->kind == OBJECT_TABLE && !table_attach(session, dependency->relation, &table, err))
+            return false;
         if (dependency->relation->unpopulated) {
             sql_error_set(err, "55000", "materialized view \"%s\" has not been populated", dependency->relation->name);
             return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");
@@ -167,7 +183,9 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
     }
     session->run.read_latest = description->point && session->settings.isolation == SQL_READ_COMMITTED &&
                                !session->transaction.historic;
-    return !description->writes || !writes_lasting || transaction_check_writable(session, command_of(description), err);
+    return (!description->writes || !writes_lasting ||
+            transaction_check_writable(session, command_of(description), err)) &&
+           snapshot_placed_tables(session, description, err);
 }
 
 static bool next_batch(struct portal *portal, struct sql_error *err)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "query/ddl/ddl.h"
+#include "query/distribute/service.h"
 #include "query/files/column_cache.h"
 #include "query/session/session_internal.h"
 #include "query/system/system.h"
@@ -19,7 +20,13 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->options = *options;
     engine->env = env_loop_env(options->loop);
     engine->column_cache = column_cache_new(options->column_cache_bytes);
+    engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
     return engine;
+}
+
+void sql_engine_deliver(struct sql_engine *engine, const struct mesh_frame *frame)
+{
+    query_service_deliver(engine->service, frame);
 }
 
 uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
@@ -28,6 +35,7 @@ void sql_engine_free(struct sql_engine *engine)
 {
     if (engine == NULL) return;
     ASSERT(engine->sessions.count == 0);
+    query_service_free(engine->service);
     for (size_t i = 0; i < STATEMENT_CACHE_SLOTS; i++) statement_unref(engine->cache[i].statement);
     uint64_t oid;
     void *database;
@@ -115,12 +123,22 @@ const struct query_settings *sql_session_query_settings(struct sql_session *sess
 {
     return &session->settings.query;
 }
+struct query_budget *sql_session_budget(struct sql_session *session) { return session->engine->options.budget; }
 struct sql_context *sql_session_context(struct sql_session *session) { return &session->context; }
 uint64_t sql_session_clock_ns(struct sql_session *session) { return env_now_ns(session->engine->env); }
 const struct sql_settings *sql_session_settings(const struct sql_session *session) { return &session->settings; }
 struct data_session *sql_session_data(struct sql_session *session) { return session->data; }
 const char *sql_session_user(const struct sql_session *session) { return session->user; }
 const char *sql_session_database(const struct sql_session *session) { return session->database_name; }
+
+size_t sql_session_node_count(struct sql_session *session)
+{
+    struct gate_map map;
+    size_t count = 0;
+    gate_map(data_gate(session->engine->options.data), session->database->table, &map);
+    for (size_t i = 0; i < map.node_count; i++) count += map.nodes[i].up;
+    return MAX(count, 1);
+}
 
 bool sql_session_poll(struct sql_session *session, struct sql_error *err)
 {
@@ -173,13 +191,17 @@ bool session_data_ok(struct sql_session *session, enum status st, struct sql_err
     switch (st) {
     case ST_OK: return true;
     case ST_STALE: return session_stale(session, err);
-    case ST_EXISTS: return storage_report_duplicate(session, txn_failed_key(session->data), err);
+    case ST_EXISTS: return storage_report_stored_duplicate(session, txn_failed_key(session->data), err);
     case ST_DEADLOCK: return sql_fail(err, "40P01", "deadlock detected");
     case ST_LOCKED: return sql_fail(err, "55P03", "canceling statement due to lock timeout");
     case ST_CANCELLED: return sql_fail(err, "57014", "canceling statement due to user request");
     case ST_TIMEOUT: return sql_fail(err, "57014", "canceling statement due to statement timeout");
     case ST_STOPPED: return sql_fail(err, "57P01", "the node is shutting down");
-    case ST_NOT_FOUND: return sql_fail(err, "3D000", "database \"%s\" does not exist", session->database_name);
+    case ST_NOT_FOUND:
+        if (gate_table(data_gate(data_of(session->data)),
+                       session->database != NULL ? session->database->table : UINT32_MAX) != NULL)
+            return session_stale(session, err); /* a placed table was dropped */
+        return sql_fail(err, "3D000", "database \"%s\" does not exist", session->database_name);
     case ST_CONFLICT:
         session->run.conflicted = true;
         sql_error_set(err, "40001", "could not serialize access due to concurrent update");

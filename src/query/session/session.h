@@ -21,6 +21,8 @@
 struct blob_service;
 struct data;
 struct data_session;
+struct mesh;
+struct mesh_frame;
 struct sql_engine;
 struct sql_settings;
 
@@ -38,6 +40,8 @@ struct sql_engine_options {
     struct blob_service *files;
     job_lister *list_jobs;
     size_t column_cache_bytes;
+    struct mesh *mesh;
+    struct query_budget *budget; /* may be NULL */
     uint16_t shard, shard_count;
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
@@ -46,6 +50,7 @@ struct sql_engine_options {
 struct sql_engine *sql_engine_new(const struct sql_engine_options *options);
 void sql_engine_free(struct sql_engine *engine); /* NULL is fine */
 void sql_engine_signal(struct sql_engine *engine, const struct sql_signal *signal);
+void sql_engine_deliver(struct sql_engine *engine, const struct mesh_frame *frame); /* MESH_QUERY */
 void sql_engine_broadcast(struct sql_engine *engine, const struct sql_signal *signal);
 
 /* The columns of a result, and how the client wants them. */
@@ -87,7 +92,6 @@ bool sql_session_next_report(struct sql_session *session, const char **out_name,
 
 /* For the system catalogs. */
 const struct sql_settings *sql_session_settings(const struct sql_session *session);
-struct data_session *sql_session_data(struct sql_session *session);
 const char *sql_session_user(const struct sql_session *session);
 const char *sql_session_database(const struct sql_session *session);
 

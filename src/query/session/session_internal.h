@@ -51,6 +51,7 @@ struct cache_slot {
 struct sql_engine {
     struct sql_engine_options options;
     struct env *env;
+    struct query_service *service;
     struct map sessions;  /* by process id */
     struct map databases; /* by oid */
     struct column_cache *column_cache;

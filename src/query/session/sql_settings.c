@@ -45,6 +45,8 @@ static const struct definition definitions[] = {
     {"bytea_output", KIND_TEXT, "hex", "hex"},
     {"cairn.as_of", KIND_TEXT, ""},
     {"cairn.consistency", KIND_LEVEL, "strong"},
+    {"cairn.distribute", KIND_CHOICE, "auto", "auto|always|never"},
+    {"cairn.distributed_joins", KIND_CHOICE, "auto", "auto|broadcast|shuffle"},
     {"cairn.statement_memory", KIND_MEMORY, "512MB", .min = 64, .max = INT32_MAX},
     {"check_function_bodies", KIND_BOOL, "on"},
     {"client_encoding", KIND_TEXT, "UTF8", "UTF8|SQL_ASCII", .reported = true},
@@ -216,8 +218,16 @@ static void derive(struct sql_settings *settings)
     query->nested_loop_disabled = has_value(settings, "enable_nestloop", "off");
     query->table_scan_disabled = has_value(settings, "enable_seqscan", "off");
     query->index_scan_disabled = has_value(settings, "enable_indexscan", "off");
-    uint8_t switches[] = {query->hash_join_disabled, query->nested_loop_disabled, query->table_scan_disabled,
-                          query->index_scan_disabled, (uint8_t)settings->extra_float_digits};
+    query->distribute = has_value(settings, "cairn.distribute", "always")  ? DISTRIBUTE_ALWAYS
+                        : has_value(settings, "cairn.distribute", "never") ? DISTRIBUTE_NEVER
+                                                                           : DISTRIBUTE_AUTO;
+    query->distributed_joins = has_value(settings, "cairn.distributed_joins", "broadcast") ? JOINS_BROADCAST
+                               : has_value(settings, "cairn.distributed_joins", "shuffle") ? JOINS_SHUFFLE
+                                                                                           : JOINS_AUTO;
+    uint8_t switches[] = {
+        (uint8_t)query->distribute,           (uint8_t)query->distributed_joins, query->hash_join_disabled,
+        query->nested_loop_disabled,          query->table_scan_disabled,        query->index_scan_disabled,
+        (uint8_t)settings->extra_float_digits};
     settings->plan_hash = hash64(bytes_str(settings->search_path),
                                  hash64(bytes_str(zone), hash64(bytes_of(switches, sizeof switches), 0)));
     settings->reports_due = true;

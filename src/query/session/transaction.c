@@ -48,8 +48,11 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)
         BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i].data = txn_savepoint(session->data);
     if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
-    return session_data_ok(session, txn_snapshot(session->data, &session->database->table, 1, &session->data_error),
-                           err);
+    const struct schema_view *view = session->catalog.view;
+    if (storage_snapshot(session, view->objects, view->object_count, err)) return true;
+    /* A placed table of the cached view may have been dropped. */
+    if (!catalog_refresh(session, err) || view == session->catalog.view) return false;
+    return storage_snapshot(session, session->catalog.view->objects, session->catalog.view->object_count, err);
 }
 
 /* Leaves the session's own part of the transaction open: its block, settings and portals. */
@@ -97,6 +100,7 @@ bool transaction_commit(struct sql_session *session, struct sql_error *err)
 static void abort_data(struct sql_session *session)
 {
     txn_abort(session->data);
+    if (session->catalog.changes.n > 0) database_collect_garbage(session->database); /* a placed table that it made */
     storage_end_transaction(session, false);
     catalog_end_transaction(session);
 }

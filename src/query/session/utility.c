@@ -338,19 +338,13 @@ static bool run_lock(struct sql_session *session, struct portal *portal, const P
     if (!catalog_refresh(session, err)) return false;
     for (size_t i = 0; i < node->n_relations; i++) {
         const struct relation *table;
-        struct catalog_key key;
         if (!ddl_find_relation(session, node->relations[i]->range_var, false, &table, err)) return false;
         if (!privileges_check_relation(session, table, node->mode < LOCK_MODE_SHARE ? MAY_READ : MAY_UPDATE, err))
             return false;
         if (node->mode < LOCK_MODE_SHARE) continue;
         if (table->kind != OBJECT_TABLE)
             return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
-        enum status st = data_lock_range(session->data, session->database->table,
-                                         catalog_range(&key, table->storage_id), node->nowait ? DATA_NOWAIT : 0u,
-                                         &session->data_error);
-        if (st == ST_LOCKED && node->nowait)
-            return sql_fail(err, "55P03", "could not obtain lock on relation \"%s\"", table->name);
-        if (!session_data_ok(session, st, err)) return false;
+        if (!catalog_lock_rows(session, table, node->nowait ? DATA_NOWAIT : 0u, err)) return false;
     }
     return set_tag(portal, "LOCK TABLE");
 }

@@ -126,27 +126,35 @@ static bool add_missing_entries(struct pass *pass, struct table_row *rows, size_
     return pending_flush(session, err);
 }
 
-/* Indexes the first rows from the key `from` on. `next` gets the key to go on from, or stays empty at the end. */
+/* Indexes the first rows from the stored key `from` on. `next` gets the key to go on from, or stays empty at the end. */
 static bool build_batch(struct pass *pass, struct bytes from, struct buf *next, struct sql_error *err)
 {
     struct sql_session *session = pass->session;
     struct catalog_key key;
-    struct data_range range = {from, catalog_range(&key, pass->table->storage_id).hi};
-    catalog_guard(session, pass->table);
-    struct data_cursor *cursor = data_scan(session->data, session->database->table, range, DATA_LATEST | DATA_KEYS_ONLY,
+    struct data_range range = catalog_rows_range(&key, pass->table);
+    bool placed = pass->table->placement.kind != PLACED_IN_DATABASE;
+    uint32_t table;
+    if (from.n != 0) range.lo = from;
+    if (!table_attach(session, pass->table, &table, err)) return false;
+    struct data_cursor *cursor = data_scan(session->data, table, range, DATA_LATEST | DATA_KEYS_ONLY,
                                            ONLINE_BATCH_ROWS);
     const struct data_row *page;
     size_t count = 0;
     bool ok = session_data_ok(session, data_next(cursor, &page, &count, &session->data_error), err);
     count = ok ? MIN(count, (size_t)ONLINE_BATCH_ROWS) : 0;
     struct table_row rows[ONLINE_BATCH_ROWS];
-    for (size_t i = 0; i < count; i++) rows[i] = (struct table_row){.key = arena_bytes(&pass->scratch, page[i].key)};
-    data_cursor_close(cursor);
+    size_t row_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!placed) rows[row_count++] = (struct table_row){arena_bytes(&pass->scratch, page[i].key)};
+        else if (placed_key_belongs(page[i].key, pass->table->storage_id))
+            rows[row_count++] = (struct table_row){placed_key_from_stored(&pass->scratch, page[i].key)};
+    }
     buf_clear(next);
+    if (count != 0) buf_put_bytes(next, page[count - 1].key);
+    data_cursor_close(cursor);
     if (count == 0) return ok;
-    buf_put_bytes(next, rows[count - 1].key);
     buf_put_u8(next, 0);
-    return add_missing_entries(pass, rows, count, err) && transaction_restart(session, err);
+    return add_missing_entries(pass, rows, row_count, err) && transaction_restart(session, err);
 }
 
 bool storage_build_index_online(struct sql_session *session, const struct relation *table, const struct index *index,
@@ -154,12 +162,12 @@ bool storage_build_index_online(struct sql_session *session, const struct relati
 {
     struct pass pass = {.session = session, .table = table, .index = index};
     struct buf from = {0}, next = {0};
-    buf_put_be32(&from, table->storage_id);
-    bool ok = true;
-    for (int attempts = 0; ok && from.n > 0; arena_reset(&pass.scratch)) {
+    bool ok = true, ended = false;
+    for (int attempts = 0; ok && !ended; arena_reset(&pass.scratch)) {
         if (build_batch(&pass, buf_view(&from), &next, err)) {
             buf_clear(&from);
             buf_put_bytes(&from, buf_view(&next));
+            ended = next.n == 0;
             attempts = 0;
             continue;
         }

@@ -243,7 +243,8 @@ static bool lock_parents(struct batch *batch, bool only_missing, struct sql_erro
     struct bytes *keys = arena_alloc(&batch->arena, count * sizeof *keys);
     struct data_value *found = arena_alloc(&batch->arena, count * sizeof *found);
     for (size_t i = 0; i < count; i++) keys[i] = batch->keys[i].parent_key;
-    catalog_guard(batch->session, batch->reference.parent);
+    uint32_t table;
+    if (!table_attach(batch->session, batch->reference.parent, &table, err)) return false;
     enum data_lock lock = batch->kind == NOTE_CHILD_ADDED ? DATA_KEY_SHARE : DATA_EXCLUSIVE;
     if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
     if (!storage_get(batch->session, keys, count, lock, DATA_LATEST, found, err)) return false;
@@ -274,6 +275,7 @@ static const struct index *child_index(const struct reference *reference, size_t
                 break;
             }
         }
+        if (placement_leading_keys(reference->child, index) > matched) continue;
         if (matched == reference->count && index->valid && index->predicate_sql == NULL) return index;
     }
     return NULL;

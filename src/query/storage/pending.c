@@ -96,13 +96,13 @@ static bool check_batch(struct sql_session *session, struct pending **batch, siz
 }
 
 /* A statement that commits when it ends leaves this to the commit, which saves a round trip. */
-static bool check_uniqueness(struct sql_session *session, struct sql_error *err)
+static bool check_uniqueness(struct sql_session *session, const struct placed_storage *placed, struct sql_error *err)
 {
     struct pending *batch[CHECK_BATCH_KEYS];
     size_t count = 0;
     for (size_t i = 0; i < BUF_COUNT(session->storage.pending, pending_pointer); i++) {
         struct pending *pending = BUF_ITEMS(session->storage.pending, pending_pointer)[i];
-        if (!must_be_absent(pending)) continue;
+        if (!must_be_absent(pending) || placed_storage_of(session, pending->key) != placed) continue;
         if (pending->seen.p != NULL) return storage_report_duplicate(session, pending->key, err);
         if (pending->locked || session->run.alone) continue;
         batch[count++] = pending;
@@ -117,16 +117,20 @@ bool pending_flush(struct sql_session *session, struct sql_error *err)
 {
     struct storage_session *storage = &session->storage;
     if (storage->pending.n == 0) return true;
-    if (!check_uniqueness(session, err)) return false;
+    for (size_t i = 0; i < BUF_COUNT(storage->placed, struct placed_storage); i++)
+        if (!check_uniqueness(session, BUF_ITEMS(storage->placed, struct placed_storage) + i, err)) return false;
+    if (!check_uniqueness(session, NULL, err)) return false;
     struct data_session *data = session->data;
-    uint32_t table = session->database->table;
     enum status st = ST_OK;
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(storage->pending, pending_pointer); i++) {
         const struct pending *pending = BUF_ITEMS(storage->pending, pending_pointer)[i];
+        const struct placed_storage *placed = placed_storage_of(session, pending->key);
+        uint32_t table = placed != NULL ? placed->table : session->database->table;
+        struct bytes key = placed != NULL ? placed_key_to_stored(&storage->arena, pending->key) : pending->key;
         if (must_be_absent(pending) && !pending->locked)
-            st = data_insert(data, table, pending->key, pending->value, &session->data_error);
-        else if (pending->adds) st = data_put(data, table, pending->key, pending->value, &session->data_error);
-        else if (pending->removes) st = data_delete(data, table, pending->key, &session->data_error);
+            st = data_insert(data, table, key, pending->value, &session->data_error);
+        else if (pending->adds) st = data_put(data, table, key, pending->value, &session->data_error);
+        else if (pending->removes) st = data_delete(data, table, key, &session->data_error);
         if (st == ST_OK && i % 1024 == 1023) st = data_yield(data, &session->data_error);
     }
     pending_clear(storage);
@@ -156,6 +160,7 @@ void storage_end_transaction(struct sql_session *session, bool committed)
     storage_discard_statement(session);
     buf_deinit(&session->storage.deferred);
     buf_deinit(&session->storage.timings);
+    buf_deinit(&session->storage.placed);
     statistics_end_transaction(session, committed);
 }
 
@@ -168,4 +173,5 @@ void storage_session_deinit(struct storage_session *storage)
     buf_deinit(&storage->deferred);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->counts);
+    buf_deinit(&storage->placed);
 }

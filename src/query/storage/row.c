@@ -87,6 +87,8 @@ void index_put_keys(const struct relation *table, const struct index *index, con
                     struct buf *out)
 {
     buf_put_be32(out, index_storage(table, index));
+    if (count != 0 && index->primary && table->placement.kind == PLACED_BY_HASH)
+        placed_put_hash(table, index, keys, out);
     for (size_t i = 0; i < count; i++)
         value_encode_key(index->keys[i].type, keys[i], index_key_flags(&index->keys[i]), out);
 }
@@ -190,6 +192,7 @@ static void describe_duplicate(struct sql_session *session, const struct relatio
 {
     struct sql_context context = session_context(session, &session->arena, err);
     struct reader in = reader_of(key_without_prefix(key));
+    if (index->primary && table->placement.kind == PLACED_BY_HASH) reader_bytes(&in, 2);
     struct buf names = {0}, values = {0};
     bool ok = true;
     for (size_t i = 0; ok && i < index->key_count; i++) {
@@ -207,6 +210,15 @@ static void describe_duplicate(struct sql_session *session, const struct relatio
                          (const char *)values.p);
     buf_deinit(&names);
     buf_deinit(&values);
+}
+
+bool storage_report_stored_duplicate(struct sql_session *session, struct bytes key, struct sql_error *err)
+{
+    const struct placed_storage *placed = BUF_ITEMS(session->storage.placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(session->storage.placed, struct placed_storage); i++)
+        if (placed_key_belongs(key, placed[i].storage_id))
+            return storage_report_duplicate(session, placed_key_from_stored(&session->arena, key), err);
+    return storage_report_duplicate(session, key, err);
 }
 
 bool storage_report_duplicate(struct sql_session *session, struct bytes key, struct sql_error *err)

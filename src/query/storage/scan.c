@@ -20,6 +20,8 @@ struct table_scan {
     const struct relation *relation;
     bool through_index; /* the spans hold index entries, not rows */
     bool will_lock;
+    bool placed;    /* the spans hold the stored keys of a placed table */
+    uint32_t table; /* that has the spans; 0 until the first read */
     const bool *wanted;
     unsigned flags;
     size_t rows_hint;
@@ -39,8 +41,13 @@ struct table_scan {
 bool storage_get(struct sql_session *session, const struct bytes *keys, size_t count, enum data_lock lock,
                  unsigned flags, struct data_value *out, struct sql_error *err)
 {
-    enum status st = data_get(session->data, session->database->table, keys, count, lock, flags, out,
-                              &session->data_error);
+    const struct placed_storage *placed = count > 0 ? placed_storage_of(session, keys[0]) : NULL;
+    struct arena arena = {0};
+    struct bytes *stored = placed != NULL ? arena_alloc(&arena, count * sizeof *stored) : NULL;
+    for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
+    enum status st = data_get(session->data, placed != NULL ? placed->table : session->database->table,
+                              placed != NULL ? stored : keys, count, lock, flags, out, &session->data_error);
+    arena_deinit(&arena);
     if (st == ST_OK && count > 0) session->transaction.schema_checked = true;
     return session_data_ok(session, st, err);
 }
@@ -63,7 +70,8 @@ static struct span span_of(struct table_scan *scan, const struct index *index, c
 {
     struct arena *arena = &scan->arena;
     buf_clear(key);
-    index_put_keys(scan->relation, index, range->equal, range->equal_count, key);
+    index_put_keys(scan->relation, index, range->equal, index != NULL ? range->equal_count : 0, key);
+    if (index == NULL && range->equal_count != 0) placed_put_hash(scan->relation, NULL, range->equal, key);
     if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
         return (struct span){.range.lo = arena_bytes(arena, buf_view(key)), .single = true};
     if (index == NULL || (range->low == NULL && range->high == NULL))
@@ -85,6 +93,27 @@ static struct span span_of(struct table_scan *scan, const struct index *index, c
     return span;
 }
 
+static void add_span(struct table_scan *scan, struct span span)
+{
+    if (!span.single && span.range.hi.n != 0 && bytes_compare(span.range.lo, span.range.hi) >= 0) return;
+    scan->spans = arena_grow(&scan->arena, scan->spans, scan->span_count, sizeof span);
+    scan->spans[scan->span_count++] = span;
+}
+
+static void add_share_of_span(struct table_scan *scan, struct span span, const struct table_share *share)
+{
+    struct bytes key = span.single && scan->placed ? placed_key_to_stored(&scan->arena, span.range.lo) : span.range.lo;
+    for (const struct data_range *own = share->ranges; own < share->ranges + share->count; own++) {
+        bool from_own = bytes_compare(own->lo, key) > 0;
+        if (own->hi.n != 0 && bytes_compare(own->hi, key) <= 0) continue;
+        struct span part = span;
+        if (from_own) part.range.lo = arena_bytes(&scan->arena, own->lo);
+        if (own->hi.n != 0 && (span.range.hi.n == 0 || bytes_compare(own->hi, span.range.hi) < 0))
+            part.range.hi = arena_bytes(&scan->arena, own->hi);
+        if (!span.single || !from_own) add_span(scan, part);
+    }
+}
+
 struct table_scan *scan_open(struct sql_session *session, const struct table_scan_options *options, unsigned flags)
 {
     const struct relation *relation = options->relation;
@@ -101,12 +130,20 @@ struct table_scan *scan_open(struct sql_session *session, const struct table_sca
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
 
     static const struct table_range whole = {0};
-    size_t count = options->index != NULL ? options->range_count : 0;
+    bool by_hash = relation->placement.kind == PLACED_BY_HASH && relation_primary(relation) == NULL;
+    size_t count = options->index != NULL || by_hash ? options->range_count : 0;
     struct buf key = {0};
-    scan->spans = arena_alloc(&scan->arena, (count + 1) * sizeof *scan->spans);
+    scan->placed = relation->placement.kind != PLACED_IN_DATABASE && !scan->through_index;
+    if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
     for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
         struct span span = span_of(scan, options->index, count > 0 ? &options->ranges[i] : &whole, &key);
-        if (span.single || bytes_compare(span.range.lo, span.range.hi) < 0) scan->spans[scan->span_count++] = span;
+        if (!span.single && bytes_compare(span.range.lo, span.range.hi) >= 0) continue;
+        if (!span.single && scan->placed)
+            span.range = count == 0 ? (struct data_range){BYTES_LIT(""), BYTES_LIT("")}
+                                    : (struct data_range){key_without_prefix(span.range.lo),
+                                                          key_without_prefix(span.range.hi)};
+        if (options->share != NULL) add_share_of_span(scan, span, options->share);
+        else add_span(scan, span);
     }
     buf_deinit(&key);
     return scan;
@@ -175,7 +212,7 @@ static bool fetch(struct table_scan *scan, struct entries *entries, bool lock, u
     struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
     for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
     if (!storage_get(scan->session, keys, entries->count, lock ? DATA_UPDATE : DATA_NO_LOCK,
-                     flags & ~(unsigned)DATA_REVERSE, found, err))
+                     flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found, err))
         return false;
     size_t kept = 0;
     for (size_t i = 0; i < entries->count; i++) {
@@ -202,10 +239,11 @@ static bool next_single_keys(struct table_scan *scan, struct entries *out, struc
 static bool next_entries(struct table_scan *scan, struct entries *out, struct sql_error *err)
 {
     struct sql_session *session = scan->session;
+    if (scan->table == 0 && !table_attach(session, scan->relation, &scan->table, err)) return false;
     if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
     if (scan->cursor == NULL)
-        scan->cursor = data_scan(session->data, session->database->table, scan->spans[scan->next_span].range,
-                                 scan->flags, scan->rows_hint);
+        scan->cursor = data_scan(session->data, scan->placed ? scan->table : session->database->table,
+                                 scan->spans[scan->next_span].range, scan->flags, scan->rows_hint);
     if (scan->page_left == 0) {
         if (!session_data_ok(session, data_next(scan->cursor, &scan->page, &scan->page_left, &session->data_error),
                              err))
@@ -223,6 +261,12 @@ static bool next_entries(struct table_scan *scan, struct entries *out, struct sq
     out->items = arena_copy(&scan->batch_arena, scan->page, count * sizeof *out->items);
     scan->page += count;
     scan->page_left -= count;
+    if (!scan->placed) return true;
+    out->count = 0;
+    for (const struct data_row *row = out->items; row < out->items + count; row++)
+        if (placed_key_belongs(row->key, scan->relation->storage_id))
+            out->items[out->count++] = (struct data_row){placed_key_from_stored(&scan->batch_arena, row->key),
+                                                         row->value, row->version};
     return true;
 }
 
@@ -275,6 +319,8 @@ bool table_lock_rows(struct sql_session *session, const struct relation *relatio
     static const enum data_lock locks[] = {
         [ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE, [ROW_LOCK_SHARE] = DATA_SHARE, [ROW_LOCK_UPDATE] = DATA_UPDATE};
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
+    uint32_t table;
+    if (relation->placement.kind != PLACED_IN_DATABASE && !table_attach(session, relation, &table, err)) return false;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
     size_t *positions = arena_alloc(arena, count * sizeof *positions);
     size_t asked = 0;

@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "base/mem.h"
+#include "query/catalog/placement.h"
 #include "query/storage/storage_internal.h"
 
 enum { SAMPLE_ROWS = 512, SKETCH_BITS = 9, SKETCH_REGISTERS = 1 << SKETCH_BITS, CACHED_TABLES_MAX = 10000 };
@@ -55,22 +56,26 @@ static double sketch_distinct(const struct sketch *sketch)
 }
 
 /* Counts the table, or its first rows_max rows (0: all), into the stored form. */
-static enum status count_table(struct data_session *data, uint32_t database_table, const struct relation *table,
-                               size_t rows_max, struct buf *out, struct error *err)
+static enum status count_table(struct data_session *data, const struct sql_database *database,
+                               const struct relation *table, size_t rows_max, struct buf *out, struct error *err)
 {
+    bool placed = table->placement.kind != PLACED_IN_DATABASE;
+    uint32_t rows_table = database->table;
+    enum status st = placed ? placement_find(data, database, table->oid, &rows_table, err) : ST_OK;
+    if (st != ST_OK) return st;
     struct sketch *sketches = mem_zalloc((table->column_count + 1) * sizeof *sketches);
     struct catalog_key key;
-    struct data_cursor *cursor = data_scan(data, database_table, catalog_range(&key, table->storage_id), DATA_LATEST,
-                                           rows_max);
+    struct data_cursor *cursor = data_scan(data, rows_table, catalog_rows_range(&key, table), DATA_LATEST, rows_max);
     struct arena scratch = {0};
     struct sql_error corrupt;
     uint64_t total = 0;
-    enum status st = ST_OK;
     for (size_t count = 1; st == ST_OK && count > 0 && (rows_max == 0 || total < rows_max); arena_reset(&scratch)) {
         const struct data_row *rows;
         st = data_next(cursor, &rows, &count, err);
-        for (size_t i = 0; st == ST_OK && i < count; i++, total++) {
+        for (size_t i = 0; st == ST_OK && i < count; i++) {
             struct value *values;
+            if (placed && !placed_key_belongs(rows[i].key, table->storage_id)) continue;
+            total++;
             if (!row_decode(table, rows[i].value, NULL, &scratch, &values, &corrupt))
                 st = error_set(err, ST_CORRUPT, "%s", corrupt.message);
             for (size_t c = 0; st == ST_OK && c < table->column_count; c++)
@@ -138,7 +143,7 @@ static enum status analyze(struct data_session *data, struct sql_database *datab
     struct buf stored = {0};
     struct catalog_key key;
     estimate_of(database, table->storage_id)->changed = 0;
-    enum status st = count_table(data, database->table, table, 0, &stored, err);
+    enum status st = count_table(data, database, table, 0, &stored, err);
     if (st == ST_OK)
         st = data_put(data, database->table, catalog_key(&key, PREFIX_STATISTICS, table->storage_id), buf_view(&stored),
                       err);
@@ -194,7 +199,7 @@ static void load(struct sql_session *session, const struct relation *table)
         return;
     }
     struct buf sample = {0};
-    if (count_table(session->side, database->table, table, SAMPLE_ROWS, &sample, &session->data_error) == ST_OK) {
+    if (count_table(session->side, database, table, SAMPLE_ROWS, &sample, &session->data_error) == ST_OK) {
         struct reader in = reader_of(buf_view(&sample));
         double known_rows = estimate_of(database, table->storage_id)->rows;
         remember(database, table->storage_id, buf_view(&sample));

@@ -23,7 +23,15 @@ struct storage_session {
     struct buf checks, deferred;
     struct buf timings; /* SET CONSTRAINTS */
     struct buf counts;  /* rows changed in each table, for the statistics */
+    struct buf placed;  /* of struct placed_storage: the placed tables that the transaction has used */
 };
+
+/* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */
+bool table_attach(struct sql_session *session, const struct relation *relation, uint32_t *out_table,
+                  struct sql_error *err);
+/* Takes the transaction's snapshot, if it has none, over the database's table and those of these objects. */
+bool storage_snapshot(struct sql_session *session, const struct relation *const *objects, size_t count,
+                      struct sql_error *err);
 
 /* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
 bool storage_finish_statement(struct sql_session *session, struct sql_error *err);
@@ -34,7 +42,8 @@ bool storage_set_timing(struct sql_session *session, uint32_t constraint_oid, bo
 bool storage_has_deferred(struct sql_session *session, uint32_t table_oid);
 void storage_end_transaction(struct sql_session *session, bool committed);
 void storage_session_deinit(struct storage_session *storage);
-/* After ST_EXISTS from the data API: reports the unique index that the key belongs to. Returns false. */
+/* Both report the unique index that a key belongs to, and return false. The first is for ST_EXISTS from the data API. */
+bool storage_report_stored_duplicate(struct sql_session *session, struct bytes key, struct sql_error *err);
 bool storage_report_duplicate(struct sql_session *session, struct bytes key, struct sql_error *err);
 
 /* ---- for DDL. These read the newest rows, and the commit fails if others have changed them since. ---- */

@@ -64,10 +64,28 @@ bool row_check(struct sql_session *session, const struct relation *table, const 
 bool blame_constraint(struct sql_session *session, const struct relation *table, const char *constraint,
                       struct sql_error *err);
 
+/* ---- placed.c ---- */
+
+struct placed_storage {
+    uint32_t storage_id, table;
+};
+/* NULL if the key lies in the database's table. */
+const struct placed_storage *placed_storage_of(const struct sql_session *session, struct bytes key);
+struct bytes placed_key_to_stored(struct arena *arena, struct bytes key);
+struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored);
+static inline bool placed_key_belongs(struct bytes stored, uint32_t storage_id)
+{
+    return stored.n > PREFIX_BYTES && get_be32(stored.p + stored.n - PREFIX_BYTES) == storage_id;
+}
+/* `values` are the leading keys of `primary`; if that is NULL, the partition key. */
+void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+                     struct buf *out);
+
 /* ---- scan.c ---- */
 
 /* table_scan_open, with data_read_flags of the caller's. */
 struct table_scan *scan_open(struct sql_session *session, const struct table_scan_options *options, unsigned flags);
+/* The keys must lie in one Cairn table. */
 bool storage_get(struct sql_session *session, const struct bytes *keys, size_t count, enum data_lock lock,
                  unsigned flags, struct data_value *out, struct sql_error *err);
 

@@ -17,6 +17,16 @@ struct table_row {
 
 /* ---- reading ---- */
 
+/* The rows of a hashed table are in no order across partition keys, so a range of its primary key must fix so many leading
+ * keys. 0 for any other index. */
+size_t placement_leading_keys(const struct relation *table, const struct index *index);
+
+/* The stored keys that one worker of a distributed query reads, in rising order. */
+struct table_share {
+    const struct data_range *ranges;
+    size_t count;
+};
+
 /* The entries of an index whose first equal_count keys equal `equal` (a NULL there matches NULL), and whose next key
  * lies between the bounds. Bounds are by value (low <= high) for a descending key too; if one is given, NULLs do not
  * match. Each value has exactly the type of its index key. */
@@ -31,10 +41,11 @@ struct table_scan_options {
     const struct relation *relation;  /* a table, a sequence or a virtual relation */
     const struct index *index;        /* NULL: all rows, in the order of the primary key if there is one */
     const struct table_range *ranges; /* read in this order; whole unique keys are fetched in one round trip */
-    size_t range_count;               /* 0: the whole index */
-    bool backward;                    /* within each range */
-    const bool *wanted;               /* for each column; the others come as NULL. NULL: all */
-    uint64_t rows_hint;               /* how many rows the caller expects to take (LIMIT); 0: all */
+    size_t range_count; /* 0: the whole index. Without an index, a range gives a hashed table's partition key */
+    const struct table_share *share; /* NULL: all keys */
+    bool backward;                   /* within each range */
+    const bool *wanted;              /* for each column; the others come as NULL. NULL: all */
+    uint64_t rows_hint;              /* how many rows the caller expects to take (LIMIT); 0: all */
     /* The caller will lock or change every row that it gets (UPDATE … WHERE id = 1). A scan of whole primary keys then
      * locks as it reads and returns the newest rows, so that table_lock_row costs no round trip. */
     bool will_lock;

@@ -22,7 +22,8 @@ bool table_writer_open(struct sql_session *session, const struct relation *relat
     const struct table_expressions *expressions;
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
     if (!table_expressions(session, relation, &expressions, err)) return false;
-    catalog_guard(session, relation);
+    uint32_t rows_table;
+    if (!table_attach(session, relation, &rows_table, err)) return false;
     struct table_writer *writer = mem_zalloc(sizeof *writer);
     *writer = (struct table_writer){.session = session, .table = relation, .expressions = expressions};
     writer->foreign_keys = relation->child_count > 0;
@@ -84,12 +85,16 @@ static bool make_row_key(struct table_writer *writer, const struct table_row *ol
         return index_entry(writer->session, writer->table, primary, values, (struct bytes){0}, &writer->scratch,
                            &writer->row_key, &kind, err);
     buf_clear(&writer->row_key);
-    if (old != NULL) {
-        buf_put_bytes(&writer->row_key, old->key);
-    } else {
-        buf_put_be32(&writer->row_key, writer->table->storage_id);
-        put_hidden_key(writer->session->engine, &writer->row_key);
+    const struct relation *table = writer->table;
+    buf_put_be32(&writer->row_key, table->storage_id);
+    if (table->placement.kind == PLACED_BY_HASH) {
+        struct value key[INDEX_KEYS_MAX];
+        for (size_t i = 0; i < table->placement.key_count; i++)
+            key[i] = values[relation_column_by_number(table, table->placement.key_numbers[i])];
+        placed_put_hash(table, NULL, key, &writer->row_key);
     }
+    if (old == NULL) put_hidden_key(writer->session->engine, &writer->row_key);
+    else buf_put(&writer->row_key, old->key.p + writer->row_key.n, old->key.n - writer->row_key.n);
     return true;
 }
 

@@ -31,10 +31,18 @@ bool cluster_nodes_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+/* The internal tables too. */
+static const struct catalog_table *each_table(struct system_scan *scan, size_t *at)
+{
+    const struct catalog *catalog = gate_catalog(gate_of(scan));
+    while (*at < catalog->table_count && !catalog_table_is_own(&catalog->tables[*at])) ++*at;
+    return *at < catalog->table_count ? &catalog->tables[(*at)++] : NULL;
+}
+
 bool cluster_tables_rows(struct system_scan *scan)
 {
     const struct catalog_table *table;
-    for (size_t at = 0; (table = gate_each_table(gate_of(scan), &at)) != NULL;) {
+    for (size_t at = 0; (table = each_table(scan, &at)) != NULL;) {
         row_begin(scan);
         row_int(scan, "id", table->id);
         row_text(scan, "name", table->is.name);
@@ -76,7 +84,7 @@ bool cluster_partitions_rows(struct system_scan *scan)
     const struct catalog *catalog = gate_catalog(gate_of(scan));
     struct catalog_partition *partition = ARENA_NEW(scan->context.arena, struct catalog_partition);
     const struct catalog_table *table;
-    for (size_t next = 0; (table = gate_each_table(gate_of(scan), &next)) != NULL;)
+    for (size_t next = 0; (table = each_table(scan, &next)) != NULL;)
         for (struct catalog_at at = {0}; catalog_each_of(catalog, table->rows, &at, partition);)
             add_partition(scan, table, partition);
     return !scan->failed;

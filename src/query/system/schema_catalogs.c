@@ -81,6 +81,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", map_get(&with_foreign_keys, object->oid) != NULL);
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
+        row_placement_options(scan, object);
         row_end(scan);
         for (size_t i = 0; i < object->index_count; i++) {
             const struct index *index = &object->indexes[i];

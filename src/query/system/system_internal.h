@@ -91,6 +91,8 @@ const char *foreign_action_name(enum foreign_action action);
 const char *object_comment(const struct relation *object);
 const char *cluster_table_name(struct system_scan *scan, uint32_t id); /* borrowed; NULL if there is none */
 
+void row_placement_options(struct system_scan *scan, const struct relation *table); /* sets reloptions */
+
 /* cairn.entries (entries.c) */
 bool entries_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column entry_columns[];
@@ -127,7 +129,7 @@ extern const struct function_column document_columns[];
     X(12051, routines) X(12052, triggers)
 #define CLUSTER_VIEWS(X) \
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
-    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters)
+    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12120, placements)
 /* clang-format on */
 
 #define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);

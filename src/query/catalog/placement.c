@@ -1,0 +1,157 @@
+/* placement.c - the Cairn tables of SQL tables that ask for their own partitioning or replicas.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/placement.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "query/session/session_internal.h"
+
+/* A row's key ends with its storage id, which is never 0. */
+#define MARKER_KEY BYTES_LIT("\0\0\0\0")
+
+struct table_name {
+    char text[32];
+};
+
+static const char *table_name(struct table_name *name, const struct sql_database *database, uint32_t relation_oid)
+{
+    snprintf(name->text, sizeof name->text, "sql.%u.%u", database->oid, relation_oid);
+    return name->text;
+}
+
+struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], uint32_t relation_oid, bool whole_table)
+{
+    put_be32(out, relation_oid);
+    out[4] = whole_table;
+    return bytes_of(out, PLACEMENT_GARBAGE_BYTES);
+}
+
+/* The table is recorded as garbage before it exists, and only the creator's commit takes that back. */
+bool placement_create(struct sql_session *session, const struct relation *relation, struct bytes borders,
+                      struct sql_error *err)
+{
+    const struct placement *placement = &relation->placement;
+    const struct sql_database *database = session->database;
+    struct error *cause = &session->data_error;
+    struct catalog_key key;
+    struct bytes garbage_key = catalog_key(&key, PREFIX_GARBAGE, relation->oid);
+    uint8_t garbage[PLACEMENT_GARBAGE_BYTES];
+    struct data_value recorded = {0};
+    enum status st = data_put(session->side, database->table, garbage_key,
+                              placement_garbage(garbage, relation->oid, true), cause);
+    if (st == ST_OK)
+        st = data_get(session->data, database->table, &garbage_key, 1, DATA_EXCLUSIVE, DATA_LATEST, &recorded, cause);
+    if (st == ST_OK && (!recorded.found || recorded.value.n != sizeof garbage)) st = ST_CONFLICT; /* being collected */
+    if (st == ST_OK) st = data_delete(session->data, database->table, garbage_key, cause);
+    struct table_name name, base;
+    bool colocated = placement->group_oid != relation->oid;
+    struct data_layout layout = {.borders = borders,
+                                 .replicas = colocated ? 0 : placement->replicas,
+                                 .colocate_with = colocated ? table_name(&base, database, placement->group_oid) : NULL};
+    if (st == ST_OK)
+        st = data_internal_table_create(session->side, table_name(&name, database, relation->oid), &layout, cause);
+    return session_data_ok(session, st, err);
+}
+
+enum status placement_find(struct data_session *data, const struct sql_database *database, uint32_t relation_oid,
+                           uint32_t *out, struct error *err)
+{
+    struct table_name name;
+    return data_internal_table_open(data, table_name(&name, database, relation_oid), out, err);
+}
+
+bool placement_table(struct sql_session *session, const struct relation *relation, uint32_t *out, struct sql_error *err)
+{
+    *out = relation->placement.kind == PLACED_IN_DATABASE ? session->database->table : relation->cache->table;
+    if (*out != 0) return true;
+    enum status st = placement_find(session->side, session->database, relation->oid, out, &session->data_error);
+    if (st == ST_OK) relation->cache->table = *out;
+    return st == ST_NOT_FOUND ? session_stale(session, err) : session_data_ok(session, st, err);
+}
+
+static struct bytes marker_value(uint8_t out[8], struct bytes stored)
+{
+    put_be64(out, hash64(stored, 0));
+    return bytes_of(out, 8);
+}
+
+static bool read_marker(struct sql_session *session, const struct relation *relation, uint32_t table,
+                        struct sql_error *err)
+{
+    struct bytes key = MARKER_KEY;
+    struct data_value marker;
+    data_see(session->side, relation->version);
+    enum status st = data_get(session->side, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &marker, &session->data_error);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? session_stale(session, err) : session_data_ok(session, st, err);
+    struct buf stored = {0};
+    uint8_t expected[8];
+    object_encode(relation, &stored);
+    bool current = marker.found && bytes_equal(marker.value, marker_value(expected, buf_view(&stored)));
+    buf_deinit(&stored);
+    if (!current) return session_stale(session, err);
+    relation->cache->marker_version = marker.version;
+    relation->cache->marker_read_at = marker.read_at;
+    return true;
+}
+
+bool placement_guard(struct sql_session *session, const struct relation *relation, struct sql_error *err)
+{
+    uint32_t table;
+    if (relation->version == DATA_OWN_VERSION || !txn_active(session->data)) return true;
+    if (!placement_table(session, relation, &table, err)) return false;
+    const struct relation_cache *cache = relation->cache;
+    if (cache->marker_version == 0 && !read_marker(session, relation, table, err)) return false;
+    data_guard(session->data, table, MARKER_KEY, cache->marker_version, cache->marker_read_at);
+    return true;
+}
+
+bool placement_mark(struct sql_session *session, const struct relation *relation, struct bytes stored,
+                    struct sql_error *err)
+{
+    uint32_t table;
+    uint8_t value[8];
+    if (!placement_table(session, relation, &table, err)) return false;
+    txn_changes_guarded(session->data, table);
+    return session_data_ok(
+        session, data_put(session->data, table, MARKER_KEY, marker_value(value, stored), &session->data_error), err);
+}
+
+/* ---- garbage ---- */
+
+struct claim {
+    uint32_t table;
+    struct bytes key;
+    uint8_t record[PLACEMENT_GARBAGE_BYTES + 1];
+};
+
+/* Lengthens the record, so that a creator who has lost its lock on it can no longer commit. */
+static enum status claim_record(struct data_session *data, void *ctx, struct error *err)
+{
+    struct claim *claim = ctx;
+    struct data_value stored;
+    enum status st = data_get(data, claim->table, &claim->key, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_SKIP_LOCKED,
+                              &stored, err);
+    if (st != ST_OK) return st;
+    if (stored.skipped || !stored.found || stored.value.n < PLACEMENT_GARBAGE_BYTES) return ST_BUSY;
+    memcpy(claim->record, stored.value.p, PLACEMENT_GARBAGE_BYTES);
+    return data_put(data, claim->table, claim->key, bytes_of(claim->record, sizeof claim->record), err);
+}
+
+enum status placement_collect(struct data_session *data, const struct sql_database *database, uint32_t storage_id,
+                              struct error *err)
+{
+    struct catalog_key key;
+    struct claim claim = {database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id)};
+    enum status st = txn_run(data, TXN_READ_COMMITTED, claim_record, &claim, err);
+    if (st != ST_OK) return st;
+    uint32_t relation_oid = get_be32(claim.record), table;
+    bool whole_table = claim.record[4] != 0;
+    struct table_name name;
+    if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, relation_oid), err);
+    if (whole_table && st != ST_DENIED) return st == ST_NOT_FOUND ? ST_OK : st;
+    /* A table that others are colocated with stays, empty, until they are gone. */
+    st = placement_find(data, database, relation_oid, &table, err);
+    if (st == ST_OK) st = data_delete_ending_with(data, table, bytes_of(key.bytes + 4, 4), err);
+    return st == ST_NOT_FOUND ? ST_OK : st == ST_OK && whole_table ? ST_BUSY : st;
+}

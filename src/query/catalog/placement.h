@@ -1,0 +1,37 @@
+/* placement.h - SQL tables that keep their rows in a Cairn table of their own.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   creates, finds and collects those Cairn tables. Secondary indexes stay in the database's table.
+ * Guards:    each has a marker key, which every change of the definition rewrites. Statements guard the marker instead
+ *            of the definition, so a write commits without visiting the database's table.
+ * Threading: calls block the session's fiber. */
+#ifndef CAIRN_QUERY_CATALOG_PLACEMENT_H
+#define CAIRN_QUERY_CATALOG_PLACEMENT_H
+
+#include "data/data.h"
+#include "query/catalog/schema.h"
+
+struct sql_database;
+
+/* For a table that the transaction creates. If that does not commit, the Cairn table is collected. */
+bool placement_create(struct sql_session *session, const struct relation *relation, struct bytes borders,
+                      struct sql_error *err);
+/* The Cairn table that holds the rows of any SQL table. */
+bool placement_table(struct sql_session *session, const struct relation *relation, uint32_t *out,
+                     struct sql_error *err);
+enum status placement_find(struct data_session *data, const struct sql_database *database, uint32_t relation_oid,
+                           uint32_t *out, struct error *err);
+/* What catalog_guard is for other tables. */
+bool placement_guard(struct sql_session *session, const struct relation *relation, struct sql_error *err);
+/* The transaction stores this definition; or drops the table, if `stored` is empty. */
+bool placement_mark(struct sql_session *session, const struct relation *relation, struct bytes stored,
+                    struct sql_error *err);
+
+/* The value of a PREFIX_GARBAGE row for the rows of a placed table. */
+enum { PLACEMENT_GARBAGE_BYTES = 5 };
+struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], uint32_t relation_oid, bool whole_table);
+/* Deletes what such a row names. ST_BUSY if it has to stay for now. */
+enum status placement_collect(struct data_session *data, const struct sql_database *database, uint32_t storage_id,
+                              struct error *err);
+
+#endif

@@ -1,0 +1,171 @@
+/* distribute_internal.h - the messages and the state of distributed queries. README.md explains the protocol.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_DISTRIBUTE_DISTRIBUTE_INTERNAL_H
+#define CAIRN_QUERY_DISTRIBUTE_DISTRIBUTE_INTERNAL_H
+
+#include "base/map.h"
+#include "data/data.h"
+#include "query/distribute/plan_bytes.h"
+#include "query/distribute/service.h"
+#include "query/distribute/task.h"
+#include "query/exec/spill.h"
+
+#define WORKERS_MAX       64
+#define SHARE_OF_DATABASE 1 /* the id of the share of the database's table; any other is a colocation group's oid */
+#define NO_EXCHANGE       UINT32_MAX
+#define ALIVE_NS          (2 * NS_PER_S)
+
+/* ---- service.c: messages ---- */
+
+enum message_kind {
+    /* From the gather to a worker. The first three are repeated until MESSAGE_DONE comes back. */
+    MESSAGE_HELLO,  /* answer: plan_bytes_version u64, shards u16 */
+    MESSAGE_START,  /* see task.c */
+    MESSAGE_REPORT, /* answer: notices lp, and for each operator struct operator_counts as varints */
+    MESSAGE_ALIVE,
+    MESSAGE_STOP,
+    /* From the consumer of an exchange to a producer. */
+    MESSAGE_PULL,    /* asks for frame `sequence`, and so acknowledges the one before */
+    MESSAGE_STARVED, /* the same, repeated by a consumer that can't go on without it */
+    MESSAGE_CLOSE,
+    /* Answers. They repeat the header of the request. */
+    MESSAGE_DONE,
+    MESSAGE_ROWS,
+    MESSAGE_LAST_ROWS,
+    MESSAGE_BUSY,
+    MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp */
+    MESSAGE_KINDS
+};
+
+struct worker_address {
+    uint64_t node_id;
+    uint16_t shard;
+};
+
+struct message {
+    enum message_kind kind;
+    uint64_t query_id;
+    uint32_t exchange; /* its plan.number, or NO_EXCHANGE */
+    uint16_t consumer, producer;
+    uint32_t sequence;
+    struct bytes body;
+    struct worker_address peer; /* where it goes, or where it came from */
+};
+
+/* Gets the answers for one exchange of one query. */
+struct listener {
+    uint64_t query_id;
+    uint32_t exchange;
+    void (*receive)(struct listener *listener, const struct message *message);
+};
+
+struct query_service {
+    struct sql_engine *engine;
+    struct data *data;
+    struct mesh *mesh;
+    uint16_t shard_count;
+    uint64_t version; /* plan_bytes_version */
+    struct map tasks, listeners;
+};
+
+uint64_t service_clock_ns(const struct query_service *service);
+uint64_t service_node_id(const struct query_service *service);
+bool service_node_is_up(const struct query_service *service, uint64_t node_id);
+void service_send(struct query_service *service, const struct message *message); /* it may be lost */
+void service_answer(struct query_service *service, const struct message *request, enum message_kind kind,
+                    struct bytes body);
+void service_answer_failure(struct query_service *service, const struct message *request,
+                            const struct sql_error *error);
+void service_listen(struct query_service *service, struct listener *listener);
+void service_stop_listening(struct query_service *service, const struct listener *listener);
+/* Fills the error from a MESSAGE_FAILED. */
+void failure_of(const struct message *message, struct sql_error *out);
+bool fail_node_lost(uint64_t node_id, struct sql_error *err);
+
+/* ---- assignment.c: which workers there are, and what each reads ---- */
+
+/* A piece is a range of a Cairn table's keys, up to the next piece; or a split of a source. */
+struct piece {
+    struct bytes bytes; /* the first key, or the split */
+    uint64_t node_id;   /* where it is best read; 0: anywhere */
+    bool needed;        /* the plan may read it */
+    uint16_t worker;
+};
+
+struct share {
+    bool of_source;
+    uint32_t id; /* for a source, its plan.number */
+    struct piece *pieces;
+    size_t piece_count;
+};
+
+struct node_offer {
+    uint64_t node_id;
+    uint16_t shard_count; /* 0: it takes no part */
+};
+
+struct assignment {
+    struct share *shares;
+    size_t share_count;
+    bool has_sources;
+    struct worker_address workers[WORKERS_MAX];
+    size_t worker_count;
+};
+
+uint32_t share_id_of(const struct scan *scan);
+/* Finds the pieces of all shared scans and sources below the gather. */
+bool assignment_list(struct exec_operator *gather, struct arena *arena, struct assignment *out);
+/* The nodes that should be asked to take part: at most WORKERS_MAX. */
+size_t assignment_nodes(const struct assignment *assignment, struct query_service *service, bool all_nodes,
+                        struct node_offer *out);
+void assignment_deal(struct assignment *assignment, const struct node_offer *nodes, size_t node_count, uint64_t seed);
+void assignment_put(const struct assignment *assignment, size_t worker, struct buf *out); /* of splits, only its own */
+bool assignment_get(struct reader *in, struct arena *arena, struct assignment *out);      /* points into the input */
+const struct share *assignment_share(const struct assignment *assignment, bool of_source, uint32_t id);
+
+/* ---- task.c: one worker's part of a query ---- */
+
+struct task {
+    struct query_service *service;
+    uint64_t query_id;
+    size_t references; /* the service's, and one for each fiber */
+    struct buf start;  /* the message, into which the rest points */
+    struct session_setup setup;
+    struct assignment assignment;
+    uint16_t worker;
+    struct shipped_plan shipped;
+    struct outbox **outboxes;       /* by plan.number; NULL but for exchanges */
+    struct operator_counts *counts; /* the same; NULL unless they are wanted */
+    struct buf notices;
+    struct env_timer expiry;
+    bool failed;
+    struct sql_error error;
+};
+
+void task_deliver(struct query_service *service, const struct message *message);
+void task_stop(struct task *task);
+void task_unref(struct task *task);
+
+/* ---- outbox.c: runs the input of an exchange on one worker, and keeps its rows for the consumers ---- */
+
+struct outbox *outbox_new(struct task *task, const struct plan *exchange);
+void outbox_receive(struct outbox *outbox, const struct message *message);
+void outbox_cancel(struct outbox *outbox);
+void outbox_free(struct outbox *outbox);
+
+/* ---- inbox.c: takes the rows of an exchange from all its producers ---- */
+
+struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const struct assignment *assignment,
+                         uint16_t consumer);
+bool inbox_next(struct inbox *inbox, size_t wanted, struct batch *out);
+void inbox_close(struct inbox *inbox); /* NULL is fine */
+
+/* ---- gather.c: the client's side of a query ---- */
+
+/* *out is NULL if the operators below are to run in this session. */
+bool gather_start(struct exec_operator *op, struct gather **out);
+struct inbox *gather_open_inbox(struct gather *gather);
+bool gather_report(struct gather *gather); /* fetches the workers' notices and counts, if there can be any */
+void gather_stop(struct gather *gather);   /* NULL is fine */
+
+#endif

@@ -1,0 +1,338 @@
+/* outbox.c - the producer of an exchange: runs its input in a fiber, and queues frames of rows for each consumer.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The fiber waits while a consumer's queue is full. But that consumer may be waiting for the worker of another one, who
+ * is waiting for us. So while any consumer starves the fiber goes on, and full queues overflow to disk. */
+#include "base/mem.h"
+#include "query/distribute/distribute_internal.h"
+
+#define RESEND_AFTER_NS (300 * NS_PER_MS) /* a frame that was sent later than this is probably on its way */
+#define OVERFLOW_FOR_NS (50 * NS_PER_MS)  /* after a starving consumer was served */
+#define POLL_NS         (200 * NS_PER_MS)
+
+enum { FRAMES_IN_MEMORY = 3, FRAME_BYTES_MIN = 16 << 10, FRAME_BYTES_MAX = 128 << 10 };
+
+struct queued_frame {
+    struct link link;
+    struct buf rows;
+    struct spill_block block; /* if its `bytes` is not 0, the rows are only there */
+    bool last;
+};
+
+struct queue {
+    struct outbox *outbox;
+    struct buf filling;
+    struct list frames;
+    size_t frame_count;
+    uint32_t sequence; /* of the first frame */
+    uint64_t sent_ns;  /* 0: the first frame has not been sent */
+    struct message request;
+    bool asked, starving, loading, closed;
+};
+
+struct outbox {
+    struct task *task;
+    const struct plan *plan;
+    struct queue *queues;
+    size_t queue_count, open_count, frame_bytes;
+    bool started, cancelled;
+    struct sql_session *session; /* while the fiber runs */
+    struct fiber *waiter;
+    uint64_t overflow_until_ns;
+    struct spill_file file;
+};
+
+struct outbox *outbox_new(struct task *task, const struct plan *exchange)
+{
+    struct outbox *outbox = ARENA_NEW(&task->shipped.arena, struct outbox);
+    size_t count = exchange->exchange == EXCHANGE_GATHER ? 1 : task->assignment.worker_count;
+    *outbox = (struct outbox){task,  exchange, ARENA_ARRAY(&task->shipped.arena, struct queue, count),
+                              count, count,    MIN(MAX(4 * FRAME_BYTES_MAX / count, FRAME_BYTES_MIN), FRAME_BYTES_MAX)};
+    for (size_t i = 0; i < count; i++) {
+        outbox->queues[i].outbox = outbox;
+        list_init(&outbox->queues[i].frames);
+    }
+    return outbox;
+}
+
+static void wake(struct outbox *outbox)
+{
+    if (outbox->waiter != NULL) fiber_wake(outbox->waiter);
+}
+
+void outbox_cancel(struct outbox *outbox)
+{
+    outbox->cancelled = true;
+    if (outbox->session != NULL) sql_worker_session_cancel(outbox->session);
+    wake(outbox);
+}
+
+/* ---- queues ---- */
+
+static struct queued_frame *first_frame(struct queue *queue)
+{
+    return queue->frame_count != 0 ? CONTAINER_OF(list_first(&queue->frames), struct queued_frame, link) : NULL;
+}
+
+static void drop_first_frame(struct queue *queue)
+{
+    struct queued_frame *frame = CONTAINER_OF(list_pop_front(&queue->frames), struct queued_frame, link);
+    buf_deinit(&frame->rows);
+    mem_free(frame);
+    queue->frame_count--;
+    queue->sequence++;
+    queue->sent_ns = 0;
+}
+
+static struct queued_frame *add_frame(struct queue *queue)
+{
+    struct queued_frame *frame = mem_zalloc(sizeof *frame);
+    frame->rows = queue->filling;
+    queue->filling = (struct buf){0};
+    list_push_back(&queue->frames, &frame->link);
+    queue->frame_count++;
+    return frame;
+}
+
+void outbox_free(struct outbox *outbox)
+{
+    for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        while (queue->frame_count != 0) drop_first_frame(queue);
+        buf_deinit(&queue->filling);
+    }
+    spill_file_clear(outbox->task->service->data, &outbox->file);
+}
+
+static void send_if_asked(struct queue *queue);
+
+static void fail_task(struct task *task, const struct sql_error *error)
+{
+    if (task->failed) return;
+    task->failed = true;
+    task->error = *error;
+    for (size_t i = 0; i < task->shipped.plan.operator_count; i++) {
+        struct outbox *outbox = task->outboxes[i];
+        for (size_t q = 0; outbox != NULL && q < outbox->queue_count; q++) send_if_asked(&outbox->queues[q]);
+        if (outbox != NULL) outbox_cancel(outbox);
+    }
+}
+
+static void load_first_frame(void *context)
+{
+    struct queue *queue = context;
+    struct task *task = queue->outbox->task;
+    struct queued_frame *frame = first_frame(queue);
+    struct sql_error error;
+    if (!spill_read(task->service->data, &queue->outbox->file, frame->block, &frame->rows, &error))
+        fail_task(task, &error);
+    frame->block.bytes = 0;
+    queue->loading = false;
+    send_if_asked(queue);
+    task_unref(task);
+}
+
+static void send_if_asked(struct queue *queue)
+{
+    struct outbox *outbox = queue->outbox;
+    struct task *task = outbox->task;
+    if (queue->asked && task->failed) service_answer_failure(task->service, &queue->request, &task->error);
+    if (!queue->asked || queue->loading || task->failed || outbox->cancelled) return;
+    if (queue->frame_count == 0 && queue->filling.n >= (queue->starving ? 1 : FRAME_BYTES_MIN)) add_frame(queue);
+    struct queued_frame *frame = first_frame(queue);
+    if (frame == NULL) return;
+    if (frame->block.bytes != 0) {
+        queue->loading = true;
+        task->references++;
+        data_spawn(task->service->data, load_first_frame, queue);
+        return;
+    }
+    service_answer(task->service, &queue->request, frame->last ? MESSAGE_LAST_ROWS : MESSAGE_ROWS,
+                   buf_view(&frame->rows));
+    if (task->counts != NULL && queue->sent_ns == 0 && queue->request.peer.node_id != service_node_id(task->service))
+        task->counts[outbox->plan->number].sent_bytes += frame->rows.n;
+    queue->sent_ns = service_clock_ns(task->service) | 1;
+    if (queue->starving) outbox->overflow_until_ns = queue->sent_ns + OVERFLOW_FOR_NS;
+    queue->asked = queue->starving = false;
+}
+
+/* ---- the fiber ---- */
+
+struct producer {
+    struct outbox *outbox;
+    struct execution execution;
+    struct arena arena, scratch;
+    struct sql_error error;
+    uint8_t *worker_of_hash; /* of a shuffle */
+};
+
+static bool may_overflow(const struct outbox *outbox)
+{
+    for (size_t i = 0; i < outbox->queue_count; i++)
+        if (outbox->queues[i].starving && outbox->queues[i].frame_count == 0) return true;
+    return service_clock_ns(outbox->task->service) < outbox->overflow_until_ns;
+}
+
+/* The frame joins the queue only afterwards, so that it is not sent while it is being written. */
+static bool overflow(struct producer *producer, struct queue *queue)
+{
+    struct task *task = producer->outbox->task;
+    struct buf rows = queue->filling;
+    struct spill_block block;
+    queue->filling = (struct buf){0};
+    bool ok = spill_write(task->service->data, &producer->outbox->file, buf_view(&rows), &block, &producer->error);
+    buf_deinit(&rows);
+    if (ok) add_frame(queue)->block = block;
+    if (ok && task->counts != NULL) task->counts[producer->outbox->plan->number].spilled_bytes += block.bytes;
+    return ok;
+}
+
+static bool pass_on(struct producer *producer, struct queue *queue)
+{
+    struct outbox *outbox = producer->outbox;
+    while (queue->filling.n >= outbox->frame_bytes && !queue->closed) {
+        if (queue->frame_count < FRAMES_IN_MEMORY) {
+            add_frame(queue);
+        } else if (may_overflow(outbox)) {
+            if (!overflow(producer, queue)) return false;
+        } else {
+            outbox->waiter = fiber_current();
+            fiber_suspend_for(POLL_NS);
+            outbox->waiter = NULL;
+            if (!evaluator_poll(&producer->execution.evaluator)) return false;
+        }
+    }
+    if (queue->closed) buf_clear(&queue->filling);
+    send_if_asked(queue);
+    return true;
+}
+
+static void map_hashes(struct producer *producer)
+{
+    const struct assignment *assignment = &producer->outbox->task->assignment;
+    const struct share *share = assignment_share(assignment, false, producer->outbox->plan->group_oid);
+    size_t count = share != NULL ? share->piece_count : assignment->worker_count;
+    producer->worker_of_hash = arena_alloc(&producer->arena, PLACEMENT_HASHES);
+    for (size_t i = count, end = PLACEMENT_HASHES; i-- > 0;) {
+        size_t first = share == NULL ? i * PLACEMENT_HASHES / count : i != 0 ? get_be16(share->pieces[i].bytes.p) : 0;
+        memset(producer->worker_of_hash + first, share != NULL ? share->pieces[i].worker : (int)i, end - first);
+        end = first;
+    }
+}
+
+static bool hash_rows(struct producer *producer, const struct batch *batch, uint64_t *hashes)
+{
+    struct expr_list keys = producer->outbox->plan->exprs;
+    for (size_t k = 0; k < keys.count; k++) {
+        enum representation representation = type_representation(keys.items[k]->type);
+        const struct value *column;
+        if (!expr_eval(&producer->execution.evaluator, keys.items[k], batch, &producer->scratch, &column)) return false;
+        for (size_t r = 0; r < batch->count; r++) hashes[r] = value_hash_as(representation, column[r], hashes[r]);
+    }
+    return true;
+}
+
+static bool queue_rows(struct producer *producer, const struct batch *batch)
+{
+    struct outbox *outbox = producer->outbox;
+    size_t width = outbox->plan->width;
+    arena_reset(&producer->scratch);
+    struct value *row = ARENA_ARRAY(&producer->scratch, struct value, width);
+    uint64_t *hashes = ARENA_ARRAY(&producer->scratch, uint64_t, batch->count);
+    if (!hash_rows(producer, batch, hashes)) return false;
+    for (size_t r = 0; r < batch->count; r++) {
+        struct queue *queue = outbox->queues, *end = queue + outbox->queue_count;
+        if (producer->worker_of_hash != NULL) {
+            queue += producer->worker_of_hash[placement_hash_of(hashes[r])];
+            end = queue + 1;
+        }
+        batch_read_row(batch->columns, width, r, row);
+        for (; queue < end; queue++) {
+            row_bytes_put(row, width, &queue->filling);
+            if (queue->filling.n >= outbox->frame_bytes && !pass_on(producer, queue)) return false;
+        }
+    }
+    for (size_t i = 0; i < outbox->queue_count; i++) send_if_asked(&outbox->queues[i]);
+    return true;
+}
+
+static bool run_input(struct producer *producer)
+{
+    struct outbox *outbox = producer->outbox;
+    if (outbox->plan->exchange == EXCHANGE_SHUFFLE) map_hashes(producer);
+    for (struct batch batch = {.count = 1}; batch.count != 0 && outbox->open_count != 0;)
+        if (!exec_pull(&producer->execution, outbox->plan->inputs[0], BATCH_ROWS, &batch) ||
+            (batch.count != 0 && !queue_rows(producer, &batch)))
+            return false;
+    for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        add_frame(queue)->last = true;
+        send_if_asked(queue);
+    }
+    return true;
+}
+
+/* Tells the producers of the exchanges that this fragment reads, or never came to read, to keep no more rows for it. */
+static void close_inputs(struct task *task, const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct plan *input = plan->inputs[i];
+        for (size_t w = 0; input->kind == PLAN_EXCHANGE && w < task->assignment.worker_count; w++)
+            service_send(task->service, &(struct message){MESSAGE_CLOSE, task->query_id, (uint32_t)input->number,
+                                                          task->worker, .peer = task->assignment.workers[w]});
+        if (input->kind != PLAN_EXCHANGE) close_inputs(task, input);
+    }
+}
+
+static void produce(void *context)
+{
+    struct outbox *outbox = context;
+    struct task *task = outbox->task;
+    struct producer producer = {outbox};
+    struct execution *execution = &producer.execution;
+    outbox->session = sql_worker_session_new(task->service->engine, &task->setup, &task->notices);
+    execution_init(execution, outbox->session, &task->shipped.plan, 0, &producer.arena);
+    execution->task = task;
+    execution->counts = task->counts;
+    execution->evaluator.context = *sql_session_context(outbox->session);
+    execution->evaluator.context.arena = NULL;
+    execution->evaluator.context.error = &producer.error;
+    if (!outbox->cancelled && run_input(&producer)) close_inputs(task, outbox->plan);
+    else if (!outbox->cancelled) fail_task(task, &producer.error);
+    execution_deinit(execution);
+    arena_deinit(&producer.scratch);
+    arena_deinit(&producer.arena);
+    sql_worker_session_free(outbox->session);
+    outbox->session = NULL;
+    task_unref(task);
+}
+
+/* ---- requests ---- */
+
+static void on_pull(struct queue *queue, const struct message *message)
+{
+    struct query_service *service = queue->outbox->task->service;
+    if (message->sequence == queue->sequence + 1 && queue->sent_ns != 0) drop_first_frame(queue);
+    if (message->sequence != queue->sequence) return; /* a late copy of an earlier request */
+    queue->request = *message;
+    queue->asked = queue->sent_ns == 0 || service_clock_ns(service) >= queue->sent_ns + RESEND_AFTER_NS;
+    queue->starving = message->kind == MESSAGE_STARVED && queue->sent_ns == 0;
+    if (message->kind == MESSAGE_STARVED) service_answer(service, message, MESSAGE_BUSY, (struct bytes){0});
+    send_if_asked(queue);
+}
+
+void outbox_receive(struct outbox *outbox, const struct message *message)
+{
+    if (message->consumer >= outbox->queue_count || outbox->queues[message->consumer].closed) return;
+    struct queue *queue = &outbox->queues[message->consumer];
+    if (message->kind == MESSAGE_CLOSE) {
+        queue->closed = true;
+        queue->asked = queue->starving = false;
+        outbox->open_count--;
+    } else {
+        on_pull(queue, message);
+    }
+    wake(outbox);
+    if (outbox->started || (queue->closed && outbox->open_count != 0)) return;
+    outbox->started = true;
+    outbox->task->references++;
+    data_spawn(outbox->task->service->data, produce, outbox);
+}

@@ -1,0 +1,79 @@
+/* placed.c - the keys of rows that lie in a Cairn table of their own.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The rest of storage knows a row's key as its storage id, then a hash if the table has one, then the primary key. As it
+ * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. */
+#include "query/catalog/placement.h"
+#include "query/storage/storage_internal.h"
+
+bool table_attach(struct sql_session *session, const struct relation *relation, uint32_t *out_table,
+                  struct sql_error *err)
+{
+    catalog_guard(session, relation);
+    if (!placement_table(session, relation, out_table, err)) return false;
+    if (relation->placement.kind == PLACED_IN_DATABASE) return true;
+    uint8_t prefix[PREFIX_BYTES];
+    put_be32(prefix, relation->storage_id);
+    struct placed_storage placed = {relation->storage_id, *out_table};
+    if (placed_storage_of(session, bytes_of(prefix, sizeof prefix)) == NULL)
+        buf_put(&session->storage.placed, &placed, sizeof placed);
+    return placement_guard(session, relation, err);
+}
+
+bool storage_snapshot(struct sql_session *session, const struct relation *const *objects, size_t count,
+                      struct sql_error *err)
+{
+    uint32_t *tables = ARENA_ARRAY(&session->arena, uint32_t, count + 1);
+    size_t table_count = 1;
+    tables[0] = session->database->table;
+    for (size_t i = 0; i < count; i++)
+        if (objects[i]->placement.kind != PLACED_IN_DATABASE &&
+            !placement_table(session, objects[i], &tables[table_count++], err))
+            return false;
+    return session_data_ok(session, txn_snapshot(session->data, tables, table_count, &session->data_error), err);
+}
+
+const struct placed_storage *placed_storage_of(const struct sql_session *session, struct bytes key)
+{
+    const struct placed_storage *all = BUF_ITEMS(session->storage.placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(session->storage.placed, struct placed_storage); i++)
+        if (all[i].storage_id == get_be32(key.p)) return &all[i];
+    return NULL;
+}
+
+static struct bytes rotate(struct arena *arena, struct bytes key, size_t first_bytes)
+{
+    uint8_t *rotated = arena_alloc(arena, key.n);
+    memcpy(rotated, key.p + first_bytes, key.n - first_bytes);
+    memcpy(rotated + key.n - first_bytes, key.p, first_bytes);
+    return bytes_of(rotated, key.n);
+}
+
+struct bytes placed_key_to_stored(struct arena *arena, struct bytes key) { return rotate(arena, key, PREFIX_BYTES); }
+
+struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored)
+{
+    return rotate(arena, stored, stored.n - PREFIX_BYTES);
+}
+
+size_t placement_leading_keys(const struct relation *table, const struct index *index)
+{
+    size_t count = 0;
+    for (size_t k = 0; table->placement.kind == PLACED_BY_HASH && index->primary && k < index->key_count; k++)
+        for (size_t i = 0; i < table->placement.key_count; i++)
+            if (table->columns[index->keys[k].column].number == table->placement.key_numbers[i]) count = k + 1;
+    return count;
+}
+
+void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+                     struct buf *out)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < table->placement.key_count; i++) {
+        int column = relation_column_by_number(table, table->placement.key_numbers[i]);
+        size_t at = primary != NULL ? 0 : i;
+        while (primary != NULL && primary->keys[at].column != column) at++;
+        hash = value_hash(table->columns[column].type, values[at], hash);
+    }
+    buf_put_be16(out, placement_hash_of(hash));
+}

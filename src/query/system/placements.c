@@ -1,0 +1,82 @@
+/* placements.c - how tables are partitioned and replicated, in pg_class.reloptions and cairn.placements.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/placement.h"
+#include "query/system/system_internal.h"
+
+static const char *kind_name(const struct placement *placement)
+{
+    return placement->kind == PLACED_BY_HASH ? "hash" : "range";
+}
+
+static struct value *key_names(struct system_scan *scan, const struct relation *table)
+{
+    const struct placement *placement = &table->placement;
+    struct value *names = ARENA_ARRAY(scan->context.arena, struct value, placement->key_count);
+    for (size_t i = 0; i < placement->key_count; i++)
+        names[i] = value_string(table->columns[relation_column_by_number(table, placement->key_numbers[i])].name);
+    return names;
+}
+
+/* The text of the array, without its braces. */
+static const char *key_text(struct system_scan *scan, const struct relation *table)
+{
+    struct value array;
+    scan->failed |= !array_make(&scan->context, TYPE_TEXT, key_names(scan, table), table->placement.key_count, &array);
+    const char *text = scan->failed ? "{}" : value_describe(&scan->context, TYPE_TEXT_ARRAY, array);
+    return arena_string(scan->context.arena, bytes_of(text + 1, strlen(text) - 2));
+}
+
+static const char *replicas_text(struct system_scan *scan, const struct placement *placement)
+{
+    if (placement->replicas == PLACEMENT_ALL_NODES) return "all";
+    return placement->replicas != 0 ? arena_printf(scan->context.arena, "%u", placement->replicas) : NULL;
+}
+
+/* NULL if the table leads its group, or if the one that did has been dropped. */
+static const char *base_name(struct system_scan *scan, const struct relation *table)
+{
+    const struct relation *base = schema_object(scan->session, table->placement.group_oid);
+    if (base == NULL || base == table) return NULL;
+    return arena_printf(scan->context.arena, "%s.%s", schema_namespace_name(scan->session, base->namespace_oid),
+                        base->name);
+}
+
+void row_placement_options(struct system_scan *scan, const struct relation *table)
+{
+    const struct placement *placement = &table->placement;
+    if (placement->kind == PLACED_IN_DATABASE) return;
+    struct arena *arena = scan->context.arena;
+    const char *const options[][2] = {{"partitioning", kind_name(placement)},
+                                      {"partitions", arena_printf(arena, "%u", placement->partitions)},
+                                      {"key", placement->key_count != 0 ? key_text(scan, table) : NULL},
+                                      {"split_at", placement->split_at},
+                                      {"colocate_with", base_name(scan, table)},
+                                      {"replicas", replicas_text(scan, placement)}};
+    struct value texts[ARRAY_COUNT(options)];
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(options); i++)
+        if (options[i][1] != NULL)
+            texts[count++] = value_string(arena_printf(arena, "%s=%s", options[i][0], options[i][1]));
+    row_array(scan, "reloptions", texts, count);
+}
+
+bool cluster_placements_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *table = scan->objects[o];
+        const struct placement *placement = &table->placement;
+        uint32_t rows_table;
+        if (placement->kind == PLACED_IN_DATABASE) continue;
+        if (!placement_table(scan->session, table, &rows_table, scan->context.error)) return false;
+        row_begin(scan);
+        row_text(scan, "schema_name", schema_namespace_name(scan->session, table->namespace_oid));
+        row_text(scan, "name", table->name);
+        row_text(scan, "partitioning", kind_name(placement));
+        row_array(scan, "key", key_names(scan, table), placement->key_count);
+        row_text(scan, "colocated_with", base_name(scan, table));
+        row_text(scan, "replicas", replicas_text(scan, placement));
+        row_text(scan, "table_name", cluster_table_name(scan, rows_table));
+        row_end(scan);
+    }
+    return !scan->failed;
+}

@@ -1,0 +1,152 @@
+#!/usr/bin/python3
+"""Tables with their own partitioning on three nodes: their options, join methods, spilling, and what ends a query."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import sys
+
+from cluster import PATIENT, Cluster, wait_until
+from oracle import ask, connect, report
+from postgres import Postgres
+
+TABLES = [
+    ("customer (id int PRIMARY KEY, name text, nation int)", "partitioning = 'hash', partitions = 6",
+     "SELECT g, 'c' || g, g % 25 FROM generate_series(1, 2000) g"),
+    ("purchase (customer int REFERENCES customer, id bigint, item int, price numeric, PRIMARY KEY (customer, id))",
+     "key = 'customer', colocate_with = 'customer'",
+     "SELECT g % 1900 + 1, g, g * 7 % 3000, g % 997 / 10.0 FROM generate_series(1, 8000) g"),
+    ("visit (item int, note text)", "partitioning = 'hash', key = 'note', partitions = 3",
+     "SELECT nullif(g % 3500, 5), md5(g::text) FROM generate_series(1, 7000) g"),
+    ("nation (id int PRIMARY KEY, name text)", "replicas = 'all'", "SELECT g, 'n' || g FROM generate_series(0, 24) g"),
+    ("item (id int PRIMARY KEY, name text)", "partitioning = 'range', split_at = '10,20'",
+     "SELECT g, 'i' || g FROM generate_series(0, 39) g"),
+]
+JOINS = {
+    "Co-partitioned Hash": "SELECT count(*), sum(price) FROM customer c JOIN purchase p ON p.customer = c.id",
+    "Replicated Hash": "SELECT n.name, count(*) FROM customer c JOIN nation n ON n.id = c.nation GROUP BY 1",
+    "Broadcast Hash": "SELECT i.name, avg(price) FROM purchase p JOIN item i ON i.id = p.item GROUP BY 1",
+    "Shuffle Hash": "SELECT count(*), count(note), count(price) FROM purchase p FULL JOIN visit v USING (item)",
+}
+SPILLING = [
+    "SELECT note, item FROM visit ORDER BY note DESC",
+    "SELECT item, count(*), string_agg(note, ',' ORDER BY note), count(DISTINCT note) FROM visit GROUP BY 1 ORDER BY 1",
+    "SELECT a.note, b.item FROM visit a LEFT JOIN visit b ON b.note = a.note || '' AND b.item > 99 ORDER BY 1",
+    "SELECT count(*) FROM (SELECT DISTINCT note || item FROM visit) notes",
+    "SELECT item, note, count(*) FROM visit GROUP BY ROLLUP (item, note) ORDER BY 1, 2, 3",
+]
+
+
+def rows(connection, sql):
+    answer = ask(connection, sql)
+    assert answer.sqlstate is None, f"{sql}: {answer}"
+    return answer.rows
+
+
+def operators(cairn, sql):
+    waiting = [json.loads(rows(cairn, f"EXPLAIN (ANALYZE, FORMAT json) {sql}")[0][0])[0]["Plan"]]
+    for operator in waiting:
+        waiting += operator.get("Plans", [])
+    return waiting
+
+
+def check_same(postgres, cairn, sql):
+    expected, got = ask(postgres, sql, "ORDER BY" in sql), ask(cairn, sql, "ORDER BY" in sql)
+    assert expected == got, report(sql, expected, got)
+
+
+def check_joins(postgres, cairn):
+    rows(cairn, "SET enable_nestloop = off")
+    for method, sql in JOINS.items():
+        plan = operators(cairn, sql)
+        assert any(operator["Node Type"].startswith(method) for operator in plan), (method, plan)
+        check_same(postgres, cairn, sql)
+
+    def ships_no_input():
+        plan = operators(cairn, JOINS["Co-partitioned Hash"])
+        return plan[1]["Workers"] >= 3 and 0 < sum(step.get("Bytes Between Nodes", 0) for step in plan) < 200
+    wait_until(ships_no_input, "colocated partitions are led together")
+    assert sum(step.get("Bytes Between Nodes", 0) for step in operators(cairn, JOINS["Shuffle Hash"])) > 50_000
+    for sql in ("SELECT * FROM purchase WHERE customer = 7", "SELECT * FROM visit WHERE note = md5('7')"):
+        assert [step["Actual Rows"] <= 5 for step in operators(cairn, sql)] == [True], sql
+
+
+def check_spilling(postgres, cairn):
+    for distribute in ("never", "auto"):
+        rows(cairn, f"SET cairn.statement_memory = '64kB'; SET cairn.distribute = {distribute}")
+        for sql in SPILLING:
+            check_same(postgres, cairn, sql)
+            assert distribute == "auto" or any("Bytes Spilled" in step for step in operators(cairn, sql)), sql
+    rows(cairn, "RESET ALL")
+
+
+def check_own_writes(postgres, cairn):
+    for sql in ("BEGIN", "DELETE FROM purchase WHERE item < 100", JOINS["Co-partitioned Hash"], "ROLLBACK",
+                "SELECT sum(1 / (item - 2999)) FROM purchase", "DELETE FROM customer WHERE id = 1",
+                "INSERT INTO purchase VALUES (9999, 1)", "INSERT INTO customer VALUES (5)",
+                "UPDATE visit SET note = 'moved' WHERE item = 9", "SELECT item FROM visit WHERE note = 'moved'"):
+        check_same(postgres, cairn, sql)
+    assert "customer_pkey" in ask(cairn, "INSERT INTO customer VALUES (5)").message
+
+
+def check_write_skew(first, second):
+    for connection in (first, second):
+        rows(connection, "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM customer WHERE nation = 77")
+    rows(first, "INSERT INTO customer VALUES (5001, 'a', 77)")
+    rows(second, "INSERT INTO customer VALUES (5002, 'b', 77)")
+    assert [ask(first, "COMMIT").sqlstate, ask(second, "COMMIT").sqlstate] == [None, "40001"]
+
+
+def check_cancel(connections):
+    cairn = connections[0]
+    rows(cairn, "SET statement_timeout = 300")
+    endless = "SELECT count(*) FROM visit, generate_series(1, 1e12::bigint + item) g WHERE g < 0"
+    assert ask(cairn, endless).sqlstate == "57014"
+    rows(cairn, "RESET statement_timeout")
+
+
+def check_definitions(connections):
+    first, second, _ = connections
+    assert rows(second, "SELECT reloptions FROM pg_class WHERE relname = 'purchase'") == [
+        ("{partitioning=hash,partitions=6,key=customer,colocate_with=public.customer}",)]
+    assert rows(second, "SELECT name, count(*) FROM cairn.placements JOIN cairn.partitions USING (table_name) "
+                        "WHERE name IN ('item', 'purchase') GROUP BY 1 ORDER BY 1") == [("item", "3"), ("purchase", "6")]
+    for options, sqlstate in (("partitioning = 'list'", "22023"), ("key = 'b'", "0A000"), ("key = 'c'", "42703"),
+                              ("partitions = 0", "22023"), ("colocate_with = 'item'", "0A000"),
+                              ("partitioning = 'range', partitions = 3", "22023"), ("replicas = 9", "22023")):
+        assert ask(first, f"CREATE TABLE bad (a int PRIMARY KEY, b int) WITH ({options})").sqlstate == sqlstate, options
+    assert ask(first, "ALTER TABLE visit DROP COLUMN note").sqlstate == "42P16"
+    rows(second, "INSERT INTO visit VALUES (-1, 'before')")
+    rows(first, "CREATE INDEX CONCURRENTLY ON visit (item)")
+    rows(second, "INSERT INTO visit VALUES (-1, 'after')")
+    assert len(rows(first, "SELECT note FROM visit WHERE item = -1")) == 2
+    rows(first, "TRUNCATE visit; INSERT INTO visit VALUES (1, 'only'); ALTER TABLE visit ADD PRIMARY KEY (item, note)")
+    assert rows(second, "SELECT count(*), min(note) FROM visit") == [("1", "only")]
+    rows(first, "BEGIN; CREATE TABLE undone (a int PRIMARY KEY) WITH (partitions = 2); ROLLBACK")
+    rows(first, "DROP TABLE customer, purchase, visit, nation, item")
+    assert ask(second, "SELECT * FROM item WHERE id = 1").sqlstate == "42P01"
+
+    def collected():
+        rows(first, "CREATE TABLE passing (); DROP TABLE passing")
+        return rows(first, "SELECT name FROM cairn.tables WHERE name LIKE '%sql.1.%'") == []
+    wait_until(collected, "the tables of dropped and uncommitted definitions are gone")
+
+
+def main():
+    options = ["--shards", "2", "--partitions", "1", *PATIENT]
+    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, options) as cluster:
+        postgres, connections = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
+        cairn = connections[0]
+        for definition, placement, query in TABLES:
+            for connection, suffix in ((postgres, ""), (cairn, f"WITH ({placement})")):
+                rows(connection, f"CREATE TABLE {definition} {suffix}")
+                rows(connection, f"INSERT INTO {definition.split()[0]} {query}")
+        rows(cairn, "ANALYZE")
+        check_joins(postgres, cairn)
+        check_spilling(postgres, cairn)
+        check_own_writes(postgres, cairn)
+        check_write_skew(*connections[1:])
+        check_cancel(connections)
+        check_definitions(connections)
+
+
+if __name__ == "__main__":
+    main()
