@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the CPU time that three nodes spend on a point read or write through DynamoDB, and on the same through SQL.
 
-    bench/dynamo.py build/cairn [--requests 20000] [--rounds 3]
+    bench/dynamo.py build/cairn [--requests 10000] [--rounds 3]
 
 Both get the same rows and the same load: one request at a time on each of 64 connections, spread over the nodes. SQL
 uses prepared statements, and DynamoDB's reads are consistent. At first the cluster has no users; for the last column it
@@ -156,7 +156,7 @@ def create_user(cluster: Cluster) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cairn", type=Path)
-    parser.add_argument("--requests", type=int, default=20_000, help="in each round")
+    parser.add_argument("--requests", type=int, default=10_000, help="in each round")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     all_keys = [f"key-{number}" for number in range(min(KEYS, options.requests))]
