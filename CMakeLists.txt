@@ -113,6 +113,9 @@ target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-
 
 target_link_libraries(cairn_backup PRIVATE PkgConfig::FILE_FORMATS PkgConfig::JANSSON)
 
+include(cmake/console.cmake)
+target_link_libraries(cairn_node PRIVATE cairn_console)
+
 # Redis scripts.
 pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1 lua5.1-cjson lua5.1-bitop)
 target_link_libraries(cairn_wire PUBLIC PkgConfig::LUA PRIVATE PkgConfig::LIBCRYPTO)

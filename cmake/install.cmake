@@ -13,4 +13,5 @@ install(FILES ${CMAKE_BINARY_DIR}/cairn.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/ma
 install(FILES packaging/cairn.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME cairn)
 install(FILES README.md ARCHITECTURE.md LICENSE packaging/cairn.conf TYPE DOC)
 install(DIRECTORY docs TYPE DOC)
+install(FILES /usr/share/doc/libjs-chart.js/copyright TYPE DOC RENAME chart.js-copyright OPTIONAL)
 install(FILES /usr/share/doc/node-llhttp/copyright TYPE DOC RENAME llhttp-copyright OPTIONAL)

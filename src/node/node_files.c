@@ -8,6 +8,7 @@
 #include "data/data.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_transfer.h"
+#include "node/console/console.h"
 #include "node/node_jobs.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/hdfs/hdfs.h"
@@ -24,12 +25,17 @@ static bool comes_from_s3_client(const struct http_head *head)
     return strstr(head->query, "X-Amz-Signature=") != NULL || strstr(head->query, "AWSAccessKeyId=") != NULL;
 }
 
+static bool is_for_console(const struct http_head *head)
+{
+    return console_is_route(head) && !comes_from_s3_client(head);
+}
+
 /* A stray request for an unknown name must not create the table of files, and gets the node's own 404 while there is none. */
 bool node_is_file_request(void *ctx, const struct http_head *head)
 {
     const struct shard *s = ctx;
     if (head->path[0] != '/') return false;
-    if (node_is_backup_route(head->path)) return true;
+    if (node_is_backup_route(head->path) || is_for_console(head)) return true;
     if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
     struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
     if (name_is_reserved(first)) return comes_from_s3_client(head) && strcmp(head->method, "PUT") == 0;
@@ -103,6 +109,10 @@ static void serve(void *ctx)
     bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
     uint64_t began_ns = env_now_ns(s->node->env);
     mem_free(request);
+    if (is_for_console(http_transfer_head(t))) {
+        console_serve(s, t, peer);
+        return;
+    }
     if (node_is_backup_route(http_transfer_head(t)->path)) {
         node_serve_backup(s, t, peer);
         return;

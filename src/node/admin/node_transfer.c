@@ -8,21 +8,27 @@
 #include "node/admin/node_pages.h"
 #include "wire/http/http_guard.h"
 
+int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
+                    struct error *err)
+{
+    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
+    enum status st = ST_OK;
+    *out = http_transfer_request(t).principal;
+    if (authorization != NULL && access_is_locked(s->access))
+        st = access_login_http(s->access, peer, bytes_str(authorization), out, err);
+    if (st == ST_OK) st = access_check(s->access, *out, (struct access_object){ON_CLUSTER}, 0, err);
+    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    return st == ST_OK ? 200 : node_http_login_status(st);
+}
+
 int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, unsigned privileges,
                    struct principal *out, struct error *err)
 {
-    const char *authorization = pairs_get(http_transfer_head(t)->headers, "authorization");
-    const struct access_object cluster = {ON_CLUSTER};
     struct http_request request = http_transfer_request(t);
     if (http_guard_read(&request, node_knows_host, s, err) != ST_OK) return 403;
-    enum status st = ST_OK;
-    *out = request.principal;
-    if (authorization != NULL && access_is_locked(s->access))
-        st = access_login_http(s->access, peer, bytes_str(authorization), out, err);
-    if (st == ST_OK) st = access_check(s->access, *out, cluster, 0, err);
-    if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
-    if (st != ST_OK) return node_http_login_status(st);
-    return access_check(s->access, *out, cluster, privileges, err) == ST_OK ? 200 : 403;
+    int status = transfer_log_in(s, t, peer, out, err);
+    if (status != 200) return status;
+    return access_check(s->access, *out, (struct access_object){ON_CLUSTER}, privileges, err) == ST_OK ? 200 : 403;
 }
 
 int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_max, struct buf *out, struct error *err)

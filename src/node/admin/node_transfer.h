@@ -8,6 +8,9 @@
 #include "node/node_internal.h"
 #include "wire/http/http_transfer.h"
 
+/* Checks the login. Returns an HTTP status. */
+int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
+                    struct error *err);
 /* Refuses pages of other sites, and checks the login and these privileges on the cluster. Returns an HTTP status. */
 int transfer_admit(struct shard *s, struct http_transfer *t, const char *peer, unsigned privileges,
                    struct principal *out, struct error *err);

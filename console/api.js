@@ -1,0 +1,22 @@
+// Requests to the node that served the page. The browser adds the login.
+// SPDX-License-Identifier: Apache-2.0
+
+const READ_TIMEOUT_MS = 10000;
+
+/** An error has `status` if the node answered. */
+export async function request(path, options = { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }) {
+  // Not the bare path: that would inherit a login from the page's URL, which fetch refuses.
+  const response = await fetch(location.origin + path, { cache: 'no-store', ...options }).catch(() => {
+    throw new Error('The node does not answer.');
+  });
+  if (response.ok) return response;
+  const body = await response.json().catch(() => ({}));
+  const message = body.error ?? body.RemoteException?.message ?? `HTTP status ${response.status}`;
+  throw Object.assign(new Error(message), { status: response.status });
+}
+
+export const get = async path => (await request(path)).json();
+
+export const post = async (name, body) => (await request(`/api/console/${name}`, {
+  method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
+})).json();

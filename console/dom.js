@@ -1,0 +1,79 @@
+// Builds elements. Text only ever becomes text nodes: nothing here parses HTML.
+// SPDX-License-Identifier: Apache-2.0
+
+function complete(element, properties, children) {
+  for (const [name, value] of Object.entries(properties)) {
+    if (typeof value === 'function') element.addEventListener(name, value);
+    else if (name === 'style') Object.assign(element.style, value);
+    else if (value !== false && value != null) element.setAttribute(name, value === true ? '' : value);
+  }
+  element.append(...present(children));
+  return element;
+}
+
+const present = children => children.flat(Infinity).filter(child => child != null && child !== false);
+
+/** `tag` may carry classes, as in 'div.card'. A property that is a function listens for the event of that name. */
+export function h(tag, properties = {}, ...children) {
+  const [name, ...classes] = tag.split('.');
+  return complete(document.createElement(name), { class: classes.join(' ') || null, ...properties }, children);
+}
+
+export const svg = (name, properties, ...children) =>
+  complete(document.createElementNS('http://www.w3.org/2000/svg', name), properties, children);
+
+/** Replaces the children unless they are the same, and keeps the keyboard's focus on an element that has an id. */
+export function fill(parent, ...children) {
+  const next = complete(parent.cloneNode(false), {}, children);
+  if (next.isEqualNode(parent)) return;
+  const focused = parent.contains(document.activeElement) ? document.activeElement.id : '';
+  const scrolled = [...parent.querySelectorAll('.scroll')].map(element => element.scrollTop);
+  parent.replaceChildren(...next.childNodes);
+  parent.querySelectorAll('.scroll').forEach((element, index) => { element.scrollTop = scrolled[index] ?? 0; });
+  if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
+}
+
+export const card = (title, remark, ...children) =>
+  h('section.card', {}, h('header', {}, h('h2', {}, title), h('span.muted', {}, remark)), children);
+
+/** A tone is 'good', 'warn', 'bad' or 'plain'. */
+export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
+export const notice = (tone, title, ...text) => h(`p.notice.${tone}`, {}, h('strong', {}, title), ' ', text);
+export const empty = text => h('p.empty', {}, text);
+export const failure = error => notice('bad', 'Not available.', error.message);
+
+/** A column is its title, or [title, class]. */
+export function table(columns, rows, whenEmpty = 'Nothing to show.') {
+  if (rows.length === 0) return empty(whenEmpty);
+  const parts = columns.map(column => [column].flat());
+  return h('div.scroll', {}, h('table', {},
+    h('thead', {}, h('tr', {}, parts.map(([title, kind]) => h('th', { scope: 'col', class: kind === 'number' && kind }, title)))),
+    h('tbody', {}, rows.map(row => h('tr', {}, row.map((cell, index) => h('td', { class: parts[index][1] }, cell)))))));
+}
+
+export const seriesColor = index => `var(--series-${index % 6})`;
+export const swatch = index => h('span.swatch', { style: { background: seriesColor(index) } });
+
+/** Each part is [share of the whole, index of its color]. */
+export const bar = (label, parts) => h('div.bar', { role: 'img', 'aria-label': label, title: label },
+  parts.map(([share, color]) => h('span', { style: { width: `${100 * share}%`, background: seriesColor(color) } })));
+
+/** Options are [value, text]. Keeps the choice. */
+export function setOptions(select, options) {
+  const chosen = select.value;
+  fill(select, options.map(([value, text]) => h('option', { value }, text)));
+  const index = Math.max(options.findIndex(([value]) => String(value) === chosen), 0);
+  if (select.selectedIndex !== index) select.selectedIndex = index;
+}
+
+/** Returns a function that shows what its argument produces, or its error, unless a later call has overtaken it. */
+export function loader(parent) {
+  let latest = 0, shown = 0;
+  return async produce => {
+    const own = ++latest;
+    const content = await produce().catch(failure);
+    if (own < shown) return;
+    shown = own;
+    fill(parent, content);
+  };
+}

@@ -1,0 +1,21 @@
+// Numbers and times as people read them.
+// SPDX-License-Identifier: Apache-2.0
+
+const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
+const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+
+export const count = number => whole.format(number);
+export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
+export const moment = time => new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'medium' });
+
+export function bytes(number) {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  const power = Math.min(Math.floor(Math.log2(Math.max(number, 1)) / 10), units.length - 1);
+  return `${short.format(number / 1024 ** power)} ${units[power]}`;
+}
+
+export function duration(milliseconds) {
+  const units = [['days', 86400000], ['h', 3600000], ['min', 60000], ['s', 1000]];
+  const [name, size] = units.find(([, size]) => milliseconds >= 2 * size) ?? ['ms', 1];
+  return `${short.format(milliseconds / size)} ${name}`;
+}

@@ -1,0 +1,106 @@
+// The frame of the console: navigation, the theme, and the verdict on the cluster.
+// A page is a function that fills an element, and may return a function to be called when the cluster's state changes.
+// SPDX-License-Identifier: Apache-2.0
+import { alertsPage, firingAlerts } from './alerts.js';
+import { cluster, isDown, watchCluster } from './cluster.js';
+import { cutPage } from './cut.js';
+import { badge, fill, h, notice, svg } from './dom.js';
+import { filesPage } from './files.js';
+import { counted } from './format.js';
+import { hotPage } from './hot.js';
+import { jobsPage } from './jobs.js';
+import { keysPage } from './keys.js';
+import { overviewPage } from './overview.js';
+import { partitionsPage } from './partitions.js';
+import { sqlPage } from './sql.js';
+
+const PAGES = new Map(Object.entries({
+  overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
+  partitions: { title: 'Partitions', show: partitionsPage, icon: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z' },
+  hot: { title: 'Hot keys', show: hotPage, icon: 'M13 3 5 14h6l-1 7 9-12h-6z' },
+  alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
+  jobs: { title: 'Jobs', show: jobsPage, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
+  sql: { title: 'SQL', show: sqlPage, icon: 'm4 6 6 6-6 6M13 18h7' },
+  keys: { title: 'Keys', show: keysPage, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
+  files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
+  cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
+}));
+
+const element = id => document.getElementById(id);
+let updatePage;
+
+function verdict() {
+  const { status, error } = cluster;
+  if (error?.status === 403) return badge('plain', 'Status not shown');
+  if (error) return badge('bad', 'No contact');
+  if (!status) return badge('plain', 'Connecting');
+  if (!status.health.ready) return badge('bad', 'This node does not serve');
+  if (status.health.leaderless) return badge('bad', `${counted(status.health.leaderless, 'partition')} without a leader`);
+  const down = cluster.nodes.filter(isDown).length;
+  if (down) return badge('warn', `${counted(down, 'node')} down`);
+  if (firingAlerts().length) return badge('warn', counted(firingAlerts().length, 'alert'));
+  if (status.health.under_replicated || status.health.replicas_stopped) return badge('warn', 'Replicas are missing');
+  return badge('good', 'Healthy');
+}
+
+/** Why the page may not show the cluster as it is. */
+function caveat() {
+  const { status, error, nodes } = cluster;
+  if (error?.status === 403) return notice('plain', 'The state of the cluster is not shown.', error.message);
+  if (error) {
+    const since = status ? ` What you see is from ${new Date(cluster.seenAt).toLocaleTimeString()}.` : '';
+    return notice('bad', 'No contact with this node.', error.message, since);
+  }
+  const reached = nodes.filter(node => !isDown(node)).length;
+  if (status && 2 * reached <= nodes.length) {
+    return notice('bad', `This node may be cut off: it reaches ${reached} of ${nodes.length} nodes.`,
+      'The others may be working, and this is only what it last heard. Open the console of another node.');
+  }
+  return status && !status.health.ready && notice('bad', 'This node does not serve.', status.health.reason);
+}
+
+function update() {
+  const { status } = cluster;
+  fill(element('verdict'), verdict());
+  fill(element('caveat'), caveat());
+  fill(element('whereabouts'), status && [h('div', {}, `Node ${status.node} · ${status.address}`), `Cairn ${status.version}`]);
+  document.body.classList.toggle('outdated', Boolean(cluster.error && status));
+  if (status) updatePage?.();
+}
+
+/** The part of the URL after '#' is the page's name, and after a '/' its argument. */
+function navigate() {
+  const [wanted, ...rest] = location.hash.slice(1).split('/');
+  const name = PAGES.has(wanted) ? wanted : 'overview';
+  const { title, show } = PAGES.get(name);
+  fill(element('pages'), [...PAGES].map(([each, page]) => h('a', { href: `#${each}`, 'aria-current': each === name && 'page' },
+    svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: page.icon })), page.title)));
+  document.title = `${title} · Cairn`;
+  element('title').textContent = title;
+  element('page').replaceChildren();
+  updatePage = show(element('page'), rest.join('/'));
+  update();
+}
+
+const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+
+function applyTheme() {
+  const theme = localStorage.getItem('theme') ?? (prefersDark.matches ? 'dark' : 'light');
+  document.documentElement.dataset.theme = theme;
+  element('theme').textContent = theme === 'dark' ? 'Light theme' : 'Dark theme';
+  update();
+}
+
+element('theme').addEventListener('click', () => {
+  localStorage.setItem('theme', document.documentElement.dataset.theme === 'dark' ? 'light' : 'dark');
+  applyTheme();
+});
+element('skip').addEventListener('click', () => element('title').focus());
+prefersDark.addEventListener('change', applyTheme);
+addEventListener('hashchange', () => {
+  navigate();
+  element('title').focus();
+});
+applyTheme();
+navigate();
+watchCluster(update);

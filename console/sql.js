@@ -1,0 +1,69 @@
+// An SQL editor. Each run is a session of its own, as the user who has logged in.
+// SPDX-License-Identifier: Apache-2.0
+import { post } from './api.js';
+import { card, failure, fill, h, notice, setOptions, table } from './dom.js';
+import { count, counted, duration } from './format.js';
+
+const LIST_TABLES = `SELECT table_schema, table_name FROM information_schema.tables
+  WHERE table_schema NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2`;
+const NUMBER_TYPES = new Set([20, 21, 23, 700, 701, 1700]);
+
+const draft = { database: 'cairn', text: 'SELECT version()' }; // kept while the user looks at other pages
+const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+const rowsOf = async sql => (await post('sql', { database: draft.database, sql })).results[0]?.rows ?? [];
+
+function resultCard({ tag, columns, rows, row_count: total }) {
+  if (!columns) return notice('good', tag);
+  const remark = total > rows.length ? `the first ${count(rows.length)} of ${counted(total, 'row')}` : counted(total, 'row');
+  return card('Result', remark, table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
+    rows.map(row => row.map(value => value ?? h('i.muted', {}, 'null'))), 'No rows.'));
+}
+
+function outcome({ results, notices, error, left_open: leftOpen }) {
+  return [
+    error && notice('bad', `Error ${error.code}.`, [error.message, error.detail, error.hint].filter(Boolean).join(' — ')),
+    error && results.length > 0 && notice('warn', 'Rolled back,', 'as far as the statements below were not committed explicitly.'),
+    leftOpen && notice('warn', 'Rolled back.', 'The transaction was still open at the end: add COMMIT.'),
+    notices.map(text => notice('plain', 'Notice.', text)),
+    results.map(resultCard),
+  ];
+}
+
+export function sqlPage(root) {
+  const editor = h('textarea', { rows: 8, spellcheck: 'false', 'aria-label': 'SQL statements',
+    input: () => { draft.text = editor.value; },
+    keydown: event => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) run(); } }, draft.text);
+  const database = h('select', { change: () => { draft.database = database.value; listTables(); } }, h('option', {}, draft.database));
+  const tables = h('select', { change: () => {
+    if (tables.value) editor.value = draft.text = `SELECT * FROM ${tables.value} LIMIT 100`;
+  } });
+  const button = h('button.primary', { click: run }, 'Run');
+  const [state, results] = [h('span.muted.grow.number', { role: 'status' }, 'Ctrl+Enter runs the text, or the selection'), h('div.stack')];
+  root.append(h('section.card', {}, editor, h('div.row', {}, button, h('label', {}, 'Database', database), h('label', {}, 'Table', tables), state)), results);
+
+  async function listTables() {
+    const names = (await rowsOf(LIST_TABLES).catch(() => [])).map(parts => parts.map(quoted).join('.'));
+    setOptions(tables, [['', names.length ? 'Choose one' : 'None'], ...names.map(name => [name, name.replace(/^public\./, '')])]);
+  }
+
+  async function listDatabases() {
+    const names = (await rowsOf('SELECT datname FROM pg_database ORDER BY 1').catch(() => [])).flat();
+    setOptions(database, [...new Set([draft.database, ...names])].map(name => [name, name]));
+  }
+
+  async function run() {
+    if (button.ariaDisabled) return; // not `disabled`, which would lose the keyboard's focus
+    const sql = editor.value.slice(editor.selectionStart, editor.selectionEnd) || editor.value;
+    const began = performance.now();
+    button.ariaDisabled = 'true';
+    fill(state, 'Running');
+    fill(results, await post('sql', { database: draft.database, sql }).then(outcome, error =>
+      error.status ? failure(error) : notice('bad', 'No answer.', 'The statements may or may not have run.')));
+    fill(state, `Took ${duration(performance.now() - began)}`);
+    button.ariaDisabled = null;
+    if (/\b(create|drop|alter)\b/i.test(sql)) await Promise.all([listDatabases(), listTables()]);
+  }
+
+  listDatabases();
+  listTables();
+}

@@ -1,0 +1,173 @@
+/* console.c - the routes of the web console.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * GET  /console/FILE                 the embedded files
+ * GET  /api/console/nodes/ID/PAGE    another node's metrics, hot.json or moves.json
+ * POST /api/console/sql, /api/console/keys, /api/console/value */
+#include <stdio.h>
+
+#include "backup/http_wait.h"
+#include "node/admin/node_pages.h"
+#include "node/admin/node_transfer.h"
+#include "node/console/console_internal.h"
+
+#define FILES_ROUTE "/console/"
+#define API_ROUTE   "/api/console/"
+#define PEER_NS     (3 * NS_PER_S)
+enum { BODY_BYTES_MAX = 4 << 20, PEER_ANSWER_MAX = 32 << 20 };
+
+#define SECURITY_POLICY                                                                                              \
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " \
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+/* Made by cmake/console.cmake. */
+extern const struct console_file {
+    char name[40];
+    uint32_t offset, size;
+} console_files[];
+extern const uint32_t console_file_count;
+extern const uint8_t console_file_data[];
+
+/* What follows the prefix; NULL if the text does not begin with it. */
+static const char *after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static bool reads(const struct http_head *head)
+{
+    return strcmp(head->method, "GET") == 0 || strcmp(head->method, "HEAD") == 0;
+}
+
+bool console_is_route(const struct http_head *head)
+{
+    const char *accepted = pairs_get(head->headers, "accept");
+    if (after(head->path, API_ROUTE) != NULL) return true;
+    if (!reads(head)) return false;
+    if (strcmp(head->path, "/") == 0) return accepted != NULL && strstr(accepted, "text/html") != NULL;
+    return after(head->path, FILES_ROUTE) != NULL || strcmp(head->path, "/console") == 0;
+}
+
+/* ---- files ---- */
+
+static const char *content_type(const char *name)
+{
+    const char *ending = strrchr(name, '.');
+    if (strcmp(ending, ".html") == 0) return "text/html; charset=utf-8";
+    if (strcmp(ending, ".css") == 0) return "text/css; charset=utf-8";
+    return strcmp(ending, ".svg") == 0 ? "image/svg+xml" : "text/javascript; charset=utf-8";
+}
+
+/* The files hold no data, so a link from another site may lead to them. They need the login so that the browser asks for it. */
+static void serve_file(struct shard *s, struct http_transfer *t, const char *peer, const char *name)
+{
+    const struct console_file *file = console_files, *end = console_files + console_file_count;
+    struct principal principal;
+    struct error err = {0};
+    while (file < end && strcmp(file->name, name[0] != 0 ? name : "index.html") != 0) file++;
+    int status = transfer_log_in(s, t, peer, &principal, &err);
+    if (status == 200 && file < end) {
+        transfer_finish(t, 200, content_type(file->name), bytes_of(console_file_data + file->offset, file->size), &err);
+        return;
+    }
+    if (status == 200) error_set(&err, ST_NOT_FOUND, "the console has no such file");
+    transfer_finish(t, status == 200 ? 404 : status, NULL, (struct bytes){0}, &err);
+}
+
+/* ---- other nodes' pages ---- */
+
+/* `route` is "ID/PAGE". The other node checks the same login. */
+static int fetch_page(struct shard *s, const struct http_head *head, const char *route, struct buf *out,
+                      struct error *err)
+{
+    const char *page = route + strcspn(route, "/"), *authorization = pairs_get(head->headers, "authorization");
+    char address[CATALOG_NAME_MAX + 1], header[HTTP_FIELD_MAX + 32] = "";
+    uint64_t id = 0;
+    bool is_page = strcmp(page, "/metrics") == 0 || strcmp(page, "/hot.json") == 0 || strcmp(page, "/moves.json") == 0;
+    bool is_id = bytes_to_u64(bytes_of(route, (size_t)(page - route)), &id);
+    const struct catalog_node *node = is_id && s->catalog != NULL ? catalog_node(s->catalog, id) : NULL;
+    if (!reads(head) || !is_page || node == NULL || node->state == NODE_REMOVED) {
+        error_set(err, ST_NOT_FOUND, "there is no such node or page");
+        return 404;
+    }
+    snprintf(address, sizeof address, "%s", node->address);
+    if (authorization != NULL)
+        snprintf(header, sizeof header, "Authorization: %.*s\r\n", HTTP_FIELD_MAX, authorization);
+    struct http_call_options call = {
+        address, "GET", page, header, .answer_max = PEER_ANSWER_MAX, .timeout_ns = PEER_NS};
+    int status = http_call_wait(s->loop, call, out, err);
+    if (status != 0 && status != 200)
+        error_set(err, ST_UNAVAILABLE, "%s answered with HTTP status %d", address, status);
+    return status == 200 ? 200 : 503;
+}
+
+static void serve_peer_page(struct shard *s, struct http_transfer *t, const char *peer, const char *route)
+{
+    struct principal principal;
+    struct error err = {0};
+    struct buf page = {0};
+    int status = transfer_admit(s, t, peer, MAY_MONITOR, &principal, &err);
+    if (status == 200) status = fetch_page(s, http_transfer_head(t), route, &page, &err);
+    transfer_finish(t, status, "text/plain; charset=utf-8", buf_view(&page), &err);
+    buf_deinit(&page);
+}
+
+/* ---- requests ---- */
+
+static int http_status_of(enum status st)
+{
+    switch (st) {
+    case ST_OK: return 200;
+    case ST_INVALID:
+    case ST_UNSUPPORTED: return 400;
+    case ST_DENIED: return 403;
+    case ST_NOT_FOUND: return 404;
+    default: return 503;
+    }
+}
+
+static enum status answer(struct console_request *r, const char *name)
+{
+    if (!json_is_object(r->body)) return error_set(&r->err, ST_INVALID, "the body must be a JSON object");
+    if (data_stopping(r->shard->data)) return error_set(&r->err, ST_STOPPED, "the node is stopping");
+    if (strcmp(name, "sql") == 0) return console_sql(r);
+    if (strcmp(name, "keys") == 0) return console_keys(r);
+    if (strcmp(name, "value") == 0) return console_value(r);
+    return error_set(&r->err, ST_NOT_FOUND, "there is no such route");
+}
+
+static void serve_request(struct shard *s, struct http_transfer *t, const char *peer, const char *name)
+{
+    struct buf body = {0}, out = {0};
+    struct console_request r = {s, .answer = {&out}};
+    int status = transfer_admit(s, t, peer, 0, &r.principal, &r.err);
+    if (status == 200) status = transfer_read_body(t, JSON_TYPE, BODY_BYTES_MAX, &body, &r.err);
+    json_t *parsed = status == 200 ? json_loadb((const char *)body.p, body.n, 0, NULL) : NULL;
+    r.body = parsed;
+    json_begin_object(&r.answer, NULL);
+    if (status == 200) status = http_status_of(answer(&r, name));
+    json_end_object(&r.answer);
+    json_decref(parsed);
+    transfer_finish(t, status, JSON_TYPE, buf_view(&out), &r.err);
+    buf_deinit(&body);
+    buf_deinit(&out);
+}
+
+void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
+{
+    const char *path = http_transfer_head(t)->path, *rest;
+    http_transfer_header(t, "Content-Security-Policy", SECURITY_POLICY);
+    http_transfer_header(t, "X-Content-Type-Options", "nosniff");
+    http_transfer_header(t, "Cache-Control", "no-store");
+    if ((rest = after(path, FILES_ROUTE)) != NULL) {
+        serve_file(s, t, peer, rest);
+    } else if ((rest = after(path, API_ROUTE "nodes/")) != NULL) {
+        serve_peer_page(s, t, peer, rest);
+    } else if ((rest = after(path, API_ROUTE)) != NULL) {
+        serve_request(s, t, peer, rest);
+    } else {
+        http_transfer_header(t, "Location", FILES_ROUTE);
+        http_transfer_answer(t, 302, NULL, (struct bytes){0});
+        http_transfer_end(t);
+    }
+}

@@ -1,0 +1,30 @@
+/* console_internal.h - what the console's requests share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_NODE_CONSOLE_CONSOLE_INTERNAL_H
+#define CAIRN_NODE_CONSOLE_CONSOLE_INTERNAL_H
+
+#include <jansson.h>
+
+#include "base/json.h"
+#include "node/console/console.h"
+
+struct console_request {
+    struct shard *shard;
+    struct principal principal;
+    const json_t *body;
+    struct json answer; /* within its object */
+    struct error err;
+};
+
+/* A string of the body; "" if there is none. */
+static inline const char *console_field(const struct console_request *r, const char *name)
+{
+    const char *text = json_string_value(json_object_get(r->body, name));
+    return text != NULL ? text : "";
+}
+
+enum status console_sql(struct console_request *r);
+enum status console_keys(struct console_request *r);
+enum status console_value(struct console_request *r);
+
+#endif

@@ -1,0 +1,158 @@
+/* console_sql.c - runs the statements of the console's editor, in a session that ends with the request.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The answer has `results`, each with `tag` and, if it has rows, `columns`, `rows` and `row_count`; `notices`; and `error` or
+ * `left_open`. Rows beyond the limits are counted but not kept, so a statement has the same effect as anywhere else. */
+#include "node/console/console_internal.h"
+#include "query/expr/host.h"
+#include "query/session/session.h"
+#include "wire/pg/pg_server.h"
+
+#define STATEMENT_TIMEOUT "60s"
+enum { ROWS_MAX = 1000, NOTICES_MAX = 100, CELL_BYTES_MAX = 16 << 10, ANSWER_BYTES_MAX = 8 << 20 };
+
+struct editor {
+    struct sql_session *session;
+    struct json *json;
+    bool in_rows; /* a result has been begun */
+    uint64_t row_count;
+    struct buf text;
+    struct buf notices; /* each lp */
+    size_t notice_count;
+};
+
+static void on_describe(void *ctx, const struct sql_result_shape *shape)
+{
+    struct editor *e = ctx;
+    if (!shape->returns_rows) return;
+    json_begin_object(e->json, NULL);
+    json_begin_array(e->json, "columns");
+    for (size_t i = 0; i < shape->column_count; i++) {
+        json_begin_object(e->json, NULL);
+        json_put_text(e->json, "name", shape->columns[i].name);
+        json_put_u64(e->json, "type", shape->columns[i].type);
+        json_end_object(e->json);
+    }
+    json_end_array(e->json);
+    json_begin_array(e->json, "rows");
+    e->in_rows = true;
+    e->row_count = 0;
+}
+
+static void shorten(struct buf *text)
+{
+    if (text->n <= CELL_BYTES_MAX) return;
+    text->n = CELL_BYTES_MAX;
+    while (text->n > 0 && (text->p[text->n] & 0xc0) == 0x80) text->n--;
+    buf_printf(text, "…");
+}
+
+static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct value *values, struct sql_error *err)
+{
+    struct editor *e = ctx;
+    struct sql_context context = *sql_session_context(e->session);
+    struct arena scratch = {0};
+    bool ok = true;
+    if (++e->row_count > ROWS_MAX || e->json->out->n > ANSWER_BYTES_MAX) return true;
+    context.arena = &scratch;
+    context.error = err;
+    json_begin_array(e->json, NULL);
+    for (size_t i = 0; i < shape->column_count; i++) {
+        buf_clear(&e->text);
+        ok = ok && (values[i].null || value_to_text(&context, shape->columns[i].type, values[i], &e->text));
+        shorten(&e->text);
+        if (values[i].null || !ok) json_put_null(e->json, NULL);
+        else json_put_bytes(e->json, NULL, buf_view(&e->text));
+    }
+    json_end_array(e->json);
+    arena_deinit(&scratch);
+    return ok;
+}
+
+static void on_complete(void *ctx, const char *tag)
+{
+    struct editor *e = ctx;
+    if (e->in_rows) {
+        json_end_array(e->json);
+        json_put_u64(e->json, "row_count", e->row_count);
+    } else if (tag != NULL) {
+        json_begin_object(e->json, NULL);
+    } else {
+        return;
+    }
+    json_put_text(e->json, "tag", tag);
+    json_end_object(e->json);
+    e->in_rows = false;
+}
+
+static void on_notice(void *ctx, const char *severity, const struct sql_error *notice)
+{
+    struct editor *e = ctx;
+    if (e->notice_count++ < NOTICES_MAX) buf_put_lp(&e->notices, bytes_str(notice->message));
+}
+
+static void on_nothing(void *ctx) {}
+static void on_copy_begin(void *ctx, bool from_client, bool binary, size_t column_count) {}
+static bool on_copy_read(void *ctx, struct bytes *out, struct sql_error *err)
+{
+    return sql_unsupported(err, "COPY in the console");
+}
+static bool on_copy_write(void *ctx, struct bytes data, struct sql_error *err)
+{
+    return sql_unsupported(err, "COPY in the console");
+}
+static void on_terminate(void *ctx, const struct sql_error *cause)
+{
+    sql_session_abandon(((struct editor *)ctx)->session);
+}
+
+static const struct sql_frontend editor_frontend = {.describe = on_describe,
+                                                    .row = on_row,
+                                                    .complete = on_complete,
+                                                    .suspended = on_nothing,
+                                                    .notice = on_notice,
+                                                    .copy_begin = on_copy_begin,
+                                                    .copy_read = on_copy_read,
+                                                    .copy_write = on_copy_write,
+                                                    .copy_end = on_nothing,
+                                                    .terminate = on_terminate};
+
+static void put_error(struct json *j, const struct sql_error *error)
+{
+    json_begin_object(j, "error");
+    json_put_text(j, "code", error->sqlstate);
+    json_put_text(j, "message", error->message);
+    json_put_text(j, "detail", error->detail);
+    json_put_text(j, "hint", error->hint);
+    json_end_object(j);
+}
+
+enum status console_sql(struct console_request *r)
+{
+    const char *database = console_field(r, "database"), *user = access_name(r->shard->access, r->principal);
+    struct editor e = {.json = &r->answer};
+    struct sql_error error;
+    if (r->shard->postgres == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
+    e.session = sql_session_new(pg_server_engine(r->shard->postgres), &editor_frontend, &e);
+    sql_session_set_principal(e.session, r->principal);
+    bool started = sql_session_configure(e.session, "statement_timeout", STATEMENT_TIMEOUT, &error) &&
+                   sql_session_configure(e.session, "application_name", "console", &error) &&
+                   sql_session_start(e.session, user != NULL ? user : "cairn",
+                                     database[0] != 0 ? database : SQL_DEFAULT_DATABASE, &error);
+    json_begin_array(e.json, "results");
+    bool ok = started && sql_session_query(e.session, bytes_str(console_field(r, "sql")), &error);
+    on_complete(&e, NULL);
+    json_end_array(e.json);
+    if (started && !ok) sql_session_fail(e.session);
+    if (ok) json_put_bool(e.json, "left_open", sql_session_ready(e.session) != 'I');
+    else put_error(e.json, &error);
+    if (started) sql_session_end(e.session);
+    sql_session_free(e.session);
+    json_begin_array(e.json, "notices");
+    for (struct reader in = reader_of(buf_view(&e.notices)); reader_left(&in) != 0;)
+        json_put_bytes(e.json, NULL, reader_lp(&in));
+    json_end_array(e.json);
+    buf_deinit(&e.text);
+    buf_deinit(&e.notices);
+    return ST_OK;
+}

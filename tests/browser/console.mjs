@@ -1,0 +1,184 @@
+// Uses every page of the console. full/console_test.py prepares the cluster, and does what this asks for on standard output.
+// SPDX-License-Identifier: Apache-2.0
+/* global document, window, Chart */
+import assert from 'node:assert/strict';
+import { createInterface } from 'node:readline';
+import { launch } from './browser.mjs';
+
+const [address, screenshots] = process.argv.slice(2);
+const origin = `http://${address}`;
+const MARKUP = '<img src=x onerror=window.injected=1>';
+const replies = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+
+async function ask(action) {
+  console.log(action);
+  return JSON.parse((await replies.next()).value);
+}
+
+const browser = await launch();
+const problems = [];
+let page;
+
+async function open(options = {}) {
+  await page?.context().close();
+  page = await (await browser.newContext({ viewport: { width: 1360, height: 800 }, ...options })).newPage();
+  page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 120000));
+  page.on('pageerror', error => problems.push(error.stack));
+  page.on('console', message => /Content Security|Trusted/.test(message.text()) && problems.push(message.text()));
+  page.on('request', request => request.url().startsWith(origin) || problems.push(`asked for ${request.url()}`));
+  await page.goto(`${origin}/`);
+}
+
+const go = name => page.getByRole('navigation').getByRole('link', { name, exact: true }).click();
+const sees = (text, within = page) => within.getByText(text).first().waitFor();
+const row = text => page.getByRole('row').filter({ has: page.getByText(text, { exact: true }) }).first();
+
+async function done(name) {
+  assert.equal(await page.locator('main img').count(), 0);
+  assert.equal(await page.evaluate(() => window.injected), undefined);
+  assert.deepEqual(problems, []);
+  if (screenshots) await page.screenshot({ path: `${screenshots}/${name}.png` });
+}
+
+async function overview() {
+  assert.equal(page.url(), `${origin}/console/`);
+  await sees('Healthy');
+  assert.deepEqual(await page.locator('.zone h3').allTextContents(), ['rack-a', 'rack-b', 'rack-c']);
+  await sees('operations a second · all nodes');
+  await page.waitForFunction(points => Object.values(Chart.instances).every(chart =>
+    chart.data.datasets.every(line => line.data.filter(point => point.y > 0).length >= points)), screenshots ? 16 : 2);
+  await done('overview');
+  await page.getByRole('button', { name: 'Dark theme' }).click();
+  assert.equal(await page.evaluate(() => window.getComputedStyle(document.body).colorScheme), 'dark');
+  await done('overview-dark');
+  await page.getByRole('button', { name: 'Light theme' }).click();
+  await go('Hot keys');
+  await sees(MARKUP);
+  await done('hot');
+  await ask('stop the load');
+}
+
+async function partitions() {
+  await go('Partitions');
+  await page.getByLabel('Table').selectOption({ label: 'default' });
+  await sees('1–4 of 4 partitions');
+  await ask('split');
+  await sees('1–5 of 5 partitions');
+  await done('partitions');
+  await page.route('**/status.json', async route => {
+    const status = await (await route.fetch()).json();
+    const model = status.partitions.find(partition => partition.table === 1);
+    await route.fulfill({ json: { ...status, partitions: Array.from({ length: 10000 }, (_, id) => ({ ...model, id })) } });
+  });
+  await sees('1–50 of 10,000 partitions');
+  await page.getByRole('button', { name: 'Next' }).click();
+  await sees('51–100 of 10,000 partitions');
+  assert.ok(await page.locator('*').count() < 2000);
+  await page.unrouteAll({ behavior: 'wait' });
+}
+
+async function sqlByKeyboard() {
+  async function tabTo(matches) {
+    for (let presses = 0; !await page.evaluate(matches); presses++) {
+      assert.ok(presses < 40, `Tab does not reach ${matches}`);
+      await page.keyboard.press('Tab');
+    }
+  }
+  await page.reload();
+  await tabTo(() => document.activeElement.textContent === 'SQL');
+  await page.keyboard.press('Enter');
+  await page.getByLabel('SQL statements').waitFor();
+  await tabTo(() => document.activeElement.tagName === 'TEXTAREA');
+  await page.keyboard.press('Control+A');
+  await page.keyboard.insertText(`SELECT n, n * 1.5 AS price, '${MARKUP}' AS "${MARKUP}", NULL AS nothing\nFROM generate_series(1, 2000) n`);
+  await page.keyboard.press('Control+Enter');
+  await sees('the first 1,000 of 2,000 rows');
+  await page.getByRole('cell', { name: MARKUP }).first().waitFor();
+  await done('sql');
+  await page.getByLabel('SQL statements').fill(`SELECT * FROM "${MARKUP}"`);
+  await page.getByRole('button', { name: 'Run' }).click();
+  await sees(`Error 42P01. relation "${MARKUP}" does not exist`);
+  await done('sql-error');
+}
+
+async function keysAndFiles() {
+  await go('Keys');
+  await page.getByLabel('Keys that begin with').fill('sample:');
+  await page.keyboard.press('Enter');
+  await sees('7 on this page');
+  const shown = { string: 'expires in', binary: '\\xff\\x00', set: 'member', list: 'second', zset: '2.5', stream: 'n = 1', hash: MARKUP };
+  for (const [type, text] of Object.entries(shown)) {
+    await page.getByRole('button', { name: `sample:${type}` }).click();
+    await sees(text, page.locator('[aria-live]'));
+  }
+  await done('keys');
+  await go('Files');
+  await page.getByRole('link', { name: 'texts/' }).click();
+  await page.getByRole('link', { name: 'a #?% b/' }).click();
+  await page.getByRole('button', { name: MARKUP }).click();
+  await sees('<script>window.injected = 1</script>');
+  await done('files');
+}
+
+async function jobs() {
+  await go('Jobs');
+  await page.getByRole('img', { name: /map: 2 of 2 tasks; reduce: 2 of 2 tasks/ }).waitFor();
+  await page.getByRole('link', { name: 'Job 1' }).click();
+  await sees('uniq -c');
+  await done('jobs');
+}
+
+async function cut() {
+  await go('Cut preview');
+  await page.getByLabel('Node 1').check();
+  const predicted = {};
+  for (const name of ['default', 'catalogue', 'carts', 'ledger']) {
+    predicted[name] = await row(name).getByRole('cell').nth(3).textContent();
+    assert.match(await row(name).getByRole('cell').nth(4).textContent(), /^Accepts/);
+  }
+  await done('cut');
+  await go('Overview');
+  await ask('pause the other nodes');
+  await sees('This node may be cut off: it reaches 1 of 3 nodes.');
+  await sees('only 1 of 3 nodes report');
+  await sees('MajorityLost');
+  await done('cut-off');
+  assert.deepEqual(predicted, await ask('try the tables'));
+  assert.equal(new Set(Object.values(predicted)).size, 3);
+  await ask('resume all nodes');
+  await go('Alerts');
+  await sees('No alert is firing.');
+  await row('MajorityLost').waitFor();
+  await done('alerts');
+  await ask('pause this node');
+  await sees('No contact with this node.');
+  await done('no-contact');
+  await ask('resume all nodes');
+  await page.getByText('No contact with this node.').waitFor({ state: 'detached' });
+}
+
+async function logins() {
+  await ask('create users');
+  await open({ httpCredentials: { username: 'root', password: 'a password' }, colorScheme: 'dark' });
+  await sees('operations a second · all nodes');
+  await go('Files');
+  await sees('texts/');
+  await done('logged-in');
+  await open({ httpCredentials: { username: 'guest', password: 'a password' }, viewport: { width: 420, height: 800 } });
+  await sees('The state of the cluster is not shown.');
+  await go('SQL');
+  await page.getByRole('button', { name: 'Run' }).click();
+  await sees('Error 42501.');
+  await done('guest');
+}
+
+try {
+  await open();
+  for (const step of [overview, partitions, sqlByKeyboard, keysAndFiles, jobs, cut, logins]) await step();
+} catch (error) {
+  console.error(problems, await page?.locator('main').innerText());
+  throw error;
+} finally {
+  await browser.close();
+}
+process.exit(0);

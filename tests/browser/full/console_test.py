@@ -1,0 +1,112 @@
+#!/usr/bin/python3
+"""The web console in Chromium, on three nodes. A second argument names a directory for screenshots."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import redis
+from cluster import DEFAULT_OPTIONS, Cluster
+
+MARKUP = "<img src=x onerror=window.injected=1>"
+TABLES = {"catalogue": ["--consistency", "eventual", "--partitioning", "range"],
+          "carts": ["--replication", "multi", "--consistency", "one", "--partitions", "2"],
+          "ledger": ["--replication", "primary:sync", "--partitions", "1"]}
+load_stops = threading.Event()
+
+
+def cairn(*words, stdin=None, **variables):
+    subprocess.run([node.binary, *map(str, words), "--address", node.address], input=stdin, check=True, text=True,
+                   stdout=subprocess.DEVNULL, env=os.environ | variables)
+
+
+def client(table="default", at=None):
+    keys = redis.Redis(port=(at or node).port, host=node.host, single_connection_client=True)
+    keys.execute_command("TABLE", "USE", table)
+    return keys
+
+
+def fill():
+    for name, options in TABLES.items():
+        cairn("table", "create", name, *options)
+    keys = client()
+    keys.set("sample:string", "hello", ex=3600)
+    keys.set("sample:binary", b"\xff\0")
+    keys.hset("sample:hash", mapping={"name": "Ann", "city": "Lisbon", "note": MARKUP})
+    keys.sadd("sample:set", "member")
+    keys.rpush("sample:list", "first", "second")
+    keys.zadd("sample:zset", {"member": 2.5})
+    keys.xadd("sample:stream", {"n": 1})
+    cairn("bucket", "create", "texts")
+    for path in (f"a #?% b/{MARKUP}", "input/one", "input/two"):
+        cairn("fs", "cp", "-", f"cairn:/texts/{path}", stdin="<script>window.injected = 1</script>\n" * 3000)
+    cairn("job", "mapreduce", "--input", "/texts/input", "--output", "/texts/counted", "--mapper", "cat",
+          "--reducer", "uniq -c", "--reducers", 2)
+
+
+def make_load(at):
+    keys = client(at=at)
+    while not load_stops.wait(0.01):
+        batch = keys.pipeline(transaction=False)
+        for number in range(8):
+            batch.get(MARKUP if number == 0 else f"user:{number}")
+        batch.incr("visits").incr(f"visits:{at.port}").execute(raise_on_error=False)
+
+
+def try_tables():
+    def works(table, *command):
+        try:
+            client(table).execute_command(*command)
+            return True
+        except redis.ResponseError:
+            return False
+
+    def outcome(table):
+        if works(table, "SET", "probe", 1):
+            return "Accepts, merges later"
+        return "Goes stale" if works(table, "GET", "probe") else "Refuses"
+
+    return {table: outcome(table) for table in ("default", *TABLES)}
+
+
+def send(signal_number, nodes):
+    for each in nodes:
+        each.process.send_signal(signal_number)
+
+
+def split():
+    cairn("partition", "split", next(each["id"] for each in node.status()["partitions"] if each["table"] == 1))
+
+
+def create_users():
+    cluster.wait_healthy()
+    cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin="a password")
+    cairn("user", "create", "guest", "--password-stdin", stdin="a password", CAIRN_USER="root",
+          CAIRN_PASSWORD="a password")
+
+
+ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": try_tables, "create users": create_users,
+           "pause the other nodes": lambda: send(signal.SIGSTOP, cluster.nodes[1:]),
+           "pause this node": lambda: send(signal.SIGSTOP, [node]),
+           "resume all nodes": lambda: send(signal.SIGCONT, cluster.nodes)}
+
+with Cluster(sys.argv[1], 0, [*DEFAULT_OPTIONS, "--job-programs"]) as cluster:
+    for zone in ("rack-a", "rack-b", "rack-c"):
+        added = cluster.new_node()
+        added.options += ["--zone", zone]
+        added.start()
+        added.wait_ready()
+    cluster.wait_healthy()
+    node = cluster.nodes[0]
+    fill()
+    for each in cluster.nodes:
+        threading.Thread(target=make_load, args=[each], daemon=True).start()
+    with subprocess.Popen(["node", Path(__file__).parent.parent / "console.mjs", node.address, *sys.argv[2:]],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as browser:
+        for action in browser.stdout:
+            print(json.dumps(ACTIONS[action.strip()]()), file=browser.stdin, flush=True)
+    assert browser.returncode == 0

@@ -1,0 +1,137 @@
+#!/usr/bin/python3
+"""The routes behind the web console, without a browser: files, SQL, keys, other nodes' pages, and who may ask."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import http.client
+import json
+import re
+import subprocess
+import sys
+
+from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+
+JSON = {"Content-Type": "application/json"}
+
+
+def request(method, path, body=None, headers=None, user=None):
+    login = {"Authorization": "Basic " + base64.b64encode(f"{user}:a password".encode()).decode()} if user else {}
+    connection = http.client.HTTPConnection(node.host, node.port, timeout=PATIENCE_SECONDS)
+    connection.request(method, path, body, (headers or {}) | login)
+    response = connection.getresponse()
+    answer = response.status, response.headers, response.read()
+    connection.close()
+    return answer
+
+
+def post(name, expected=200, user=None, **body):
+    def ask():
+        status, _, answer = request("POST", f"/api/console/{name}", json.dumps(body), JSON, user)
+        return status != 503 and (status, answer)  # 503: not executed, as while a leader changes
+
+    status, answer = wait_until(ask, f"{name} is answered")
+    assert status == expected, (name, body, status, answer)
+    return json.loads(answer)
+
+
+def cairn(*words):
+    subprocess.run([node.binary, words[0], "--address", node.address, *words[1:]], check=True,
+                   stdout=subprocess.DEVNULL)
+
+
+def every_file_is_served():
+    status, headers, _ = request("GET", "/", headers={"Accept": "text/html,*/*"})
+    assert (status, headers["Location"]) == (302, "/console/")
+    assert request("GET", "/")[0] == 404, "a program at / gets what it always got"
+    assert b"ListAllMyBuckets" in request("GET", "/", headers={"Accept": "text/html", "x-amz-date": "x"})[2]
+    wanted, seen = [""], set()
+    while wanted:
+        name = wanted.pop()
+        status, headers, body = request("GET", f"/console/{name}")
+        assert status == 200 and body and "default-src 'none'" in headers["Content-Security-Policy"], name
+        assert ("javascript" in headers["Content-Type"]) == name.endswith(".js")
+        seen.add(name)
+        wanted += set(re.findall(r"""(?:from '\./|src="|href=")([\w.]+)""", body.decode())) - seen
+    assert {"chart.min.js", "console.css", "availability.js"} <= seen, seen
+    assert request("GET", "/console/README.md")[0] == 404
+
+
+def sql_runs():
+    made = post("sql", sql="CREATE TABLE t (n int, s text); INSERT INTO t SELECT generate_series(1, 1500), '<b>'")
+    assert [result["tag"] for result in made["results"]] == ["CREATE TABLE", "INSERT 0 1500"], made
+    [result] = post("sql", sql="SELECT n, s, NULL FROM t ORDER BY n")["results"]
+    assert (result["row_count"], len(result["rows"]), result["rows"][0]) == (1500, 1000, ["1", "<b>", None])
+    assert post("sql", sql="BEGIN; DELETE FROM t")["left_open"]
+    assert post("sql", sql="DELETE FROM t; SELECT 1 / 0")["error"]["code"] == "22012"
+    assert post("sql", sql="SELECT 1 / (1400 - n) FROM t")["error"]["code"] == "22012"
+    assert post("sql", sql="SELECT count(*) FROM t")["results"][0]["rows"] == [["1500"]]
+    for statement in ("COPY t TO STDOUT", "COPY t FROM STDIN"):
+        assert post("sql", sql=statement)["error"]["code"] == "0A000"
+    assert post("sql", sql="SELECT 1", database="none")["error"]["code"] == "3D000"
+
+
+def keys_are_listed():
+    def all_keys(table, prefix):
+        page, keys = {"next": ""}, []
+        while "next" in page:
+            page = post("keys", table=table, prefix=prefix.encode().hex(), **{"from": page["next"]})
+            keys += [bytes.fromhex(entry["key"]).decode() for entry in page["keys"]]
+        return keys
+
+    names = [f"key:{number}" for number in range(700)]
+    cairn("query", "MSET", *(word for name in names for word in (name, "value")))
+    cairn("query", "ZADD", "sorted", "1.5", "a")
+    assert sorted(all_keys("default", "")) == sorted(names + ["sorted"])
+    assert sorted(all_keys("default", "key:69")) == sorted(name for name in names if name.startswith("key:69"))
+    assert post("value", table="default", key=b"key:1".hex()) == {
+        "ttl_ms": -1, "type": "string", "length": 5, "content": b"value".hex()}
+    assert post("value", table="default", key=b"sorted".hex())["type"] == "zset"
+    assert post("value", table="default", key="00")["type"] == "none"
+    post("keys", 404, table="_sql.1")
+    post("keys", 400, table="default", prefix="not hex")
+    post("keys", 400, table="default", **{"from": "ffff"})
+
+
+def other_sites_are_refused():
+    body = json.dumps({"sql": "DROP TABLE t"})
+    for headers, status in ((JSON | {"Origin": "http://elsewhere.invalid"}, 403),
+                            (JSON | {"Sec-Fetch-Site": "same-site"}, 403), ({"Content-Type":
+                                                                             "text/plain"}, 415), ({}, 415)):
+        assert request("POST", "/api/console/sql", body, headers)[0] == status, headers
+    assert request("GET", "/api/console/sql")[0] == 405
+    assert request("POST", "/api/console/sql", "[", JSON)[0] == 400
+    assert "error" not in post("sql", sql="SELECT FROM t")
+
+
+def other_nodes_report(user=None):
+    page = wait_until(lambda: json.loads(request("GET", "/api/console/nodes/2/hot.json", user=user)[2]).get("node"),
+                      "node 2 reports")
+    assert page == 2
+    for path in ("2/api/users", "9/metrics", "x", ""):
+        assert request("GET", f"/api/console/nodes/{path}", user=user)[0] == 404, path
+
+
+def grants_apply():
+    for user, fields in ((None, {"name": "root", "roles": ["admin"]}), ("root", {"name": "guest"})):
+        status, _, body = request("POST", "/api/users/create", json.dumps(fields | {"password": "a password"}), JSON,
+                                  user)
+        assert status == 200, body
+    status, headers, _ = request("GET", "/console/")
+    assert status == 401 and "Basic" in headers["WWW-Authenticate"]
+    assert request("GET", "/console/", user="guest")[0] == 200
+    post("sql", 401, sql="SELECT 1")
+    assert post("sql", user="guest", sql="SELECT * FROM t")["error"]["code"] == "42501"
+    assert post("sql", user="root", sql="SELECT current_user")["results"][0]["rows"] == [["root"]]
+    post("keys", 403, "guest", table="default")
+    post("value", 403, "guest", table="default", key=b"key:1".hex())
+    assert request("GET", "/api/console/nodes/2/metrics", user="guest")[0] == 403
+    other_nodes_report("root")
+
+
+with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    node = cluster.nodes[0]
+    every_file_is_served()
+    sql_runs()
+    keys_are_listed()
+    other_sites_are_refused()
+    other_nodes_report()
+    grants_apply()
