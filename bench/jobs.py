@@ -1,12 +1,12 @@
 #!/usr/bin/python3
 """Batch work on three nodes of Cairn, beside Spark, DuckDB and GNU sort, on the same cores and files.
 
-    bench/jobs.py build/cairn [--duckdb PYTHON] [--spark PYTHON] [--tpch DIR] [--scale 0.1] [--only words|tpch|cache|sort]
+    bench/jobs.py build/cairn [--duckdb PYTHON] [--spark PYTHON] [--tpch DIR] [--scale 0.1] [--only words sort]
 
 PYTHON is an interpreter that has the engine (conda-forge: python-duckdb, pyspark); an engine without one is left out.
 DIR holds dss.ddl, *.tbl and qgen's 1.sql to 22.sql, from the TPC-H kit. At --scale 1 the words are 1 GB, the cached
-table has 10 million rows, and the sort 2 GB. A query's time is the best of --runs, after the engine has started, and its
-answer must equal Cairn's. The peers read local files; Cairn reads its own, which have three replicas.
+table has 10 million rows, and the sort 2 GB. A query's time is the best of --runs, after the engine has started, and
+its answer must equal Cairn's. The peers read local files; Cairn reads its own, which have three replicas.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -115,24 +115,27 @@ class Bench:
 
     def write_tpch_table(self, table: str, definition: str) -> None:
         """DuckDB writes the Parquet if it is there, and otherwise Cairn."""
-        columns = [(name, "text" if "char" in kind else kind) for name, kind in re.findall(r"(\w+_\w+) +(\w+(?:\(.*?\))?)", definition)]
+        columns = [(name, "text" if "char" in kind else kind)
+                   for name, kind in re.findall(r"(\w+_\w+) +(\w+(?:\(.*?\))?)", definition)]
         source, path = self.options.tpch.resolve() / f"{table}.tbl", self.directory / f"{table}.parquet"
         if "duckdb" in self.peers:
             self.peers["duckdb"].run(f"COPY (FROM read_csv('{source}', delim = '|', header = false, "
                                      f"columns = {dict(columns)})) TO '{path}'")
             self.cairn.upload(path)
         else:
-            self.cairn.run(f"COPY (SELECT * FROM read_csv('{self.cairn.upload(source)}', delimiter => '|', header => false)"
-                           f" AS t ({', '.join(map(' '.join, columns))})) TO '/bench/{path.name}'")
+            self.cairn.run(f"COPY (SELECT * FROM read_csv('{self.cairn.upload(source)}', header => false, "
+                           f"delimiter => '|') AS t ({', '.join(map(' '.join, columns))})) TO '/bench/{path.name}'")
             self.cairn.command("fs", "cp", "--quiet", f"cairn:/bench/{path.name}", path)
         self.cairn.run(f"CREATE VIEW {table} AS SELECT * FROM read_parquet('/bench/{path.name}')")
         for name, peer in self.peers.items():
-            peer.run(f"CREATE TEMPORARY VIEW {table} AS SELECT * FROM " + (f"parquet.`{path}`" if name == "spark" else f"'{path}'"))
+            local = f"parquet.`{path}`" if name == "spark" else f"'{path}'"
+            peer.run(f"CREATE TEMPORARY VIEW {table} AS SELECT * FROM {local}")
 
     def tpch(self) -> None:
         if self.options.tpch is None:
             return
-        for table, definition in re.findall(r"create table (\w+) +\((.*?)\);", (self.options.tpch / "dss.ddl").read_text().lower(), flags=re.S):
+        schema = (self.options.tpch / "dss.ddl").read_text().lower()
+        for table, definition in re.findall(r"create table (\w+) +\((.*?)\);", schema, flags=re.S):
             self.write_tpch_table(table, definition)
         totals = dict.fromkeys(["cairn", *self.peers], 0.0)
         for number in self.options.queries or range(1, 23):
@@ -145,22 +148,26 @@ class Bench:
 
     def cache(self) -> None:
         events, users = int(1e7 * self.options.scale), int(1e6 * self.options.scale) + 3
-        tables = {"events": f"SELECT i * 2654435761 % {users} AS user_id, (i * 40503 % 200)::int AS country, (i % 10007)::float8 / 8 AS amount FROM generate_series(1::bigint, {events}) t (i)",
-                  "users": f"SELECT i AS user_id, (i % 10)::int AS segment FROM generate_series(0::bigint, {users}) t (i)"}
+        tables = {"events": f"SELECT i * 2654435761 % {users} AS user_id, (i * 40503 % 200)::int AS country, "
+                            f"(i % 10007)::float8 / 8 AS amount FROM generate_series(1::bigint, {events}) t (i)",
+                  "users": f"SELECT i AS user_id, (i % 10)::int AS segment "
+                           f"FROM generate_series(0::bigint, {users}) t (i)"}
         for table, query in tables.items():
             self.cairn.run(f"COPY ({query}) TO '/bench/{table}.parquet'")
-            self.cairn.run(f"CREATE VIEW {table} AS SELECT * FROM read_parquet('/bench/{table}.parquet', cache => true, split_size => '2MiB')")
+            self.cairn.run(f"CREATE VIEW {table} AS SELECT * "
+                           f"FROM read_parquet('/bench/{table}.parquet', cache => true, split_size => '2MiB')")
             self.cairn.run(f"SELECT count(t) FROM {table} t")
             if "duckdb" in self.peers:
                 self.peers["duckdb"].run(f"CREATE TABLE {table} AS {query}")
         for work, query in {
                 "200 groups": "SELECT country, count(*), sum(amount), avg(amount) FROM events GROUP BY 1 ORDER BY 1",
-                f"{users} groups": "SELECT user_id, sum(amount) AS s FROM events GROUP BY 1 ORDER BY s DESC, 1 LIMIT 10",
-                "join": "SELECT segment, count(*), sum(amount) FROM events JOIN users USING (user_id) GROUP BY 1 ORDER BY 1"}.items():
+                f"{users} groups": "SELECT user_id, sum(amount) FROM events GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10",
+                "join": "SELECT segment, count(*), sum(amount) FROM events JOIN users USING (user_id) "
+                        "GROUP BY 1 ORDER BY 1"}.items():
             self.compare(f"{events} cached rows, {work}", dict.fromkeys(["cairn", "duckdb"], query))
 
     def sort(self) -> None:
-        """Lines of 100 bytes. Cairn's output is three sorted parts, stored three times; GNU sort's is one local file."""
+        """Lines of 100 bytes. Cairn writes three sorted parts, each three times; GNU sort one local file."""
         rng, path, lines = random.Random(2), self.directory / "lines.txt", int(2e7 * self.options.scale)
         with path.open("w") as file:
             file.writelines(f"{rng.getrandbits(64):016x}\t{i:082}\n" for i in range(lines))
