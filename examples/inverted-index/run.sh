@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 here=$(dirname "$0")
-# shellcheck source=examples/client.sh
+# shellcheck source=/dev/null
 . "$here/../client.sh"
 
 for file in "${1:-/usr/share/common-licenses}"/*; do
-    cairn fs cp --quiet - "cairn:/inverted-index/texts/$(basename "$file")" <"$file"
+    cairn fs cp --quiet - "cairn:/inverted-index/texts/${file##*/}" <"$file"
 done
 
 cairn job mapreduce --input /inverted-index/texts --output /inverted-index/words --reducers 3 \

@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 here=$(dirname "$0")
-# shellcheck source=examples/client.sh
+# shellcheck source=/dev/null
 . "$here/../client.sh"
 rounds=${ROUNDS:-10}
 

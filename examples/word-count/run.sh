@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 here=$(dirname "$0")
-# shellcheck source=examples/client.sh
+# shellcheck source=/dev/null
 . "$here/../client.sh"
 
 for file in "${1:-/usr/share/common-licenses}"/*; do
-    cairn fs cp --quiet - "cairn:/word-count/texts/$(basename "$file")" <"$file"
+    cairn fs cp --quiet - "cairn:/word-count/texts/${file##*/}" <"$file"
 done
 
 cairn job mapreduce --input /word-count/texts --output /word-count/by-mapreduce --reducers 3 \
