@@ -727,7 +727,7 @@ void shard_open_doors(struct shard *s)
                                      .data = s->data,
                                      .files = s->blobs,
                                      .list_jobs = job_list_rows,
-                                     .column_cache_bytes = n->options.cache_bytes / n->shard_count,
+                                     .column_cache_bytes = n->options.column_cache_bytes / n->shard_count,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .broadcast = signal_sql,

@@ -139,6 +139,42 @@ def cached_files_are_never_stale(sql: Sql) -> None:
     assert sql.rows(query) == [(3, 9, "z")]
 
 
+def cached_tables_are_never_stale(sql: Sql, other: Sql) -> None:
+    """A cached table and a plain one get the same changes, through another node, and must always agree."""
+    def check(where: str = "") -> None:
+        for mode in ["always", "never", "never"]:
+            sql.rows(f"SET cairn.distribute = {mode}")
+            assert sql.rows(f"SELECT * FROM fast {where} ORDER BY n + id, id") == sql.rows(
+                f"SELECT * FROM slow {where} ORDER BY n + id, id")
+
+    def change(session: Sql, statement: str) -> None:
+        session.rows("; ".join(statement.format(table) for table in ["fast", "slow"]))
+
+    change(other, "CREATE TABLE {0} (id int PRIMARY KEY, n int); INSERT INTO {0} SELECT i, i % 7 "
+           "FROM generate_series(1, 2500) i")
+    other.rows("ALTER TABLE fast SET (cache)")
+    assert "Cached Scan" in str(sql.rows("EXPLAIN SELECT sum(n) FROM fast"))
+    check("WHERE n > 3")
+    assert sql.one("SELECT max(hits) FROM cairn.column_cache WHERE source = 'fast' AND rows = 2500") >= 1
+    for statement in ["UPDATE {} SET n = 99 WHERE id = 5", "DELETE FROM {} WHERE n = 1",
+                      "ALTER TABLE {} ADD note text DEFAULT 'x'", "INSERT INTO {0} SELECT -id, n FROM {0}",
+                      "ALTER TABLE {0} RESET (cache); DELETE FROM {0} WHERE id > 9; ALTER TABLE fast SET (cache)"]:
+        change(other, statement)
+        check()
+    sql.rows("BEGIN ISOLATION LEVEL REPEATABLE READ")
+    check()
+    change(other, "UPDATE {} SET n = -1 WHERE id = 2")
+    check()
+    sql.rows("COMMIT; BEGIN")
+    change(sql, "DELETE FROM {} WHERE id < 0")
+    check()
+    sql.rows("ROLLBACK")
+    check()
+    change(other, "TRUNCATE {}")
+    check()
+    sql.rows("RESET cairn.distribute")
+
+
 def sql_jobs(sql: Sql) -> None:
     client = Client(sql.node)
     job = json.loads(client.ok("job", "sql", "--json", "--output", "/data/report.csv", """
@@ -168,6 +204,7 @@ def main() -> None:
                                   copies_to_files, cached_files_are_never_stale, sql_jobs]):
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
+        cached_tables_are_never_stale(*sessions[:2])
 
 
 main()

@@ -358,6 +358,10 @@ static enum status release_parts(struct sql_session *session, const struct relat
                           placed ? placement_garbage(garbage, old->oid, object == NULL) : BYTES_LIT(""),
                           &session->data_error);
     }
+    struct catalog_key marks;
+    if (st == ST_OK && old != NULL && old->cache_id != 0 && (object == NULL || object->cache_id != old->cache_id))
+        st = data_put(session->data, table, catalog_key(&marks, PREFIX_GARBAGE, old->cache_id), BYTES_LIT(""),
+                      &session->data_error);
     return st;
 }
 

@@ -196,6 +196,7 @@ static void transfer_object(struct transfer *transfer, struct relation *object)
     ARRAY(object->depends_on, object->depends_on_count);
     for (size_t i = 0; i < object->depends_on_count; i++) NUMBER(object->depends_on[i]);
     if (relation_shown_kind(object) == OBJECT_MATERIALIZED_VIEW) NUMBER(object->unpopulated);
+    if (object->kind == OBJECT_TABLE) NUMBER(object->cache_id);
     if (object->kind == OBJECT_SEQUENCE) transfer_sequence(transfer, &object->sequence);
     if (object->kind == OBJECT_ENUM) transfer_labels(transfer, object);
     if (object->kind == OBJECT_TABLE) transfer_placement(transfer, &object->placement);

@@ -159,6 +159,7 @@ struct relation {
     struct constraint *constraints;
     size_t constraint_count;
     uint32_t storage_id; /* the prefix of its rows; TRUNCATE and rewrites take a new one */
+    uint32_t cache_id;   /* the prefix of its marks (files/cached_table.h); 0: it is not cached */
     struct placement placement;
 
     uint32_t *children; /* the tables whose foreign keys refer to this one; some may no longer do so */

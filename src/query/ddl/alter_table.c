@@ -1,6 +1,7 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/ddl_internal.h"
+#include "query/files/cached_table.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
 
@@ -314,10 +315,29 @@ static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQu
     return ddl_store(ddl, table);
 }
 
+/* Each time that caching is turned on, the table gets new marks: the old ones have missed writes. */
+static bool set_options(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    bool was_cached = table->cache_id != 0, cached = was_cached;
+    for (size_t i = 0; i < command->def->list->n_items; i++) {
+        PgQuery__Node *const *option = &command->def->list->items[i];
+        bool is_cache = strcmp((*option)->def_elem->defname, "cache") == 0;
+        if (is_cache ? !option_bool((*option)->def_elem, ddl->arena, &cached, ddl->err)
+                     : !ddl_check_storage_options(ddl, option, 1))
+            return false;
+        if (is_cache && command->subtype == COMMAND(ResetRelOptions)) cached = false;
+    }
+    if (cached == was_cached) return true;
+    table->cache_id = 0;
+    return (!cached || catalog_new_oid(ddl->session, &table->cache_id, ddl->err)) && ddl_store(ddl, table) &&
+           cached_table_mark(ddl->session, table, ddl->err);
+}
+
 static bool run_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command)
 {
     if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
-    if (relation_shown_kind(found) != OBJECT_TABLE)
+    bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
+    if ((sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
         return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
                         ddl_kind_name(relation_shown_kind(found)), found->name);
     struct relation *table = ddl_edit(ddl, found->oid);
@@ -341,8 +361,7 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     case COMMAND(ValidateConstraint):
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
     case COMMAND(SetRelOptions):
-    case COMMAND(ResetRelOptions):
-        return ddl_check_storage_options(ddl, command->def->list->items, command->def->list->n_items);
+    case COMMAND(ResetRelOptions): return set_options(ddl, table, command);
     case COMMAND(SetLogged):
     case COMMAND(SetUnLogged): return true; /* every table is logged */
     case COMMAND(EnableRowSecurity):

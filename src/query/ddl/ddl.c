@@ -207,6 +207,8 @@ bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, s
             known = known || strncmp(option->defname, harmless[k], strlen(harmless[k])) == 0;
         if (strcmp(option->defname, "oids") == 0)
             known = option_bool(option, ddl->arena, &with_oids, ddl->err) && !with_oids;
+        if (strcmp(option->defname, "cache") == 0)
+            return sql_fail(ddl->err, "0A000", "the parameter \"cache\" is set by ALTER TABLE ... SET (cache)");
         if (!known)
             return sql_fail(ddl->err, "0A000", "the storage parameter \"%s\" is not supported", option->defname);
     }

@@ -73,6 +73,7 @@ static bool list_partitions(struct listing *listing, const struct scan *scan)
 {
     struct sql_session *session = exec_evaluator(listing->gather)->session;
     uint32_t id = share_id_of(scan), table;
+    listing->assignment->has_sources |= scan_is_cached(scan);
     if (assignment_share(listing->assignment, false, id) == NULL) {
         static const struct relation unplaced;
         if (!placement_table(session, id != SHARE_OF_DATABASE ? scan->relation : &unplaced, &table,

@@ -1,8 +1,10 @@
 /* scan.c - reads a table or an index through storage, and turns its rows into batches.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
 #include "data/data.h"
 #include "query/distribute/task.h"
 #include "query/exec/exec_internal.h"
+#include "query/files/cached_table.h"
 #include "query/value/array.h"
 
 struct scan_state {
@@ -13,6 +15,8 @@ struct scan_state {
     size_t row_count;
     const struct value **join_keys;
     size_t join_key_rows;
+    void *cached;                 /* a reader of the column cache, in place of `scan` */
+    const struct value **columns; /* its rows that are not yet given */
 };
 
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count)
@@ -28,7 +32,11 @@ static void scan_close(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
     table_scan_close(state->scan);
+    if (state->cached != NULL) column_cache_close(state->cached);
+    mem_free((void *)state->columns);
     state->scan = NULL;
+    state->cached = NULL;
+    state->columns = NULL;
 }
 
 static bool scan_start(struct exec_operator *op)
@@ -112,6 +120,10 @@ static bool open_scan(struct scan_state *state, size_t wanted)
         options.share = &share;
     }
     state->opened = true;
+    if (scan_is_cached(scan) && options.rows_hint == 0) {
+        state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
+        return cached_table_open(exec_evaluator(op)->session, &options, &state->cached, exec_error(op));
+    }
     if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL) {
         size_t count;
         if ((scan->low != NULL && !expr_eval_once(exec_evaluator(op), scan->low, &op->scratch, &low)) ||
@@ -146,9 +158,21 @@ static void take_rows(struct scan_state *state, size_t count, struct batch *out)
     state->row_count -= count;
 }
 
+static void take_cached_rows(struct scan_state *state, size_t count, struct batch *out)
+{
+    for (size_t c = 0; c < state->base.plan->width; c++) {
+        out->columns[c] = state->base.plan->scan->wanted[c] ? state->columns[c] : NULL;
+        if (out->columns[c] != NULL) state->columns[c] += count;
+    }
+    out->count = count;
+    state->row_count -= count;
+}
+
 static bool read_rows(struct scan_state *state)
 {
     struct exec_operator *op = &state->base;
+    if (state->cached != NULL)
+        return column_cache_next(state->cached, state->columns, &state->row_count, exec_error(op));
     struct data_session *data = sql_session_data(exec_evaluator(op)->session);
     uint64_t before = data_remote_bytes(data);
     bool ok = table_scan_next(state->scan, &state->rows, &state->row_count, exec_error(op));
@@ -161,13 +185,14 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
 {
     struct scan_state *state = (struct scan_state *)op;
     if (!state->opened && !open_scan(state, wanted)) return false;
-    for (; state->scan != NULL; wanted = exec_ask_more(op->plan, wanted)) {
+    for (; state->scan != NULL || state->cached != NULL; wanted = exec_ask_more(op->plan, wanted)) {
         if (state->row_count == 0 && !read_rows(state)) return false;
         if (state->row_count == 0) {
             scan_close(op);
             break;
         }
-        take_rows(state, MIN(wanted, state->row_count), out);
+        (state->cached != NULL ? take_cached_rows : take_rows)(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count),
+                                                               out);
         if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
         if (out->count != 0) break;
         arena_reset(&op->scratch);

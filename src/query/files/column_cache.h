@@ -18,7 +18,7 @@ void column_cache_free(struct column_cache *cache); /* after all readers are clo
 
 struct cached_split {
     const struct split_source *source;
-    struct bytes description, split; /* they outlive the reader, as does `wanted` */
+    struct bytes description, split; /* for the source's `open` */
     struct bytes key;                /* empty: the cache is passed by */
     const char *title;               /* for people */
     size_t column_count;

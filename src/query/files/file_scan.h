@@ -22,6 +22,7 @@ struct file_column {
     uint32_t type;
     int32_t typmod;
     enum column_origin origin;
+    double distinct; /* from inference: at most about so many values; 0: not known */
 };
 
 struct file_scan {

@@ -1,6 +1,7 @@
 /* infer.c - the columns of a set of files, from a sample of them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <ctype.h>
+#include <math.h>
 #include <strings.h>
 
 #include "query/files/text_records.h"
@@ -162,6 +163,21 @@ static bool sample_records(struct inference *inference, struct text_records *rec
     return true;
 }
 
+/* Integers and dates can have no more values than lie between their bounds. 0: not known. */
+static double values_between_bounds(struct sql_context *context, const struct parquet_file *file, size_t column)
+{
+    uint32_t type = file->columns[column].type;
+    double least = INFINITY, greatest = -INFINITY;
+    if (type != TYPE_INT4 && type != TYPE_INT8 && type != TYPE_DATE) return 0;
+    for (size_t group = 0; group < file->group_count; group++) {
+        struct value min, max;
+        if (!parquet_bounds(context, file, group, column, &min, &max)) continue;
+        least = fmin(least, (double)min.i);
+        greatest = fmax(greatest, (double)max.i);
+    }
+    return least <= greatest ? greatest - least + 1 : 0;
+}
+
 static bool sample_parquet(struct inference *inference, struct input_reader *input)
 {
     struct parquet_file file;
@@ -180,6 +196,7 @@ static bool sample_parquet(struct inference *inference, struct input_reader *inp
         if (column == NULL || wider_type(column->type, found->type) == TYPE_NONE) continue;
         column->typmod = column->type == TYPE_NONE || column->typmod == found->typmod ? found->typmod : -1;
         column->type = wider_type(column->type, found->type);
+        column->distinct += values_between_bounds(&context, &file, i);
     }
     return true;
 }
@@ -263,6 +280,8 @@ static bool infer(struct inference *inference, double *out_rows)
         ok = add_directories(inference, inputs.items[i].name.path) &&
              (i % 256 != 0 || sql_session_poll(inference->session, inference->err));
     }
+    for (size_t i = 0; i < scan->column_count; i++) /* as if the files had no value in common */
+        scan->columns[i].distinct *= *out_rows / MAX(inference->sampled_rows, 1.0);
     arena_deinit(&listing);
     return ok && (!scan->filename || add_extra(inference, "filename", FROM_FILE_NAME)) &&
            (scan->on_error != ON_ERROR_KEEP || add_extra(inference, "error", FROM_ERROR));

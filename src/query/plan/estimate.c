@@ -43,6 +43,9 @@ static const struct column_info *stored_column(struct planner *planner, struct e
 double estimate_distinct(struct planner *planner, struct expr *expr, double rows)
 {
     const struct column_info *column = stored_column(planner, expr);
+    const struct expr *bare = expr_strip_casts(expr);
+    if (bare->kind == EXPR_COLUMN && planner->builder->columns[bare->number].source_distinct != 0)
+        return fmin(rows, planner->builder->columns[bare->number].source_distinct);
     if (column == NULL) return fmin(rows, expr->type == TYPE_BOOL ? 2 : DEFAULT_DISTINCT);
     const struct relation *relation = column->relation;
     struct table_statistics statistics = statistics_of(planner, relation);

@@ -170,6 +170,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
                                         [SITE_SHUFFLE] = "Shuffle "};
     switch (plan->kind) {
     case PLAN_SCAN:
+        if (scan_is_cached(plan->scan)) return "Cached Scan";
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
     case PLAN_SOURCE: return plan->source->class->name;
     case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";

@@ -20,6 +20,8 @@ static int right_key_of(const struct expr *condition, struct column_set left, st
 static double source_rows(struct planner *planner, struct expr *key, double otherwise)
 {
     key = expr_strip_casts(key);
+    if (key->kind == EXPR_COLUMN && planner->builder->columns[key->number].source_distinct != 0)
+        return planner->builder->columns[key->number].source_rows;
     const struct relation *relation = key->kind == EXPR_COLUMN ? planner->builder->columns[key->number].relation : NULL;
     return relation != NULL ? estimate_table_rows(planner, relation) : otherwise;
 }

@@ -130,6 +130,13 @@ struct scan {
     const bool *wanted;
 };
 
+/* Whether a finished scan goes through the column cache, which has all rows in their stored order, and no keys. */
+static inline bool scan_is_cached(const struct scan *scan)
+{
+    return scan->relation->cache_id != 0 && (scan->index == NULL || scan->index->primary) && scan->key_count == 0 &&
+           scan->low == NULL && scan->high == NULL && !scan->backward && !scan->wanted[scan->relation->column_count];
+}
+
 /* See exec/split_source.h. */
 struct source_scan {
     const struct split_source *class;

@@ -97,7 +97,9 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
     for (size_t i = 0; i < scan.column_count; i++) {
         const char *name = identifier_of(binder, scan.columns[i].name);
         int id = builder_add_column(
-            builder, (struct column_info){name, item->name, scan.columns[i].type, scan.columns[i].typmod});
+            builder, (struct column_info){name, item->name, scan.columns[i].type, scan.columns[i].typmod,
+                                          .source_rows = MAX(model.source->rows, 1.0),
+                                          .source_distinct = MIN(scan.columns[i].distinct, model.source->rows)});
         column_list_add(binder->arena, &model.produces, id);
         named_columns_add(binder, &item->columns, (struct named_column){name, expr_column(builder, id)});
     }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "query/files/cached_table.h"
 #include "query/storage/storage_internal.h"
 
 struct table_writer {
@@ -21,7 +22,8 @@ bool table_writer_open(struct sql_session *session, const struct relation *relat
 {
     const struct table_expressions *expressions;
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
-    if (!table_expressions(session, relation, &expressions, err)) return false;
+    if (!table_expressions(session, relation, &expressions, err) || !cached_table_mark(session, relation, err))
+        return false;
     uint32_t rows_table;
     if (!table_attach(session, relation, &rows_table, err)) return false;
     struct table_writer *writer = mem_zalloc(sizeof *writer);

@@ -1,5 +1,6 @@
-/* cluster_jobs.c - the views cairn.jobs, cairn.job_attempts and cairn.job_counters.
+/* cluster_jobs.c - the views cairn.jobs, cairn.job_attempts, cairn.job_counters and cairn.column_cache.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/files/column_cache.h"
 #include "query/session/session_internal.h"
 #include "query/system/system_internal.h"
 
@@ -16,3 +17,21 @@ static bool add_rows(struct system_scan *scan, enum job_listing listing)
 bool cluster_jobs_rows(struct system_scan *scan) { return add_rows(scan, LISTING_JOBS); }
 bool cluster_job_attempts_rows(struct system_scan *scan) { return add_rows(scan, LISTING_ATTEMPTS); }
 bool cluster_job_counters_rows(struct system_scan *scan) { return add_rows(scan, LISTING_COUNTERS); }
+
+static void add_cached_column(void *ctx, const struct cached_column_info *info)
+{
+    struct system_scan *scan = ctx;
+    row_begin(scan);
+    row_text(scan, "source", info->title);
+    row_int(scan, "column_number", (int64_t)info->column + 1);
+    row_int(scan, "rows", (int64_t)info->rows);
+    row_int(scan, "bytes", (int64_t)info->bytes);
+    row_int(scan, "hits", (int64_t)info->hits);
+    row_end(scan);
+}
+
+bool cluster_column_cache_rows(struct system_scan *scan)
+{
+    column_cache_each(scan->session->engine->column_cache, add_cached_column, scan);
+    return !scan->failed;
+}

@@ -44,9 +44,12 @@ static const char *base_name(struct system_scan *scan, const struct relation *ta
 void row_placement_options(struct system_scan *scan, const struct relation *table)
 {
     const struct placement *placement = &table->placement;
+    struct value cached = value_string("cache=true");
+    if (placement->kind == PLACED_IN_DATABASE && table->cache_id != 0) row_array(scan, "reloptions", &cached, 1);
     if (placement->kind == PLACED_IN_DATABASE) return;
     struct arena *arena = scan->context.arena;
-    const char *const options[][2] = {{"partitioning", kind_name(placement)},
+    const char *const options[][2] = {{"cache", table->cache_id != 0 ? "true" : NULL},
+                                      {"partitioning", kind_name(placement)},
                                       {"partitions", arena_printf(arena, "%u", placement->partitions)},
                                       {"key", placement->key_count != 0 ? key_text(scan, table) : NULL},
                                       {"split_at", placement->split_at},

@@ -759,6 +759,10 @@ static struct column cluster_job_attempts_columns[] = {
 static struct column cluster_job_counters_columns[] = {NULLABLE(1, job, INT8), NULLABLE(2, name, TEXT),
                                                        NULLABLE(3, value, INT8)};
 
+static struct column cluster_column_cache_columns[] = {NULLABLE(1, source, TEXT), NULLABLE(2, column_number, INT8),
+                                                       NULLABLE(3, rows, INT8), NULLABLE(4, bytes, INT8),
+                                                       NULLABLE(5, hits, INT8)};
+
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
 /* A relation's `produce` is not told its relation, so each gets a function that knows its columns. */

@@ -129,7 +129,7 @@ extern const struct function_column document_columns[];
     X(12051, routines) X(12052, triggers)
 #define CLUSTER_VIEWS(X) \
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
-    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12120, placements)
+    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12113, column_cache) X(12120, placements)
 /* clang-format on */
 
 #define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);
