@@ -95,9 +95,9 @@ def start_expiry(db: Any) -> None:
     db.c.create_index("at", expireAfterSeconds=10**6, partialFilterExpression={"guest": True})
     fails(85, db.c.create_index, "at", expireAfterSeconds=1, partialFilterExpression={"guest": True})
     fails(67, db.c.create_index, [("a", 1), ("b", 1)], expireAfterSeconds=1)
-    kept = [{"at": now, "guest": True}, {"at": now - day}, {"at": 0, "guest": True}, {"guest": True}]
+    kept: list[Any] = [{"at": now, "guest": True}, {"at": now - day}, {"at": 0, "guest": True}, {"guest": True}]
     db.c.insert_many([{"_id": i, **fields} for i, fields in enumerate(kept)])
-    db.c.insert_many([{"at": now - day, "guest": True} for _ in range(250)] + [{"at": [now, now - day], "guest": True}])
+    db.c.insert_many([{"at": now - day, "guest": True} for _ in range(1200)] + [{"at": [now, now - day], "guest": True}])
     db.command("collMod", "c", index={"name": "at_1", "expireAfterSeconds": 3600})
 
 
@@ -128,6 +128,9 @@ def check_sql(client: Any, node: Node) -> None:
                       '{"at": {"$gt": {"$date": "2020-01-02"}}, "_id": {"$oid": "%s"}}')""" % ("ab" * 12)), "1")
     client.shop.pages.insert_many([{"_id": i, "text": "x" * 30000} for i in range(100)])
     same(sql(node, "SELECT count(*), sum(id::int) FROM cairn.documents('shop', 'pages')"), "100|4950")
+    client.shop.pages.update_many({}, [{"$set": {"k": {"$multiply": ["$_id", -1]}}}])
+    client.shop.pages.create_index("k")
+    same(sql(node, """SELECT sum(id::int) FROM cairn.documents('shop', 'pages', '{"k": {"$lt": -1}}')"""), "4949")
     same(sql(node, """SELECT string_agg(id, ',') FROM generate_series(98, 101) n,
                       cairn.documents('shop', 'pages', jsonb_build_object('_id', n))"""), "98,99")
     assert 'collection "shop.absent" does not exist' in sql(node, "SELECT * FROM cairn.documents('shop', 'absent')")

@@ -72,9 +72,16 @@ void collection_hint(struct collection *collection, struct bson hint); /* an ind
 
 /* ---- collection_scan.c ---- */
 
+/* Where a scan goes on. Zero is the beginning. */
+struct scan_place {
+    struct bson after; /* the last _id that the caller took; the caller sets it */
+    /* What an index gave, so that it is read once. A scan that stops early may set this, in the context's arena, and
+     * later scans shorten it. */
+    struct bytes candidates;
+};
 /* Visits the matching documents in the order of _id, until `visit` returns false. A document is valid during its visit.
- * If `after` is not missing, the scan starts after that _id. */
-void collection_scan(struct collection *collection, const struct filter *filter, struct bson after,
+ * `place` may be NULL. */
+void collection_scan(struct collection *collection, const struct filter *filter, struct scan_place *place,
                      bool (*visit)(void *ctx, struct bson document), void *ctx);
 
 struct selection {

@@ -15,6 +15,7 @@ struct scan {
     struct bytes after;   /* the key of the _id after which to start; empty: at the beginning */
     bool wants_locks;     /* the caller will lock what it gets */
     bool has_locked;      /* the scan has done that itself */
+    struct bytes *rest;   /* gets the candidates if the scan stops early; may be NULL */
     struct doc_list keys; /* of candidate documents */
 };
 
@@ -160,6 +161,31 @@ static void gather(struct scan *scan, const struct index_plan *plan)
     fetch(scan, unique_keys, add_by_entry);
 }
 
+static struct bytes pack_candidates(const struct scan *scan)
+{
+    struct buf packed = {0};
+    for (size_t i = 0; i < scan->keys.count; i++) {
+        struct bytes key = scan->keys.entries[i].key;
+        buf_put_lp(&packed, bytes_of(key.p + STORED_PREFIX_BYTES, key.n - STORED_PREFIX_BYTES));
+    }
+    struct bytes kept = stored_key_join(scan->collection->context, buf_view(&packed), BYTES_LIT(""));
+    buf_deinit(&packed);
+    return kept;
+}
+
+/* The last candidate always stays, as none would mean that the index has yet to be read. */
+static void read_packed_candidates(struct scan *scan, struct bytes *candidates)
+{
+    struct reader in = reader_of(*candidates);
+    while (bytes_compare(reader_lp(&in), scan->after) <= 0 && reader_left(&in) != 0)
+        *candidates = bytes_of(in.p, reader_left(&in));
+    for (in = reader_of(*candidates); reader_left(&in) != 0;) {
+        scan->keys = (struct doc_list){0};
+        while (scan->keys.count < FETCH_BATCH && reader_left(&in) != 0) add_candidate(scan, reader_lp(&in));
+        if (!fetch(scan, scan->keys, offer_document)) return;
+    }
+}
+
 /* A range of the index on _id, or of equal keys of another index, is already in the order of _id. */
 static bool is_in_id_order(const struct collection *collection, const struct index_plan *plan)
 {
@@ -191,17 +217,19 @@ static void read_in_id_order(struct scan *scan, struct index_plan plan)
             if (plan.index != NULL) gather(scan, &plan);
         }
         doc_list_unique(&scan->keys);
-        fetch(scan, scan->keys, offer_document);
+        if (!fetch(scan, scan->keys, offer_document) && scan->rest != NULL) *scan->rest = pack_candidates(scan);
     }
 }
 
-void collection_scan(struct collection *collection, const struct filter *filter, struct bson after,
+void collection_scan(struct collection *collection, const struct filter *filter, struct scan_place *place,
                      bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
     if (!collection->exists || !doc_ok(collection->context)) return;
     struct scan scan = {collection, filter, visit, ctx};
-    if (after.type != BSON_MISSING) scan.after = doc_key(collection->context, after);
-    read_in_id_order(&scan, plan_choose(collection, filter, BSON_NONE));
+    if (place != NULL) scan.rest = &place->candidates;
+    if (place != NULL && place->after.type != BSON_MISSING) scan.after = doc_key(collection->context, place->after);
+    if (place != NULL && place->candidates.n != 0) read_packed_candidates(&scan, &place->candidates);
+    else read_in_id_order(&scan, plan_choose(collection, filter, BSON_NONE));
 }
 
 /* ---- selecting ---- */

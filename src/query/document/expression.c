@@ -334,7 +334,7 @@ static const struct expression_operator {
     {"$trim $ltrim $rtrim", operator_trim, LAZY, 1, 0, "input", "chars"},
     {"$regexMatch", operator_regex_match, LAZY, 1, 0, "input regex", "options"},
     {"$dateToString", operator_date_to_string, LAZY, 1, 0, "date", "format onNull"},
-    {"$slice", operator_slice, STRICT, 2, 3},
+    {"$slice", operator_slice, EAGER, 2, 3},
     {"$range", operator_range, EAGER, 2, 3},
     {"$reverseArray", operator_reverse, STRICT, 1, 1},
     {"$indexOfArray", operator_index_of, EAGER, 2, 2},

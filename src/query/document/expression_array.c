@@ -40,9 +40,11 @@ struct bson operator_reduce(const struct operator_call *call)
 
 struct bson operator_slice(const struct operator_call *call)
 {
+    if (bson_is_nullish(argument(call, 0)) || bson_is_nullish(argument(call, 1))) return BSON_NULL_VALUE;
     struct doc_list elements = array_argument(call, 0);
     int64_t size = (int64_t)elements.count, first = integer_argument(call, 1), count = first < 0 ? -first : first;
     if (call->arguments.count == 2) first = MIN(first, 0);
+    else if (bson_is_nullish(argument(call, 2))) return BSON_NULL_VALUE;
     else if ((count = integer_argument(call, 2)) <= 0)
         doc_fail(call->context, DOC_BAD_VALUE, "the third argument of $slice must be positive");
     first = first < 0 ? MAX(size + first, 0) : first;

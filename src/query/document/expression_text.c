@@ -51,8 +51,8 @@ struct bson operator_substring(const struct operator_call *call)
     bool by_characters = is(call, "$substrCP");
     int64_t first = 0, count = 0;
     if (!bson_whole(argument(call, 1), &first) || !bson_whole(argument(call, 2), &count) || first < 0 ||
-        (count < 0 && by_characters)) {
-        doc_fail(context, DOC_BAD_VALUE, "%s needs a start and a length that are whole and not negative", call->name);
+        (by_characters && (count < 0 || MAX(first, count) > INT32_MAX))) {
+        doc_fail(context, DOC_BAD_VALUE, "%s needs a start and a length from 0 to 2147483647", call->name);
         return BSON_NULL_VALUE;
     }
     size_t start = by_characters ? advance(text, 0, first) : MIN((size_t)first, text.n);

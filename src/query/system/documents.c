@@ -15,7 +15,8 @@ enum { ID, DOCUMENT, COLUMN_COUNT };
 struct reading {
     uint8_t *page; /* documents, one after the other */
     size_t capacity, size, next;
-    struct bson last; /* the document before `next` */
+    struct bson last;        /* the document before `next` */
+    struct bytes candidates; /* of struct scan_place */
     bool has_more;
 };
 
@@ -24,7 +25,8 @@ struct page_read {
     struct buf documents;
     uint32_t table;
     const char *database, *name;
-    struct bson query, after;
+    struct bson query;
+    struct scan_place from, reached;
 };
 
 static bool add_to_page(void *documents, struct bson document)
@@ -42,7 +44,8 @@ static enum status scan_page(struct data_session *session, void *ctx, struct err
     const struct filter *filter = filter_parse(context, read->query);
     struct collection *collection = collection_open(context, read->table, read->database, read->name, false);
     if (doc_ok(context) && !collection->exists) return ST_NOT_FOUND;
-    collection_scan(collection, filter, read->after, add_to_page, &read->documents);
+    read->reached = read->from;
+    collection_scan(collection, filter, &read->reached, add_to_page, &read->documents);
     return doc_status(context, err);
 }
 
@@ -66,7 +69,7 @@ static bool read_page(struct call *call, const struct value *args, struct readin
                                          .now_ms = env_wall_ms(env_loop_env(data_loop(data)))},
                              .database = arena_string(call->context->arena, value_view(args[0])),
                              .name = arena_string(call->context->arena, value_view(args[1])),
-                             .after = bson_get(reading->last, "_id")};
+                             .from = {bson_get(reading->last, "_id"), reading->candidates}};
     if (call->argument_count > 2) read.query = document_from_jsonb(&read.context, value_view(args[2]));
     enum status st = doc_status(&read.context, &session->data_error);
     if (st == ST_OK) st = check_and_scan(session, &read, &session->data_error);
@@ -76,7 +79,9 @@ static bool read_page(struct call *call, const struct value *args, struct readin
             reading->page = arena_alloc(call->state_arena, reading->capacity);
         }
         if (read.documents.n != 0) memcpy(reading->page, read.documents.p, read.documents.n);
-        *reading = (struct reading){reading->page, reading->capacity, read.documents.n,
+        struct bytes candidates = read.reached.candidates;
+        if (reading->candidates.n == 0) candidates.p = arena_copy(call->state_arena, candidates.p, candidates.n);
+        *reading = (struct reading){reading->page, reading->capacity, read.documents.n, .candidates = candidates,
                                     .has_more = read.documents.n >= PAGE_BYTES};
     }
     data_session_close(read.context.session);

@@ -17,9 +17,13 @@ struct cursor {
     /* Of a find that reads on: */
     bool reads_on;
     uint64_t collection_id;
-    struct buf place; /* a document with the last _id */
+    struct buf place;      /* a document with the last _id */
+    struct buf candidates; /* of struct scan_place */
+    struct bytes candidates_left;
     size_t remaining;
 };
+
+static size_t cursor_size(const struct cursor *cursor) { return cursor->held.cap + cursor->candidates.cap; }
 
 struct batch {
     struct doc_builder documents;
@@ -65,6 +69,7 @@ static void cursor_free(struct cursor *cursor)
     mem_free(cursor->collection);
     buf_deinit(&cursor->held);
     buf_deinit(&cursor->place);
+    buf_deinit(&cursor->candidates);
     mem_free(cursor);
 }
 
@@ -76,7 +81,7 @@ static struct cursor *cursor_take(struct mongo_command *command, struct bson id)
     if (cursor == NULL || cursor->role_id != command->principal.role_id ||
         strcmp(cursor->database, command->message.database) != 0)
         return NULL;
-    command->server->cursor_bytes -= cursor->held.cap;
+    command->server->cursor_bytes -= cursor_size(cursor);
     return map_remove(&command->server->cursors, cursor->id);
 }
 
@@ -87,7 +92,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     struct mongo_server *server = command->server;
     has_more &= !bson_is_true(command_field(command, "singleBatch"));
     if (has_more &&
-        (server->cursors.count >= CURSORS_MAX || server->cursor_bytes + cursor->held.cap > CURSOR_BYTES_MAX ||
+        (server->cursors.count >= CURSORS_MAX || server->cursor_bytes + cursor_size(cursor) > CURSOR_BYTES_MAX ||
          map_get(&server->cursors, cursor->id) != NULL))
         doc_fail(context, DOC_MEMORY_EXCEEDED, "too many cursors are open, or they hold too much");
     struct doc_builder reply = doc_begin(context, BSON_DOCUMENT);
@@ -100,7 +105,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
         return;
     }
     cursor->used_ns = env_now_ns(server->env);
-    server->cursor_bytes += cursor->held.cap;
+    server->cursor_bytes += cursor_size(cursor);
     map_set(&server->cursors, cursor->id, cursor);
     mongo_sweep_later(server);
 }
@@ -114,7 +119,7 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
     for (size_t at = 0; map_each(&all, &at, &id, &value);) {
         struct cursor *cursor = value;
         if (now_ns - cursor->used_ns < IDLE_NS) continue;
-        server->cursor_bytes -= cursor->held.cap;
+        server->cursor_bytes -= cursor_size(cursor);
         cursor_free(map_remove(&server->cursors, id));
     }
     map_deinit(&all);
@@ -150,7 +155,7 @@ struct page {
     const struct projection *projection;
     struct batch batch;
     size_t skip, remaining;
-    struct bson last_id;
+    struct scan_place place;
     bool has_more;
 };
 
@@ -166,7 +171,7 @@ static bool add_to_page(void *ctx, struct bson document)
         if (page->has_more) return false;
         page->remaining--;
     }
-    page->last_id = doc_copy(context, bson_get(document, "_id"));
+    page->place.after = doc_copy(context, bson_get(document, "_id"));
     return page->remaining != 0;
 }
 
@@ -178,18 +183,22 @@ static void read_page(struct mongo_command *command, void *ctx)
     struct bson find = {BSON_DOCUMENT, buf_view(&cursor->held)};
     bool is_first = strcmp(command->name, "getMore") != 0;
     const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
-    *page = (struct page){command, cursor, projection_parse_find(context, bson_get(find, "projection"), filter),
+    *page = (struct page){command,
+                          cursor,
+                          projection_parse_find(context, bson_get(find, "projection"), filter),
                           batch_begin(command, command_field(command, "batchSize"), is_first),
-                          .remaining = cursor->remaining};
-    if (cursor->place.n != 0) page->last_id = bson_get((struct bson){BSON_DOCUMENT, buf_view(&cursor->place)}, "_id");
-    if (page->last_id.type == BSON_MISSING) page->skip = doc_size(context, bson_get(find, "skip"), "skip");
+                          .remaining = cursor->remaining,
+                          .place.candidates = cursor->candidates_left};
+    if (cursor->place.n != 0)
+        page->place.after = bson_get((struct bson){BSON_DOCUMENT, buf_view(&cursor->place)}, "_id");
+    if (page->place.after.type == BSON_MISSING) page->skip = doc_size(context, bson_get(find, "skip"), "skip");
     struct collection *collection = collection_open(context, command->table, cursor->database,
                                                     bson_text(bson_first(find).value), false);
     collection_hint(collection, bson_get(find, "hint"));
     if (is_first) cursor->collection_id = collection->indexes[0].id;
     if (cursor->collection_id != collection->indexes[0].id)
         doc_fail(context, DOC_CURSOR_NOT_FOUND, "the collection of this cursor was dropped");
-    collection_scan(collection, filter, page->last_id, add_to_page, page);
+    collection_scan(collection, filter, &page->place, add_to_page, page);
 }
 
 static void reply_page(struct mongo_command *command, struct cursor *cursor)
@@ -199,9 +208,14 @@ static void reply_page(struct mongo_command *command, struct cursor *cursor)
         cursor_free(cursor);
         return;
     }
-    struct bson place = doc_of(&command->context, "_id", page.last_id);
+    struct bson place = doc_of(&command->context, "_id", page.place.after);
     buf_clear(&cursor->place);
     buf_put_bytes(&cursor->place, place.data);
+    cursor->candidates_left = page.place.candidates;
+    if (cursor->candidates.n == 0 && page.has_more) {
+        buf_put_bytes(&cursor->candidates, page.place.candidates);
+        cursor->candidates_left = buf_view(&cursor->candidates);
+    }
     cursor->remaining = page.remaining;
     reply_batch(command, cursor, &page.batch, page.has_more);
 }

@@ -8,13 +8,14 @@
 #include "session/gate/gate.h"
 #include "wire/mongo/mongo_internal.h"
 
-enum { DELETE_BATCH = 200, BATCHES_IN_TURN = 50 /* then other collections have theirs */ };
+enum { DELETE_BATCH = 1000, BATCHES_IN_TURN = 20 /* then other collections have theirs */ };
 #define PASS_NS          (5 * NS_PER_S)
 #define RECORDS_EVERY_NS (300 * NS_PER_S)
 
 struct expiry {
     struct doc_context *context;
     uint32_t table;
+    size_t limit; /* of documents in a batch */
     bool has_more;
     struct bson descriptor;   /* of the collection */
     struct bytes place, next; /* among the records */
@@ -28,7 +29,7 @@ static enum status expire_documents(struct data_session *session, void *ctx, str
     struct collection *collection = collection_open(context, expiry->table,
                                                     bson_text(bson_get(expiry->descriptor, "database")),
                                                     bson_text(bson_get(expiry->descriptor, "name")), true);
-    expiry->has_more = collection_expire(collection, DELETE_BATCH);
+    expiry->has_more = collection_expire(collection, expiry->limit);
     return doc_status(context, err);
 }
 
@@ -64,10 +65,15 @@ static bool run_pass(struct doc_context *context, uint32_t table, bool with_reco
     bool is_behind = false;
     for (size_t i = 0; i < all.count; i++) {
         expiry.descriptor = all.entries[i].value;
+        expiry.limit = DELETE_BATCH;
         bool has_more = has_ttl_index(expiry.descriptor);
         for (size_t batch = 0; has_more && batch < BATCHES_IN_TURN; batch++) {
             struct arena_mark mark = arena_mark(&context->arena);
             has_more = run_batch(&expiry, expire_documents);
+            if (context->code == DOC_MEMORY_EXCEEDED && expiry.limit >= 8) {
+                expiry.limit /= 8;
+                has_more = true;
+            }
             arena_release(&context->arena, mark);
         }
         is_behind |= has_more;

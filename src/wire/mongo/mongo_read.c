@@ -14,7 +14,7 @@ static bool count_one(void *ctx, struct bson document)
 static size_t count_matches(struct collection *collection, const struct filter *filter)
 {
     size_t count = 0;
-    collection_scan(collection, filter, BSON_NONE, count_one, &count);
+    collection_scan(collection, filter, NULL, count_one, &count);
     return count;
 }
 
@@ -154,7 +154,7 @@ static void read_distinct(struct mongo_command *command, void *ctx)
     struct distinct distinct = {&command->context, bson_text(command_field(command, "key"))};
     const struct filter *filter = filter_parse(&command->context, command_field(command, "query"));
     doc_check_path(&command->context, distinct.path);
-    collection_scan(mongo_open_target(command, false), filter, BSON_NONE, visit_distinct, &distinct);
+    collection_scan(mongo_open_target(command, false), filter, NULL, visit_distinct, &distinct);
     map_deinit(&distinct.seen);
     *(struct doc_list *)ctx = doc_set_of(&command->context, distinct.values);
 }

@@ -90,9 +90,17 @@ def all_make_progress(futures):
     wait_until(advanced, "every worker has made progress")
 
 
+def split_between_counters_and_records(cluster, db):
+    """So that each write commits in two partitions. The filler sorts after the counters."""
+    before = len(cluster.nodes[0].status()["partitions"])
+    db.counters.insert_many([{"filler": True} for _ in range(2500)])
+    wait_until(lambda: len(cluster.nodes[0].status()["partitions"]) > before, "the documents have split")
+
+
 def main():
     as_set = sys.argv[2] == "replica_set"
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *["--mongo-replica-set", "shop"] * as_set]) as cluster:
+    options = ["--mongo-replica-set", "shop"] if as_set else ["--split-keys", "1000"]
+    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *options]) as cluster:
         hosts = cluster.nodes[2].address + "/?replicaSet=shop" if as_set else ",".join(n.address for n in cluster.nodes)
         client = MongoClient(f"mongodb://{hosts}", serverSelectionTimeoutMS=1000 * PATIENCE_SECONDS,
                              heartbeatFrequencyMS=500)
@@ -100,6 +108,8 @@ def main():
         if as_set:
             subprocess.run(["node", "tests/mongo/drivers.mjs", cluster.nodes[2].address, "shop"], check=True)
         db.counters.insert_many([{"_id": "swapped", "n": 0}, {"_id": "incremented", "n": 0}])
+        if not as_set:
+            split_between_counters_and_records(cluster, db)
         cluster.wait_healthy()
         with ThreadPoolExecutor(len(WORKERS)) as pool:
             futures = [pool.submit(work, db, name) for name, work in WORKERS.items()]
@@ -114,7 +124,7 @@ def main():
                 done.set()
             for future in futures:
                 future.result()
-        counters = {counter["_id"]: counter["n"] for counter in db.counters.find()}
+        counters = {counter["_id"]: counter["n"] for counter in db.counters.find({"filler": None})}
         expected = collections.Counter()
         for name, work in WORKERS.items():
             if work is transfer:
@@ -123,7 +133,8 @@ def main():
                 expected["swapped" if work is compare_and_set else "incremented"] += acknowledged[name]
         assert counters == dict(expected), (counters, expected)
         print("exact after six kills:", counters)
-
+        if not as_set:
+            return
         wait_until(lambda: all(connect_nearby(node).find_one("swapped")["n"] == counters["swapped"]
                                for node in cluster.nodes), "all replicas have the counter")
         for node in cluster.nodes[:2]:

@@ -151,7 +151,7 @@ class Comparison:
 
 def compare_reads(comparison):
     wanted, sort, skip, limit, stages = query(), order(), rng.randint(0, 3), rng.randint(1, 9), stage()
-    comparison.check("finds", wanted, lambda c: sorted(found["_id"] for found in c.find(wanted).batch_size(25)))
+    comparison.check("finds", wanted, lambda c: sorted(found["_id"] for found in c.find(wanted).batch_size(15)))
     comparison.check("counts", wanted, lambda c: len(list(c.find(wanted, limit=100))))
     wanted = rng.choice([{}, {"s": scalar()}, query()])
     comparison.check("sorted finds", (wanted, sort, skip, limit),
