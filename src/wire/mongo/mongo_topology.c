@@ -41,8 +41,10 @@ static bool put_replica_set(struct mongo_command *command)
     struct gate_map map;
     gate_map(data_gate(command->server->options.data), 0, &map);
     const struct gate_node *primary = first_node(&map);
-    for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count; node++) {
-        if (hosts.count < MEMBERS_MAX || node == primary) doc_put_text(&hosts, "", address_of(context, node));
+    for (size_t i = 0; i < map.node_count; i++) {
+        const struct gate_node *node = &map.nodes[i];
+        if (hosts.count < MEMBERS_MAX || (primary != NULL && node->node_id == primary->node_id))
+            doc_put_text(&hosts, "", address_of(context, node));
         if (node->self) doc_put_text(reply, "me", address_of(context, node));
     }
     doc_put_text(reply, "setName", command->server->options.replica_set);
