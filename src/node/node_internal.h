@@ -68,6 +68,7 @@ struct shard {
     struct pg_server *postgres;
     struct dynamo_server *dynamo;
     struct mongo_server *mongo;
+    struct cql_server *cql;
     struct http_door *http;
     struct blob_service *blobs;
     bool runs_jobs; /* its runner has been started */

@@ -49,6 +49,23 @@ static enum match is_mongo(struct bytes b)
     return b.n >= 16 ? YES : SO_FAR;
 }
 
+/* A CQL header: version, flags, stream, opcode and length. Drivers try their newest version first, which may be 5 or one of
+ * DataStax's (0x41, 0x42). OPTIONS is empty and the client then waits, so this is tested before MongoDB's longer header; no
+ * driver of MongoDB says hello in as few bytes as these versions would stand for. */
+static enum match is_cql(struct bytes b)
+{
+    enum { STARTUP = 1, OPTIONS = 5, BETA_FLAG = 0x10, HEADER_BYTES = 9 };
+    for (size_t i = 0; i < MIN(b.n, (size_t)HEADER_BYTES); i++) {
+        bool fits = i == 0   ? (b.p[i] >= 3 && b.p[i] <= 6) || b.p[i] == 0x41 || b.p[i] == 0x42
+                    : i == 1 ? (b.p[i] & ~BETA_FLAG) == 0
+                    : i == 4 ? b.p[i] == STARTUP || b.p[i] == OPTIONS
+                    : i == 8 ? (b.p[4] == OPTIONS) == (get_be16(b.p + 7) == 0)
+                             : b.p[i] == 0 || i == 2 || i == 3 || i == 7;
+        if (!fits) return NO;
+    }
+    return b.n >= HEADER_BYTES ? YES : SO_FAR;
+}
+
 /* "GET /…": letters, a blank, a slash. */
 static bool looks_like_request(struct bytes b)
 {
@@ -74,6 +91,8 @@ static enum port_verdict by_line(struct bytes b)
 
 enum port_verdict port_detect(struct bytes first)
 {
+    enum match cql = is_cql(first);
+    if (cql != NO) return cql == YES ? DETECT_CQL : DETECT_MORE;
     enum match mongo = is_mongo(first);
     if (mongo != NO) return mongo == YES ? DETECT_MONGO : DETECT_MORE;
     if (first.p[0] == '*') return DETECT_RESP;

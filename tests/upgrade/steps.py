@@ -3,6 +3,7 @@
     redis TABLE COMMAND [ARGUMENT …]    a Redis command on a table
     cairn COMMAND [ARGUMENT …]          the command line; $address stands for the node's address
     http METHOD PATH [BODY]             a request to the node's port
+    cql STATEMENT                       a CQL statement
     mongo DATABASE JSON                 a MongoDB command
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
@@ -103,6 +104,20 @@ def run_dynamo(node: Node, operation: str, request: str) -> Outcome:
     return Outcome(f"http {response.status}", response.status != 200, answer)
 
 
+def run_cql(node: Node, statement: str) -> Outcome:
+    text = statement.encode()
+    startup, query = (1, bytes(2)), (7, struct.pack("!I", len(text)) + text + b"\0\4\0")  # at QUORUM
+    with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as connection:
+        with connection.makefile("rb") as stream:
+            for opcode, body in startup, query:
+                connection.sendall(struct.pack("!BBHBI", 4, 0, 0, opcode, len(body)) + body)
+                answer, size = struct.unpack("!4xBI", stream.read(9))
+                reply = stream.read(size)
+    if answer == 0:
+        return Outcome(f"error {reply[:4].hex()}", True, reply[6:].decode("latin-1"))
+    return Outcome("ok", False, reply.decode("latin-1"))
+
+
 def expand(word: str) -> str:
     repeated = re.fullmatch(r"(.+)\*(\d{4,})", word)
     return repeated[1] * int(repeated[2]) if repeated else word
@@ -114,11 +129,13 @@ def run_step(node: Node, step: str) -> Outcome:
         return run_redis(node, *words)
     if kind == "cairn":
         return run_cairn(node, *words)
+    if kind == "cql":
+        return run_cql(node, *words)
     if kind == "dynamo":
         return run_dynamo(node, *words)
     if kind == "mongo":
         return run_mongo(node, *words)
-    assert kind == "http", f"a step begins with redis, cairn, dynamo, mongo or http: {step}"
+    assert kind == "http", f"a step begins with redis, cairn, cql, dynamo, mongo or http: {step}"
     return run_http(node, *words)
 
 

@@ -18,6 +18,8 @@ struct relation_cache {
     const struct table_expressions *expressions; /* bound by storage at their first use, in `arena` */
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
+    const void *cql_definition; /* what the CQL front end has read from the comment, in `arena`, if cql_read */
+    bool cql_read;
     const void *dynamo_table; /* what the DynamoDB front end has read from the comment, in `arena` */
     uint32_t table;           /* placement.c's: each is 0 until it is first needed */
     uint64_t marker_version, marker_read_at;

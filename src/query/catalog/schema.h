@@ -79,6 +79,14 @@ struct index {
     const char *comment;
 };
 
+/* The operator class of a first key that makes the index hold each element of an array (storage/elements.c). */
+#define INDEX_OF_ELEMENTS "element_ops"
+static inline bool index_is_of_elements(const struct index *index)
+{
+    return index->key_count > 0 && index->keys[0].operator_class != NULL &&
+           strcmp(index->keys[0].operator_class, INDEX_OF_ELEMENTS) == 0;
+}
+
 /* The letters of pg_constraint.contype and confdeltype. */
 enum constraint_kind {
     CONSTRAINT_PRIMARY = 'p',

@@ -120,12 +120,22 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct index *index
     return true;
 }
 
+static bool define_elements(struct ddl *ddl, struct index *index, const PgQuery__IndexStmt *node)
+{
+    bool fits = index->keys[0].column < 0 && type_is_array(index->keys[0].type) && !node->unique && !node->concurrent &&
+                node->where_clause == NULL;
+    for (size_t i = 1; i < index->key_count; i++) fits = fits && index->keys[i].column >= 0;
+    index->keys[0].type = type_element(index->keys[0].type);
+    return fits || sql_unsupported(ddl->err, INDEX_OF_ELEMENTS " in this kind of index");
+}
+
 static bool define_index(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node)
 {
     index->unique = node->unique;
     index->nulls_not_distinct = node->nulls_not_distinct;
     for (size_t i = 0; i < node->n_index_params; i++)
         if (!add_key(ddl, table, index, node->index_params[i]->index_elem)) return false;
+    if (index_is_of_elements(index) && !define_elements(ddl, index, node)) return false;
     for (size_t i = 0; i < node->n_index_including_params; i++)
         if (!index_add_included(ddl, table, index, node->index_including_params[i]->index_elem->name)) return false;
     if (node->where_clause != NULL) {

@@ -9,7 +9,7 @@ static const struct function *const tables[] = {
     datetime_functions,      datetime_field_functions, array_functions,
     json_read_functions,     json_build_functions,     datetime_format_functions,
     number_format_functions, misc_functions,           cast_functions,
-    system_functions,        session_functions,
+    system_functions,        session_functions,        cql_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 

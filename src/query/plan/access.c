@@ -192,7 +192,7 @@ static bool match_index(const struct request *request, size_t position, struct p
     const struct scan *logical = request->logical->scan;
     const struct index *index = &logical->relation->indexes[position];
     const struct index_exprs *exprs = &logical->index_exprs[position];
-    if (!index->valid || !predicate_holds(request, exprs->predicate)) return false;
+    if (!index->valid || index_is_of_elements(index) || !predicate_holds(request, exprs->predicate)) return false;
     *path = (struct path){.scan = *logical, .single_values = true};
     path->scan.index = index;
     while (path->scan.key_count < index->key_count && match_equal_key(request, exprs->keys[path->scan.key_count], path))

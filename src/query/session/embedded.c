@@ -101,6 +101,24 @@ bool embedded_run(struct sql_session *session, bool (*body)(void *ctx, struct sq
     }
 }
 
+bool embedded_define(struct sql_session *session, struct bytes text, struct sql_error *err)
+{
+    struct source *source = NULL;
+    bool ok = source_parse(session, text, &source, err);
+    for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
+        struct statement *statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);
+        struct portal *portal = NULL;
+        ok = portal_new(session, NULL, statement, &portal, err) && utility_run(session, portal, err) &&
+             storage_finish_statement(session, err);
+        if (portal != NULL) portal_free(session, portal);
+        statement_unref(statement);
+    }
+    source_unref(source);
+    return ok;
+}
+
+struct schema_view *embedded_view(const struct sql_session *session) { return session->catalog.view; }
+
 bool embedded_query(struct sql_session *session, struct bytes text, struct sql_error *err)
 {
     for (int attempt = 1; !sql_session_query(session, text, err); attempt++) {

@@ -38,6 +38,11 @@ enum embedded_reads {
 /* For the scans that a body opens from now on. */
 void embedded_set_reads(struct sql_session *session, enum embedded_reads reads);
 
+/* Inside a body: runs statements of DDL as part of its transaction. */
+bool embedded_define(struct sql_session *session, struct bytes text, struct sql_error *err);
+/* The definitions that the session sees now; what a front end derives from them is valid for this view alone. */
+struct schema_view *embedded_view(const struct sql_session *session);
+
 /* Runs SQL text as one transaction, with its principal's privileges, and drops its results. Not inside a body. */
 bool embedded_query(struct sql_session *session, struct bytes text, struct sql_error *err);
 

@@ -68,6 +68,9 @@ bool storage_rewrite(struct sql_session *session, const struct relation *from, c
 static bool index_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
 {
     enum entry_kind kind;
+    if (index_is_of_elements(pass->index))
+        return element_index_keep(pass->session, pass->table, pass->index, NULL, row, &pass->scratch, err) &&
+               pending_make_room(pass->session, err);
     if (!index_entry(pass->session, pass->table, pass->index, row->values, row->key, &pass->scratch, &pass->entry,
                      &kind, err))
         return false;

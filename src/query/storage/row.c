@@ -40,6 +40,7 @@ bool table_expressions(struct sql_session *session, const struct relation *table
         if (!bind(session, index->predicate_sql, condition, &bound->indexes[i].predicate, err)) return false;
         for (size_t k = 0; k < index->key_count; k++) {
             struct row_expression_options options = {table, "index expressions", index->keys[k].type, -1, index->name};
+            if (k == 0 && index_is_of_elements(index)) options.type = type_array_of(options.type);
             if (!bind(session, index->keys[k].expression_sql, options, &bound->indexes[i].keys[k], err)) return false;
         }
     }

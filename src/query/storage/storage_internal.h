@@ -81,6 +81,13 @@ static inline bool placed_key_belongs(struct bytes stored, uint32_t storage_id)
 void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
                      struct buf *out);
 
+/* ---- elements.c ---- */
+
+/* Either row may be NULL. */
+bool element_index_keep(struct sql_session *session, const struct relation *table, const struct index *index,
+                        const struct table_row *old_row, const struct table_row *new_row, struct arena *scratch,
+                        struct sql_error *err);
+
 /* ---- scan.c ---- */
 
 /* table_scan_open, with data_read_flags of the caller's. */

@@ -115,6 +115,10 @@ static bool keep_index(struct table_writer *writer, const struct index *index, c
 {
     struct sql_session *session = writer->session;
     struct bytes row_key = buf_view(&writer->row_key);
+    if (index_is_of_elements(index))
+        return element_index_keep(session, writer->table, index, old,
+                                  values != NULL ? &(struct table_row){row_key, (struct value *)values} : NULL,
+                                  &writer->scratch, err);
     enum entry_kind old_kind = ENTRY_NONE, new_kind = ENTRY_NONE;
     if (old != NULL && !index_entry(session, writer->table, index, old->values, old->key, &writer->scratch,
                                     &writer->old_entry, &old_kind, err))

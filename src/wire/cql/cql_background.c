@@ -1,0 +1,237 @@
+/* cql_background.c - what the front end does by itself: it deletes expired rows, and tells drivers of changes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/value/datetime.h"
+#include "wire/cql/cql_internal.h"
+
+#define EXPIRY_PERIOD_NS (20 * NS_PER_S)
+#define EVENT_PERIOD_NS  NS_PER_S
+enum { EXPIRED_ROWS_PER_COMMIT = 256, EVENT_STREAM = 0xffff };
+
+static const struct principal the_node = {.is_node = true};
+
+static bool is_running(const struct cql_server *server)
+{
+    return !server->closed && !data_stopping(server->options.data);
+}
+
+/* ---- expired rows. Reads pass over them anyway; this frees their space. ---- */
+
+struct sweep {
+    struct sql_session *session;
+    uint32_t table_oid; /* the tables before it are done */
+    bool finished;
+};
+
+static const struct index *expiry_index(const struct relation *relation)
+{
+    for (size_t i = 1; i < relation->index_count; i++)
+        if (relation->indexes[i].valid && relation->indexes[i].keys[0].column == STORED_EXPIRY)
+            return &relation->indexes[i];
+    return NULL;
+}
+
+static bool delete_expired(struct sql_session *session, const struct relation *relation, size_t *out_count,
+                           struct sql_error *err)
+{
+    struct value now = value_int((sql_session_context(session)->statement_time_us + SQL_EPOCH_UNIX_US) / SECOND_US);
+    struct table_scan_options options = {relation, expiry_index(relation), &(struct table_range){.high = &now}, 1,
+                                         .rows_hint = EXPIRED_ROWS_PER_COMMIT};
+    struct table_scan *scan = NULL;
+    struct table_writer *writer = NULL;
+    struct arena arena = {0};
+    const struct table_row *found = NULL;
+    struct table_row rows[EXPIRED_ROWS_PER_COMMIT];
+    enum row_lock_outcome outcomes[EXPIRED_ROWS_PER_COMMIT];
+    size_t count = 0;
+    bool ok = options.index == NULL ||
+              (table_scan_open(session, &options, &scan, err) && table_scan_next(scan, &found, &count, err));
+    count = ok ? MIN(count, (size_t)EXPIRED_ROWS_PER_COMMIT) : 0;
+    for (size_t i = 0; i < count; i++) rows[i] = found[i];
+    ok = ok &&
+         table_lock_rows(session, relation, rows, count, ROW_LOCK_UPDATE, ROW_SKIP_LOCKED, &arena, outcomes, err) &&
+         table_writer_open(session, relation, &writer, err);
+    *out_count = 0;
+    for (size_t i = 0; ok && i < count; i++) {
+        if (outcomes[i] == ROW_GONE || rows[i].values[STORED_EXPIRY].null || rows[i].values[STORED_EXPIRY].i >= now.i)
+            continue;
+        ok = table_delete(writer, &rows[i], err);
+        ++*out_count;
+    }
+    ok = ok && table_writer_finish(writer, err);
+    table_writer_close(writer);
+    table_scan_close(scan);
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* One batch of one table. */
+static bool sweep_step(void *ctx, struct sql_error *err)
+{
+    struct sweep *sweep = ctx;
+    const struct cql_table *table;
+    size_t at = 0, deleted;
+    if (sweep->table_oid == 0 && !catalog_refresh(sweep->session, err)) return false;
+    do table = cql_next_table(sweep->session, NULL, &at);
+    while (table != NULL && table->relation->oid < sweep->table_oid);
+    sweep->finished = table == NULL;
+    if (sweep->finished) return true;
+    embedded_set_reads(sweep->session, EMBEDDED_LATEST);
+    if (!delete_expired(sweep->session, table->relation, &deleted, err)) return false;
+    sweep->table_oid = table->relation->oid + (deleted == 0);
+    return true;
+}
+
+static void sweep_tables(void *ctx)
+{
+    struct cql_server *server = ctx;
+    struct sweep sweep = {0};
+    struct sql_error err; /* the next round tries again */
+    bool ok = embedded_take(&server->sessions, the_node, &sweep.session, &err);
+    while (ok && !sweep.finished) ok = embedded_run(sweep.session, sweep_step, &sweep, &err);
+    embedded_give(&server->sessions, sweep.session);
+    if (is_running(server)) env_timer_start(&server->expiry_timer, EXPIRY_PERIOD_NS);
+}
+
+static void on_expiry_timer(struct env_timer *timer)
+{
+    struct cql_server *server = CONTAINER_OF(timer, struct cql_server, expiry_timer);
+    if (!is_running(server)) return;
+    if (embedded_leads_database(&server->sessions)) data_spawn(server->options.data, sweep_tables, server);
+    else env_timer_start(timer, EXPIRY_PERIOD_NS);
+}
+
+/* ---- events ---- */
+
+static void announce_schema(struct cql_server *server, const char *change, const char *target, const char *keyspace,
+                            const char *name)
+{
+    struct buf frame = {0};
+    cql_frame_begin(&frame, EVENT_STREAM, OPCODE_EVENT);
+    cql_put_string("SCHEMA_CHANGE", &frame);
+    cql_put_schema_change(change, target, keyspace, name, &frame);
+    cql_frame_end(&frame);
+    cql_send_event(server, EVENT_SCHEMA, buf_view(&frame));
+    buf_deinit(&frame);
+}
+
+/* A type may be among those that have changed whenever its keyspace's definition has. */
+static void announce_keyspace(struct cql_server *server, const struct cql_keyspace *keyspace, const char *change,
+                              const struct cql_keyspace *before)
+{
+    announce_schema(server, change, "KEYSPACE", keyspace->name, NULL);
+    for (size_t i = 0; strcmp(change, "DROPPED") != 0 && i < keyspace->type_count; i++)
+        announce_schema(server,
+                        before != NULL && cql_find_type(before, keyspace->types[i]->name) >= 0 ? "UPDATED" : "CREATED",
+                        "TYPE", keyspace->name, keyspace->types[i]->name);
+    for (size_t i = 0; before != NULL && i < before->type_count; i++)
+        if (cql_find_type(keyspace, before->types[i]->name) < 0)
+            announce_schema(server, "DROPPED", "TYPE", keyspace->name, before->types[i]->name);
+}
+
+/* Announces the objects of `view` that `other` lacks; if `view` is the newer, also those that differ. */
+static void announce_objects(struct cql_server *server, const struct schema_view *view, const struct schema_view *other,
+                             bool newer)
+{
+    for (size_t i = 0; i < view->object_count; i++) {
+        const struct relation *object = view->objects[i], *counterpart = map_get(&other->by_oid, object->oid);
+        const struct relation *schema = map_get(&view->by_oid, object->namespace_oid);
+        if (counterpart != NULL && (!newer || counterpart->version == object->version)) continue;
+        const char *change = !newer                ? "DROPPED"
+                             : counterpart != NULL ? "UPDATED"
+                                                   : "CREATED",
+                   *suffix = strchr(object->name, '$');
+        if (cql_keyspace_of(object) != NULL)
+            announce_keyspace(server, cql_keyspace_of(object), change, cql_keyspace_of(counterpart));
+        if (suffix == NULL || strcmp(suffix, CQL_ROWS_SUFFIX) != 0 || schema == NULL ||
+            map_get(newer ? &view->by_oid : &other->by_oid, schema->oid) == NULL)
+            continue;
+        char name[NAME_BYTES_MAX + 1] = {0};
+        memcpy(name, object->name, (size_t)(suffix - object->name));
+        announce_schema(server, change, "TABLE", schema->name, name);
+    }
+}
+
+static void announce_nodes(struct cql_server *server, const struct buf *nodes, const struct buf *other,
+                           const char *change)
+{
+    for (size_t at = 0; at < nodes->n; at += sizeof(struct cql_peer)) {
+        bool known = false;
+        for (size_t k = 0; k < other->n; k += sizeof(struct cql_peer))
+            known = known || memcmp(nodes->p + at, other->p + k, sizeof(struct cql_peer)) == 0;
+        if (known) continue;
+        struct cql_peer peer;
+        struct buf frame = {0};
+        memcpy(&peer, nodes->p + at, sizeof peer);
+        cql_frame_begin(&frame, EVENT_STREAM, OPCODE_EVENT);
+        cql_put_string("TOPOLOGY_CHANGE", &frame);
+        cql_put_string(change, &frame);
+        buf_put_u8(&frame, (uint8_t)peer.address_size);
+        buf_put(&frame, peer.address, peer.address_size);
+        buf_put_be32(&frame, peer.port);
+        cql_frame_end(&frame);
+        cql_send_event(server, EVENT_TOPOLOGY, buf_view(&frame));
+        buf_deinit(&frame);
+    }
+}
+
+static void compare_with_announced(struct cql_server *server, struct schema_view *view)
+{
+    struct arena arena = {0};
+    struct buf nodes = {0};
+    size_t count;
+    const struct cql_node *listed = cql_list_nodes(server->options.data, &arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (listed[i].peer.port != 0) buf_put(&nodes, &listed[i].peer, sizeof listed[i].peer);
+    arena_deinit(&arena);
+    if (server->announced_view != NULL) {
+        announce_nodes(server, &server->announced_nodes, &nodes, "REMOVED_NODE");
+        announce_nodes(server, &nodes, &server->announced_nodes, "NEW_NODE");
+    }
+    if (server->announced_view != NULL && server->announced_view != view) {
+        announce_objects(server, server->announced_view, view, false);
+        announce_objects(server, view, server->announced_view, true);
+    }
+    schema_view_unref(server->announced_view);
+    server->announced_view = schema_view_ref(view);
+    buf_deinit(&server->announced_nodes);
+    server->announced_nodes = nodes;
+}
+
+static bool refresh(void *session, struct sql_error *err) { return catalog_refresh(session, err); }
+
+static void watch(void *ctx)
+{
+    struct cql_server *server = ctx;
+    struct sql_session *session = NULL;
+    struct sql_error err; /* the next round tries again */
+    if (embedded_take(&server->sessions, the_node, &session, &err) && embedded_run(session, refresh, session, &err))
+        compare_with_announced(server, embedded_view(session));
+    embedded_give(&server->sessions, session);
+    server->watching = is_running(server) && cql_send_event(server, EVENT_SCHEMA | EVENT_TOPOLOGY, CQL_NULL);
+    if (server->watching) {
+        env_timer_start(&server->event_timer, EVENT_PERIOD_NS);
+        return;
+    }
+    schema_view_unref(server->announced_view);
+    server->announced_view = NULL;
+}
+
+static void on_event_timer(struct env_timer *timer)
+{
+    struct cql_server *server = CONTAINER_OF(timer, struct cql_server, event_timer);
+    if (is_running(server)) data_spawn(server->options.data, watch, server);
+}
+
+void cql_watch_for_events(struct cql_server *server)
+{
+    if (server->watching || !is_running(server)) return;
+    server->watching = true;
+    data_spawn(server->options.data, watch, server);
+}
+
+void cql_background_start(struct cql_server *server)
+{
+    env_timer_init(data_loop(server->options.data), &server->expiry_timer, on_expiry_timer);
+    env_timer_init(data_loop(server->options.data), &server->event_timer, on_event_timer);
+    if (server->options.removes_expired) env_timer_start(&server->expiry_timer, EXPIRY_PERIOD_NS);
+}

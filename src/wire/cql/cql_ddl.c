@@ -1,0 +1,521 @@
+/* cql_ddl.c - CREATE, ALTER, DROP and TRUNCATE, each as SQL's DDL in one transaction.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "query/value/scalar.h"
+#include "wire/cql/cql_internal.h"
+
+typedef const char *name_pointer;
+
+struct definer {
+    struct cql_request *request;
+    struct sql_context *context;
+    struct arena *arena;
+    struct sql_error *err;
+    const struct cql_statement *statement;
+    const char *keyspace_name;
+    const struct cql_keyspace *keyspace; /* NULL if it does not exist */
+};
+
+/* ---- SQL ---- */
+
+static const char *quoted(struct definer *definer, const char *name, const char *suffix)
+{
+    struct buf text = {0};
+    sql_quote_identifier(utf8_clip(bytes_str(arena_printf(definer->arena, "%s%s", name, suffix)), NAME_BYTES_MAX),
+                         &text);
+    return arena_string(definer->arena, cql_take(definer->arena, &text));
+}
+
+static const char *qualified(struct definer *definer, const char *name, const char *suffix)
+{
+    return arena_printf(definer->arena, "%s.%s", quoted(definer, definer->keyspace_name, ""),
+                        quoted(definer, name, suffix));
+}
+
+#define RUN_SQL(definer, ...) \
+    embedded_define((definer)->request->session, bytes_str(arena_printf((definer)->arena, __VA_ARGS__)), (definer)->err)
+
+/* Frees the text. */
+static bool store_text(struct definer *definer, const char *relation, struct buf *text)
+{
+    struct buf literal = {0};
+    sql_quote_literal(cql_take(definer->arena, text), &literal);
+    return RUN_SQL(definer, "COMMENT ON TABLE %s IS %s", relation,
+                   arena_string(definer->arena, cql_take(definer->arena, &literal)));
+}
+
+static bool store_keyspace(struct definer *definer, const struct cql_keyspace *keyspace)
+{
+    struct buf text = {0};
+    cql_put_keyspace_text(keyspace, &text);
+    return store_text(definer, qualified(definer, CQL_KEYSPACE_RELATION, ""), &text);
+}
+
+/* Gives the table as the catalog now has it. */
+static bool store_table(struct definer *definer, const struct cql_table *table, const struct cql_table **out)
+{
+    struct buf text = {0};
+    cql_put_table_text(table, &text);
+    if (!store_text(definer, qualified(definer, table->name, CQL_ROWS_SUFFIX), &text)) return false;
+    *out = cql_find_table(definer->request->session, table->keyspace, table->name);
+    return *out != NULL ||
+           cql_invalid(definer->err, "The change would make the table %s.%s invalid", table->keyspace, table->name);
+}
+
+/* The first two arguments of cql_value and cql_index_keys. */
+static const char *cell_arguments(struct definer *definer, const struct cql_table *table, size_t column,
+                                  const char *cell)
+{
+    struct buf option = {0}, text = {0};
+    cql_type_put(table->columns[column].type, &option);
+    buf_printf(&text, "%s, '\\x", cell);
+    hex_encode(cql_take(definer->arena, &option), &text);
+    buf_put_text(&text, "'::bytea");
+    return arena_string(definer->arena, cql_take(definer->arena, &text));
+}
+
+static const char *cell_name(struct definer *definer, const struct cql_table *table, size_t column)
+{
+    return quoted(definer, table->relation->columns[STORED_CELLS + column].name, "");
+}
+
+/* The live rows that are static, or the others. */
+static const char *live_rows(struct definer *definer, const struct cql_table *table, bool statics)
+{
+    const char *kind = table->key_count == table->partition_count
+                           ? ""
+                           : arena_printf(definer->arena, " AND %s IS %s",
+                                          cell_name(definer, table, table->partition_count),
+                                          statics ? "NULL" : "NOT NULL");
+    return arena_printf(
+        definer->arena,
+        "(SELECT * FROM %s WHERE (expiry IS NULL OR expiry > (SELECT floor(extract(epoch FROM statement_timestamp()))::bigint))%s)",
+        qualified(definer, table->name, CQL_ROWS_SUFFIX), kind);
+}
+
+static bool define_view(struct definer *definer, const struct cql_table *table)
+{
+    struct buf text = {0};
+    buf_printf(&text, "CREATE OR REPLACE VIEW %s AS SELECT ", qualified(definer, table->name, ""));
+    for (size_t i = 0; i < table->column_count; i++) {
+        const char *name = cell_name(definer, table, i);
+        const char *cell = table->has_static && i < table->partition_count
+                               ? arena_printf(definer->arena, "coalesce(r.%s, s.%s)", name, name)
+                               : arena_printf(definer->arena, "%c.%s", table->columns[i].is_static ? 's' : 'r', name);
+        buf_printf(&text, "%scql_value(%s, NULL::%s) AS %s", i > 0 ? ", " : "", cell_arguments(definer, table, i, cell),
+                   cql_sql_type(table->columns[i].type), quoted(definer, table->columns[i].name, ""));
+    }
+    buf_printf(&text, " FROM %s r", live_rows(definer, table, false));
+    if (table->has_static) buf_printf(&text, " FULL JOIN %s s", live_rows(definer, table, true));
+    for (size_t i = 0; table->has_static && i < table->partition_count; i++)
+        buf_printf(&text, " %s r.%s = s.%s", i == 0 ? "ON" : "AND", cell_name(definer, table, i),
+                   cell_name(definer, table, i));
+    return embedded_define(definer->request->session, cql_take(definer->arena, &text), definer->err);
+}
+
+/* Takes all columns from the view, which CREATE OR REPLACE can't. So the view keeps its oid, and with that its grants. */
+static bool empty_view(struct definer *definer, const struct cql_table *table)
+{
+    struct sql_session *session = definer->request->session;
+    const struct relation *view = schema_find_relation(session, table->keyspace, table->name);
+    if (view == NULL || view->kind != OBJECT_VIEW) return true;
+    size_t count;
+    const struct relation *const *objects = schema_objects(session, &count);
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < objects[i]->depends_on_count; k++)
+            if (objects[i]->depends_on[k] == view->oid)
+                return cql_invalid(definer->err, "Cannot drop or rename a column of %s: the SQL view %s depends on it",
+                                   table->name, objects[i]->name);
+    if (!catalog_lock(session, view, DATA_EXCLUSIVE, definer->err)) return false;
+    struct relation *copy = object_copy(view);
+    copy->column_count = copy->depends_on_count = 0;
+    copy->last_number = 0;
+    bool ok = catalog_store(session, copy, definer->err);
+    object_unref(copy);
+    return ok;
+}
+
+static bool build_index(struct definer *definer, const struct cql_table *table, const struct cql_index *index)
+{
+    return RUN_SQL(definer, "CREATE INDEX %s ON %s (cql_index_keys(%s, %d) " INDEX_OF_ELEMENTS ", \"position\")",
+                   quoted(definer, index->name, CQL_INDEX_SUFFIX), qualified(definer, table->name, CQL_ROWS_SUFFIX),
+                   cell_arguments(definer, table, index->column, cell_name(definer, table, index->column)),
+                   (int)index->target);
+}
+
+/* ---- results ---- */
+
+static bool unchanged(struct definer *definer)
+{
+    buf_put_be32(&definer->request->output, RESULT_VOID);
+    return true;
+}
+
+static bool changed(struct definer *definer, const char *name)
+{
+    static const char *const targets[] = {"KEYSPACE", "TABLE", "TYPE", "TABLE"};
+    const struct cql_statement *statement = definer->statement;
+    enum schema_target target = statement->definition.target;
+    bool updated = statement->kind == STATEMENT_ALTER || target == TARGET_INDEX;
+    buf_put_be32(&definer->request->output, RESULT_SCHEMA_CHANGE);
+    cql_put_schema_change(updated                               ? "UPDATED"
+                          : statement->kind == STATEMENT_CREATE ? "CREATED"
+                                                                : "DROPPED",
+                          targets[target], definer->keyspace_name, name, &definer->request->output);
+    return true;
+}
+
+static bool already_exists(struct definer *definer, const char *table)
+{
+    if (definer->statement->if_not_exists) return unchanged(definer);
+    sql_error_set(definer->err, "42P04", "%s%s%s already exists", definer->keyspace_name, *table != 0 ? "." : "",
+                  table);
+    snprintf(definer->err->schema, sizeof definer->err->schema, "%s", definer->keyspace_name);
+    snprintf(definer->err->table, sizeof definer->err->table, "%s", table);
+    return false;
+}
+
+static bool is_missing(struct definer *definer, const char *what)
+{
+    if (definer->statement->if_exists) return unchanged(definer);
+    return cql_invalid(definer->err, "%s %s.%s does not exist", what, definer->keyspace_name,
+                       definer->statement->name.name);
+}
+
+static bool check_name(struct definer *definer, const char *name)
+{
+    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+    return (name[length] == 0 && length <= CQL_OBJECT_NAME_MAX) ||
+           cql_invalid(definer->err, "\"%s\" is not a valid name: it can have up to %d letters, digits and underscores",
+                       name, CQL_OBJECT_NAME_MAX);
+}
+
+/* ---- keyspaces ---- */
+
+/* All keyspaces lie in one table of the cluster, so its replicas are what they get. */
+static void warn_of_replicas(struct definer *definer, int64_t wanted)
+{
+    struct data *data = definer->request->server->options.data;
+    uint32_t table;
+    int replicas = database_find_default(data, &table) ? cql_replica_count(data, definer->arena, table) : 0;
+    if (replicas == 0 || wanted <= replicas) return;
+    struct buf *out = &definer->request->output;
+    out->p[1] |= FRAME_WARNING;
+    buf_put_be16(out, 1);
+    cql_put_string(arena_printf(definer->arena,
+                                "The replication factor is %" PRId64
+                                ", but keyspaces have the cluster's number of replicas, which is now %d",
+                                wanted, replicas),
+                   out);
+}
+
+static bool define_keyspace(struct definer *definer)
+{
+    const struct cql_statement *statement = definer->statement;
+    const char *schema = quoted(definer, definer->keyspace_name, "");
+    if (statement->kind == STATEMENT_DROP)
+        return RUN_SQL(definer, "DROP SCHEMA %s CASCADE", schema) && changed(definer, NULL);
+    bool creates = statement->kind == STATEMENT_CREATE;
+    struct cql_keyspace keyspace = creates ? (struct cql_keyspace){definer->keyspace_name} : *definer->keyspace;
+    int64_t replicas;
+    keyspace.options = cql_merge_options(definer->arena, keyspace.options, statement->definition.options);
+    if (!check_name(definer, keyspace.name) ||
+        !cql_check_keyspace_options(definer->context, &keyspace.options, &replicas))
+        return false;
+    if (creates && definer->keyspace != NULL) return already_exists(definer, "");
+    if (creates && !RUN_SQL(definer, "CREATE SCHEMA %s; CREATE TABLE %s ()", schema,
+                            qualified(definer, CQL_KEYSPACE_RELATION, "")))
+        return false;
+    warn_of_replicas(definer, replicas);
+    return store_keyspace(definer, &keyspace) && changed(definer, NULL);
+}
+
+/* ---- tables ---- */
+
+static bool create_table(struct definer *definer)
+{
+    const char *name = definer->statement->name.name;
+    struct cql_table table;
+    const struct cql_table *stored;
+    if (!check_name(definer, name) ||
+        !cql_define_table(definer->context, definer->keyspace, definer->statement, &table))
+        return false;
+    if (cql_find_table(definer->request->session, table.keyspace, name) != NULL) return already_exists(definer, name);
+    const char *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
+    struct buf cells = {0};
+    for (size_t i = 0; i < table.column_count; i++) buf_printf(&cells, ", c%zu bytea", STORED_CELLS + i + 1);
+    return RUN_SQL(definer,
+                   "CREATE TABLE %s (\"position\" bytea PRIMARY KEY, marker bigint, expiry bigint%s);"
+                   "CREATE INDEX %s ON %s (expiry) WHERE expiry IS NOT NULL",
+                   rows, arena_string(definer->arena, cql_take(definer->arena, &cells)),
+                   quoted(definer, name, "$expiry"), rows) &&
+           store_table(definer, &table, &stored) && define_view(definer, stored) && changed(definer, name);
+}
+
+/* A copy whose arrays can be changed and appended to. */
+static struct cql_table edit_table(struct arena *arena, const struct cql_table *table)
+{
+    struct cql_table copy = *table;
+    copy.columns = NULL;
+    copy.indexes = NULL;
+    for (copy.column_count = 0; copy.column_count < table->column_count;) {
+        struct cql_column column = table->columns[copy.column_count];
+        *CQL_APPEND(arena, copy.columns, copy.column_count) = column;
+    }
+    for (copy.index_count = 0; copy.index_count < table->index_count;) {
+        struct cql_index index = table->indexes[copy.index_count];
+        *CQL_APPEND(arena, copy.indexes, copy.index_count) = index;
+    }
+    return copy;
+}
+
+static bool change_column(struct definer *definer, struct cql_table *table, const struct column_syntax *syntax)
+{
+    const char *rows = qualified(definer, table->name, CQL_ROWS_SUFFIX);
+    table->relation = schema_object(definer->request->session, table->relation->oid);
+    if (definer->statement->definition.alteration == ALTER_ADD)
+        return cql_add_column(definer->context, definer->keyspace, table, syntax) &&
+               RUN_SQL(definer, "ALTER TABLE %s ADD COLUMN c%d bytea", rows, table->relation->last_number + 1);
+    size_t column;
+    if (!cql_require_column(table, syntax->name, &column, definer->err)) return false;
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].column == column)
+            return cql_invalid(definer->err, "Cannot drop or rename column %s: the index %s depends on it",
+                               syntax->name, table->indexes[i].name);
+    if (syntax->new_name != NULL) {
+        if (column >= table->key_count)
+            return cql_invalid(definer->err, "Cannot rename non PRIMARY KEY column %s", syntax->name);
+        if (cql_find_column(table, syntax->new_name) >= 0)
+            return cql_invalid(definer->err, "A column %s already exists", syntax->new_name);
+        table->columns[column].name = syntax->new_name;
+        return true;
+    }
+    if (column < table->key_count) return cql_invalid(definer->err, "Cannot drop PRIMARY KEY column %s", syntax->name);
+    OBJECT_REMOVE(table->columns, table->column_count, column);
+    for (size_t i = 0; i < table->index_count; i++) table->indexes[i].column -= table->indexes[i].column > column;
+    return RUN_SQL(definer, "ALTER TABLE %s DROP COLUMN %s", rows, cell_name(definer, table, column));
+}
+
+static bool alter_table(struct definer *definer, const struct cql_table *old)
+{
+    const struct definition_syntax *syntax = &definer->statement->definition;
+    struct cql_table table = edit_table(definer->arena, old);
+    const struct cql_table *stored;
+    if (syntax->alteration >= ALTER_DROP && !empty_view(definer, old)) return false;
+    for (size_t i = 0; i < syntax->column_count; i++)
+        if (!change_column(definer, &table, &syntax->columns[i])) return false;
+    table.options = cql_merge_options(definer->arena, table.options, syntax->options);
+    return cql_check_table_options(definer->context, &table, &table.default_ttl) &&
+           store_table(definer, &table, &stored) && define_view(definer, stored) && changed(definer, table.name);
+}
+
+static bool define_table(struct definer *definer)
+{
+    const struct cql_statement *statement = definer->statement;
+    const char *name = statement->name.name;
+    if (statement->kind == STATEMENT_CREATE) return create_table(definer);
+    const struct cql_table *table = cql_find_table(definer->request->session, definer->keyspace_name, name);
+    if (table == NULL) return is_missing(definer, "Table");
+    const char *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
+    if (statement->kind == STATEMENT_TRUNCATE) return RUN_SQL(definer, "TRUNCATE %s", rows) && unchanged(definer);
+    if (statement->kind == STATEMENT_ALTER) return alter_table(definer, table);
+    return RUN_SQL(definer, "DROP VIEW IF EXISTS %s; DROP TABLE %s", qualified(definer, name, ""), rows) &&
+           changed(definer, name);
+}
+
+/* ---- indexes ---- */
+
+static const struct cql_table *table_of_index(struct definer *definer, const char *name, size_t *out_position)
+{
+    const struct cql_table *table;
+    for (size_t at = 0; (table = cql_next_table(definer->request->session, definer->keyspace_name, &at)) != NULL;)
+        for (*out_position = 0; *out_position < table->index_count; ++*out_position)
+            if (strcmp(table->indexes[*out_position].name, name) == 0) return table;
+    return NULL;
+}
+
+static const char *choose_index_name(struct definer *definer, const struct cql_table *table, const char *column)
+{
+    char stem[CQL_OBJECT_NAME_MAX - 9];
+    size_t length = 0, ignored;
+    for (const char *at = arena_printf(definer->arena, "%s_%s", table->name, column);
+         *at != 0 && length + 1 < sizeof stem; at++)
+        if (ascii_is_letter(*at) || ascii_is_digit(*at) || *at == '_') stem[length++] = *at;
+    stem[length] = 0;
+    const char *name = arena_printf(definer->arena, "%s_idx", stem);
+    for (int number = 1; table_of_index(definer, name, &ignored) != NULL; number++)
+        name = arena_printf(definer->arena, "%s_idx_%d", stem, number);
+    return name;
+}
+
+static bool create_index(struct definer *definer)
+{
+    const struct cql_table *old;
+    struct cql_index index;
+    size_t ignored;
+    if (!cql_require_table(definer->request, definer->keyspace_name, definer->statement->name.name, &old) ||
+        !cql_define_index(definer->context, old, definer->statement, &index))
+        return false;
+    if (index.name == NULL) index.name = choose_index_name(definer, old, old->columns[index.column].name);
+    if (!check_name(definer, index.name)) return false;
+    if (table_of_index(definer, index.name, &ignored) != NULL)
+        return definer->statement->if_not_exists ? unchanged(definer)
+                                                 : cql_invalid(definer->err, "Index %s already exists", index.name);
+    for (size_t i = 0; i < old->index_count; i++)
+        if (old->indexes[i].column == index.column && old->indexes[i].target == index.target)
+            return definer->statement->if_not_exists
+                       ? unchanged(definer)
+                       : cql_invalid(definer->err, "Index %s is a duplicate of existing index %s", index.name,
+                                     old->indexes[i].name);
+    struct cql_table table = edit_table(definer->arena, old);
+    *CQL_APPEND(definer->arena, table.indexes, table.index_count) = index;
+    return build_index(definer, &table, &index) && store_table(definer, &table, &old) && changed(definer, table.name);
+}
+
+static bool drop_index(struct definer *definer)
+{
+    const char *name = definer->statement->name.name;
+    size_t position;
+    const struct cql_table *old = table_of_index(definer, name, &position);
+    if (old == NULL) return is_missing(definer, "Index");
+    struct cql_table table = edit_table(definer->arena, old);
+    OBJECT_REMOVE(table.indexes, table.index_count, position);
+    return RUN_SQL(definer, "DROP INDEX %s", qualified(definer, name, CQL_INDEX_SUFFIX)) &&
+           store_table(definer, &table, &old) && changed(definer, table.name);
+}
+
+/* ---- user types ---- */
+
+static bool table_uses(const struct cql_table *table, const char *type)
+{
+    for (size_t i = 0; i < table->column_count; i++)
+        if (cql_type_uses(table->columns[i].type, type)) return true;
+    return false;
+}
+
+/* The tables as they are before the type changes. */
+static struct cql_table *tables_using(struct definer *definer, const char *type, size_t *out_count)
+{
+    struct cql_table *tables = NULL;
+    const struct cql_table *table;
+    *out_count = 0;
+    for (size_t at = 0; (table = cql_next_table(definer->request->session, definer->keyspace_name, &at)) != NULL;)
+        if (table_uses(table, type)) *CQL_APPEND(definer->arena, tables, *out_count) = *table;
+    return tables;
+}
+
+static bool rename_fields(struct definer *definer, const struct cql_type *old, const struct cql_type **out)
+{
+    struct cql_type *type = arena_copy(definer->arena, old, sizeof *old);
+    type->field_names = arena_copy(definer->arena, old->field_names, old->part_count * sizeof(name_pointer));
+    for (size_t i = 0; i < definer->statement->definition.column_count; i++) {
+        const struct column_syntax *field = &definer->statement->definition.columns[i];
+        int position = cql_type_field(type, field->name);
+        if (position < 0) return cql_invalid(definer->err, "Unknown field %s in type %s", field->name, type->name);
+        if (cql_type_field(type, field->new_name) >= 0)
+            return cql_invalid(definer->err, "Duplicate field name %s", field->new_name);
+        type->field_names[position] = field->new_name;
+    }
+    *out = type;
+    return true;
+}
+
+/* Puts the type, or nothing if it is NULL, after the types that do not use it and before those that do. */
+static bool store_type(struct definer *definer, const char *name, const struct cql_type *type)
+{
+    const struct cql_keyspace *old = definer->keyspace;
+    struct cql_keyspace keyspace = {old->name, old->options};
+    for (size_t i = 0; i < old->type_count; i++)
+        if (!cql_type_uses(old->types[i], name))
+            *CQL_APPEND(definer->arena, keyspace.types, keyspace.type_count) = old->types[i];
+    if (type != NULL) *CQL_APPEND(definer->arena, keyspace.types, keyspace.type_count) = type;
+    for (size_t i = 0; i < old->type_count; i++) {
+        if (!cql_type_uses(old->types[i], name) || strcmp(old->types[i]->name, name) == 0) continue;
+        if (type == NULL)
+            return cql_invalid(definer->err, "Cannot drop user type %s.%s as it is still used by user type %s",
+                               old->name, name, old->types[i]->name);
+        *CQL_APPEND(definer->arena, keyspace.types, keyspace.type_count) = old->types[i];
+    }
+    return store_keyspace(definer, &keyspace) &&
+           (cql_find_keyspace(definer->request->session, old->name) != NULL ||
+            cql_invalid(definer->err, "The change would make a type that uses %s invalid", name));
+}
+
+/* The view and the indexes spell the type out. */
+static bool follow_type(struct definer *definer, const struct cql_table *old, const char *type)
+{
+    const struct cql_table *table;
+    if (!store_table(definer, old, &table) || !define_view(definer, table)) return false;
+    for (size_t i = 0; i < table->index_count; i++) {
+        const struct cql_index *index = &table->indexes[i];
+        if (cql_type_uses(table->columns[index->column].type, type) &&
+            !(RUN_SQL(definer, "DROP INDEX %s", qualified(definer, index->name, CQL_INDEX_SUFFIX)) &&
+              build_index(definer, table, index)))
+            return false;
+    }
+    return true;
+}
+
+static bool define_type(struct definer *definer)
+{
+    const struct cql_statement *statement = definer->statement;
+    const char *name = statement->name.name;
+    int position = cql_find_type(definer->keyspace, name);
+    const struct cql_type *old = position >= 0 ? definer->keyspace->types[position] : NULL, *type = NULL;
+    if (statement->kind == STATEMENT_CREATE && old != NULL)
+        return statement->if_not_exists ? unchanged(definer)
+                                        : cql_invalid(definer->err, "A user type %s already exists", name);
+    if (statement->kind != STATEMENT_CREATE && old == NULL) return is_missing(definer, "Type");
+    size_t user_count;
+    const struct cql_table *users = tables_using(definer, name, &user_count);
+    if (statement->kind == STATEMENT_DROP && user_count > 0)
+        return cql_invalid(definer->err, "Cannot drop user type %s.%s as it is still used by table %s",
+                           definer->keyspace_name, name, users->name);
+    if (statement->kind != STATEMENT_DROP &&
+        !(old != NULL && statement->definition.alteration == ALTER_RENAME
+              ? rename_fields(definer, old, &type)
+              : cql_define_type(definer->context, definer->keyspace, old, statement, &type)))
+        return false;
+    if (!store_type(definer, name, type)) return false;
+    for (size_t i = 0; i < user_count; i++)
+        if (!follow_type(definer, &users[i], name)) return false;
+    return changed(definer, name);
+}
+
+/* ---- the statement ---- */
+
+/* The lock on the keyspace makes its changes take turns, so each sees the definitions that the one before has left. */
+static bool lock_keyspace(struct definer *definer)
+{
+    struct sql_session *session = definer->request->session;
+    if (!privileges_check_database(session, MAY_ADMINISTER, definer->err) || !catalog_refresh(session, definer->err))
+        return false;
+    const struct cql_keyspace *keyspace = cql_find_keyspace(session, definer->keyspace_name);
+    if (keyspace != NULL && !(catalog_lock(session, keyspace->relation, DATA_EXCLUSIVE, definer->err) &&
+                              catalog_refresh(session, definer->err)))
+        return false;
+    definer->keyspace = keyspace;
+    return true;
+}
+
+bool cql_define(struct cql_request *request, const struct cql_statement *statement, const char *keyspace)
+{
+    struct definer definer = {request, &request->context, &request->arena, request->context.error, statement, keyspace};
+    enum schema_target target = statement->kind == STATEMENT_TRUNCATE ? TARGET_TABLE : statement->definition.target;
+    request->write = WRITES_ROWS;
+    if (*keyspace == 0 || cql_is_system_keyspace(keyspace))
+        return cql_require_keyspace(request, keyspace, &definer.keyspace);
+    if (!lock_keyspace(&definer)) return false;
+    if (definer.keyspace == NULL && !(target == TARGET_KEYSPACE && statement->kind == STATEMENT_CREATE)) {
+        if (statement->if_exists) return unchanged(&definer);
+        return cql_invalid(definer.err, "Keyspace %s does not exist", keyspace);
+    }
+    switch (target) {
+    case TARGET_KEYSPACE: return define_keyspace(&definer);
+    case TARGET_TABLE: return define_table(&definer);
+    case TARGET_TYPE: return define_type(&definer);
+    default: return statement->kind == STATEMENT_CREATE ? create_index(&definer) : drop_index(&definer);
+    }
+}

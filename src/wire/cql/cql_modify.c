@@ -1,0 +1,496 @@
+/* cql_modify.c - INSERT, UPDATE and DELETE, alone or in a batch, with their conditions.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * All rows that the statements name are locked and read at once, in the order of their keys. Then the conditions are
+ * checked, the statements change the rows in memory one after the other, and the rows are written. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "query/value/jsonb.h"
+#include "query/value/scalar.h"
+#include "wire/cql/cql_internal.h"
+
+enum { RANGE_ROWS_PER_COMMIT = 10000 };
+
+struct named_row {
+    const struct cql_table *table;
+    struct cql_span span;
+    struct table_row stored; /* values is NULL if it is absent */
+    struct cql_row row;
+    bool changed;
+};
+
+/* A statement whose terms are evaluated. */
+struct mutation {
+    const struct cql_statement *statement;
+    struct scope scope;
+    struct operand *where, *conditions;
+    struct evaluated_change *changes;
+    struct cql_spans spans;
+    int64_t expiry;
+};
+
+struct writing {
+    struct cql_request *request;
+    struct sql_error *err;
+    struct mutation *mutations;
+    size_t mutation_count;
+    struct named_row *rows; /* by table and position */
+    size_t row_count;
+    bool batch;
+};
+
+static bool is_conditional(const struct cql_statement *statement)
+{
+    return statement->checks_static || statement->checks_regular;
+}
+static bool deletes_rows(const struct cql_statement *statement)
+{
+    return statement->kind == STATEMENT_DELETE && statement->change_count == 0;
+}
+
+static bool is_static_row(const struct cql_table *table, struct bytes position)
+{
+    return table->key_count > table->partition_count && cql_partition_of(position).n == position.n;
+}
+
+/* ---- evaluating ---- */
+
+static bool decode_json_row(struct mutation *mutation)
+{
+    const struct cql_statement *statement = mutation->statement;
+    const struct cql_table *table = statement->table;
+    struct sql_context *context = &mutation->scope.context;
+    struct bytes text, key, member;
+    if (!cql_evaluate(&mutation->scope, statement->json_row, &text)) return false;
+    if (text.p == NULL || bytes_equal(text = text_trim(text), BYTES_LIT("null")))
+        return cql_invalid(context->error, "Got null for INSERT JSON values");
+    if (!json_validate(context, text) || json_text_kind(text) != JSON_KIND_OBJECT)
+        return cql_invalid(context->error, "Could not decode JSON string as a map: %.*s", SHOWN(text));
+    struct bytes *arguments = ARENA_ARRAY(context->arena, struct bytes, statement->marker_count + table->column_count);
+    struct bytes *values = arguments + statement->marker_count;
+    memcpy(arguments, mutation->scope.arguments, statement->marker_count * sizeof *arguments);
+    for (size_t i = table->key_count; statement->default_unset && i < table->column_count; i++) values[i] = CQL_UNSET;
+    for (size_t at = 0; json_text_next(text, &at, &key, &member);) {
+        const char *name;
+        if (!cql_name_from_json(context, key, &name)) return false;
+        int column = cql_find_column(table, name);
+        if (column < 0) return cql_invalid(context->error, "JSON values map contains unrecognized column: %s", name);
+        if (!cql_from_json(context, table->columns[column].type, member, &values[column]) ||
+            !arena_check(context->arena, 0, context->error))
+            return false;
+    }
+    mutation->scope.arguments = arguments;
+    return true;
+}
+
+static bool evaluate_expiry(struct mutation *mutation)
+{
+    const struct cql_statement *statement = mutation->statement;
+    struct sql_error *err = mutation->scope.context.error;
+    struct bytes value = CQL_UNSET;
+    if (statement->ttl != NULL && !cql_evaluate(&mutation->scope, statement->ttl, &value)) return false;
+    int64_t ttl = cql_is_unset(value) ? statement->table->default_ttl : cql_integer(value);
+    if (ttl < 0) return cql_invalid(err, "A TTL must be greater or equal to 0, but was %" PRId64, ttl);
+    if (ttl > CQL_TTL_MAX) return cql_invalid(err, "ttl is too large. The maximum is %d", CQL_TTL_MAX);
+    mutation->expiry = ttl != 0 ? mutation->scope.now + ttl : 0;
+    return true;
+}
+
+static bool evaluate_changes(struct mutation *mutation)
+{
+    const struct cql_statement *statement = mutation->statement;
+    struct scope *scope = &mutation->scope;
+    mutation->changes = ARENA_ARRAY(scope->context.arena, struct evaluated_change, statement->change_count);
+    for (size_t i = 0; i < statement->change_count; i++) {
+        struct evaluated_change *out = &mutation->changes[i];
+        const struct change *change = out->change = &statement->changes[i];
+        if (!cql_evaluate(scope, &change->value, &out->value)) return false;
+        if (change->target.kind != TERM_ELEMENT) continue;
+        if (!cql_evaluate(scope, &change->target.parts[1], &out->key)) return false;
+        if (cql_is_unset(out->key) &&
+            !(change->kind == CHANGE_DELETE && change->target.parts[0].type->kind == CQL_LIST))
+            return cql_invalid(scope->context.error, "Invalid unset value for a map key or list index");
+    }
+    return true;
+}
+
+static bool evaluate(struct cql_request *request, struct cql_call call, struct mutation *out)
+{
+    const struct cql_statement *statement = call.statement;
+    unsigned privileges = statement->kind == STATEMENT_DELETE ? MAY_DELETE
+                                                              : MAY_INSERT | MAY_UPDATE; /* each may do either */
+    if (!cql_check_privileges(request, statement->table, privileges | (is_conditional(statement) ? MAY_READ : 0u)))
+        return false;
+    *out = (struct mutation){.statement = statement, .scope = cql_scope(request, call.arguments)};
+    bool whole_partition = deletes_rows(statement) && !statement->access->has_clustering &&
+                           statement->table->has_static;
+    return (statement->json_row == NULL || decode_json_row(out)) && evaluate_expiry(out) && evaluate_changes(out) &&
+           cql_evaluate_operands(&out->scope, statement->where, statement->where_count, &out->where) &&
+           cql_evaluate_operands(&out->scope, statement->conditions, statement->condition_count, &out->conditions) &&
+           cql_spans_of(&out->scope, statement, out->where,
+                        statement->changes_static || statement->checks_static || whole_partition,
+                        statement->changes_regular || statement->checks_regular || deletes_rows(statement),
+                        &out->spans);
+}
+
+/* ---- the rows that the statements name ---- */
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct named_row *a = left, *b = right;
+    uint32_t first = a->table->relation->oid, second = b->table->relation->oid;
+    return first != second ? (first < second ? -1 : 1) : bytes_compare(a->span.low, b->span.low);
+}
+
+/* The first named row at or after the position. */
+static struct named_row *row_from(const struct writing *writing, const struct cql_table *table, struct bytes position)
+{
+    struct named_row wanted = {table, {position}};
+    size_t low = 0;
+    for (size_t high = writing->row_count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (compare_rows(&writing->rows[middle], &wanted) < 0) low = middle + 1;
+        else high = middle;
+    }
+    return &writing->rows[low];
+}
+
+static bool name_rows(struct writing *writing)
+{
+    size_t count = 0, most = 0;
+    for (size_t i = 0; i < writing->mutation_count; i++) most += writing->mutations[i].spans.count;
+    if (!arena_check(&writing->request->arena, most * sizeof *writing->rows, writing->err)) return false;
+    writing->rows = ARENA_ARRAY(&writing->request->arena, struct named_row, most);
+    for (const struct mutation *mutation = writing->mutations; mutation < writing->mutations + writing->mutation_count;
+         mutation++)
+        for (size_t i = 0; i < mutation->spans.count; i++)
+            if (mutation->spans.at[i].single)
+                writing->rows[count++] = (struct named_row){mutation->statement->table, mutation->spans.at[i]};
+    if (count > 1) qsort(writing->rows, count, sizeof *writing->rows, compare_rows);
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || compare_rows(&writing->rows[writing->row_count - 1], &writing->rows[i]) != 0)
+            writing->rows[writing->row_count++] = writing->rows[i];
+    return true;
+}
+
+static size_t rows_of_one_table(const struct writing *writing, size_t first)
+{
+    size_t end = first;
+    while (end < writing->row_count && writing->rows[end].table == writing->rows[first].table) end++;
+    return end - first;
+}
+
+static bool lock_rows(struct writing *writing, struct named_row *named, size_t named_count)
+{
+    struct arena *arena = &writing->request->arena;
+    const struct cql_table *table = named->table;
+    struct cql_spans spans = {ARENA_ARRAY(arena, struct cql_span, named_count), named_count};
+    for (size_t i = 0; i < named_count; i++) spans.at[i] = named[i].span;
+    struct table_scan *scan = NULL;
+    bool ok = cql_open_scan(writing->request, table, spans, (struct table_scan_options){.will_lock = true}, CQL_NULL,
+                            &scan);
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, writing->err) && arena_check(arena, 0, writing->err);
+        for (size_t i = 0; ok && i < count; i++) {
+            struct table_row *stored = &row_from(writing, table, value_view(rows[i].values[STORED_POSITION]))->stored;
+            *stored = (struct table_row){cql_copy(arena, rows[i].key),
+                                         ARENA_ARRAY(arena, struct value, table->relation->column_count)};
+            for (size_t k = 0; k < table->relation->column_count; k++)
+                stored->values[k] = value_copy(arena, rows[i].values[k]);
+        }
+    }
+    table_scan_close(scan);
+    for (size_t i = 0; ok && i < named_count; i++) {
+        named[i].row = cql_row_read(arena, table, named[i].stored.values, writing->mutations[0].scope.now);
+        for (size_t k = 0; k < table->key_count; k++) named[i].row.cells[k].value = named[i].span.key[k];
+        ok = arena_check(arena, 0, writing->err);
+    }
+    return ok;
+}
+
+static bool store_rows(struct writing *writing, const struct named_row *named, size_t count)
+{
+    struct table_writer *writer = NULL;
+    bool ok = table_writer_open(writing->request->session, named->table->relation, &writer, writing->err);
+    for (const struct named_row *end = named + count; ok && named < end; named++) {
+        if (!named->changed) continue;
+        if (!cql_row_is_live(named->table, &named->row)) {
+            ok = named->stored.values == NULL || table_delete(writer, &named->stored, writing->err);
+            continue;
+        }
+        struct value *values = cql_row_store(&writing->request->arena, named->table, named->span.low, &named->row);
+        ok = (named->stored.values != NULL ? table_update(writer, &named->stored, values, writing->err)
+                                           : table_insert(writer, values, writing->err)) &&
+             arena_check(&writing->request->arena, 0, writing->err);
+    }
+    ok = ok && table_writer_finish(writer, writing->err);
+    table_writer_close(writer);
+    return ok;
+}
+
+/* ---- conditions ---- */
+
+/* The row that a statement's conditions are about, with the static columns. *out_exists is about the row alone, if the
+ * statement names one. */
+static struct cql_cell *checked_row(struct writing *writing, const struct mutation *mutation, bool *out_exists,
+                                    bool *out_any)
+{
+    const struct cql_table *table = mutation->statement->table;
+    struct cql_cell *cells = ARENA_ARRAY(&writing->request->arena, struct cql_cell, table->column_count);
+    *out_exists = *out_any = false;
+    for (size_t i = 0; i < mutation->spans.count; i++) {
+        if (!mutation->spans.at[i].single) continue;
+        const struct named_row *named = row_from(writing, table, mutation->spans.at[i].low);
+        bool is_static = is_static_row(table, named->span.low), live = cql_row_is_live(table, &named->row);
+        if (is_static != mutation->statement->checks_regular) *out_exists = live;
+        *out_any = *out_any || live;
+        for (size_t k = 0; live && k < table->column_count; k++)
+            if (named->row.cells[k].value.p != NULL) cells[k] = named->row.cells[k];
+    }
+    return cells;
+}
+
+static bool conditions_hold(struct writing *writing, struct mutation *mutation, bool *out)
+{
+    const struct cql_statement *statement = mutation->statement;
+    bool exists, any, holds;
+    mutation->scope.row = checked_row(writing, mutation, &exists, &any);
+    if (statement->if_exists ? !exists : statement->if_not_exists && exists) *out = false;
+    for (size_t i = 0; i < statement->condition_count; i++) {
+        const struct predicate *condition = &statement->conditions[i];
+        struct bytes key = mutation->conditions[i].key;
+        if (condition->left.kind == TERM_ELEMENT &&
+            (key.p == NULL || (condition->left.parts[0].type->kind == CQL_LIST && cql_integer(key) < 0)))
+            return cql_invalid(writing->err, "Invalid null key or negative index in the condition on %s",
+                               condition->left.parts[0].name);
+        if (!cql_predicate_holds(&mutation->scope, condition, &mutation->conditions[i], false, &holds)) return false;
+        *out = *out && holds;
+    }
+    return true;
+}
+
+static size_t add_once(size_t *columns, size_t count, size_t column)
+{
+    for (size_t i = 0; i < count; i++)
+        if (columns[i] == column) return count;
+    columns[count] = column;
+    return count + 1;
+}
+
+/* The columns that a refusal shows: those of the conditions, after the key in a batch; all for IF [NOT] EXISTS. */
+static size_t shown_columns(const struct writing *writing, size_t **out)
+{
+    const struct cql_table *table = writing->mutations[0].statement->table;
+    size_t *columns = *out = cql_column_order(&writing->request->arena, table),
+           count = writing->batch ? table->key_count : 0;
+    for (size_t i = 0; i < writing->mutation_count; i++)
+        if (writing->mutations[i].statement->if_exists || writing->mutations[i].statement->if_not_exists)
+            return table->column_count;
+    for (size_t i = 0; i < writing->mutation_count; i++) {
+        const struct cql_statement *statement = writing->mutations[i].statement;
+        for (size_t k = 0; k < statement->condition_count; k++)
+            count = add_once(columns, count, cql_first_column(&statement->conditions[k]));
+    }
+    return count;
+}
+
+/* One row for each row that was checked and exists; else the one column [applied]. */
+static void put_outcome(struct writing *writing, bool applied)
+{
+    struct buf *out = &writing->request->output;
+    const struct cql_table *table = writing->mutations[0].statement->table;
+    const struct cql_cell **found = arena_zalloc(&writing->request->arena, (writing->row_count + 1) * sizeof(void *));
+    size_t row_count = 0, *columns = NULL;
+    for (size_t i = 0; !applied && i < writing->mutation_count; i++) {
+        const struct mutation *mutation = &writing->mutations[i];
+        bool exists, any;
+        if (!is_conditional(mutation->statement) || mutation->spans.count == 0) continue;
+        const struct cql_cell *cells = checked_row(writing, mutation, &exists, &any);
+        size_t slot =
+            (size_t)(row_from(
+                         writing, table,
+                         mutation->spans.at[mutation->statement->checks_regular ? mutation->spans.count - 1 : 0].low) -
+                     writing->rows);
+        if (!(mutation->statement->condition_count > 0 ? any : exists)) continue;
+        row_count += found[slot] == NULL;
+        found[slot] = cells;
+    }
+    size_t column_count = row_count > 0 ? shown_columns(writing, &columns) : 0;
+    buf_put_be32(out, RESULT_ROWS);
+    buf_put_be32(out, ROWS_ONE_TABLE);
+    buf_put_be32(out, (uint32_t)column_count + 1);
+    cql_put_string(table->keyspace, out);
+    cql_put_string(table->name, out);
+    cql_put_string("[applied]", out);
+    cql_type_put(cql_native(CQL_BOOLEAN), out);
+    for (size_t k = 0; k < column_count; k++) {
+        cql_put_string(table->columns[columns[k]].name, out);
+        cql_type_put(table->columns[columns[k]].type, out);
+    }
+    buf_put_be32(out, (uint32_t)MAX(row_count, (size_t)1));
+    if (row_count == 0) cql_put_value(applied ? BYTES_LIT("\1") : BYTES_LIT("\0"), out);
+    for (size_t i = 0; i < writing->row_count; i++) {
+        if (found[i] != NULL) cql_put_value(BYTES_LIT("\0"), out);
+        for (size_t k = 0; found[i] != NULL && k < column_count; k++) cql_put_value(found[i][columns[k]].value, out);
+    }
+}
+
+static bool check_one_partition(const struct writing *writing)
+{
+    const struct mutation *first = writing->mutations;
+    struct bytes partition = CQL_NULL;
+    for (const struct mutation *mutation = first; mutation < first + writing->mutation_count; mutation++) {
+        if (mutation->statement->table != first->statement->table)
+            return cql_invalid(writing->err, "Batch with conditions cannot span multiple tables");
+        for (size_t i = 0; i < mutation->spans.count; i++) {
+            if (partition.p == NULL) partition = cql_partition_of(mutation->spans.at[i].low);
+            if (!bytes_equal(partition, cql_partition_of(mutation->spans.at[i].low)))
+                return cql_invalid(writing->err, "Batch with conditions cannot span multiple partitions");
+        }
+    }
+    return true;
+}
+
+/* ---- changes ---- */
+
+static void clear_row(struct named_row *named)
+{
+    const struct cql_table *table = named->table;
+    memset(named->row.cells + table->key_count, 0, (table->column_count - table->key_count) * sizeof *named->row.cells);
+    named->row.marked = false;
+    named->changed = true;
+}
+
+static bool change_row(struct writing *writing, struct mutation *mutation, struct named_row *named)
+{
+    const struct cql_statement *statement = mutation->statement;
+    bool is_static = is_static_row(named->table, named->span.low);
+    if (deletes_rows(statement) && !(is_static && statement->access->has_clustering)) clear_row(named);
+    if (!(is_static ? statement->changes_static : statement->changes_regular)) return true;
+    named->changed = true;
+    if (statement->kind == STATEMENT_INSERT && !is_static)
+        named->row = (struct cql_row){named->row.cells, true, mutation->expiry};
+    return cql_apply_changes(&writing->request->context, named->table, mutation->changes, statement->change_count,
+                             is_static, mutation->expiry, &named->row);
+}
+
+/* A span may hold more than its predicates allow, where they bound columns that are ordered in different directions. */
+static bool lies_in_range(struct mutation *mutation, struct arena *scratch, const struct cql_cell *row, bool *out)
+{
+    struct scope scope = mutation->scope;
+    scope.context.arena = scratch;
+    scope.row = row;
+    *out = true;
+    for (size_t i = 0; *out && i < mutation->statement->where_count; i++) {
+        const struct predicate *predicate = &mutation->statement->where[i];
+        if (!predicate->enforced && !cql_predicate_holds(&scope, predicate, &mutation->where[i], true, out))
+            return false;
+    }
+    return true;
+}
+
+static bool delete_batch(struct writing *writing, struct mutation *mutation, struct table_writer *writer,
+                         const struct table_row *rows, size_t count, struct arena *scratch)
+{
+    const struct cql_table *table = mutation->statement->table;
+    struct table_row *doomed = ARENA_ARRAY(scratch, struct table_row, count);
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(scratch, enum row_lock_outcome, count);
+    size_t doomed_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct named_row wanted = {table, {value_view(rows[i].values[STORED_POSITION])}},
+                         *named = row_from(writing, table, wanted.span.low);
+        bool inside;
+        if (named < writing->rows + writing->row_count && compare_rows(named, &wanted) == 0) continue;
+        if (!lies_in_range(mutation, scratch, cql_row_read(scratch, table, rows[i].values, 0).cells, &inside))
+            return false;
+        if (inside) doomed[doomed_count++] = rows[i];
+    }
+    if (!table_lock_rows(writing->request->session, table->relation, doomed, doomed_count, ROW_LOCK_UPDATE, ROW_WAIT,
+                         scratch, outcomes, writing->err))
+        return false;
+    for (size_t i = 0; i < doomed_count; i++)
+        if (outcomes[i] != ROW_GONE && !table_delete(writer, &doomed[i], writing->err)) return false;
+    return true;
+}
+
+/* A lone deletion of one range commits after every RANGE_ROWS_PER_COMMIT rows, so that it needs no memory for the rest. */
+static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span, struct bytes resume)
+{
+    struct cql_request *request = writing->request;
+    const struct cql_table *table = mutation->statement->table;
+    bool in_steps = !writing->batch && mutation->spans.count == (size_t)1 + writing->row_count, ok = true, inside;
+    struct arena scratch = {0};
+    const struct named_row *end = row_from(writing, table, span.high);
+    for (struct named_row *named = row_from(writing, table, span.low); ok && named < end; named++) {
+        ok = lies_in_range(mutation, &scratch, named->row.cells, &inside);
+        if (ok && inside) clear_row(named);
+    }
+    if (resume.p != NULL) span.low = resume;
+    struct table_scan *scan = NULL;
+    struct table_writer *writer = NULL;
+    embedded_set_reads(request->session, EMBEDDED_SNAPSHOT);
+    ok = ok &&
+         cql_open_scan(request, table, (struct cql_spans){&span, 1}, (struct table_scan_options){0}, CQL_NULL, &scan) &&
+         table_writer_open(request->session, table->relation, &writer, writing->err);
+    for (size_t count = 1, total = 0; ok && count > 0 && request->resume.p == NULL; arena_reset(&scratch)) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, writing->err) &&
+             delete_batch(writing, mutation, writer, rows, count, &scratch);
+        total += ok ? count : 0;
+        if (ok && in_steps && total >= RANGE_ROWS_PER_COMMIT)
+            request->resume = cql_copy(&request->arena, value_view(rows[count - 1].values[STORED_POSITION]));
+    }
+    ok = ok && table_writer_finish(writer, writing->err);
+    table_writer_close(writer);
+    table_scan_close(scan);
+    arena_deinit(&scratch);
+    return ok;
+}
+
+static bool apply(struct writing *writing)
+{
+    struct bytes resume = writing->request->resume;
+    writing->request->resume = CQL_NULL;
+    for (struct mutation *mutation = writing->mutations; mutation < writing->mutations + writing->mutation_count;
+         mutation++) {
+        for (const struct cql_span *span = mutation->spans.at; span < mutation->spans.at + mutation->spans.count;
+             span++)
+            if (span->single ? !change_row(writing, mutation, row_from(writing, mutation->statement->table, span->low))
+                             : !delete_range(writing, mutation, *span, resume))
+                return false;
+        if (writing->batch) fiber_yield();
+    }
+    for (size_t first = 0, count; first < writing->row_count; first += count) {
+        count = rows_of_one_table(writing, first);
+        if (!store_rows(writing, &writing->rows[first], count)) return false;
+    }
+    return true;
+}
+
+bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
+{
+    struct writing writing = {request, request->context.error, ARENA_ARRAY(&request->arena, struct mutation, count),
+                              count, .batch = batch};
+    bool conditional = false, applied = true;
+    for (size_t i = 0; i < count; i++) {
+        if (!evaluate(request, calls[i], &writing.mutations[i]) || !arena_check(&request->arena, 0, writing.err))
+            return false;
+        conditional = conditional || is_conditional(calls[i].statement);
+    }
+    request->write = conditional                                            ? WRITES_CONDITIONALLY
+                     : count > 0 && calls[0].statement->table->has_counters ? WRITES_COUNTERS
+                                                                            : WRITES_ROWS;
+    if ((conditional && !check_one_partition(&writing)) || !name_rows(&writing)) return false;
+    embedded_set_reads(request->session, EMBEDDED_LATEST);
+    for (size_t first = 0, rows; first < writing.row_count; first += rows) {
+        rows = rows_of_one_table(&writing, first);
+        if (!lock_rows(&writing, &writing.rows[first], rows)) return false;
+    }
+    for (size_t i = 0; conditional && i < count; i++)
+        if (!conditions_hold(&writing, &writing.mutations[i], &applied)) return false;
+    if (conditional) put_outcome(&writing, applied);
+    else buf_put_be32(&request->output, RESULT_VOID);
+    return !applied || apply(&writing);
+}

@@ -1,0 +1,420 @@
+/* cql_request.c - turns a request into bound statements and runs them; keeps the prepared ones.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <openssl/sha.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "query/value/datetime.h"
+#include "query/value/scalar.h"
+#include "wire/cql/cql_internal.h"
+
+enum { PREPARED_BYTES_MAX = 64 << 20, PREPARED_TEXT_MAX = 1 << 20, PLAN_BYTES_MAX = 32 << 20 };
+
+/* A statement that is bound to one view of the schema. */
+struct plan {
+    size_t references;
+    struct arena arena; /* of a prepared one; the others lie in their request's */
+    struct cql_statement statement;
+    struct cql_marker *markers;
+    const char *keyspace; /* for the names that have none; may be empty */
+};
+typedef struct plan *plan_pointer;
+
+struct prepared {
+    struct link link;
+    uint8_t id[CQL_ID_BYTES];
+    char keyspace[CQL_OBJECT_NAME_MAX + 1];
+    struct plan *plan; /* NULL after a change of the schema */
+    size_t text_size;
+    uint8_t text[];
+};
+
+/* ---- names and privileges ---- */
+
+bool cql_require_keyspace(struct cql_request *request, const char *name, const struct cql_keyspace **out)
+{
+    struct sql_error *err = request->context.error;
+    if (*name == 0) return cql_invalid(err, "No keyspace has been specified. USE a keyspace, or write keyspace.name");
+    if (cql_is_system_keyspace(name)) return sql_fail(err, "42501", "The keyspace %s is not user-modifiable", name);
+    *out = cql_find_keyspace(request->session, name);
+    return *out != NULL || cql_invalid(err, "Keyspace %s does not exist", name);
+}
+
+bool cql_require_table(struct cql_request *request, const char *keyspace, const char *name,
+                       const struct cql_table **out)
+{
+    const struct cql_keyspace *found;
+    bool system = cql_is_system_keyspace(keyspace);
+    if (!system && !cql_require_keyspace(request, keyspace, &found)) return false;
+    *out = system ? cql_system_table(request->server, keyspace, name)
+                  : cql_find_table(request->session, keyspace, name);
+    return *out != NULL || cql_invalid(request->context.error, "Table %s.%s does not exist", keyspace, name);
+}
+
+/* Grants are on the view, which has the table's name. */
+bool cql_check_privileges(struct cql_request *request, const struct cql_table *table, unsigned privileges)
+{
+    if (table->relation == NULL || !access_is_locked(data_access(request->server->options.data))) return true;
+    const struct relation *view = schema_find_relation(request->session, table->keyspace, table->name);
+    return privileges_check_relation(request->session, view != NULL ? view : table->relation, privileges,
+                                     request->context.error);
+}
+
+/* ---- plans ---- */
+
+static const char *keyspace_of(const struct plan *plan, const struct cql_statement *statement)
+{
+    return statement->name.keyspace != NULL ? statement->name.keyspace : plan->keyspace;
+}
+
+static bool bind_statement(struct cql_request *request, const struct plan *plan, struct binder *binder,
+                           struct cql_statement *statement)
+{
+    static const struct cql_keyspace system = {.name = "system"};
+    const char *keyspace = keyspace_of(plan, statement);
+    if (!cql_require_table(request, keyspace, statement->name.name, &binder->table)) return false;
+    binder->keyspace = binder->table->relation != NULL ? cql_find_keyspace(request->session, keyspace) : &system;
+    return statement->kind == STATEMENT_SELECT ? cql_bind_select(binder, statement)
+                                               : cql_bind_modification(binder, statement);
+}
+
+/* The text and the keyspace must live as long as the plan. */
+static bool make_plan(struct cql_request *request, struct arena *arena, struct bytes text, const char *keyspace,
+                      struct plan *plan)
+{
+    struct cql_statement *statement = &plan->statement;
+    plan->keyspace = keyspace;
+    if (!cql_parse(arena, text, statement, request->context.error)) return false;
+    struct binder binder = {.context = {.arena = arena, .error = request->context.error},
+                            .markers = ARENA_ARRAY(arena, struct cql_marker, statement->marker_count),
+                            .marker_count = statement->marker_count};
+    if (statement->kind < STATEMENT_BATCH && !bind_statement(request, plan, &binder, statement)) return false;
+    for (size_t i = 0; i < statement->child_count; i++)
+        if (!bind_statement(request, plan, &binder, &statement->children[i])) return false;
+    plan->markers = binder.markers;
+    return true;
+}
+
+static void plan_unref(struct plan *plan)
+{
+    if (--plan->references > 0) return;
+    arena_deinit(&plan->arena);
+    mem_free(plan);
+}
+
+static void release_plans(struct cql_request *request)
+{
+    for (size_t i = 0; i < request->plans.n / sizeof(plan_pointer); i++)
+        plan_unref(((plan_pointer *)(void *)request->plans.p)[i]);
+    buf_clear(&request->plans);
+}
+
+/* ---- prepared statements. One that is forgotten costs its driver one more round trip. ---- */
+
+static void drop_plan(struct cql_server *server, struct prepared *prepared)
+{
+    if (prepared->plan == NULL) return;
+    server->prepared_bytes -= prepared->plan->arena.bytes;
+    plan_unref(prepared->plan);
+    prepared->plan = NULL;
+}
+
+static void forget(struct cql_server *server, struct prepared *prepared)
+{
+    drop_plan(server, prepared);
+    map_remove(&server->prepared, get_u64(prepared->id));
+    link_remove(&prepared->link);
+    server->prepared_bytes -= sizeof *prepared + prepared->text_size;
+    mem_free(prepared);
+}
+
+static struct prepared *oldest(const struct cql_server *server)
+{
+    return CONTAINER_OF(list_first(&server->prepared_use), struct prepared, link);
+}
+
+void cql_forget_prepared(struct cql_server *server)
+{
+    while (server->prepared.count > 0) forget(server, oldest(server));
+    map_deinit(&server->prepared);
+    schema_view_unref(server->prepared_view);
+}
+
+static void follow_view(struct cql_server *server, struct schema_view *view)
+{
+    if (server->prepared_view == view) return;
+    for (struct link *link = list_first(&server->prepared_use); link != NULL;
+         link = list_next(&server->prepared_use, link))
+        drop_plan(server, CONTAINER_OF(link, struct prepared, link));
+    schema_view_unref(server->prepared_view);
+    server->prepared_view = schema_view_ref(view);
+}
+
+/* The request holds the plan from then on, and its session holds the view that the plan points into. */
+static bool plan_of(struct cql_request *request, struct prepared *prepared, const struct plan **out)
+{
+    struct cql_server *server = request->server;
+    follow_view(server, embedded_view(request->session));
+    if (prepared->plan == NULL) {
+        struct plan *plan = mem_zalloc(sizeof *plan);
+        plan->references = 1;
+        arena_init(&plan->arena, PLAN_BYTES_MAX);
+        if (!make_plan(request, &plan->arena, cql_copy(&plan->arena, bytes_of(prepared->text, prepared->text_size)),
+                       arena_strdup(&plan->arena, prepared->keyspace), plan)) {
+            plan_unref(plan);
+            forget(server, prepared);
+            return false;
+        }
+        prepared->plan = plan;
+        server->prepared_bytes += plan->arena.bytes;
+    }
+    link_remove(&prepared->link);
+    list_push_back(&server->prepared_use, &prepared->link);
+    while (server->prepared_bytes > PREPARED_BYTES_MAX && oldest(server) != prepared) forget(server, oldest(server));
+    prepared->plan->references++;
+    buf_put(&request->plans, &prepared->plan, sizeof(plan_pointer));
+    *out = prepared->plan;
+    return true;
+}
+
+/* A statement that names its keyspaces has the same id whichever keyspace the connection uses, as drivers expect. */
+static bool remember(struct cql_request *request, struct bytes text, struct prepared **out)
+{
+    struct cql_server *server = request->server;
+    struct cql_statement statement;
+    if (text.n > PREPARED_TEXT_MAX)
+        return cql_invalid(request->context.error, "A prepared statement can have %d bytes", PREPARED_TEXT_MAX);
+    if (!cql_parse(&request->arena, text, &statement, request->context.error)) return false;
+    bool qualified = statement.kind == STATEMENT_BATCH || statement.name.keyspace != NULL;
+    for (size_t i = 0; i < statement.child_count; i++)
+        qualified = qualified && statement.children[i].name.keyspace != NULL;
+    const char *keyspace = qualified ? "" : request->keyspace;
+    struct bytes identity = cql_concat(&request->arena, bytes_of(keyspace, strlen(keyspace) + 1), text);
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256(identity.p, identity.n, digest);
+    struct prepared *prepared = map_get(&server->prepared, get_u64(digest));
+    if (prepared != NULL) forget(server, prepared);
+    prepared = *out = mem_zalloc(sizeof *prepared + text.n);
+    memcpy(prepared->id, digest, CQL_ID_BYTES);
+    snprintf(prepared->keyspace, sizeof prepared->keyspace, "%s", keyspace);
+    memcpy(prepared->text, text.p, text.n);
+    prepared->text_size = text.n;
+    map_set(&server->prepared, get_u64(digest), prepared);
+    list_push_back(&server->prepared_use, &prepared->link);
+    server->prepared_bytes += sizeof *prepared + text.n;
+    return true;
+}
+
+/* Which markers make up the partition key, for drivers that route by token; none unless all its columns have one. */
+static void put_key_markers(const struct cql_statement *statement, struct buf *out)
+{
+    size_t start = out->n,
+           count = statement->table != NULL && statement->json_row == NULL ? statement->table->partition_count : 0;
+    buf_put_be32(out, (uint32_t)count);
+    for (size_t i = 0; i < count; i++) {
+        const struct predicate *fixing = cql_fixing(statement, i);
+        if (fixing == NULL || fixing->op != OP_EQ || fixing->right.kind != TERM_MARKER) {
+            out->n = start;
+            buf_put_be32(out, 0);
+            return;
+        }
+        buf_put_be16(out, (uint16_t)fixing->right.position);
+    }
+}
+
+static bool prepare(struct cql_request *request)
+{
+    struct buf *out = &request->output;
+    struct prepared *prepared;
+    const struct plan *plan;
+    if (!catalog_refresh(request->session, request->context.error) ||
+        !remember(request, request->message.queries[0].text, &prepared) || !plan_of(request, prepared, &plan))
+        return false;
+    const struct cql_statement *statement = &plan->statement;
+    buf_put_be32(out, RESULT_PREPARED);
+    buf_put_be16(out, CQL_ID_BYTES);
+    buf_put(out, prepared->id, CQL_ID_BYTES);
+    buf_put_be32(out, 0);
+    buf_put_be32(out, (uint32_t)statement->marker_count);
+    put_key_markers(statement, out);
+    for (size_t i = 0; i < statement->marker_count; i++) {
+        const struct cql_marker *marker = &plan->markers[i];
+        if (marker->type == NULL) return cql_invalid(request->context.error, "Marker %zu has no effect", i + 1);
+        cql_put_string(marker->table->keyspace, out);
+        cql_put_string(marker->table->name, out);
+        cql_put_string(arena_string(&request->arena, utf8_clip(bytes_str(marker->name), CQL_NAME_BYTES_MAX)), out);
+        cql_type_put(marker->type, out);
+        if (!arena_check(&request->arena, out->n, request->context.error)) return false;
+    }
+    bool returns_rows = statement->kind == STATEMENT_SELECT;
+    buf_put_be32(out, returns_rows ? ROWS_ONE_TABLE : ROWS_NO_METADATA);
+    buf_put_be32(out, statement->json ? 1 : (uint32_t)statement->selector_count);
+    if (returns_rows) buf_put_bytes(out, statement->selection->metadata);
+    return true;
+}
+
+/* ---- running ---- */
+
+static bool find_plan(struct cql_request *request, const struct cql_query *query, const struct plan **out)
+{
+    struct sql_error *err = request->context.error;
+    if (query->id.p == NULL) {
+        struct plan *plan = ARENA_NEW(&request->arena, struct plan);
+        *out = plan;
+        return make_plan(request, &request->arena, query->text, request->keyspace, plan);
+    }
+    if (query->id.n != CQL_ID_BYTES) return cql_invalid(err, "This server has not given out the statement's id");
+    struct prepared *prepared = map_get(&request->server->prepared, get_u64(query->id.p));
+    if (prepared != NULL && memcmp(prepared->id, query->id.p, CQL_ID_BYTES) == 0)
+        return plan_of(request, prepared, out);
+    sql_error_set(err, CQL_UNPREPARED, "The statement is not prepared on this node");
+    memcpy(err->detail, query->id.p, CQL_ID_BYTES);
+    return false;
+}
+
+static bool check_argument(struct sql_context *context, const struct cql_marker *marker, struct bytes value,
+                           struct bytes *out)
+{
+    *out = value;
+    if (cql_is_unset(value) || marker->type == NULL || cql_check(context, marker->type, value, out)) return true;
+    return cql_invalid(context->error, "Invalid value for %s: %s", marker->name,
+                       arena_strdup(context->arena, context->error->message));
+}
+
+static bool bind_arguments(struct cql_request *request, const struct plan *plan, const struct cql_query *query,
+                           const struct bytes **out)
+{
+    size_t count = plan->statement.marker_count;
+    struct bytes *arguments = ARENA_ARRAY(&request->arena, struct bytes, count);
+    if (query->names == NULL && query->value_count != count)
+        return cql_invalid(request->context.error, "Invalid amount of bind variables: %zu markers but %zu values",
+                           count, query->value_count);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = plan->markers[i].name != NULL ? plan->markers[i].name : "";
+        size_t given = query->names == NULL ? i : 0;
+        while (query->names != NULL && given < query->value_count && !bytes_equal(query->names[given], bytes_str(name)))
+            given++;
+        if (given == query->value_count)
+            return cql_invalid(request->context.error, "No value was given for the marker %s", name);
+        if (!check_argument(&request->context, &plan->markers[i], query->values[given], &arguments[i])) return false;
+        if (query->names != NULL) fiber_yield();
+    }
+    *out = arguments;
+    return true;
+}
+
+static bool run_batch(struct cql_request *request, enum batch_kind kind, const struct cql_call *calls, size_t count)
+{
+    struct sql_error *err = request->context.error;
+    for (size_t i = 0; i < count; i++) {
+        const struct cql_statement *statement = calls[i].statement;
+        if (statement->kind == STATEMENT_SELECT || statement->kind > STATEMENT_DELETE)
+            return cql_invalid(err,
+                               "Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed");
+        bool counters = statement->table->has_counters;
+        if (counters != calls[0].statement->table->has_counters)
+            return cql_invalid(err, "Counter and non-counter mutations cannot exist in the same batch");
+        if (kind == (counters ? BATCH_LOGGED : BATCH_COUNTER))
+            return cql_invalid(err, "Cannot include a %s statement in a %s batch", counters ? "counter" : "non-counter",
+                               counters ? "logged" : "counter");
+    }
+    return cql_modify(request, calls, count, true);
+}
+
+static bool use_keyspace(struct cql_request *request, const char *name)
+{
+    const struct cql_keyspace *keyspace;
+    if (!cql_is_system_keyspace(name) && !cql_require_keyspace(request, name, &keyspace)) return false;
+    snprintf(request->keyspace, sizeof request->keyspace, "%s", name);
+    buf_put_be32(&request->output, RESULT_KEYSPACE);
+    cql_put_string(name, &request->output);
+    return true;
+}
+
+static bool run_plan(struct cql_request *request, const struct plan *plan, struct cql_call call)
+{
+    const struct cql_statement *statement = call.statement;
+    if (statement->kind == STATEMENT_SELECT) return cql_select(request, call);
+    if (statement->kind < STATEMENT_BATCH) return cql_modify(request, &call, 1, false);
+    if (statement->kind == STATEMENT_USE) return use_keyspace(request, statement->name.keyspace);
+    if (statement->kind != STATEMENT_BATCH) return cql_define(request, statement, keyspace_of(plan, statement));
+    struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, statement->child_count);
+    for (size_t i = 0; i < statement->child_count; i++)
+        calls[i] = (struct cql_call){&statement->children[i], call.arguments};
+    return run_batch(request, statement->batch, calls, statement->child_count);
+}
+
+static bool run_queries(struct cql_request *request)
+{
+    const struct cql_message *message = &request->message;
+    struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, message->query_count);
+    for (size_t i = 0; i < message->query_count; i++) {
+        const struct plan *plan;
+        if (!find_plan(request, &message->queries[i], &plan) ||
+            !bind_arguments(request, plan, &message->queries[i], &calls[i].arguments))
+            return false;
+        calls[i].statement = &plan->statement;
+        if (message->opcode != OPCODE_BATCH) return run_plan(request, plan, calls[i]);
+    }
+    return run_batch(request, message->batch, calls, message->query_count);
+}
+
+/* One request may take several transactions, and each of those several attempts. */
+struct attempt {
+    struct cql_request *request;
+    struct arena_mark start;
+    struct buf resume; /* as the last commit left it */
+};
+
+static bool run_attempt(void *ctx, struct sql_error *err)
+{
+    struct attempt *attempt = ctx;
+    struct cql_request *request = attempt->request;
+    release_plans(request);
+    arena_release(&request->arena, attempt->start);
+    request->resume = attempt->resume.n != 0 ? buf_view(&attempt->resume) : CQL_NULL;
+    cql_frame_begin(&request->output, request->message.stream, OPCODE_RESULT);
+    return request->message.opcode == OPCODE_PREPARE ? prepare(request) : run_queries(request);
+}
+
+static void hook_random(struct sql_context *context, void *out, size_t size)
+{
+    env_random(((struct cql_server *)context->session)->env, out, size);
+}
+
+/* It rises with each call, so that the values of now() sort as they were made. */
+static int64_t hook_clock_us(struct sql_context *context)
+{
+    struct cql_server *server = context->session;
+    server->clock_us = MAX(server->clock_us + 1, (int64_t)env_wall_ms(server->env) * 1000);
+    return server->clock_us - SQL_EPOCH_UNIX_US;
+}
+
+struct scope cql_scope(struct cql_request *request, const struct bytes *arguments)
+{
+    int64_t now_us = sql_session_context(request->session)->statement_time_us + SQL_EPOCH_UNIX_US;
+    return (struct scope){.context = request->context, .now = now_us / SECOND_US, .arguments = arguments};
+}
+
+bool cql_run_request(struct cql_request *request, struct sql_error *err)
+{
+    static const struct sql_hooks hooks = {.random = hook_random, .clock_us = hook_clock_us};
+    struct cql_server *server = request->server;
+    request->context = (struct sql_context){.arena = &request->arena, .error = err, .hooks = &hooks, .session = server};
+    if (!embedded_take(&server->sessions, request->principal, &request->session, err)) return false;
+    struct attempt attempt = {request, arena_mark(&request->arena)};
+    bool ok;
+    while ((ok = embedded_run(request->session, run_attempt, &attempt, err)) && request->resume.p != NULL) {
+        buf_clear(&attempt.resume);
+        buf_put_bytes(&attempt.resume, request->resume);
+    }
+    if (!ok && attempt.resume.n != 0)
+        sql_error_set(err, "40003", "Only some of the rows were deleted: %s",
+                      arena_strdup(&request->arena, err->message));
+    buf_deinit(&attempt.resume);
+    release_plans(request);
+    buf_deinit(&request->plans);
+    embedded_give(&server->sessions, request->session);
+    request->session = NULL;
+    return ok;
+}

@@ -1,0 +1,60 @@
+/* cql_row.c - a CQL row as a row of "t$rows", and scans of spans.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/cql/cql_internal.h"
+
+struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored, int64_t now)
+{
+    struct cql_row row = {ARENA_ARRAY(arena, struct cql_cell, table->column_count)};
+    if (stored == NULL) return row;
+    row.marker_expiry = stored[STORED_MARKER].i;
+    row.marked = !stored[STORED_MARKER].null && cql_is_live(row.marker_expiry, now);
+    for (size_t i = 0; i < table->column_count; i++)
+        row.cells[i] = cql_cell_read(arena, table->columns[i].type, stored[STORED_CELLS + i], now);
+    return row;
+}
+
+bool cql_row_is_live(const struct cql_table *table, const struct cql_row *row)
+{
+    for (size_t i = table->key_count; !row->marked && i < table->column_count; i++)
+        if (row->cells[i].value.p != NULL) return true;
+    return row->marked;
+}
+
+struct value *cql_row_store(struct arena *arena, const struct cql_table *table, struct bytes position,
+                            const struct cql_row *row)
+{
+    struct value *stored = ARENA_ARRAY(arena, struct value, STORED_CELLS + table->column_count);
+    int64_t expiry = row->marked ? row->marker_expiry : -1;
+    for (size_t i = 0; i < table->column_count; i++) {
+        stored[STORED_CELLS + i] = cql_cell_store(arena, table->columns[i].type, row->cells[i]);
+        if (i >= table->key_count && row->cells[i].value.p != NULL)
+            expiry = cql_later_expiry(expiry, row->cells[i].expiry);
+    }
+    stored[STORED_POSITION] = value_bytes(position);
+    stored[STORED_MARKER] = row->marked ? value_int(row->marker_expiry) : value_null();
+    stored[STORED_EXPIRY] = expiry != 0 ? value_int(expiry) : value_null();
+    return stored;
+}
+
+bool cql_open_scan(struct cql_request *request, const struct cql_table *table, struct cql_spans spans,
+                   struct table_scan_options options, struct bytes index_key, struct table_scan **out)
+{
+    ASSERT(spans.count > 0);
+    struct arena_mark mark = arena_mark(&request->arena);
+    struct table_range *ranges = ARENA_ARRAY(&request->arena, struct table_range, spans.count);
+    struct value *bounds = ARENA_ARRAY(&request->arena, struct value, 2 * spans.count), key = value_bytes(index_key);
+    for (size_t i = 0; i < spans.count; i++, bounds += 2) {
+        const struct cql_span *span = &spans.at[i];
+        bounds[0] = value_bytes(span->low);
+        bounds[1] = value_bytes(span->single ? span->low : span->high);
+        if (span->single && options.index == NULL) ranges[i] = (struct table_range){bounds, 1};
+        else ranges[i] = (struct table_range){&key, options.index != NULL, bounds, bounds + 1, true, span->single};
+    }
+    options.relation = table->relation;
+    if (options.index == NULL) options.index = relation_primary(table->relation);
+    options.ranges = ranges;
+    options.range_count = spans.count;
+    bool ok = table_scan_open(request->session, &options, out, request->context.error);
+    arena_release(&request->arena, mark);
+    return ok;
+}

@@ -1,0 +1,102 @@
+/* cql_schema.h - keyspaces and tables, and how they lie in SQL's catalog.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   keyspace k is the schema k, with an empty table "$keyspace" whose comment is the keyspace's definition in CQL.
+ *            Table t is the table "t$rows", whose comment is likewise, and the view t. docs/internals/cql.md has the rows.
+ * Ownership: what is found lies in the catalog's object, so it lives as long as the view that it was found in.
+ * Threading: the shard. Nothing here blocks. */
+#ifndef CAIRN_WIRE_CQL_CQL_SCHEMA_H
+#define CAIRN_WIRE_CQL_CQL_SCHEMA_H
+
+#include "query/catalog/schema.h"
+#include "wire/cql/cql_syntax.h"
+
+#define CQL_KEYSPACE_RELATION "$keyspace"
+#define CQL_ROWS_SUFFIX       "$rows"
+#define CQL_INDEX_SUFFIX      "$index"
+
+enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_TTL_MAX = 630720000 };
+enum { STORED_POSITION, STORED_MARKER, STORED_EXPIRY, STORED_CELLS }; /* the columns of "t$rows" */
+
+struct cql_keyspace {
+    const char *name;
+    struct cql_options options;
+    const struct cql_type **types; /* each after those that it uses */
+    size_t type_count;
+    const struct relation *relation;
+};
+
+struct cql_column {
+    const char *name;
+    const struct cql_type *type;
+    bool is_static, descending;
+};
+
+struct cql_index {
+    const char *name;
+    size_t column;
+    enum cql_index_target target;
+    const struct index *stored;
+};
+
+struct system_rows;
+
+struct cql_table {
+    const char *keyspace, *name;
+    struct cql_column *columns; /* the partition key, the clustering columns, and the others as they were added */
+    size_t column_count;
+    size_t partition_count, key_count; /* the second includes the first */
+    struct cql_index *indexes;
+    size_t index_count;
+    struct cql_options options;
+    int64_t default_ttl;
+    bool has_static, has_counters;
+    const struct relation *relation;           /* NULL for a system table */
+    void (*produce)(struct system_rows *rows); /* of a system table; NULL if it is empty */
+};
+
+/* ---- from syntax (cql_schema.c); pure ---- */
+
+bool cql_resolve_type(struct sql_context *context, const struct cql_keyspace *keyspace,
+                      const struct type_syntax *syntax, const struct cql_type **out);
+int cql_find_type(const struct cql_keyspace *keyspace, const char *name); /* its position, or -1 */
+/* A user type with the fields of `old`, which may be NULL, and those of the statement. */
+bool cql_define_type(struct sql_context *context, const struct cql_keyspace *keyspace, const struct cql_type *old,
+                     const struct cql_statement *statement, const struct cql_type **out);
+bool cql_define_table(struct sql_context *context, const struct cql_keyspace *keyspace,
+                      const struct cql_statement *statement, struct cql_table *out);
+bool cql_add_column(struct sql_context *context, const struct cql_keyspace *keyspace, struct cql_table *table,
+                    const struct column_syntax *syntax);
+bool cql_define_index(struct sql_context *context, const struct cql_table *table, const struct cql_statement *statement,
+                      struct cql_index *out);
+
+int cql_find_column(const struct cql_table *table, const char *name); /* its position, or -1 */
+bool cql_require_column(const struct cql_table *table, const char *name, size_t *out, struct sql_error *err);
+/* The columns as SELECT * gives them: the key, the static ones by name, the others by name. */
+size_t *cql_column_order(struct arena *arena, const struct cql_table *table);
+const char *cql_index_target_text(struct arena *arena, const struct cql_table *table, const struct cql_index *index);
+
+/* ---- options (cql_options.c); pure ---- */
+
+const struct cql_option *cql_find_option(const struct cql_option *options, size_t count, const char *name);
+struct cql_options cql_merge_options(struct arena *arena, struct cql_options old, struct cql_options changes);
+/* Also gives the classes their full names. *out_replicas is how many replicas the options ask for. */
+bool cql_check_keyspace_options(struct sql_context *context, struct cql_options *options, int64_t *out_replicas);
+bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl);
+
+#define CQL_DATA_CENTER "datacenter1"
+
+/* ---- in the catalog (cql_catalog.c) ---- */
+
+void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out);
+void cql_put_table_text(const struct cql_table *table, struct buf *out);
+
+/* These give NULL if there is none, or the relation is not one of CQL's. */
+const struct cql_keyspace *cql_keyspace_of(const struct relation *relation);
+const struct cql_keyspace *cql_find_keyspace(struct sql_session *session, const char *name);
+const struct cql_table *cql_table_of(struct sql_session *session, const struct relation *relation);
+const struct cql_table *cql_find_table(struct sql_session *session, const char *keyspace, const char *name);
+/* Walks over the tables of a keyspace, or of all if it is NULL. `at` starts at 0. */
+const struct cql_table *cql_next_table(struct sql_session *session, const char *keyspace, size_t *at);
+
+#endif

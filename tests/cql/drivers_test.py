@@ -1,0 +1,71 @@
+"""Cassandra's Python and Node.js drivers on three nodes, and their tables through SQL."""
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import struct
+import subprocess
+import sys
+from pathlib import Path
+
+import psycopg2
+from cluster import PATIENT, Cluster, wait_until
+from cql_client import KEYSPACE, connect, same
+from language import CHECKS
+
+
+def check_sql(node):
+    connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")
+    connection.autocommit = True
+    cursor = connection.cursor()
+    for text, expected in (
+            ("SELECT c1, c5::text, c7::text, c12, c15::text, c16 = '2020-02-29 10:30:00.5Z', c20 FROM shop.types WHERE k = 2",
+             [(-2**63, "-0.00150", "1 year 2 days 00:00:00.003", "é'", str(-2**80), True, {"1": [1], "2": []})]),
+            ("SELECT seat, sold, n FROM shop.seats JOIN shop.hits ON k = show ORDER BY seat", [(1, 1, 39), (2, 1, 39)]),
+            ("SELECT * FROM shop.brief", [(1, 1, [1])]),
+            ("SELECT u->>'city' FROM shop.things", [("Rome",)])):
+        cursor.execute(text)
+        same(cursor.fetchall(), expected)
+    connection.close()
+
+
+def check_bad_frames(node):
+    def error_code(opcode, body, version=4):
+        stream.write(struct.pack("!BBHBI", version, 0, 7, opcode, len(body)) + body)
+        stream.flush()
+        _, _, number, opcode, length = struct.unpack("!BBHBI", stream.read(9))
+        body = stream.read(length)
+        same(number, 7)
+        return struct.unpack_from("!I", body)[0] if opcode == 0 else None
+
+    query = b"SELECT * FROM shop.hits"
+    query = struct.pack("!I", len(query)) + query
+    with socket.create_connection((node.host, node.port)) as connection, connection.makefile("rwb") as stream:
+        same(error_code(5, b"", version=5), 0x0a)
+        same(error_code(7, query + b"\0\4\0"), 0x0a)  # before STARTUP
+        same(error_code(1, b"\0\0"), None)
+        same(error_code(7, query[:-1]), 0x0a)
+        same(error_code(7, query + b"\0\4\x08\0\0\0\1x"), 0x0a)  # a paging state that is too short
+        same(error_code(10, b"\0\x10" + bytes(16) + b"\0\4\0"), 0x2500)
+        same(error_code(7, bytes(17 << 20)), 0x2200)
+        same(error_code(7, query + b"\0\4\0"), None)
+
+
+def main():
+    with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
+        session = connect(cluster.nodes[0])
+        same(sorted(host.endpoint.port for host in session.cluster.metadata.all_hosts()),
+             sorted(node.port for node in cluster.nodes))
+        session.execute(KEYSPACE.format("shop"))
+        session.set_keyspace("shop")
+        for check in CHECKS:
+            check(session)
+        check_sql(cluster.nodes[1])
+        check_bad_frames(cluster.nodes[2])
+        subprocess.run(["node", Path(__file__).with_name("driver.mjs"), *(node.address for node in cluster.nodes)], check=True)
+        keyspaces = session.cluster.metadata
+        wait_until(lambda: "notes" in getattr(keyspaces.keyspaces.get("node"), "tables", ()), "an event tells of the table")
+        session.execute("DROP KEYSPACE node")
+        cluster.nodes[2].stop()  # cleanly, with connections open
+        session.cluster.shutdown()
+
+
+main()

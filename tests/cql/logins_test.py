@@ -1,0 +1,62 @@
+"""A cluster with TLS and users admits CQL clients by their passwords, and only as far as their grants go."""
+# SPDX-License-Identifier: Apache-2.0
+import ssl
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import psycopg2
+from cassandra import Unauthorized
+from cassandra.auth import PlainTextAuthProvider
+from cassandra.cluster import NoHostAvailable
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cql_client import KEYSPACE, connect, fails, same
+
+CAIRN = Path(sys.argv[1]).resolve()
+PASSWORD = "a password"
+
+
+def check(node, certificates):
+    tls = ssl.create_default_context(cafile=certificates / "ca.crt")
+
+    def cairn_user(*words):
+        subprocess.run([CAIRN, "user", *words, "--address", node.address, "--tls", certificates / "node"],
+                       input=PASSWORD, text=True, check=True, stdout=subprocess.DEVNULL)
+
+    def log_in(name, password=PASSWORD):
+        return connect(node, protocol_version=4, ssl_context=tls, ssl_options={"server_hostname": node.host},
+                       auth_provider=PlainTextAuthProvider(name, password) if name else None)
+
+    cairn_user("create", "root", "--role", "admin", "--password-stdin")
+    cairn_user("create", "clerk", "--password-stdin")
+    fails(NoHostAvailable, "requires authentication", log_in, None)
+    fails(NoHostAvailable, "Bad credentials", log_in, "root", "wrong")
+    root = log_in("root")
+    root.execute(KEYSPACE.format("shop"))
+    for table in ("items", "wages"):
+        root.execute(f"CREATE TABLE shop.{table} (k int PRIMARY KEY, v int)")
+        root.execute(f"INSERT INTO shop.{table} (k) VALUES (1)")
+    sql = psycopg2.connect(host=node.host, port=node.port, user="root", password=PASSWORD, dbname="cairn")
+    sql.autocommit = True
+    sql.cursor().execute("GRANT SELECT ON shop.items TO clerk")
+    root.execute("ALTER TABLE shop.items DROP v")  # the grant stays
+    root.prepare("SELECT * FROM shop.wages")
+
+    clerk = log_in("clerk")
+    same(list(clerk.execute("SELECT * FROM shop.items")), [(1,)])
+    fails(Unauthorized, "wages", clerk.execute, clerk.prepare("SELECT * FROM shop.wages"))
+    for text in ("INSERT INTO shop.items (k) VALUES (2)", "BEGIN BATCH DELETE FROM shop.items WHERE k = 1 APPLY BATCH",
+                 "TRUNCATE shop.items", "DROP KEYSPACE shop", KEYSPACE.format("mine")):
+        fails(Unauthorized, "permission denied", clerk.execute, text)
+    cairn_user("grant", "clerk", "write", "--database", "cairn")
+    clerk.execute("INSERT INTO shop.items (k) VALUES (2)")
+    fails(Unauthorized, "permission denied", clerk.execute, "DROP TABLE shop.items")
+    for session in (root, clerk):
+        session.cluster.shutdown()
+
+
+with tempfile.TemporaryDirectory() as directory:
+    subprocess.run([CAIRN, "cert", "node"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
+    with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", f"{directory}/certs/node"]) as cluster:
+        check(cluster.nodes[0], Path(directory) / "certs")
