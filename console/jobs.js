@@ -52,14 +52,14 @@ function graph(job) {
 
 function jobCard(job, ...details) {
   const title = h('span.row', {}, h('a', { id: `job-${job.id}`, href: `#jobs/${job.id}` }, `Job ${job.id}`),
-    h('span.muted', {}, job.type, job.name && ` · ${job.name}`), badge(TONES[job.state] ?? 'plain', job.state));
+    h('span.muted', {}, job.type, job.name && ` · ${job.name}`), job.failing ? badge('bad', 'failing') : badge(TONES[job.state] ?? 'plain', job.state));
   const took = job.ended_ms ? ` · took ${duration(job.ended_ms - job.submitted_ms)}` : '';
   return card(title, moment(job.submitted_ms) + took, graph(job), details);
 }
 
 async function oneJob(id) {
   const job = await get(`/api/jobs/${id}`);
-  const programs = ['mapper', 'combiner', 'reducer', 'query'].filter(role => job[role]).map(role => [role, job[role]]);
+  const programs = ['mapper', 'combiner', 'reducer', 'sql'].filter(role => job[role]).map(role => [role, job[role]]);
   return [
     jobCard(job, job.error && notice('bad', 'Failed.', job.error), job.stderr && h('pre', {}, job.stderr),
       programs.length > 0 && table(['Step', ['Runs', 'mono']], programs)),

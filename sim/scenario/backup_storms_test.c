@@ -225,6 +225,11 @@ static void check_backup(struct backup_run *run, const char *name, int64_t ackno
     backup_manifest_deinit(&manifest);
 }
 
+static void check_note(const char *text)
+{
+    if (strstr(text, "was freed") != NULL) FIND("%s", text);
+}
+
 static void make_backups(void)
 {
     char name[BACKUP_NAME_BYTES];
@@ -237,11 +242,12 @@ static void make_backups(void)
         struct backup_run run = {now.options};
         int64_t acknowledged = now.acknowledged;
         run.options.address = any_address();
+        run.options.note = check_note;
         run.options.bytes_per_s = made % 4 == 3 ? 1500 : 0; /* so that deleted files are due to be freed meanwhile */
         if (backup_create(&run, (struct create_options){.keep = 1}, name) == ST_OK) {
             check_backup(&run, name, acknowledged);
             made++;
-        } else if (++now.failed_attempts == ATTEMPTS_MAX || strstr(run.err.text, "was freed") != NULL) {
+        } else if (++now.failed_attempts == ATTEMPTS_MAX) {
             FIND("no backup: %s", run.err.text);
         }
         backup_run_deinit(&run);

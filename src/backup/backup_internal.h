@@ -12,7 +12,8 @@
 
 /* ---- run.c ---- */
 
-/* Sends a request of protocol.h, and empties `body`. `out` is replaced by the answer, and may be NULL. */
+/* Sends a request of protocol.h, and empties `body`. `out` is replaced by the answer, and may be NULL.
+ * ST_STALE: what it asks for no longer exists. */
 enum status run_call(struct backup_run *run, const char *verb, struct buf *body, struct buf *out, struct error *err);
 /* Likewise; the answer is an inventory, which replaces run->cluster. */
 enum status run_call_inventory(struct backup_run *run, const char *verb, struct buf *body);

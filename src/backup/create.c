@@ -8,7 +8,7 @@
 #include "base/mem.h"
 
 #define RENEW_EVERY_NS (BACKUP_HOLD_NS / 10)
-enum { BLOCK_BYTES_FACTOR_MAX = 4 };
+enum { BLOCK_BYTES_FACTOR_MAX = 4, MOMENTS_MAX = 3 };
 
 /* What one partition held when the backup began. */
 struct span {
@@ -20,7 +20,7 @@ struct span {
 struct creation {
     struct backup_run *run;
     uint64_t owner, renewals;
-    bool holding;
+    bool holding, lapsed;
     struct fiber *renewer, *main;
 
     struct backup_manifest previous;
@@ -46,11 +46,11 @@ static void keep_renewing(void *ctx)
     struct error err = {0};
     c->renewer = fiber_current();
     fiber_wake(c->main);
-    while (c->holding && !c->run->failed) {
+    while (c->holding && !c->lapsed) {
         fiber_suspend_for(RENEW_EVERY_NS);
         enum status st = c->holding ? send_hold(c, &err) : ST_OK;
         if (st == ST_OK || c->run->failed) continue;
-        c->run->failed = true;
+        c->run->failed = c->lapsed = true;
         error_set(&c->run->err, st, "%s", err.text);
     }
     c->renewer = NULL;
@@ -283,7 +283,7 @@ static enum status copy_cluster(struct creation *c, struct create_options option
     return st == ST_OK ? write_manifest(c, chunk_count) : st;
 }
 
-static void creation_deinit(struct creation *c)
+static void forget_copied(struct creation *c)
 {
     struct span *spans = (void *)c->spans.p;
     for (size_t i = 0; i < c->spans.n / sizeof *spans; i++) buf_deinit(&spans[i].blocks);
@@ -291,7 +291,21 @@ static void creation_deinit(struct creation *c)
     buf_deinit(&c->chunks);
     buf_deinit(&c->unowned);
     buf_deinit(&c->known.hashes);
-    backup_manifest_deinit(&c->previous);
+}
+
+/* A moment can no longer be read after a table has been dropped, or a new leader has not heard of the hold. Then a later one is
+ * taken, for which most blocks are stored already. */
+static enum status copy_any_moment(struct creation *c, struct create_options options)
+{
+    struct backup_run *run = c->run;
+    for (unsigned moments = 1;; moments++) {
+        enum status st = copy_cluster(c, options);
+        forget_copied(c);
+        if (st != ST_STALE || c->lapsed || moments == MOMENTS_MAX) return st;
+        run_note(run, "beginning again with a later moment: %s", run->err.text);
+        run->failed = false;
+        run->progress.keys = run->progress.bytes = 0;
+    }
 }
 
 enum status backup_create(struct backup_run *run, struct create_options options, char out_name[BACKUP_NAME_BYTES])
@@ -300,13 +314,13 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st == ST_OK) st = read_previous(&c);
     if (st == ST_OK) st = take_hold(&c);
-    if (st == ST_OK) st = copy_cluster(&c, options);
+    if (st == ST_OK) st = copy_any_moment(&c, options);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);
     if (st == ST_OK && options.keep != 0 && repository_prune(run, options.keep, out_name) != ST_OK)
         run_note(run, "old backups were not removed: %s", run->err.text);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);
     run->progress.stage = NULL;
-    creation_deinit(&c);
+    backup_manifest_deinit(&c.previous);
     return st;
 }
 

@@ -5,9 +5,9 @@
  *   table: id varint | rows varint | definition | salted in varint | salted key lp | boundaries lp */
 #include "backup/inventory.h"
 
-#include "backup/protocol.h"
 #include "base/mem.h"
 #include "data/access/policy.h"
+#include "data/transfer.h"
 #include "model/catalog/catalog.h"
 
 /* Appends the content of `field` after its length, and empties it. */
@@ -26,9 +26,9 @@ void inventory_encode(const struct catalog *catalog, const struct policy *policy
     for (size_t i = 0; i < catalog->node_count; i++)
         if (catalog->nodes[i].state == NODE_UP) buf_put_lp(&field, bytes_str(catalog->nodes[i].address));
     move_field(&field, out);
-    buf_put_lp(out, bytes_str(catalog_setting(catalog, RESTORE_SETTING)));
+    buf_put_lp(out, bytes_str(catalog_setting(catalog, DATA_RESTORE_SETTING)));
     memset(users.cluster_key, 0, sizeof users.cluster_key);
-    if (users.role_count != 0) policy_encode(&users, &field);
+    if (users.last_role_id != 0) policy_encode(&users, &field);
     move_field(&field, out);
     for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++) {
         struct catalog_partition partition;

@@ -29,7 +29,7 @@ struct inventory {
     hlc_t moment;           /* at which it can be read; 0: history is not being held */
     struct bytes addresses; /* of the nodes that are members, each lp */
     size_t node_count;
-    struct bytes restore_mark; /* the catalog's RESTORE_SETTING */
+    struct bytes restore_mark; /* the catalog's DATA_RESTORE_SETTING */
     struct bytes policy;       /* data/access/policy.h, without the cluster's key */
     struct inventory_table *tables;
     size_t table_count;

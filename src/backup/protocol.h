@@ -12,7 +12,7 @@
  *   expect     the age in ms at which a backup is overdue, or 0    -
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
  *   read-chunk blob id, index                                      its bytes
- *   mark       the value of RESTORE_SETTING                        -
+ *   mark       the value of DATA_RESTORE_SETTING                   -
  *   create     definition, boundaries                              the table's id
  *   configure  definition: the default table gets its options      -
  *   salt       table name lp, key lp, kind, parts                  the id of the table of its parts
@@ -36,7 +36,6 @@
 #define BACKUP_HOLD_NS         (30 * NS_PER_S)
 
 /* Settings of the catalog. */
-#define RESTORE_SETTING        "restore-unfinished"
 #define BACKUP_LAST_SETTING    "backup-last-ms"
 #define BACKUP_MAX_AGE_SETTING "backup-max-age-ms"
 

@@ -11,9 +11,10 @@
 #include "backup/restore_internal.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/transfer.h"
 #include "table/replica_sets.h"
 
-enum { BOUNDARIES_MAX = 255, BLOBS_PER_REQUEST = 1000, MARK_BYTES = 34 };
+enum { BOUNDARIES_MAX = 255, BLOBS_PER_REQUEST = 1000, MARK_BYTES = 64 };
 
 static const struct inventory_table *source_table(const struct restore *r, size_t index)
 {
@@ -89,13 +90,14 @@ static uint64_t restore_identity(const struct restore *r)
     return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
 }
 
-/* The mark is "IDENTITY SALT" in hex. It says that what the tables hold was put there by this restore. */
+/* The mark is "IDENTITY SALT" in hex, after a prefix for a whole restore. It says that what the tables hold was put there by this restore. */
 static enum status claim_target(struct restore *r)
 {
     struct bytes found = r->run->cluster.restore_mark;
     struct buf body = {0};
     char identity[MARK_BYTES], mark[MARK_BYTES];
-    snprintf(identity, sizeof identity, "%016" PRIx64 " ", restore_identity(r));
+    snprintf(identity, sizeof identity, "%s%016" PRIx64 " ", r->options->scope == RESTORE_ALL ? DATA_RESTORING_ALL : "",
+             restore_identity(r));
     snprintf(mark, sizeof mark, "%.*s", (int)found.n, found.n != 0 ? (const char *)found.p : "");
     bool interrupted = strncmp(mark, identity, strlen(identity)) == 0;
     if (r->options->resume && !interrupted)
@@ -324,11 +326,16 @@ enum status backup_restore(struct backup_run *run, const struct backup_manifest 
     if (st == ST_OK) st = check_blocks(&r);
     if (st == ST_OK && options->scope == RESTORE_DATABASE) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
+    if (st == ST_OK && !(policy_decode(manifest->inventory.policy, &r.source_users) &&
+                         policy_decode(run->cluster.policy, &r.target_users)))
+        st = error_set(&run->err, ST_CORRUPT, "the users can't be decoded");
     if (st == ST_OK) st = check_kinds(&r);
     if (st == ST_OK) st = claim_target(&r);
     if (st == ST_OK) st = write_all(&r);
     else error_prefix(&run->err, st, "nothing was restored: ");
     run->progress.stage = NULL;
+    policy_deinit(&r.source_users);
+    policy_deinit(&r.target_users);
     mem_free(r.tables);
     buf_deinit(&r.blobs);
     buf_deinit(&r.chunks);

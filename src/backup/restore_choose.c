@@ -1,5 +1,5 @@
 /* restore_choose.c - which part of a backup is restored, and what changes on the way. Only this file of a restore knows how SQL
- * databases and buckets lie in internal tables.
+ * databases, buckets and jobs lie in internal tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "blob/chunk/content.h"
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
+#include "job/store.h"
 #include "query/catalog/database_registry.h"
 
 static const char *source_name(const struct restore *r, uint32_t table)
@@ -367,17 +368,48 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
     return ST_OK;
 }
 
+/* A role keeps its name but not its id: those that the cluster lacks are created in order, after its own. 0: it was dropped. */
+static uint64_t restored_role(const struct restore *r, uint64_t id)
+{
+    uint64_t last_id = r->target_users.last_role_id;
+    for (size_t i = 0; i < r->source_users.role_count; i++) {
+        const struct role *role = &r->source_users.roles[i];
+        const struct role *existing = policy_role_named(&r->target_users, bytes_str(role->name));
+        last_id += existing == NULL;
+        if (role->id == id) return existing != NULL ? existing->id : last_id;
+    }
+    return 0;
+}
+
+/* A job goes on as the user who submitted it. */
+static enum status rewrite_job(struct translator *t, const struct key_record *record, struct buf *out,
+                               struct error *err)
+{
+    struct bytes value;
+    struct job job;
+    if (!key_record_string(record, &value) || !job_decode(value, &job))
+        return error_set(err, ST_CORRUPT, "the backup has a job that can't be decoded");
+    job.role_id = restored_role(t->restore, job.role_id);
+    buf_clear(&t->value);
+    job_encode(&job, &t->value);
+    key_record_put_string(record->key, buf_view(&t->value), out);
+    t->restore->run->progress.keys++;
+    return ST_OK;
+}
+
 enum status translate_records(struct translator *t, struct bytes records, struct buf *out, struct error *err)
 {
     const char *table = source_name(t->restore, t->table);
     enum restore_scope scope = t->restore->options->scope;
-    bool is_files = strcmp(table, FILES_TABLE) == 0;
+    bool is_files = strcmp(table, FILES_TABLE) == 0, is_jobs = strcmp(table, "_" JOB_TABLE) == 0;
     struct reader in = reader_of(records);
     struct key_record record;
     enum status st = ST_OK;
     while (st == ST_OK && key_record_get(&in, &record)) {
         if (is_files && record.key.n != 0 && (scope == RESTORE_BUCKET || record.key.p[0] == ROW_BUCKET)) {
             st = rewrite_row(t, &record, out, err);
+        } else if (is_jobs && record.key.n != 0 && record.key.p[0] == JOB_ROW_JOB) {
+            st = rewrite_job(t, &record, out, err);
         } else if (scope != RESTORE_DATABASE || !is_registry_row(table, record.key)) {
             key_record_put(&record, out);
             t->restore->run->progress.keys += record.head.n != 0;

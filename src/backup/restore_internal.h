@@ -4,6 +4,7 @@
 #define CAIRN_BACKUP_RESTORE_INTERNAL_H
 
 #include "backup/backup_internal.h"
+#include "data/access/policy.h"
 
 /* What becomes of one table of the backup. */
 struct restored_table {
@@ -21,6 +22,7 @@ struct restore {
     uint32_t source_oid;           /* RESTORE_DATABASE */
     struct buf blobs;              /* RESTORE_BUCKET: struct blob_id, sorted */
     struct buf chunks;             /* size_t: the indexes of those to restore */
+    struct policy source_users, target_users;
 };
 
 /* ---- restore_choose.c ---- */

@@ -39,7 +39,7 @@ static enum status refusal(const char *address, int status, struct bytes answer,
 {
     json_t *object = json_loadb((const char *)answer.p, answer.n, 0, NULL);
     const char *why = json_string_value(json_object_get(object, "error"));
-    enum status st = status == 503 ? ST_UNAVAILABLE : ST_DENIED;
+    enum status st = status == 503 ? ST_UNAVAILABLE : status == 404 || status == 410 ? ST_STALE : ST_DENIED;
     if (why != NULL) error_set(err, st, "%s%s", why, status == 401 ? " (--user NAME logs in)" : "");
     else error_set(err, st, "%s answered with HTTP status %d: is it a node of Cairn?", address, status);
     json_decref(object);

@@ -189,8 +189,8 @@ static int http_status_of(enum status st)
     case ST_NOT_FOUND: return 404;
     case ST_DENIED:
     case ST_EXISTS:
-    case ST_TOO_OLD:
     case ST_DISK_FULL: return 409;
+    case ST_TOO_OLD: return 410;
     case ST_CORRUPT: return 500;
     default: return 503;
     }

@@ -25,6 +25,13 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
     return held ? TXN_HELD_RETENTION_MS : table->is.retention_ms;
 }
 
+bool data_is_being_restored(struct data *d)
+{
+    const struct catalog *catalog = gate_catalog(d->gate);
+    const char *mark = catalog != NULL ? catalog_setting(catalog, DATA_RESTORE_SETTING) : "";
+    return strncmp(mark, DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
+}
+
 enum status data_set_setting(struct data_session *s, const char *name, const char *value, struct error *err)
 {
     struct request request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_SETTING};

@@ -18,6 +18,12 @@ struct table_change;
 bool data_history_held(const struct catalog *catalog); /* false for NULL */
 uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct catalog_table *table);
 
+/* This one has a value from the first write of a restore to its last. It begins with the prefix if all data is being restored. */
+#define DATA_RESTORE_SETTING "restore-unfinished"
+#define DATA_RESTORING_ALL   "all "
+/* Then jobs must wait, because their input and their users are not there yet. Does not block. */
+bool data_is_being_restored(struct data *d);
+
 /* Afterwards this node's catalog has every change that was made before the call. */
 enum status data_catch_up(struct data_session *s, struct error *err);
 /* Submits the change (session/admin/table_change.h) and waits for it. Takes over its borders. */

@@ -3,6 +3,7 @@
 #include "job/runner.h"
 
 #include "base/mem.h"
+#include "data/transfer.h"
 #include "env/program.h"
 #include "job/mapreduce.h"
 #include "job/scheduler.h"
@@ -104,7 +105,7 @@ static void run(void *ctx)
     while (!data_stopping(r->options.data)) {
         bool has_table = data_internal_table_find(r->options.data, JOB_TABLE, &r->store.table) == ST_OK;
         renew_leases(r);
-        if (!has_table || !claim_task(r)) pause_runner(r);
+        if (!has_table || data_is_being_restored(r->options.data) || !claim_task(r)) pause_runner(r);
     }
     for (unsigned i = 0; i < r->options.slots; i++) stop_attempt(&r->slots[i]);
     while (r->busy > 0) pause_runner(r);

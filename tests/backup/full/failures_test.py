@@ -36,6 +36,10 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
     cairn(first, "bucket", "create", "files")
     put_file(first, "/files/large", FILE)
     sql(first, "CREATE DATABASE spread")
+    sql(first, "CREATE TABLE customer (id int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 4)",
+        "CREATE TABLE purchase (customer int PRIMARY KEY) WITH (key = 'customer', colocate_with = 'customer')",
+        "INSERT INTO customer SELECT generate_series(1, 100)", "INSERT INTO purchase SELECT generate_series(1, 50)",
+        database="spread")
     cairn(first, "table", "create", "agreed", "--replication", "multi", "--conflicts", "paxos", "--partitions", "2")
     keys_client(first, "agreed").hset("register", "field", "value")
 
@@ -59,6 +63,15 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
                           capture_output=True, text=True, preexec_fn=limit_file_size)
     assert full.returncode == 1 and "no backup was made" in full.stderr, full
     assert not list(place.glob("*/*.new")) and "is whole" in cairn(first, "backup", "verify", "--from", place)
+
+    cairn(first, "table", "create", "doomed")
+    with subprocess.Popen(command(first, "backup", "create", "--to", source.directory / "again", "--rate", "4MiB"),
+                          stderr=subprocess.PIPE, text=True) as backup:
+        wait_until(lambda: list(source.directory.glob("again/blocks/*")), "the backup is under way")
+        backup.send_signal(signal.SIGSTOP)
+        cairn(first, "table", "drop", "doomed")
+        backup.send_signal(signal.SIGCONT)
+        assert "beginning again" in backup.communicate()[1] and backup.returncode == 0
 
     scheduled = source.directory / "scheduled"
     schedule = subprocess.Popen(command(first, "backup", "schedule", "--to", scheduled, "--every", "2s", "--keep", "2"),
@@ -88,4 +101,7 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
         assert keys_client(node, "agreed").hgetall("register") == {b"field": b"value"}
         assert keys_client(node, "agreed").hset("register", "other", 1) == 1
         assert request(node, "GET", "/files/large") == (200, FILE)
-        assert sql(node, "SELECT 1", database="spread") == [(1,)]
+        cairn(node, "backup", "restore", "--from", place, "--database", "spread", "--as", "again")
+        for database in ("spread", "again"):
+            assert sql(node, "INSERT INTO purchase VALUES (51)",
+                       "SELECT count(*) FROM customer JOIN purchase ON id = customer", database=database) == [(51, )]
