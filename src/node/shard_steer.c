@@ -122,10 +122,11 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     if (r == NULL) return p.recovered.epoch != 0 && opens(s) ? RECONCILED_MEMBERS : RECONCILED_ALL;
     if (is_replaced(r, &p)) return RECONCILED_ALL;
     if (goes_on_alone(r, &p) || takes_over(s, r, &p)) return RECONCILED_NOT_YET;
-    if (!replica_leads(r)) return RECONCILED_ALL;
-    if (registers_term(s, r)) return RECONCILED_NOT_YET;
+    /* Followers too: one that becomes the leader acts on what it was last told before it is steered again. */
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
     if (t != NULL) replica_want_retention(r, data_wanted_retention_ms(s->catalog, t));
+    if (!replica_leads(r)) return RECONCILED_ALL;
+    if (registers_term(s, r)) return RECONCILED_NOT_YET;
     catalog_wanted(&p, &wanted);
     shard_want_acks(t, &wanted);
     if (t != NULL) wanted.epoch = MAX(wanted.epoch, t->epoch);
