@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <time.h>
 
 #include "base/json.h"
@@ -109,7 +110,8 @@ static void print_indented(FILE *out, const char *text)
 static const char *progress_of(const json_t *job, char out[128])
 {
     const json_t *stages = json_object_get(job, "stages");
-    out[0] = 0;
+    snprintf(out, 128, "%s%s", json_array_size(stages) == 0 ? remote_text(job, "type") : "",
+             json_is_true(json_object_get(job, "failing")) ? ", failing" : "");
     for (size_t i = 0; i < json_array_size(stages); i++) {
         const json_t *stage = json_array_get(stages, i);
         size_t length = strlen(out);
@@ -138,6 +140,11 @@ static void print_field(const char *name, const char *value)
 
 static void print_attempt_name(const json_t *attempt)
 {
+    if (json_object_get(attempt, "stage") == NULL) { /* of a view or a topology */
+        printf("entry %" PRIu64 " from node %" PRIu64, remote_number(attempt, "attempt"),
+               remote_number(attempt, "node"));
+        return;
+    }
     printf("%s task %" PRIu64 ", attempt %" PRIu64 " on node %" PRIu64, remote_text(attempt, "stage"),
            remote_number(attempt, "task"), remote_number(attempt, "attempt"), remote_number(attempt, "node"));
 }
@@ -149,6 +156,7 @@ static void print_job(const json_t *job)
     char text[128];
     printf("%-10s %" PRIu64 "\n", "job", remote_number(job, "id"));
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++) print_field(texts[i], remote_text(job, texts[i]));
+    if (json_object_get(job, "node") != NULL) printf("%-10s %" PRIu64 "\n", "node", remote_number(job, "node"));
     print_indented(stdout, remote_text(job, "sql"));
     print_field("submitted", time_of(job, "submitted_ms", text));
     print_field("ended", time_of(job, "ended_ms", text));
@@ -346,6 +354,52 @@ static bool take_files(int *argc, char **argv)
     return inputs <= 1;
 }
 
+/* ---- topologies ---- */
+
+/* The files that the description lists lie beside it. */
+static enum status put_topology_files(struct json *j, const char *path, const json_t *files, struct error *err)
+{
+    const char *slash = strrchr(path, '/');
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && files != NULL && (!json_is_array(files) || i < json_array_size(files)); i++) {
+        const char *name = json_string_value(json_array_get(files, i));
+        char beside[PATH_MAX];
+        if (name == NULL) return error_set(err, ST_INVALID, "%s: 'files' must be a list of file names", path);
+        snprintf(beside, sizeof beside, "%.*s%s", slash != NULL && name[0] != '/' ? (int)(slash + 1 - path) : 0, path,
+                 name);
+        st = put_file(j, beside, err);
+    }
+    return st;
+}
+
+static enum status run_topology(struct remote *r, void *ctx)
+{
+    const char *path = ctx;
+    json_error_t problem;
+    json_t *topology = json_load_file(path, JSON_REJECT_DUPLICATES, &problem), *job = NULL;
+    if (topology == NULL && problem.line < 1) return error_set(&r->err, ST_IO, "%s", problem.text);
+    if (topology == NULL) return error_set(&r->err, ST_INVALID, "%s, line %d: %s", path, problem.line, problem.text);
+    struct buf body = {0};
+    struct json j = {&body};
+    json_begin_object(&j, NULL);
+    json_put_text(&j, "type", "topology");
+    json_begin_array(&j, "files");
+    enum status st = put_topology_files(&j, path, json_object_get(topology, "files"), &r->err);
+    json_end_array(&j);
+    json_object_del(topology, "files");
+    size_t length = json_dumpb(topology, NULL, 0, JSON_COMPACT);
+    buf_printf(&body, ",\"topology\":");
+    json_dumpb(topology, (char *)buf_extend(&body, length), length, JSON_COMPACT);
+    json_end_object(&j);
+    if (st == ST_OK) st = call(r, "POST", NULL, buf_view(&body), &job);
+    if (st == ST_OK && options.json) print_json(job);
+    else if (st == ST_OK) printf("job %" PRIu64 " submitted\n", remote_number(job, "id"));
+    json_decref(job);
+    json_decref(topology);
+    buf_deinit(&body);
+    return st;
+}
+
 /* ---- the other verbs ---- */
 
 struct verb {
@@ -401,6 +455,8 @@ int job_main(int argc, char **argv)
     options.statements = argc > 2 ? argv[2] : NULL;
     if (strcmp(name, "sql") == 0 && fits_sql(argc))
         return remote_command(options.address, submit, &(enum job_kind){JOB_SQL});
+    if (strcmp(name, "run") == 0 && argc == 3 && !has_mapreduce_options())
+        return remote_command(options.address, run_topology, argv[2]);
     for (size_t i = 0; i < ARRAY_COUNT(verbs) && !has_mapreduce_options(); i++) {
         bool fits = verbs[i].action == NULL ? argc == 2 : argc == 3 && parse_number(argv[2], &options.id);
         if (fits && strcmp(name, verbs[i].name) == 0) return remote_command(options.address, ask, &verbs[i]);
@@ -408,9 +464,8 @@ int job_main(int argc, char **argv)
     if (strcmp(name, "sql") == 0)
         cli_error(
             "cairn job sql takes the statements or one --file, and may have --output, --format, --database and --no-wait");
-    else if (strcmp(name, "run") == 0) cli_error("topologies are not supported: the one kind of job is mapreduce");
     else
         cli_error(
-            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, list, show ID, logs ID or cancel ID");
+            "say what to do: cairn job mapreduce --input PATH --output PATH --mapper COMMAND, sql STATEMENTS, run FILE, list, show ID, logs ID or cancel ID");
     return EXIT_USAGE;
 }

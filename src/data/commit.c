@@ -212,7 +212,8 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
 
 static struct txn_header header_for(const struct commit *c, const struct participant *p)
 {
-    struct txn_header header = txn_header_for(c->txn, p->table.id, p->table.internal ? TXN_FLAG_NO_FEED : 0);
+    bool feeds = !p->table.internal || c->txn->feeds_changes;
+    struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
     return header;
 }

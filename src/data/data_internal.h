@@ -96,6 +96,7 @@ struct txn {
     struct write_set *writes; /* NULL: empty */
     uint64_t sequence, written_bytes;
     bool wrote;
+    bool feeds_changes;         /* also in internal tables */
     bool validates_reads;       /* its reads have to be validated even if it writes nothing */
     struct buf ranges;          /* struct range_check */
     struct buf guards;          /* struct guard */

@@ -55,4 +55,26 @@ struct sandbox_calls {
 };
 extern const struct sandbox_calls real_sandboxes;
 
+/* ---- programs that go on running, and answer each line of their input with a line ---- */
+
+struct coprocess;
+
+/* `program` is borrowed until the end. Its time_ms is the longest wait for one line. */
+enum status coprocess_start(struct sandbox *box, const struct program *program, struct coprocess **out,
+                            struct error *err);
+void coprocess_end(struct coprocess *process); /* kills it; NULL is fine */
+
+struct exchange {
+    struct coprocess *process;
+    struct bytes input;
+    size_t lines; /* to wait for */
+    /* The results. The statuses are those of sandbox_run, and after any but ST_OK the process can only be ended. */
+    struct buf output;
+    enum status status;
+    struct error err;
+};
+
+/* Talks to all the programs at once, until each has written its lines or has failed. */
+void coprocess_exchange(struct exchange *exchanges, size_t count, size_t output_bytes_max);
+
 #endif

@@ -219,6 +219,7 @@ struct process {
     int output; /* the file */
     uint64_t output_bytes;
     pid_t pid;
+    int input; /* borrowed */
 };
 
 /* `out` points into `strings`. */
@@ -252,8 +253,8 @@ static _Noreturn void become_program(const struct process *p, char **environment
     char *arguments[] = {"sh", "-c", (char *)supervisor, "sh", (char *)p->program->command, NULL};
     sigset_t none;
     sigemptyset(&none);
-    bool ready = setsid() >= 0 && fchdir(box->work) == 0 && dup2(box->data, 0) == 0 &&
-                 dup2(p->output_pipe[1], 1) == 1 && dup2(p->error_pipe[1], 2) == 2 && dup2(p->lifeline[0], 3) == 3 &&
+    bool ready = setsid() >= 0 && fchdir(box->work) == 0 && dup2(p->input, 0) == 0 && dup2(p->output_pipe[1], 1) == 1 &&
+                 dup2(p->error_pipe[1], 2) == 2 && dup2(p->lifeline[0], 3) == 3 &&
                  signal(SIGPIPE, SIG_DFL) != SIG_ERR && signal(SIGXFSZ, SIG_DFL) != SIG_ERR &&
                  pthread_sigmask(SIG_SETMASK, &none, NULL) == 0;
     closefrom(4);
@@ -358,7 +359,7 @@ static enum status reap(pid_t pid, enum status st, struct error *err)
 
 enum status sandbox_run(struct sandbox *box, const struct program *program, struct error *err)
 {
-    struct process p = {box, program, {-1, -1}, {-1, -1}, {-1, -1}, -1};
+    struct process p = {box, program, {-1, -1}, {-1, -1}, {-1, -1}, -1, .input = box->data};
     enum status st = open_data_file(box, &p.output, err);
     if (st == ST_OK) st = start(&p, err);
     if (st == ST_OK) st = reap(p.pid, watch(&p, err), err);
@@ -375,3 +376,129 @@ enum status sandbox_run(struct sandbox *box, const struct program *program, stru
 
 const struct sandbox_calls real_sandboxes = {sandbox_open,  sandbox_close, sandbox_remove_stale, sandbox_add_file,
                                              sandbox_write, sandbox_read,  sandbox_run};
+
+/* ---- coprocesses ---- */
+
+enum { EXIT_WAIT_MS = 1000 };
+
+struct coprocess {
+    struct process base;
+    int input_pipe[2];
+    bool reaped;
+    size_t written, lines; /* in the exchange at hand */
+    uint64_t deadline_ms;
+};
+
+enum status coprocess_start(struct sandbox *box, const struct program *program, struct coprocess **out,
+                            struct error *err)
+{
+    struct coprocess *p = mem_alloc(sizeof *p);
+    *p = (struct coprocess){{box, program, {-1, -1}, {-1, -1}, {-1, -1}, -1}, {-1, -1}};
+    bool has_pipe = pipe2(p->input_pipe, O_CLOEXEC) == 0 && give_to_user(box, p->input_pipe[0]) &&
+                    fcntl(p->input_pipe[1], F_SETFL, O_NONBLOCK) == 0;
+    p->base.input = p->input_pipe[0];
+    enum status st = has_pipe ? start(&p->base, err) : system_error(err, "create the pipes of a program");
+    close_descriptor(&p->input_pipe[0]);
+    if (st == ST_OK) *out = p;
+    else coprocess_end(p);
+    return st;
+}
+
+void coprocess_end(struct coprocess *p)
+{
+    if (p == NULL) return;
+    if (p->base.pid > 0 && !p->reaped) (void)reap(p->base.pid, ST_CANCELLED, &(struct error){0});
+    for (size_t end = 0; end < 2; end++) {
+        close_descriptor(&p->input_pipe[end]);
+        close_descriptor(&p->base.output_pipe[end]);
+        close_descriptor(&p->base.error_pipe[end]);
+        close_descriptor(&p->base.lifeline[end]);
+    }
+    mem_free(p);
+}
+
+/* Its output has ended. It gets a moment to say why, and to exit. */
+static enum status explain_end(struct coprocess *p, struct error *err)
+{
+    for (uint64_t deadline_ms = monotonic_ms() + EXIT_WAIT_MS; monotonic_ms() < deadline_ms;) {
+        struct pollfd errors = {p->base.error_pipe[0], POLLIN};
+        bool exited = has_exited(p->base.pid);
+        if (poll(&errors, 1, exited ? 0 : 2) > 0) (void)drain(&p->base, &p->base.error_pipe[0], err);
+        else if (exited) break;
+    }
+    p->reaped = true;
+    enum status st = reap(p->base.pid, ST_OK, err);
+    return st != ST_OK ? st : error_set(err, ST_INVALID, "exited without an answer");
+}
+
+static enum status read_answers(struct exchange *exchange, size_t output_bytes_max)
+{
+    enum { PIECE_BYTES = 65536 };
+    struct coprocess *p = exchange->process;
+    struct buf *output = &exchange->output;
+    char limit[32];
+    buf_reserve(output, PIECE_BYTES);
+    ssize_t count = read(p->base.output_pipe[0], output->p + output->n, PIECE_BYTES);
+    if (count < 0) return errno == EINTR ? ST_OK : system_error(&exchange->err, "read from a program");
+    if (count == 0) return explain_end(p, &exchange->err);
+    size_t lines_before = p->lines;
+    for (ssize_t i = 0; i < count; i++) p->lines += output->p[output->n++] == '\n';
+    if (p->lines != lines_before) p->deadline_ms = monotonic_ms() + p->base.program->time_ms;
+    if (output->n <= output_bytes_max) return ST_OK;
+    format_size(output_bytes_max, limit, sizeof limit);
+    return error_set(&exchange->err, ST_INVALID, "wrote more than %s for one batch of records", limit);
+}
+
+/* `events` are those of its input, its output and its standard error. */
+static enum status serve_exchange(struct exchange *exchange, const struct pollfd events[3], size_t output_bytes_max)
+{
+    struct coprocess *p = exchange->process;
+    char limit[32];
+    if (events[0].revents != 0) {
+        ssize_t count = write(p->input_pipe[1], exchange->input.p + p->written, exchange->input.n - p->written);
+        if (count > 0) p->written += (size_t)count;
+        else if (errno == EPIPE) close_descriptor(&p->input_pipe[1]);
+    }
+    enum status st = events[2].revents != 0 ? drain(&p->base, &p->base.error_pipe[0], &exchange->err) : ST_OK;
+    if (st == ST_OK && events[1].revents != 0) st = read_answers(exchange, output_bytes_max);
+    if (st != ST_OK) return st;
+    if (atomic_load(p->base.program->stop)) return error_set(&exchange->err, ST_CANCELLED, "was stopped");
+    if (monotonic_ms() <= p->deadline_ms) return ST_OK;
+    format_duration(p->base.program->time_ms * NS_PER_MS, limit, sizeof limit);
+    return error_set(&exchange->err, ST_INVALID, "did not answer within %s (does it flush each line?)", limit);
+}
+
+static bool is_under_way(const struct exchange *exchange)
+{
+    const struct coprocess *p = exchange->process;
+    return exchange->status == ST_OK && (p->lines < exchange->lines || p->written < exchange->input.n);
+}
+
+void coprocess_exchange(struct exchange *exchanges, size_t count, size_t output_bytes_max)
+{
+    struct pollfd *events = mem_alloc(3 * count * sizeof *events);
+    for (struct exchange *exchange = exchanges; exchange < exchanges + count; exchange++) {
+        struct coprocess *p = exchange->process;
+        buf_clear(&exchange->output);
+        exchange->status = ST_OK;
+        p->written = p->lines = 0;
+        p->deadline_ms = monotonic_ms() + p->base.program->time_ms;
+    }
+    for (;;) {
+        bool any = false;
+        for (size_t i = 0; i < count; i++) {
+            const struct coprocess *p = exchanges[i].process;
+            bool active = is_under_way(&exchanges[i]), writes = active && p->written < exchanges[i].input.n;
+            events[3 * i] = (struct pollfd){writes ? p->input_pipe[1] : -1, POLLOUT};
+            events[3 * i + 1] = (struct pollfd){active ? p->base.output_pipe[0] : -1, POLLIN};
+            events[3 * i + 2] = (struct pollfd){active ? p->base.error_pipe[0] : -1, POLLIN};
+            any = any || active;
+        }
+        if (!any) break;
+        poll(events, 3 * count, POLL_MS);
+        for (size_t i = 0; i < count; i++)
+            if (is_under_way(&exchanges[i]))
+                exchanges[i].status = serve_exchange(&exchanges[i], &events[3 * i], output_bytes_max);
+    }
+    mem_free(events);
+}

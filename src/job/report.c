@@ -3,12 +3,14 @@
 #include "job/report.h"
 
 #include "base/json.h"
+#include "job/standing/standing.h"
 
 static void put_summary(struct json *j, const struct job *job)
 {
     json_put_u64(j, "id", job->id);
     json_put_text(j, "type", job_kind_name(job->kind));
     json_put_text(j, "state", job_state_name(job->state));
+    if (job->state == JOB_RUNNING && job_is_standing(job)) json_put_bool(j, "failing", job->error[0] != 0);
     json_put_u64(j, "submitted_ms", job->submitted_ms);
     if (job->state != JOB_RUNNING) json_put_u64(j, "ended_ms", job->ended_ms);
     json_put_text(j, "input", job->spec.input);
@@ -72,6 +74,29 @@ static enum status put_attempt(struct job_store *s, void *ctx, const struct data
     return ST_OK;
 }
 
+/* The log of a standing job has no stages and tasks. */
+static enum status put_log_entry(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct attempt entry;
+    if (!attempt_decode(row->value, &entry)) return job_row_corrupt(s);
+    json_begin_object(ctx, NULL);
+    json_put_u64(ctx, "attempt", entry.number);
+    json_put_u64(ctx, "node", entry.node);
+    json_put_text(ctx, "outcome", attempt_outcome_name(entry.outcome));
+    json_put_text(ctx, "error", entry.error);
+    json_put_text(ctx, "stderr", entry.error_output);
+    json_end_object(ctx);
+    return ST_OK;
+}
+
+static enum status put_holder(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct standing_task task;
+    if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
+    if (task.node != 0) json_put_u64(ctx, "node", task.node);
+    return ST_OK;
+}
+
 static void put_details(struct json *j, const struct job *job)
 {
     json_put_text(j, job->kind == JOB_SQL ? "sql" : "mapper", job->spec.mapper);
@@ -111,12 +136,16 @@ static enum status report_body(struct data_session *session, void *ctx, struct e
         st = job_row_scan(s, job_key_of_kind(JOB_ROW_JOB), put_listed_job, &j);
     } else if (report->kind == REPORT_ATTEMPTS) {
         json_begin_array(&j, "attempts");
-        st = job_row_scan(s, job_key_of_job(JOB_ROW_ATTEMPT, job.id), put_attempt, &j);
+        st = job_row_scan(s, job_key_of_job(JOB_ROW_ATTEMPT, job.id),
+                          job_is_standing(&job) ? put_log_entry : put_attempt, &j);
     } else {
         put_summary(&j, &job);
         put_details(&j, &job);
+        if (job.state == JOB_RUNNING && job_is_standing(&job))
+            st = job_row_scan(s, job_key_of_job(JOB_ROW_STANDING, job.id), put_holder, &j);
         json_begin_array(&j, "running");
-        st = job_row_scan(s, job_key_of_job(task_row_of(job_last_stage(&job)), job.id), put_running_task, &j);
+        if (st == ST_OK)
+            st = job_row_scan(s, job_key_of_job(task_row_of(job_last_stage(&job)), job.id), put_running_task, &j);
     }
     json_end_array(&j);
     json_end_object(&j);

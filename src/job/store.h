@@ -16,11 +16,13 @@
  * attempt with its number (4). Numbers are big-endian. */
 enum job_row {
     JOB_ROW_ATTEMPT = 'a',  /* struct attempt */
+    JOB_ROW_STATE = 'c',    /* the prefix of a topology's state (query/continuous/state.h) */
     JOB_ROW_FILES = 'f',    /* the files that the programs get: name and content, each with a varint length; or SQL */
     JOB_ROW_JOB = 'j',      /* struct job */
     JOB_ROW_LAST_ID = 'n',  /* with job id 0: a counter */
     JOB_ROW_OUTPUT = 'o',   /* struct task_output, of a task that is done */
     JOB_ROW_SQL_TASK = 'q', /* as JOB_ROW_TASK; apart, so that nodes without programs read only these */
+    JOB_ROW_STANDING = 's', /* struct standing_task */
     JOB_ROW_TASK = 't',     /* struct task, until it is done */
 };
 

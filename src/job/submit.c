@@ -50,7 +50,7 @@ static enum status check_spec(struct job_spec *spec, struct error *err)
     return st == ST_OK ? check_path("output", spec->output, err) : st;
 }
 
-static enum status check_files(struct bytes files, struct error *err)
+enum status job_check_files(struct bytes files, struct error *err)
 {
     enum { FILES_MAX = 100 };
     struct bytes names[FILES_MAX];
@@ -172,7 +172,7 @@ enum status job_submit(struct job_store *s, const struct job_spec *spec, struct 
     struct layout layout;
     char bucket[JOB_PATH_BYTES];
     enum status st = check_spec(&job.spec, &c->err);
-    if (st == ST_OK) st = check_files(files, &c->err);
+    if (st == ST_OK) st = job_check_files(files, &c->err);
     if (st == ST_OK) st = find_files(c, job_file_name(job.spec.input, bucket), &plan);
     for (size_t at = 0; st == ST_OK && at < plan.paths.n; at += strlen((const char *)plan.paths.p + at) + 1)
         st = plan_file(c, (struct file_name){bucket, (const char *)plan.paths.p + at}, &plan);

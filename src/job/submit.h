@@ -10,6 +10,7 @@
 #include "job/store.h"
 
 void job_spec_default(struct job_spec *out);
+enum status job_check_files(struct bytes files, struct error *err);
 /* `files` is the value of JOB_ROW_FILES. */
 enum status job_submit(struct job_store *s, const struct job_spec *spec, struct bytes files, uint64_t *out_id);
 

@@ -122,6 +122,7 @@ struct node {
     struct repartitioner *repartitioner; /* likewise */
     struct salter *salter;               /* likewise */
     struct anti_entropy *anti_entropy;   /* likewise */
+    bool jobs_failing;                   /* likewise */
     struct alerts *alerts;               /* likewise; NULL while they are not watched for */
     struct upgrade upgrade;              /* likewise */
     struct peers *peers;                 /* likewise */

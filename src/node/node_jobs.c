@@ -12,8 +12,10 @@
 #include "job/scheduler.h"
 #include "job/sql_job.h"
 #include "job/submit.h"
+#include "job/topology/topology.h"
 #include "node/admin/node_login.h"
 #include "wire/http/http_guard.h"
+#include "wire/pg/pg_server.h"
 
 #define PREFIX "/api/jobs"
 
@@ -112,7 +114,7 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
     const char *type = json_string_value(json_object_get(body, "type"));
     enum status st = ST_OK;
     if (type == NULL || strcmp(type, "mapreduce") != 0)
-        return error_set(err, ST_UNSUPPORTED, "'type' must be \"mapreduce\" or \"sql\"");
+        return error_set(err, ST_UNSUPPORTED, "'type' must be \"mapreduce\", \"sql\" or \"topology\"");
     job_spec_default(spec);
     for (void *at = json_object_iter(body); st == ST_OK && at != NULL; at = json_object_iter_next(body, at)) {
         const char *name = json_object_iter_key(at);
@@ -124,6 +126,25 @@ static enum status take_spec(json_t *body, struct job_spec *spec, struct buf *fi
 }
 
 /* ---- routes ---- */
+
+static enum status submit_topology(const struct shard *s, const json_t *body, struct job_store *store, uint64_t *out_id)
+{
+    const json_t *description = json_object_get(body, "topology"), *list = json_object_get(body, "files");
+    struct buf files = {0};
+    if (!json_is_object(description) || json_object_size(body) != 2u + (list != NULL))
+        return error_set(&store->client.err, ST_INVALID,
+                         "a topology has the fields 'type', 'topology' (an object) and perhaps 'files'");
+    struct buf text = {0};
+    size_t length = json_dumpb(description, NULL, 0, JSON_COMPACT);
+    json_dumpb(description, (char *)buf_extend(&text, length), length, JSON_COMPACT);
+    enum status st = list != NULL ? take_files(list, &files, &store->client.err) : ST_OK;
+    struct topology_submission submission = {buf_view(&text), buf_view(&files), pg_server_engine(s->postgres),
+                                             s->options.job_programs};
+    if (st == ST_OK) st = topology_submit(store, &submission, out_id);
+    buf_deinit(&text);
+    buf_deinit(&files);
+    return st;
+}
 
 static enum status submit_sql(json_t *body, struct principal principal, struct job_store *store, uint64_t *out_id)
 {
@@ -162,6 +183,7 @@ static enum status submit(struct shard *s, struct http_transfer *t, struct princ
     enum status st = read_body(t, &body, &store->client.err);
     const char *type = json_string_value(json_object_get(body, "type"));
     if (st == ST_OK && type != NULL && strcmp(type, "sql") == 0) st = submit_sql(body, principal, store, out_id);
+    else if (st == ST_OK && type != NULL && strcmp(type, "topology") == 0) st = submit_topology(s, body, store, out_id);
     else if (st == ST_OK) st = submit_mapreduce(s, body, store, out_id);
     json_decref(body);
     return st;

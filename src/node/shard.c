@@ -13,6 +13,7 @@
 #include "job/runner.h"
 #include "job/sql_job.h"
 #include "job/sql_views.h"
+#include "job/standing/standing.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
@@ -569,6 +570,8 @@ static void start_job_runner(struct shard *s)
     s->runs_jobs = true;
     job_runner_start((struct job_runner_options){s->data, s->blobs, s->node->dir, slots,
                                                  s->options.job_programs ? sandboxes : NULL, run_sql_task, s});
+    standing_supervisor_start((struct standing_options){s->data, s->blobs, pg_server_engine(s->postgres), s->node->dir,
+                                                        s->options.job_programs, &s->node->jobs_failing});
 }
 
 /* Until its groups have left it behind its copies count: entries may be on it and on one more only. So do fragments of files. */
@@ -736,6 +739,7 @@ void shard_open_doors(struct shard *s)
                                      .column_cache_bytes = n->options.column_cache_bytes / n->shard_count,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
+                                     .start_view = standing_start_view,
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});

@@ -43,6 +43,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_BACKUP_OVERDUE] =
         {"BackupOverdue", "warning", 0, "The last good backup is older than expected, or there is none.",
          "Look at the output of 'cairn backup schedule' or 'cairn backup create'. 'cairn backup expect' changes the limit."},
+    [ALERT_JOB_FAILING] = {"JobFailing", "warning", 5,
+                           "A continuous view or a topology keeps failing, or a job has failed within five minutes.",
+                           "'cairn job list' names the job, and 'cairn job logs' shows why."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
@@ -91,6 +94,7 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
     if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);
+    if (facts->jobs_failing) add(out_findings, ALERT_JOB_FAILING, 0, 0);
     bool repairing = anywhere & (ALERT_BIT(ALERT_DISK_DAMAGED) | ALERT_BIT(ALERT_DISK_FILLING));
     if (facts->short_of_replicas != 0 && !repairing) add(out_findings, ALERT_TOO_FEW_REPLICAS, 0, 0);
 }

@@ -24,6 +24,7 @@ enum alert_kind {
     ALERT_LONG_TRANSACTION,
     ALERT_CERTIFICATE_EXPIRING,
     ALERT_BACKUP_OVERDUE,
+    ALERT_JOB_FAILING,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
@@ -46,6 +47,7 @@ struct cluster_facts {
     size_t without_majority, short_of_replicas; /* partitions */
     bool lost_writes;
     bool backup_overdue;
+    bool jobs_failing;
 };
 
 struct finding {

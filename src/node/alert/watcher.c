@@ -269,7 +269,7 @@ static void evaluate(struct alerts *alerts)
     struct shard *s = alerts->shard;
     const struct catalog *catalog = s->catalog;
     struct node_facts *nodes = mem_zalloc((catalog->node_count + 1) * sizeof *nodes); /* the last is for unknown ids */
-    struct cluster_facts facts = {nodes, catalog->node_count};
+    struct cluster_facts facts = {nodes, catalog->node_count, .jobs_failing = s->node->jobs_failing};
     struct buf findings = {0};
     gather_nodes(alerts, nodes);
     gather_partitions(s, nodes, &facts);

@@ -375,6 +375,10 @@ static bool change(struct sql_session *session, uint32_t oid, const struct relat
     if (object != NULL) object_encode(object, &stored);
     uint32_t table = session->database->table;
     enum status st = release_parts(session, old, object);
+    uint32_t state_id = old != NULL ? old->continuous.state_id : 0;
+    if (st == ST_OK && state_id != 0 && (object == NULL || object->continuous.state_id != state_id))
+        st = data_put(session->data, table, catalog_key(&key, PREFIX_GARBAGE, state_id), BYTES_LIT(""),
+                      &session->data_error);
     catalog_key(&key, PREFIX_OBJECT, oid);
     if (st == ST_OK && (object != NULL || oid == OID_NAMESPACE_PUBLIC))
         st = data_put(session->data, table, bytes_of(key.bytes, sizeof key.bytes), buf_view(&stored),

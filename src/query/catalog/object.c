@@ -172,6 +172,21 @@ static void transfer_placement(struct transfer *transfer, struct placement *plac
     TEXT(placement->split_at);
 }
 
+static void transfer_continuous(struct transfer *transfer, struct relation *table)
+{
+    struct continuous_options *options = &table->continuous;
+    if (transfer->out == NULL && reader_left(&transfer->in) == 0) return;
+    NUMBER(table->followed);
+    NUMBER(options->state_id);
+    if (options->state_id == 0) return;
+    NUMBER(options->job);
+    NUMBER(options->interval_us);
+    NUMBER(options->watermark_us);
+    NUMBER(options->created_us);
+    TEXT(options->zone_name);
+    NUMBER(options->zone_offset_s);
+}
+
 static void transfer_object(struct transfer *transfer, struct relation *object)
 {
     NUMBER(object->oid);
@@ -200,6 +215,7 @@ static void transfer_object(struct transfer *transfer, struct relation *object)
     if (object->kind == OBJECT_SEQUENCE) transfer_sequence(transfer, &object->sequence);
     if (object->kind == OBJECT_ENUM) transfer_labels(transfer, object);
     if (object->kind == OBJECT_TABLE) transfer_placement(transfer, &object->placement);
+    if (object->kind == OBJECT_TABLE) transfer_continuous(transfer, object);
 }
 
 static struct relation *object_empty(void)

@@ -144,6 +144,18 @@ struct placement {
 /* Of the value_hash of a row's partition key. It is the first two bytes of the stored key. */
 static inline uint16_t placement_hash_of(uint64_t hash) { return (uint16_t)(hash >> 48); }
 
+/* Of a materialized view WITH (continuous). */
+struct continuous_options {
+    uint32_t state_id; /* the prefix of its operators' state, like a storage id; 0: it is no such view */
+    uint64_t job;
+    int64_t interval_us;
+    int64_t watermark_us; /* the delay; -1: windows never close */
+    /* What its expressions see: the time of its creation, and a named time zone or else an offset. */
+    int64_t created_us;
+    const char *zone_name;
+    int32_t zone_offset_s;
+};
+
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
@@ -178,6 +190,9 @@ struct relation {
     uint32_t *depends_on; /* of a view: the relations that it names */
     size_t depends_on_count;
     bool unpopulated; /* of a materialized view: WITH NO DATA */
+
+    struct continuous_options continuous;
+    bool followed; /* a job has read its changes, so its writers put them into the change feed */
 
     struct sequence sequence;
 

@@ -112,6 +112,14 @@ bool placement_is_asked(PgQuery__Node *const *options, size_t count);
 bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count);
 bool placement_check(struct ddl *ddl, const struct relation *table); /* after its columns or primary key changed */
 
+/* ---- continuous.c ---- */
+
+/* Checks all options of a materialized view. */
+bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, bool *out_continuous,
+                             struct continuous_options *out);
+/* Gives a view that is being edited, and has no rows, a new state and a new job, and stores it. */
+bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
+
 /* ---- index.c ---- */
 
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);

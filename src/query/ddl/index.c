@@ -198,6 +198,8 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
         !ddl_find(ddl, node->relation, 0, false, &found))
         return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
+    if (node->unique && found->continuous.state_id != 0)
+        return sql_unsupported(ddl->err, "a unique index on a continuous view");
     if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
     struct relation *table = ddl_edit(ddl, found->oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;

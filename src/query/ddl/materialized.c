@@ -69,16 +69,22 @@ bool create_materialized_view(struct ddl *ddl, struct portal *portal)
 {
     const PgQuery__CreateTableAsStmt *node = portal->statement->node->create_table_as_stmt;
     const PgQuery__IntoClause *into = node->into;
+    struct continuous_options options;
     uint32_t namespace_oid;
+    bool continuous;
     if (!statement_is_query(node->query))
         return sql_unsupported(ddl->err, "this kind of statement in place of a query");
     if (!table_check_placement(ddl, into->table_space_name, into->access_method) ||
-        !ddl_check_storage_options(ddl, into->options, into->n_options) ||
+        !continuous_read_options(ddl, into->options, into->n_options, &continuous, &options) ||
         !ddl_creation_namespace(ddl, into->rel, &namespace_oid))
         return false;
     if (node->if_not_exists && ddl_already_there(ddl, namespace_oid, into->rel->relname)) return true;
     struct relation *view = ddl_new(ddl, OBJECT_TABLE, namespace_oid, into->rel->relname);
     if (view == NULL || !define(ddl, view, node)) return false;
+    if (continuous) {
+        view->continuous = options;
+        return continuous_start(ddl, view, !into->skip_data);
+    }
     view->unpopulated = into->skip_data;
     if (!ddl_store(ddl, view)) return false;
     if (into->skip_data) return true;
@@ -98,6 +104,8 @@ bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStm
         return sql_fail(ddl->err, "0A000", "CONCURRENTLY cannot be used when the materialized view is not populated");
     struct relation *view = ddl_edit(ddl, found->oid);
     if (view == NULL) return false;
+    if (view->continuous.state_id != 0)
+        return table_renew_storage(ddl, view) && continuous_start(ddl, view, !node->skip_data);
     view->unpopulated = node->skip_data;
     uint64_t rows = 0;
     return table_renew_storage(ddl, view) && ddl_store(ddl, view) &&

@@ -1,11 +1,12 @@
 /* source.c - reads the splits of a source, one after another.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/stream_rows.h"
 #include "query/distribute/task.h"
 #include "query/exec/exec_internal.h"
 #include "query/exec/split_source.h"
 #include "query/files/file_scan.h"
 
-static const struct split_source *const sources[] = {&file_source, &cached_file_source, NULL};
+static const struct split_source *const sources[] = {&file_source, &cached_file_source, &stream_source, NULL};
 
 const struct split_source *split_source_named(struct bytes name)
 {

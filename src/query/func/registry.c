@@ -1,6 +1,7 @@
 /* registry.c - the list of all tables of functions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/func/func_internal.h"
+#include "query/func/time_windows.h"
 
 static const struct function *const tables[] = {
     comparison_functions,    arithmetic_functions,     aggregate_functions,
@@ -10,6 +11,7 @@ static const struct function *const tables[] = {
     json_read_functions,     json_build_functions,     datetime_format_functions,
     number_format_functions, misc_functions,           cast_functions,
     system_functions,        session_functions,        cql_functions,
+    time_window_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 

@@ -43,6 +43,9 @@ struct sql_engine_options {
     struct mesh *mesh;
     struct query_budget *budget; /* may be NULL */
     uint16_t shard, shard_count;
+    /* Adds the job of a continuous view to the open transaction. */
+    enum status (*start_view)(struct data_session *session, const char *database, uint32_t oid, const char *name,
+                              uint64_t *out_job, struct error *err);
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
 };

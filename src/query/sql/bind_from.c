@@ -234,8 +234,8 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
     struct scope *scope = binder->scope;
     struct from_item *item = *out = ARENA_NEW(binder->arena, struct from_item);
     ASSERT(scope->sets.count == 0);
-    if (bind_reads_files(syntax)) {
-        struct plan *plan = bind_files(binder, syntax, item);
+    if (bind_reads_files(syntax) || bind_is_stream(syntax)) {
+        struct plan *plan = (bind_is_stream(syntax) ? bind_stream : bind_files)(binder, syntax, item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
     }
     for (size_t i = 0; i < syntax->n_functions; i++) {

@@ -208,8 +208,10 @@ bool bind_target_reference(struct binder *binder, struct select_state *select, c
 /* Adds grouping and HAVING to the plan if the query has them, and rewrites what is computed after them. */
 bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select);
 
-/* ---- bind_files.c ---- */
+/* ---- bind_files.c, bind_stream.c ---- */
 
+bool bind_is_stream(const PgQuery__RangeFunction *syntax);
+struct plan *bind_stream(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
 bool bind_reads_files(const PgQuery__RangeFunction *syntax);
 struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item);
 

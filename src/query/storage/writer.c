@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes.h"
 #include "query/files/cached_table.h"
 #include "query/storage/storage_internal.h"
 
@@ -26,6 +27,7 @@ bool table_writer_open(struct sql_session *session, const struct relation *relat
         return false;
     uint32_t rows_table;
     if (!table_attach(session, relation, &rows_table, err)) return false;
+    if (relation->followed) txn_feed_changes(session->data);
     struct table_writer *writer = mem_zalloc(sizeof *writer);
     *writer = (struct table_writer){.session = session, .table = relation, .expressions = expressions};
     writer->foreign_keys = relation->child_count > 0;

@@ -425,6 +425,8 @@ const struct function system_functions[] = {
             .columns = entry_columns),
     SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = entry_columns),
+    SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
     SQL_SET("pg_partition_ancestors", no_rows, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
             .columns = ancestor_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),

@@ -741,6 +741,17 @@ static struct column cluster_placements_columns[] = {NULLABLE(1, schema_name, TE
                                                      NULLABLE(5, colocated_with, TEXT), NULLABLE(6, replicas, TEXT),
                                                      NULLABLE(7, table_name, TEXT)};
 
+static struct column cluster_continuous_views_columns[] = {NULLABLE(1, schema_name, TEXT),
+                                                           NULLABLE(2, name, TEXT),
+                                                           NULLABLE(3, job, INT8),
+                                                           NULLABLE(4, checkpoints, INT8),
+                                                           NULLABLE(5, complete_until, TIMESTAMPTZ),
+                                                           NULLABLE(6, lag, INTERVAL),
+                                                           NULLABLE(7, watermark, TIMESTAMPTZ),
+                                                           NULLABLE(8, input_rows, INT8),
+                                                           NULLABLE(9, late_rows, INT8),
+                                                           NULLABLE(10, skipped_rows, INT8)};
+
 static struct column cluster_locks_columns[] = {
     NULLABLE(1, table_name, TEXT), NULLABLE(2, key, BYTEA),    NULLABLE(3, range_end, BYTEA),
     NULLABLE(4, mode, TEXT),       NULLABLE(5, granted, BOOL), NULLABLE(6, transaction, NUMERIC),

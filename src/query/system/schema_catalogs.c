@@ -65,6 +65,16 @@ static void mark_foreign_keys(struct system_scan *scan, struct map *marked)
     }
 }
 
+static void set_continuous_options(struct system_scan *scan, const struct continuous_options *options)
+{
+    struct arena *arena = scan->context.arena;
+    struct value texts[] = {
+        value_string("continuous=true"),
+        value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000)),
+        value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000))};
+    row_array(scan, "reloptions", texts, options->watermark_us >= 0 ? 3 : 2);
+}
+
 bool pg_class_rows(struct system_scan *scan)
 {
     struct map with_foreign_keys = {0};
@@ -82,6 +92,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relhastriggers", map_get(&with_foreign_keys, object->oid) != NULL);
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
         row_placement_options(scan, object);
+        if (object->continuous.state_id != 0) set_continuous_options(scan, &object->continuous);
         row_end(scan);
         for (size_t i = 0; i < object->index_count; i++) {
             const struct index *index = &object->indexes[i];
@@ -343,10 +354,10 @@ bool pg_depend_rows(struct system_scan *scan)
     uint32_t next_default = OID_FIRST_DEFAULT;
     struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
     add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
-    struct function_cursor cursor = {0};
-    for (const struct function *f; (f = function_next_named(&cursor, "cairn.entries")) != NULL;)
-        add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
-                       extension, 'e');
+    for (const struct function *f = system_functions; f->name != NULL; f++)
+        if (strncmp(f->name, "cairn.", strlen("cairn.")) == 0)
+            add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
+                           extension, 'e');
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         if (object->namespace_oid == OID_NAMESPACE_CAIRN)

@@ -98,6 +98,9 @@ bool entries_next(struct call *call, const struct value *args, struct set_state 
 extern const struct function_column entry_columns[];
 bool documents_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column document_columns[];
+/* cairn.late_rows (continuous_views.c) */
+bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column late_row_columns[];
 
 /* ---- the relations, each as X(oid, name), and the functions that make their rows ---- */
 
@@ -129,7 +132,8 @@ extern const struct function_column document_columns[];
     X(12051, routines) X(12052, triggers)
 #define CLUSTER_VIEWS(X) \
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
-    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12113, column_cache) X(12120, placements)
+    X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12113, column_cache) X(12120, placements) \
+    X(12130, continuous_views)
 /* clang-format on */
 
 #define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);

@@ -1,0 +1,28 @@
+/* changes.h - which keys of an internal table have changed between two snapshots.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   reads the partitions' change feeds (model/kv/kv_changes.h). An internal table has only those transactions
+ *            in its feed that ask for it.
+ * Threading: a fiber. */
+#ifndef CAIRN_DATA_CHANGES_H
+#define CAIRN_DATA_CHANGES_H
+
+#include "data/data.h"
+
+/* Puts the writes of the open transaction into the change feed. Does not block. */
+void txn_feed_changes(struct data_session *s);
+
+struct data_changes {
+    uint32_t table;
+    struct data_range range; /* of the keys that begin with range.lo; range.hi is not empty */
+    hlc_t after, up_to;      /* up_to is a snapshot */
+    /* It may use the session. The keys are borrowed. Any status but ST_OK ends the reading, and is returned. */
+    enum status (*each)(void *ctx, const struct bytes *keys, size_t count);
+    void *ctx;
+};
+
+/* Gives every key that a transaction has written which committed after `after` and not after `up_to`. Keys come in no
+ * order, may come twice, and others may come too. ST_TOO_OLD: the feed does not reach back that far. */
+enum status data_changes(struct data_session *s, const struct data_changes *request, struct error *err);
+
+#endif

@@ -1,0 +1,98 @@
+/* standing.c - the rows of a standing job, and the work of a continuous view.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "job/standing/standing.h"
+
+#include <stdio.h>
+
+#include "query/continuous/view.h"
+
+enum { FORMAT = 1 };
+
+void standing_task_encode(const struct standing_task *task, struct buf *out)
+{
+    const uint64_t numbers[] = {task->job,  task->kind,     task->needs_programs, task->view_oid, task->attempt,
+                                task->node, task->ready_ms, task->log_entries,    task->failing};
+    buf_put_u8(out, FORMAT);
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
+    buf_put_lp(out, bytes_str(task->database));
+}
+
+bool standing_task_decode(struct bytes value, struct standing_task *out)
+{
+    struct reader in = reader_of(value);
+    if (reader_u8(&in) != FORMAT) return false;
+    *out = (struct standing_task){.job = reader_varint(&in)};
+    uint64_t kind = reader_varint(&in);
+    out->kind = kind == JOB_VIEW ? JOB_VIEW : JOB_TOPOLOGY;
+    out->needs_programs = reader_varint(&in) != 0;
+    out->view_oid = (uint32_t)reader_varint(&in);
+    out->attempt = reader_varint(&in);
+    out->node = reader_varint(&in);
+    out->ready_ms = reader_varint(&in);
+    out->log_entries = reader_varint(&in);
+    out->failing = reader_varint(&in) != 0;
+    struct bytes database = reader_lp(&in);
+    if (!reader_done(&in) || kind != out->kind || database.n == 0 || database.n >= sizeof out->database) return false;
+    memcpy(out->database, database.p, database.n);
+    return true;
+}
+
+enum status standing_job_add(struct job_store *s, struct standing_task *task, const char *input, const char *output)
+{
+    struct data_session *session = s->client.session;
+    struct job_key counter = job_key_of_job(JOB_ROW_LAST_ID, 0);
+    int64_t id = 0;
+    enum status st = data_sequence(session, s->table, bytes_of(counter.bytes, counter.length), 1, &id, &s->client.err);
+    if (st != ST_OK) return st;
+    task->job = (uint64_t)id;
+    task->ready_ms = env_wall_ms(env_loop_env(data_loop(data_of(session))));
+    struct job job = {.id = task->job, .kind = task->kind, .submitted_ms = task->ready_ms};
+    snprintf(job.spec.input, sizeof job.spec.input, "%s", input);
+    snprintf(job.spec.output, sizeof job.spec.output, "%s", output);
+    buf_clear(&s->value);
+    standing_task_encode(task, &s->value);
+    st = job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
+    return st == ST_OK ? job_put(s, &job) : st;
+}
+
+enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
+                                uint64_t *out_job, struct error *err)
+{
+    struct job_store store = {.client.session = session};
+    struct standing_task task = {.kind = JOB_VIEW, .view_oid = oid};
+    char output[JOB_PATH_BYTES];
+    snprintf(task.database, sizeof task.database, "%s", database);
+    snprintf(output, sizeof output, "%s.%s", database, name);
+    enum status st = job_store_attach(&store);
+    if (st == ST_OK) st = standing_job_add(&store, &task, "", output);
+    buf_deinit(&store.value);
+    *out_job = task.job;
+    return st == ST_OK ? ST_OK : error_set(err, st, "%s", store.client.err.text);
+}
+
+void standing_log(struct standing_run *run, const char *text, const char *error_output)
+{
+    run->has_log_entry = true;
+    run->log_entry.outcome = ATTEMPT_FAILED;
+    snprintf(run->log_entry.error, sizeof run->log_entry.error, "%s", text);
+    snprintf(run->log_entry.error_output, sizeof run->log_entry.error_output, "%s", error_output);
+}
+
+static bool step_view(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
+{
+    struct view_progress progress;
+    if (!continuous_view_epoch(run->session, run->task.view_oid, run->task.job, &progress, err)) return false;
+    const struct checkpoint *checkpoint = &progress.checkpoint;
+    uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(run->options->data)));
+    *out = (struct standing_step){progress.pause_ns, progress.gone};
+    if (progress.gone) return true;
+    run->counters.count = 0;
+    job_count(&run->counters, "checkpoints", (int64_t)checkpoint->number);
+    job_count(&run->counters, "lag_ms", (int64_t)(now_ms - MIN(now_ms, checkpoint->complete_ms)));
+    job_count(&run->counters, "input_rows", (int64_t)checkpoint->input_rows);
+    job_count(&run->counters, "late_rows", (int64_t)checkpoint->late_rows);
+    job_count(&run->counters, "skipped_rows", (int64_t)checkpoint->skipped_rows);
+    return true;
+}
+
+const struct standing_work view_work = {.step = step_view};

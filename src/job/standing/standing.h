@@ -1,0 +1,80 @@
+/* standing.h - jobs that run until they are cancelled: continuous views and topologies.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   such a job has one task, which a node holds by a lease. The lease only decides who does the work; the job's
+ *            own checkpoints make it safe for two nodes to do it at once. A job that meets an error shows it and tries again.
+ * Threading: fibers of one shard. */
+#ifndef CAIRN_JOB_STANDING_STANDING_H
+#define CAIRN_JOB_STANDING_STANDING_H
+
+#include <stdatomic.h>
+
+#include "job/store.h"
+#include "query/continuous/job_session.h"
+
+static inline bool job_is_standing(const struct job *job) { return job->kind == JOB_VIEW || job->kind == JOB_TOPOLOGY; }
+
+struct standing_task {
+    uint64_t job;
+    enum job_kind kind;
+    bool needs_programs;
+    char database[NAME_BYTES_MAX + 1];
+    uint32_t view_oid;
+    uint64_t attempt; /* rises with each claim */
+    uint64_t node;    /* that holds it; 0: none has yet */
+    uint64_t ready_ms;
+    uint64_t log_entries;
+    bool failing;
+};
+
+void standing_task_encode(const struct standing_task *task, struct buf *out);
+bool standing_task_decode(struct bytes value, struct standing_task *out);
+
+/* Gives the job an id, and writes it and its task in the store's open transaction. */
+enum status standing_job_add(struct job_store *s, struct standing_task *task, const char *input, const char *output);
+/* The same for a view, in a SQL session's transaction: sql_engine_options.start_view. */
+enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
+                                uint64_t *out_job, struct error *err);
+
+/* ---- a node's part ---- */
+
+struct standing_options {
+    struct data *data;
+    struct blob_service *files;
+    struct sql_engine *engine;
+    const char *dir; /* of the node; borrowed */
+    bool runs_programs;
+    bool *out_failing; /* is kept true while a job of the cluster keeps failing, or has failed a short time ago */
+};
+
+/* Call it once the table of jobs exists. Starts the fiber that claims tasks and renews their leases. It ends when the shard stops. */
+void standing_supervisor_start(struct standing_options options);
+
+/* A task that this node holds, as its work sees it. The supervisor copies the results into the job's rows. */
+struct standing_run {
+    const struct standing_options *options;
+    struct standing_task task;
+    uint32_t jobs_table;
+    struct sql_session *session;
+    atomic_bool stop;
+
+    struct job_counters counters;
+    bool has_log_entry;
+    struct attempt log_entry;
+};
+
+/* Adds to the job's log; of several entries within a second the last is kept. */
+void standing_log(struct standing_run *run, const char *text, const char *error_output);
+
+/* What a kind of job does. `step` is called again and again, after the pause that it asks for or after an error. */
+struct standing_step {
+    uint64_t pause_ns;
+    bool finished; /* the job has nothing to do any more, and is to be cancelled */
+};
+struct standing_work {
+    bool (*step)(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err);
+    void (*end)(void *state); /* after an error, and at the end, if `step` has set a state; may block */
+};
+extern const struct standing_work view_work, topology_work;
+
+#endif

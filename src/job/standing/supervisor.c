@@ -1,0 +1,336 @@
+/* supervisor.c - a node's loop that claims standing jobs, runs each in a fiber, and renews their leases.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "blob/rows.h"
+#include "job/scheduler.h"
+#include "job/standing/standing.h"
+#include "session/gate/gate.h"
+
+#define POLL_NS        (250 * NS_PER_MS)
+#define RENEW_NS       NS_PER_S /* also how soon the work learns that its job has ended */
+#define RETRY_MIN_NS   (50 * NS_PER_MS)
+#define RETRY_MAX_NS   (2 * NS_PER_S)
+#define TOLERATED_NS   (10 * NS_PER_S) /* for so long, errors that come of the cluster's state are not shown */
+#define FAILED_POLL_NS (5 * NS_PER_S)
+
+enum {
+    LEASE_MS = 5000,
+    LOAD_WAIT_MS = 300, /* a node lets others go first for so long for each job that it has, up to LOAD_STEPS_MAX */
+    LOAD_STEPS_MAX = 5,
+    LOG_ENTRIES_KEPT = 100,
+    FAILURE_ALERT_MS = 5 * 60 * 1000, /* for so long a job that has failed raises the alert */
+    RECENT_JOBS = 64,
+};
+
+struct held_job {
+    struct standing_run run;
+    struct supervisor *supervisor;
+    struct link link;
+    uint64_t renewed_ns;
+    char error[sizeof((struct attempt *)0)->error]; /* empty while it works */
+    bool working;                                   /* its fiber runs */
+    bool finished, ended;                           /* the work has said so; the job's row says so */
+};
+
+struct supervisor {
+    struct standing_options options;
+    struct env *env;
+    struct job_store store;
+    struct list held;
+    size_t held_count;
+
+    /* Of the last look at the tasks. */
+    bool some_failing, some_failed;
+    struct buf claimable; /* struct standing_task */
+    uint64_t failed_checked_ns;
+};
+
+/* ---- the work ---- */
+
+static bool comes_of_the_cluster(const struct sql_error *err)
+{
+    return strncmp(err->sqlstate, "40", 2) == 0 || strncmp(err->sqlstate, "57", 2) == 0 ||
+           strcmp(err->sqlstate, "53000") == 0 || strcmp(err->sqlstate, "72000") == 0;
+}
+
+static void show_error(struct held_job *job, const struct sql_error *err)
+{
+    char text[sizeof job->error];
+    snprintf(text, sizeof text, "%.250s%s%.140s", err->message, err->context[0] != 0 ? "; in " : "", err->context);
+    if (strcmp(text, job->error) != 0 && !job->run.has_log_entry) standing_log(&job->run, text, err->hint);
+    memcpy(job->error, text, sizeof text);
+}
+
+static void do_work(void *ctx)
+{
+    struct held_job *job = ctx;
+    struct standing_run *run = &job->run;
+    const struct standing_work *work = run->task.kind == JOB_VIEW ? &view_work : &topology_work;
+    struct env *env = job->supervisor->env;
+    uint64_t retry_ns = RETRY_MIN_NS, worked_ns = env_now_ns(env);
+    void *state = NULL;
+    while (!job->finished && !atomic_load(&run->stop) && !data_stopping(run->options->data)) {
+        struct standing_step step = {0};
+        struct sql_error err = {0};
+        struct error ignored;
+        bool ok = job_session_start(run->session, run->task.database, &err) && work->step(run, &state, &step, &err);
+        job->finished = ok ? step.finished : strcmp(err.sqlstate, "3D000") == 0; /* its database was dropped */
+        if (ok) {
+            job->error[0] = 0;
+            retry_ns = RETRY_MIN_NS;
+            worked_ns = env_now_ns(env) + step.pause_ns;
+        } else if (!atomic_load(&run->stop)) {
+            if (!comes_of_the_cluster(&err) || env_now_ns(env) > worked_ns + TOLERATED_NS) show_error(job, &err);
+            if (state != NULL) work->end(state);
+            state = NULL;
+            step.pause_ns = retry_ns = MIN(2 * retry_ns, RETRY_MAX_NS);
+        }
+        if (step.pause_ns != 0 && !job->finished)
+            (void)data_sleep(sql_session_data(run->session), step.pause_ns, &ignored);
+    }
+    if (state != NULL) work->end(state);
+    sql_session_end(run->session);
+    sql_session_free(run->session);
+    run->session = NULL;
+    job->working = false;
+}
+
+static void stop_work(struct held_job *job)
+{
+    atomic_store(&job->run.stop, true);
+    if (job->run.session != NULL) sql_session_abandon(job->run.session);
+}
+
+/* ---- a task's transactions ---- */
+
+/* Locks the job and its task. ST_STALE: the task is gone, or has been claimed since it was seen. A job that has been
+ * forgotten counts as cancelled. */
+static enum status lock_task(struct job_store *s, const struct standing_task *seen, struct job *out_job,
+                             struct standing_task *out_task)
+{
+    struct data_value row;
+    enum status st = job_get(s, seen->job, DATA_UPDATE, out_job);
+    if (st == ST_NOT_FOUND) out_job->state = JOB_CANCELLED;
+    else if (st != ST_OK) return st;
+    st = job_row_get(s, job_key_of_job(JOB_ROW_STANDING, seen->job), DATA_EXCLUSIVE, &row);
+    if (st != ST_OK) return st;
+    if (row.found && !standing_task_decode(row.value, out_task)) return job_row_corrupt(s);
+    if (row.found && out_task->attempt == seen->attempt) return ST_OK;
+    return error_set(&s->client.err, ST_STALE, "another node holds the job");
+}
+
+static enum status put_log_entry(struct job_store *s, struct standing_task *task, struct attempt entry)
+{
+    entry.task = (struct task_id){.job = task->job};
+    entry.node = task->node;
+    entry.number = ++task->log_entries;
+    enum status st = attempt_put(s, &entry);
+    if (st != ST_OK || entry.number <= LOG_ENTRIES_KEPT) return st;
+    struct job_key oldest = job_key_of_task(JOB_ROW_ATTEMPT, entry.task);
+    put_be32(oldest.bytes + oldest.length, (uint32_t)(entry.number - LOG_ENTRIES_KEPT));
+    oldest.length += 4;
+    return job_row_delete(s, oldest);
+}
+
+static enum status put_task(struct supervisor *supervisor, struct standing_task *task)
+{
+    struct job_store *s = &supervisor->store;
+    task->ready_ms = env_wall_ms(supervisor->env) + LEASE_MS;
+    buf_clear(&s->value);
+    standing_task_encode(task, &s->value);
+    return job_row_put(s, job_key_of_job(JOB_ROW_STANDING, task->job), buf_view(&s->value));
+}
+
+struct task_change {
+    struct held_job *job;
+    struct standing_task task; /* as it is afterwards */
+    bool ended, has_log_entry;
+    struct attempt log_entry;
+};
+
+static enum status claim_body(struct job_store *s, void *ctx)
+{
+    struct task_change *change = ctx;
+    struct supervisor *supervisor = change->job->supervisor;
+    struct standing_task *task = &change->task;
+    struct job job;
+    enum status st = lock_task(s, &change->job->run.task, &job, task);
+    if (st != ST_OK) return st;
+    if (task->ready_ms != change->job->run.task.ready_ms)
+        return error_set(&s->client.err, ST_STALE, "the lease has been renewed");
+    change->ended = job.state != JOB_RUNNING;
+    if (task->node != 0 && !change->ended)
+        st = put_log_entry(s, task,
+                           (struct attempt){.outcome = ATTEMPT_LOST, .error = "the node did not renew its lease"});
+    task->attempt++;
+    task->node = gate_self(data_gate(supervisor->options.data));
+    return st == ST_OK ? put_task(supervisor, task) : st;
+}
+
+static enum status renew_body(struct job_store *s, void *ctx)
+{
+    struct task_change *change = ctx;
+    const struct held_job *held = change->job;
+    struct job job;
+    enum status st = lock_task(s, &held->run.task, &job, &change->task);
+    if (st != ST_OK) return st;
+    change->ended = job.state != JOB_RUNNING;
+    change->task.failing = held->error[0] != 0 && !change->ended;
+    if (!change->ended) {
+        if (held->run.counters.count != 0) job.counters = held->run.counters;
+        snprintf(job.error, sizeof job.error, "%s", held->error);
+        st = job_put(s, &job);
+    }
+    if (st == ST_OK && !change->ended && change->has_log_entry) st = put_log_entry(s, &change->task, change->log_entry);
+    return st == ST_OK ? put_task(held->supervisor, &change->task) : st;
+}
+
+/* The state goes first, so that another node goes on with it if this one can't. */
+static enum status remove_task(struct job_store *s, uint64_t job)
+{
+    struct job_key prefix = job_key_of_job(JOB_ROW_STATE, job);
+    struct buf end = {0};
+    enum status st = data_delete_range(s->client.session, s->table,
+                                       blob_prefix_range(bytes_of(prefix.bytes, prefix.length), &end), &s->client.err);
+    buf_deinit(&end);
+    return st == ST_OK ? job_row_delete(s, job_key_of_job(JOB_ROW_STANDING, job)) : st;
+}
+
+/* ---- the loop ---- */
+
+static void claim(struct supervisor *supervisor, const struct standing_task *task)
+{
+    struct held_job *job = mem_zalloc(sizeof *job);
+    struct task_change change = {.job = job};
+    job->supervisor = supervisor;
+    job->run.task = *task;
+    if (job_transact(&supervisor->store, claim_body, &change) != ST_OK) {
+        mem_free(job);
+        return;
+    }
+    job->run.task = change.task;
+    job->run.options = &supervisor->options;
+    job->run.jobs_table = supervisor->store.table;
+    job->renewed_ns = env_now_ns(supervisor->env);
+    job->ended = change.ended;
+    list_push_back(&supervisor->held, &job->link);
+    supervisor->held_count++;
+    if (job->ended) return;
+    job->run.session = job_session_new(supervisor->options.engine);
+    job->working = true;
+    data_spawn(supervisor->options.data, do_work, job);
+}
+
+static void renew(struct supervisor *supervisor, struct held_job *job)
+{
+    struct task_change change = {.job = job, .has_log_entry = job->run.has_log_entry, .log_entry = job->run.log_entry};
+    job->run.has_log_entry = false;
+    if (job->finished) (void)job_cancel(&supervisor->store, job->run.task.job);
+    enum status st = job_transact(&supervisor->store, renew_body, &change);
+    job->renewed_ns = env_now_ns(supervisor->env);
+    job->ended = job->ended || (st == ST_OK && change.ended);
+    if (st != ST_OK) job->run.has_log_entry = job->run.has_log_entry || change.has_log_entry;
+    if (st == ST_STALE || job->ended) stop_work(job);
+}
+
+static void tend_jobs(struct supervisor *supervisor)
+{
+    bool stopping = data_stopping(supervisor->options.data);
+    for (struct link *link = list_first(&supervisor->held), *next; link != NULL; link = next) {
+        struct held_job *job = CONTAINER_OF(link, struct held_job, link);
+        next = list_next(&supervisor->held, link);
+        if (stopping) stop_work(job);
+        else if (env_now_ns(supervisor->env) - job->renewed_ns >= RENEW_NS) renew(supervisor, job);
+        if (job->working || !(job->ended || atomic_load(&job->run.stop))) continue;
+        if (job->ended) (void)remove_task(&supervisor->store, job->run.task.job);
+        link_remove(link);
+        supervisor->held_count--;
+        mem_free(job);
+    }
+}
+
+static bool holds(const struct supervisor *supervisor, uint64_t job)
+{
+    for (struct link *link = list_first(&supervisor->held); link != NULL; link = list_next(&supervisor->held, link))
+        if (CONTAINER_OF(link, struct held_job, link)->run.task.job == job) return true;
+    return false;
+}
+
+static enum status consider_task(struct job_store *s, void *ctx, const struct data_row *row)
+{
+    struct supervisor *supervisor = ctx;
+    struct standing_task task;
+    if (!standing_task_decode(row->value, &task)) return job_row_corrupt(s);
+    uint64_t now_ms = env_wall_ms(supervisor->env);
+    supervisor->some_failing = supervisor->some_failing || task.failing || now_ms > task.ready_ms + 2ull * LEASE_MS;
+    if (now_ms >= task.ready_ms + LOAD_WAIT_MS * MIN(supervisor->held_count, (size_t)LOAD_STEPS_MAX) &&
+        (!task.needs_programs || supervisor->options.runs_programs) && !holds(supervisor, task.job))
+        buf_put(&supervisor->claimable, &task, sizeof task);
+    return ST_OK;
+}
+
+/* Takes one task at a time, so that the others get their turn. Returns true if there are more. */
+static bool look_for_tasks(struct supervisor *supervisor)
+{
+    buf_clear(&supervisor->claimable);
+    supervisor->some_failing = false;
+    if (job_row_scan(&supervisor->store, job_key_of_kind(JOB_ROW_STANDING), consider_task, supervisor) != ST_OK)
+        return false;
+    *supervisor->options.out_failing = supervisor->some_failing || supervisor->some_failed;
+    size_t count = supervisor->claimable.n / sizeof(struct standing_task);
+    if (count == 0) return false;
+    claim(supervisor,
+          (const struct standing_task *)(void *)supervisor->claimable.p + env_random_u64(supervisor->env) % count);
+    return count > 1;
+}
+
+static void look_for_failed_jobs(struct supervisor *supervisor)
+{
+    struct job_store *s = &supervisor->store;
+    const uint8_t bounds[] = {JOB_ROW_JOB, JOB_ROW_JOB + 1};
+    const struct data_row *rows = NULL;
+    struct job job;
+    size_t count = 0;
+    if (env_now_ns(supervisor->env) - supervisor->failed_checked_ns < FAILED_POLL_NS) return;
+    supervisor->failed_checked_ns = env_now_ns(supervisor->env);
+    struct data_cursor *cursor = data_scan(s->client.session, s->table,
+                                           (struct data_range){bytes_of(bounds, 1), bytes_of(bounds + 1, 1)},
+                                           DATA_LATEST | DATA_REVERSE, RECENT_JOBS);
+    if (data_next(cursor, &rows, &count, &s->client.err) == ST_OK) supervisor->some_failed = false;
+    for (size_t i = 0; i < count; i++)
+        if (job_decode(rows[i].value, &job) && job.state == JOB_FAILED &&
+            job.ended_ms + FAILURE_ALERT_MS > env_wall_ms(supervisor->env))
+            supervisor->some_failed = true;
+    data_cursor_close(cursor);
+}
+
+static void supervise(void *ctx)
+{
+    struct supervisor *supervisor = ctx;
+    struct data *data = supervisor->options.data;
+    struct job_store *s = &supervisor->store;
+    job_store_open(s, supervisor->options.files);
+    while (!data_stopping(data) || supervisor->held_count != 0) {
+        bool has_table = data_internal_table_find(data, JOB_TABLE, &s->table) == ST_OK;
+        tend_jobs(supervisor);
+        if (has_table) look_for_failed_jobs(supervisor);
+        bool has_more = has_table && look_for_tasks(supervisor);
+        uint64_t pause_ns = has_more ? POLL_NS / 10 : POLL_NS;
+        if (data_sleep(s->client.session, pause_ns, &s->client.err) != ST_OK && supervisor->held_count != 0)
+            fiber_sleep(NS_PER_MS);
+    }
+    job_store_close(s);
+    buf_deinit(&supervisor->claimable);
+    mem_free(supervisor);
+}
+
+void standing_supervisor_start(struct standing_options options)
+{
+    struct supervisor *supervisor = mem_zalloc(sizeof *supervisor);
+    supervisor->options = options;
+    supervisor->env = env_loop_env(data_loop(options.data));
+    list_init(&supervisor->held);
+    data_spawn(options.data, supervise, supervisor);
+}

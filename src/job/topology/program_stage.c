@@ -1,0 +1,288 @@
+/* program_stage.c - a stage whose instances are long-running programs that answer each line with a line.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A batch is worked off in rounds. Each round sends every instance the records that it has yet to answer. If an instance
+ * crashes, hangs or writes nonsense, the first record without a good answer is blamed, and the instance is started anew. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/pairs.h"
+#include "env/program.h"
+#include "job/topology/topology_internal.h"
+#include "query/value/jsonb.h"
+
+#define RETRY_PAUSE_NS (20 * NS_PER_MS) /* times the number of a record's failures */
+
+enum { ROUND_OUTPUT_BYTES = 64 << 20, FILE_BYTES = 1 << 30 };
+
+struct waiting_record {
+    struct bytes record;
+    uint64_t failures;
+};
+
+struct instance {
+    struct program program;
+    struct buf environment;
+    struct sandbox *box;
+    struct coprocess *process; /* NULL: it is to be started */
+    bool restarts;             /* the process is to be ended first */
+    struct buf error_output;   /* its end */
+    struct buf waiting;        /* struct waiting_record */
+    struct buf input;
+};
+
+struct program_stage {
+    struct topology *topology;
+    size_t index;
+    const struct stage_spec *spec;
+    struct instance *instances;
+    struct exchange *exchanges; /* for each instance */
+    uint64_t dealt;             /* records, for the shuffle grouping */
+    bool has_answered;
+    enum status status; /* of the worker's last call */
+    struct error failure;
+};
+
+/* ---- on the worker ---- */
+
+static void keep_error_output(void *ctx, struct bytes piece)
+{
+    struct buf *kept = &((struct instance *)ctx)->error_output;
+    for (size_t i = piece.n - MIN(piece.n, (size_t)JOB_STDERR_BYTES); i < piece.n; i++)
+        buf_put_u8(kept, piece.p[i] != 0 ? piece.p[i] : ' ');
+    if (kept->n > JOB_STDERR_BYTES) buf_consume(kept, kept->n - JOB_STDERR_BYTES);
+}
+
+static enum status start_instance(struct program_stage *stage, struct instance *instance)
+{
+    enum status st = ST_OK;
+    if (instance->box == NULL) {
+        st = sandbox_open(stage->topology->run->options->dir, &instance->box, &stage->failure);
+        for (struct reader files = reader_of(stage->topology->files); st == ST_OK && reader_left(&files) != 0;) {
+            char name[256];
+            struct bytes stored = reader_lp(&files);
+            snprintf(name, sizeof name, "%.*s", (int)stored.n, (const char *)stored.p);
+            st = sandbox_add_file(instance->box, name, reader_lp(&files), &stage->failure);
+        }
+    }
+    buf_clear(&instance->error_output);
+    return st == ST_OK ? coprocess_start(instance->box, &instance->program, &instance->process, &stage->failure) : st;
+}
+
+static void run_round(void *ctx)
+{
+    struct program_stage *stage = ctx;
+    stage->status = ST_OK;
+    for (size_t i = 0; i < stage->spec->parallelism && stage->status == ST_OK; i++) {
+        struct instance *instance = &stage->instances[i];
+        if (instance->restarts) {
+            coprocess_end(instance->process);
+            instance->process = NULL;
+            instance->restarts = false;
+        }
+        if (instance->process == NULL) stage->status = start_instance(stage, instance);
+        stage->exchanges[i].process = instance->process;
+    }
+    if (stage->status == ST_OK) coprocess_exchange(stage->exchanges, stage->spec->parallelism, ROUND_OUTPUT_BYTES);
+}
+
+/* A program that works ends well when its input is empty. */
+static void run_without_input(void *ctx)
+{
+    struct program_stage *stage = ctx;
+    struct instance *instance = &stage->instances[0];
+    struct program program = instance->program;
+    program.output_bytes = ROUND_OUTPUT_BYTES;
+    buf_clear(&instance->error_output);
+    stage->status = sandbox_run(instance->box, &program, &stage->failure);
+}
+
+static void end_instances(void *ctx)
+{
+    struct program_stage *stage = ctx;
+    for (size_t i = 0; i < stage->spec->parallelism; i++) {
+        coprocess_end(stage->instances[i].process);
+        sandbox_close(stage->instances[i].box);
+    }
+}
+
+/* ---- in the fiber ---- */
+
+static struct program_stage *stage_new(struct topology *topology, size_t index)
+{
+    struct program_stage *stage = ARENA_NEW(&topology->arena, struct program_stage);
+    const struct stage_spec *spec = &topology->spec.stages[index];
+    *stage = (struct program_stage){topology, index, spec,
+                                    ARENA_ARRAY(&topology->arena, struct instance, spec->parallelism),
+                                    ARENA_ARRAY(&topology->arena, struct exchange, spec->parallelism)};
+    for (size_t i = 0; i < spec->parallelism; i++) {
+        struct instance *instance = &stage->instances[i];
+        buf_printf(&instance->environment, "CAIRN_STAGE%c%s%cCAIRN_INSTANCE%c%zu%cCAIRN_INSTANCES%c%" PRIu64 "%c", 0,
+                   spec->name, 0, 0, i, 0, 0, spec->parallelism, 0);
+        instance->program = (struct program){.command = spec->program,
+                                             .environment = buf_view(&instance->environment),
+                                             .memory_bytes = spec->memory_bytes,
+                                             .output_bytes = FILE_BYTES,
+                                             .time_ms = spec->timeout_ms,
+                                             .stop = &topology->run->stop,
+                                             .on_stderr = keep_error_output,
+                                             .ctx = instance};
+    }
+    if (topology->worker == NULL)
+        topology->worker = env_worker_new(env_loop_env(data_loop(topology->run->options->data)), "topology", 1);
+    return stage;
+}
+
+void program_stage_end(struct topology *topology, size_t index)
+{
+    struct program_stage *stage = topology->programs[index];
+    if (stage == NULL) return;
+    fiber_offload(topology->worker, end_instances, stage);
+    for (size_t i = 0; i < stage->spec->parallelism; i++) {
+        buf_deinit(&stage->instances[i].environment);
+        buf_deinit(&stage->instances[i].error_output);
+        buf_deinit(&stage->instances[i].waiting);
+        buf_deinit(&stage->instances[i].input);
+        buf_deinit(&stage->exchanges[i].output);
+    }
+}
+
+static void deal_record(struct program_stage *stage, struct bytes record)
+{
+    const struct stage_spec *spec = stage->spec;
+    uint64_t choice = spec->grouping == GROUP_SHUFFLE ? stage->dealt++ : 0;
+    for (size_t f = 0; f < spec->field_count; f++) {
+        struct bytes member;
+        bool found = jsonb_find(record, spec->fields[f], &member);
+        choice = value_hash(TYPE_JSONB, found ? value_bytes(member) : value_null(), choice);
+    }
+    for (size_t i = 0; i < spec->parallelism; i++)
+        if (spec->grouping == GROUP_BROADCAST || i == choice % spec->parallelism)
+            buf_put(&stage->instances[i].waiting, &(struct waiting_record){record}, sizeof(struct waiting_record));
+}
+
+static struct waiting_record *waiting_of(const struct instance *instance, size_t *out_count)
+{
+    *out_count = instance->waiting.n / sizeof(struct waiting_record);
+    return (struct waiting_record *)(void *)instance->waiting.p;
+}
+
+static bool prepare_exchange(struct instance *instance, struct exchange *exchange, struct sql_context *context)
+{
+    const struct waiting_record *waiting = waiting_of(instance, &exchange->lines);
+    buf_clear(&instance->input);
+    for (size_t i = 0; i < exchange->lines; i++) {
+        if (!jsonb_format(context, waiting[i].record, &instance->input)) return false;
+        buf_put_u8(&instance->input, '\n');
+    }
+    exchange->input = buf_view(&instance->input);
+    return true;
+}
+
+static bool fail_stage(struct program_stage *stage, const struct instance *instance, const char *what, const char *why)
+{
+    struct sql_error *err = stage->topology->err;
+    sql_error_set(err, "38000", "%s %s", what, why);
+    sql_error_hint(err, "%.*s", (int)MIN(instance->error_output.n, (size_t)250),
+                   (const char *)instance->error_output.p + instance->error_output.n -
+                       MIN(instance->error_output.n, (size_t)250));
+    return topology_blame(stage->spec, err);
+}
+
+enum answer { ANSWER_RECORDS, ANSWER_ERROR, ANSWER_NONSENSE };
+
+static enum answer read_answer(struct bytes line, struct sql_context *context, struct records *out,
+                               const char **out_why)
+{
+    struct value parsed;
+    struct bytes error;
+    *out_why = "the program wrote a line that is neither a JSON list of objects nor {\"error\": TEXT}";
+    if (!value_from_text(context, TYPE_JSONB, -1, line, &parsed)) return ANSWER_NONSENSE;
+    struct bytes node = value_view(parsed);
+    if (jsonb_kind(node) == JSON_KIND_OBJECT && jsonb_find(node, BYTES_LIT("error"), &error) &&
+        jsonb_kind(error) == JSON_KIND_STRING) {
+        *out_why = arena_string(context->arena, jsonb_string(error));
+        return ANSWER_ERROR;
+    }
+    if (jsonb_kind(node) != JSON_KIND_ARRAY) return ANSWER_NONSENSE;
+    for (size_t i = 0; i < jsonb_count(node); i++)
+        if (jsonb_kind(jsonb_at(node, i)) != JSON_KIND_OBJECT) return ANSWER_NONSENSE;
+    for (size_t i = 0; i < jsonb_count(node); i++) records_add(out, context->arena, jsonb_at(node, i));
+    return ANSWER_RECORDS;
+}
+
+/* A program that can't even start must not turn all records into dead letters. */
+static bool give_up(struct program_stage *stage, const struct instance *instance, struct bytes record, const char *why,
+                    struct arena *arena)
+{
+    const char *error_output = arena_string(arena, buf_view(&instance->error_output));
+    if (!stage->has_answered) {
+        fiber_offload(stage->topology->worker, run_without_input, stage);
+        if (stage->status != ST_OK)
+            return fail_stage(stage, &stage->instances[0], "even without input, the program", stage->failure.text);
+    }
+    return topology_give_up(stage->topology, stage->index, record, why, error_output);
+}
+
+/* Leaves the records that are to be sent again in instance->waiting. */
+static bool take_answers(struct program_stage *stage, size_t number, struct sql_context *context, struct records *out,
+                         uint64_t *most_failures)
+{
+    struct instance *instance = &stage->instances[number];
+    const struct exchange *exchange = &stage->exchanges[number];
+    struct reader output = reader_of(buf_view(&exchange->output));
+    size_t count, kept = 0;
+    struct waiting_record *waiting = waiting_of(instance, &count);
+    if (exchange->status != ST_OK && exchange->status != ST_INVALID)
+        return fail_stage(stage, instance, "the program", exchange->err.text);
+    for (size_t i = 0; i < count; i++) {
+        const uint8_t *end = reader_left(&output) != 0 ? memchr(output.p, '\n', reader_left(&output)) : NULL;
+        const char *why = NULL;
+        if (!instance->restarts) {
+            enum answer answer = ANSWER_NONSENSE;
+            if (end != NULL)
+                answer = read_answer(reader_bytes(&output, (size_t)(end + 1 - output.p)), context, out, &why);
+            else why = arena_printf(context->arena, "the program %s", exchange->err.text);
+            instance->restarts = answer == ANSWER_NONSENSE;
+            stage->has_answered = stage->has_answered || answer != ANSWER_NONSENSE;
+            if (answer == ANSWER_RECORDS) continue;
+            waiting[i].failures++;
+        }
+        if (waiting[i].failures < stage->spec->attempts) {
+            *most_failures = MAX(*most_failures, waiting[i].failures);
+            waiting[kept++] = waiting[i];
+        } else if (!give_up(stage, instance, waiting[i].record, why, context->arena)) {
+            return false;
+        }
+    }
+    instance->waiting.n = kept * sizeof *waiting;
+    if (!instance->restarts && reader_left(&output) != 0)
+        return fail_stage(stage, instance, "the program", "wrote more lines than it was given records");
+    instance->restarts = instance->restarts || exchange->status != ST_OK;
+    return sql_session_poll(stage->topology->session, context->error);
+}
+
+bool program_stage_run(struct topology *topology, size_t index, struct records input, struct arena *arena,
+                       struct records *out)
+{
+    if (topology->programs[index] == NULL) topology->programs[index] = stage_new(topology, index);
+    struct program_stage *stage = topology->programs[index];
+    struct sql_context context = job_session_context(topology->session, arena, topology->err);
+    for (size_t i = 0; i < input.count; i++) deal_record(stage, input.items[i]);
+    for (bool some_wait = true; some_wait;) {
+        uint64_t most_failures = 0;
+        for (size_t i = 0; i < stage->spec->parallelism; i++)
+            if (!prepare_exchange(&stage->instances[i], &stage->exchanges[i], &context)) return false;
+        fiber_offload(topology->worker, run_round, stage);
+        if (stage->status != ST_OK) return fail_stage(stage, &stage->instances[0], "the node", stage->failure.text);
+        some_wait = false;
+        for (size_t i = 0; i < stage->spec->parallelism; i++) {
+            if (!take_answers(stage, i, &context, out, &most_failures)) return false;
+            some_wait = some_wait || stage->instances[i].waiting.n != 0;
+        }
+        if (most_failures != 0) fiber_sleep(most_failures * RETRY_PAUSE_NS);
+    }
+    return true;
+}

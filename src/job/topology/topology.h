@@ -1,0 +1,23 @@
+/* topology.h - starts a topology: a graph of stages through which the records of streams and tables flow.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Errors:    ST_INVALID for the description, or a table or statement that it names; ST_DENIED: it has programs, and this
+ *            node runs none.
+ * Threading: a fiber of the engine's shard. */
+#ifndef CAIRN_JOB_TOPOLOGY_TOPOLOGY_H
+#define CAIRN_JOB_TOPOLOGY_TOPOLOGY_H
+
+#include "job/store.h"
+
+struct sql_engine;
+
+struct topology_submission {
+    struct bytes description; /* JSON */
+    struct bytes files;       /* the value of JOB_ROW_FILES */
+    struct sql_engine *engine;
+    bool may_run_programs;
+};
+
+enum status topology_submit(struct job_store *s, const struct topology_submission *submission, uint64_t *out_id);
+
+#endif

@@ -1,0 +1,48 @@
+/* topology_internal.h - a topology that runs on this node.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Errors: false, with the error in topology->err. It ends the epoch, whose records are then read again. */
+#ifndef CAIRN_JOB_TOPOLOGY_TOPOLOGY_INTERNAL_H
+#define CAIRN_JOB_TOPOLOGY_TOPOLOGY_INTERNAL_H
+
+#include "job/standing/standing.h"
+#include "job/topology/spec.h"
+#include "query/continuous/checkpoint.h"
+
+enum { BATCH_RECORDS = 1024, SPACE_DESCRIPTION = SPACE_CHECKPOINT + 0x100 };
+
+struct program_stage;
+
+struct topology {
+    struct standing_run *run;
+    struct sql_session *session;
+    struct sql_error *err;
+    struct arena arena;
+    struct topology_spec spec;
+    struct bytes files;
+    struct job_key prefix;
+    struct state state;
+    struct env_worker *worker; /* NULL until a program runs */
+    struct program_stage *programs[TOPOLOGY_STAGES_MAX];
+
+    /* Of the epoch. For each stage the checkpoint has a position, and after all those its records and dead letters. */
+    struct checkpoint checkpoint;
+    bool has_backlog;
+};
+
+/* ---- topology.c ---- */
+
+bool topology_prepare_statements(struct sql_session *session, const struct topology_spec *spec, struct sql_error *err);
+/* Appends a record that can't be processed to the dead letters. */
+bool topology_give_up(struct topology *topology, size_t stage, struct bytes record, const char *why,
+                      const char *error_output);
+bool topology_blame(const struct stage_spec *stage, struct sql_error *err); /* names it in the error; returns false */
+
+/* ---- program_stage.c ---- */
+
+/* Returns when each record has been answered or given up. The answers are added to `out`, in the arena. */
+bool program_stage_run(struct topology *topology, size_t stage, struct records input, struct arena *arena,
+                       struct records *out);
+void program_stage_end(struct topology *topology, size_t stage);
+
+#endif

@@ -1,0 +1,66 @@
+/* checkpoint.c - reads and writes a checkpoint.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The row is a format byte, the numbers of struct checkpoint as varints, and then two varints for each position. */
+#include "query/continuous/checkpoint.h"
+
+#include "query/session/session_internal.h"
+
+enum { FORMAT = 1 };
+
+static bool decode(struct bytes stored, struct arena *arena, struct checkpoint *out)
+{
+    struct reader in = reader_of(stored);
+    if (reader_u8(&in) != FORMAT) return false;
+    out->number = reader_varint(&in);
+    out->fingerprint = reader_varint(&in);
+    out->written_ms = reader_varint(&in);
+    out->complete_ms = reader_varint(&in);
+    out->input_rows = reader_varint(&in);
+    out->late_rows = reader_varint(&in);
+    out->skipped_rows = reader_varint(&in);
+    out->has_watermark = reader_varint(&in) != 0;
+    out->watermark_us = (int64_t)reader_varint(&in);
+    while (reader_left(&in) != 0) {
+        out->positions = arena_grow(arena, out->positions, out->position_count, sizeof *out->positions);
+        struct position *position = &out->positions[out->position_count++];
+        position->major = reader_varint(&in);
+        position->minor = reader_varint(&in);
+    }
+    return !in.failed;
+}
+
+bool checkpoint_read(const struct state *state, enum data_lock lock, struct arena *arena, struct checkpoint *out)
+{
+    struct sql_session *session = state->session;
+    struct buf key = {0};
+    struct data_value stored;
+    state_key_begin(state, SPACE_CHECKPOINT, &key);
+    struct bytes name = buf_view(&key);
+    enum status st = data_get(session->data, state->table, &name, 1, lock, lock != DATA_NO_LOCK ? DATA_LATEST : 0,
+                              &stored, &session->data_error);
+    buf_deinit(&key);
+    *out = (struct checkpoint){0};
+    return session_data_ok(session, st, state->err) &&
+           (!stored.found || decode(stored.value, arena, out) || state_corrupt(state));
+}
+
+bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint)
+{
+    const uint64_t numbers[] = {
+        checkpoint->number,       checkpoint->fingerprint,   checkpoint->written_ms,
+        checkpoint->complete_ms,  checkpoint->input_rows,    checkpoint->late_rows,
+        checkpoint->skipped_rows, checkpoint->has_watermark, (uint64_t)checkpoint->watermark_us};
+    struct buf key = {0}, value = {0};
+    state_key_begin(state, SPACE_CHECKPOINT, &key);
+    buf_put_u8(&value, FORMAT);
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&value, numbers[i]);
+    for (size_t i = 0; i < checkpoint->position_count; i++) {
+        buf_put_varint(&value, checkpoint->positions[i].major);
+        buf_put_varint(&value, checkpoint->positions[i].minor);
+    }
+    bool ok = state_put(state, buf_view(&key), buf_view(&value));
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return ok;
+}

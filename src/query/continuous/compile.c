@@ -1,0 +1,466 @@
+/* compile.c - from the bound query of a view to the operators that maintain it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The planner is not used: its choices follow statistics, and the stored state needs the same operators for ever. Tables are
+ * joined in the order in which they are written. Conditions move down as far as they can, and unused columns are left out.
+ * The fingerprint covers every choice, so that state is never read by operators that did not write it. */
+#include "base/hash.h"
+#include "query/continuous/dataflow_internal.h"
+#include "query/continuous/stream_rows.h"
+#include "query/func/time_windows.h"
+#include "query/plan/planner.h"
+#include "query/sql/bind.h"
+
+struct compiler {
+    struct dataflow *flow;
+    struct builder *builder;
+    struct arena *arena;
+    bool has_window;
+    int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
+    int ordinal_count;
+};
+
+/* What the operator above asks of a subtree. */
+struct demand {
+    struct column_set columns;
+    struct expr_list conditions; /* that its rows must satisfy */
+    /* For a function in FROM: the plan to its left, whose rows it takes in place of its own single one. */
+    const struct plan *lateral;
+};
+
+static struct flow_operator *compile(struct compiler *c, const struct plan *plan, struct demand demand);
+
+static void *refuse(struct compiler *c, const char *what, const char *hint)
+{
+    if (c->builder->failed) return NULL;
+    c->builder->failed = true;
+    sql_error_set(c->builder->error, "0A000", "a continuous view can't have %s", what);
+    if (hint != NULL) sql_error_hint(c->builder->error, "%s", hint);
+    return NULL;
+}
+
+/* ---- the fingerprint ---- */
+
+static void note_number(struct compiler *c, uint64_t number)
+{
+    c->flow->fingerprint = hash_u64(c->flow->fingerprint ^ number);
+}
+
+static void note_bytes(struct compiler *c, struct bytes bytes) { note_number(c, hash64(bytes, 0)); }
+
+static void note_columns(struct compiler *c, const int *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (c->ordinals[ids[i]] == 0) c->ordinals[ids[i]] = ++c->ordinal_count;
+        note_number(c, (uint64_t)c->ordinals[ids[i]] << 32 | flow_type(c->flow, ids[i]));
+    }
+}
+
+/* ---- expressions ---- */
+
+/* A row must give the same result when it goes as when it came. The time zone is fixed, so it may matter. */
+static bool check_function(struct compiler *c, const struct function *function)
+{
+    size_t parameters = function_parameter_count(function);
+    bool reads_clock = parameters == 0 || (parameters == 1 && strcmp(function->name, "age") == 0);
+    note_bytes(c, bytes_str(function->name));
+    if ((function->flags & (FUNCTION_VOLATILE | FUNCTION_SESSION)) == 0 &&
+        !((function->flags & FUNCTION_STABLE) != 0 && reads_clock))
+        return true;
+    refuse(c, arena_printf(c->arena, "a call of %s(), whose result changes by itself", function->name),
+           "Call it in the query that reads the view.");
+    return false;
+}
+
+static bool check_expr(struct compiler *c, const struct expr *expr)
+{
+    if (!builder_step(c->builder)) return false;
+    if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery outside FROM", "Write it as a join.");
+    if (c->builder->failed || (expr->function != NULL && !check_function(c, expr->function))) return false;
+    note_number(c, (uint64_t)expr->kind << 32 | expr->type);
+    if (expr->kind == EXPR_CONSTANT) note_number(c, value_hash(expr->type, expr->value, 0));
+    if (expr->kind == EXPR_COLUMN) note_columns(c, &expr->number, 1);
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (!check_expr(c, expr->args[i])) return false;
+    return true;
+}
+
+/* After an error the result is not to be used; the caller looks at builder->failed. */
+static struct flow_expr *compile_exprs(struct compiler *c, struct expr *const *exprs, size_t count)
+{
+    struct flow_expr *compiled = ARENA_ARRAY(c->arena, struct flow_expr, count);
+    for (size_t i = 0; i < count && check_expr(c, exprs[i]); i++) {
+        compiled[i].columns = exprs[i]->columns;
+        compiled[i].expr = plan_finish_expr(c->builder, exprs[i]);
+        if (!c->builder->failed) compiled[i].sites = ARENA_ARRAY(c->arena, void *, compiled[i].expr->size);
+    }
+    return compiled;
+}
+
+static struct column_set with_columns_of(struct compiler *c, struct column_set columns, struct expr_list exprs)
+{
+    for (size_t i = 0; i < exprs.count; i++) columns = column_set_union(c->arena, columns, exprs.items[i]->columns);
+    return columns;
+}
+
+static struct column_set only_those_in(struct compiler *c, struct column_set columns, struct column_set allowed)
+{
+    return column_set_minus(c->arena, columns, column_set_minus(c->arena, columns, allowed));
+}
+
+static struct column_list list_of(struct compiler *c, struct column_set columns)
+{
+    struct column_list list = {0};
+    column_list_add_all(c->arena, &list, columns.ids, columns.count);
+    note_columns(c, list.ids, list.count);
+    return list;
+}
+
+/* Adds what the call reads to `columns`. */
+static struct flow_call compile_call(struct compiler *c, const struct plan_call *call, struct column_set *columns)
+{
+    struct flow_call compiled = {.resolved = call->resolved,
+                                 .args = compile_exprs(c, call->args.items, call->argument_count),
+                                 .argument_count = call->argument_count,
+                                 .result_count = call->result_count,
+                                 .distinct = call->distinct};
+    check_function(c, call->resolved.function);
+    note_number(c, call->distinct);
+    *columns = with_columns_of(c, *columns, call->args);
+    if (call->filter == NULL) return compiled;
+    compiled.filter = compile_exprs(c, &call->filter, 1);
+    *columns = column_set_union(c->arena, *columns, call->filter->columns);
+    return compiled;
+}
+
+/* Takes the conditions that read only these columns off the list. */
+static struct expr_list take_conditions(struct compiler *c, struct expr_list *conditions, struct column_set columns)
+{
+    struct expr_list taken = {0}, left = {0};
+    for (size_t i = 0; i < conditions->count; i++)
+        expr_list_add(c->builder, column_set_within(conditions->items[i]->columns, columns) ? &taken : &left,
+                      conditions->items[i]);
+    *conditions = left;
+    return taken;
+}
+
+/* Applies the conditions that are left. */
+static struct flow_operator *satisfy(struct compiler *c, struct flow_operator *op, struct demand demand)
+{
+    if (op == NULL || c->builder->failed) return NULL;
+    if (demand.conditions.count == 0) return op;
+    struct expr *all = expr_combine(c->builder, EXPR_AND, demand.conditions);
+    struct flow_expr *condition = compile_exprs(c, &all, 1);
+    return c->builder->failed ? NULL : flow_filter(op, *condition, demand.columns);
+}
+
+static struct column_set columns_for(struct compiler *c, struct demand demand)
+{
+    return with_columns_of(c, demand.columns, demand.conditions);
+}
+
+/* ---- leaves ---- */
+
+static struct flow_operator *compile_scan(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    const struct relation *table = plan->scan->relation;
+    struct column_set wanted = columns_for(c, demand);
+    struct column_list positions = {0};
+    if (table->kind != OBJECT_TABLE || table->unpopulated)
+        return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
+    if (table->placement.kind != PLACED_IN_DATABASE)
+        return refuse(
+            c, arena_printf(c->arena, "\"%s\" as a source: it has partitioning or replicas of its own", table->name),
+            NULL);
+    note_number(c, table->oid);
+    for (size_t i = 0; i < wanted.count; i++) {
+        column_list_add(c->arena, &positions, column_list_find(plan->produces, wanted.ids[i]));
+        note_number(c, (uint64_t)table->columns[positions.ids[i]].number);
+    }
+    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions), demand);
+}
+
+static struct flow_operator *compile_source(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    if (plan->source->class != &stream_source)
+        return refuse(c, "files as a source", "Load them into a table, and let the view read that.");
+    note_bytes(c, plan->source->description);
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    struct flow_operator *stream = flow_stream(c->flow, plan->source->description, plan->produces);
+    if (stream == NULL) c->builder->failed = true;
+    return satisfy(c, stream, demand);
+}
+
+static struct flow_operator *compile_values(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    if (demand.lateral != NULL) return compile(c, demand.lateral, (struct demand){demand.columns, demand.conditions});
+    struct flow_expr *exprs = compile_exprs(c, plan->exprs.items, plan->exprs.count);
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    return satisfy(c, flow_values(c->flow, plan->produces, exprs, plan->row_count), demand);
+}
+
+/* ---- operators of one input ---- */
+
+static struct column_set columns_below(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set columns = plan->inputs[0]->outputs;
+    return demand.lateral != NULL ? column_set_union(c->arena, columns, demand.lateral->outputs) : columns;
+}
+
+static struct flow_operator *compile_map(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set below = columns_below(c, plan, demand);
+    struct expr_list pushed = take_conditions(c, &demand.conditions, below), exprs = {0};
+    struct column_set wanted = columns_for(c, demand);
+    struct column_list produced = {0};
+    for (size_t i = 0; i < plan->produces.count; i++) {
+        if (!column_set_has(wanted, plan->produces.ids[i])) continue;
+        column_list_add(c->arena, &produced, plan->produces.ids[i]);
+        expr_list_add(c->builder, &exprs, plan->exprs.items[i]);
+    }
+    wanted = only_those_in(c, with_columns_of(c, wanted, exprs), below);
+    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){wanted, pushed, demand.lateral});
+    if (input == NULL || exprs.count == 0) return satisfy(c, input, demand);
+    note_columns(c, produced.ids, produced.count);
+    return satisfy(c, flow_map(input, compile_exprs(c, exprs.items, exprs.count), produced), demand);
+}
+
+/* The columns of tables and streams among these, without the keys of rows: all that is kept of a late row. */
+static struct column_set source_columns(struct compiler *c, struct column_set columns)
+{
+    struct column_list kept = {0};
+    for (size_t i = 0; i < columns.count; i++) {
+        const struct column_info *info = &c->builder->columns[columns.ids[i]];
+        bool is_row_key = info->relation == NULL && info->type == TYPE_BYTEA && info->name != NULL &&
+                          strcmp(info->name, "key") == 0;
+        if (info->table != NULL && !is_row_key) column_list_add(c->arena, &kept, columns.ids[i]);
+    }
+    return column_set_of(c->arena, kept);
+}
+
+static struct flow_operator *add_watermark(struct compiler *c, struct flow_operator *expand, const struct plan *plan,
+                                           const struct flow_call *call)
+{
+    struct watermark model = {.closed_us = INT64_MIN,
+                              .start_column = plan->produces.ids[TIME_WINDOW_START],
+                              .end_column = plan->produces.ids[TIME_WINDOW_END]};
+    const struct expr *size = call->args[1].expr;
+    c->builder->columns[model.start_column].name = call->resolved.function->columns[TIME_WINDOW_START].name;
+    c->builder->columns[model.end_column].name = call->resolved.function->columns[TIME_WINDOW_END].name;
+    c->has_window = true;
+    if (size->kind == EXPR_CONSTANT && !size->value.null &&
+        !time_window_length(size->value, &model.size_us, c->builder->error))
+        c->builder->failed = true;
+    return flow_window(expand, call->args[0], model, expand->row_columns);
+}
+
+static struct flow_operator *compile_expand(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set below = columns_below(c, plan, demand), read = {0};
+    struct expr_list pushed = take_conditions(c, &demand.conditions, below);
+    struct column_set kept = only_those_in(c, columns_for(c, demand), below);
+    struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
+    bool has_watermark = false;
+    for (size_t i = 0; i < plan->call_count; i++) {
+        calls[i] = compile_call(c, &plan->calls[i], &read);
+        has_watermark = has_watermark || (function_is_time_window(calls[i].resolved.function) &&
+                                          c->flow->view->continuous.watermark_us >= 0);
+    }
+    if (has_watermark && plan->call_count != 1) return refuse(c, "tumble or hop beside another function", NULL);
+    if (has_watermark)
+        kept = column_set_union(c->arena, column_set_union(c->arena, kept, read), source_columns(c, below));
+    struct flow_operator *op = compile(c, plan->inputs[0],
+                                       (struct demand){column_set_union(c->arena, kept, read), pushed, demand.lateral});
+    if (op == NULL || c->builder->failed) return NULL;
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    op = flow_expand(op, calls, plan->call_count, plan->produces, kept);
+    return satisfy(c, has_watermark ? add_watermark(c, op, plan, calls) : op, demand);
+}
+
+/* The aggregates that take NULL are those that list their rows. */
+static bool check_aggregate(struct compiler *c, const struct plan_call *call)
+{
+    const struct function *function = call->resolved.function;
+    if (function->aggregate->combine != NULL && (function->flags & FUNCTION_TAKES_NULL) == 0) return true;
+    refuse(c, arena_printf(c->arena, "%s() here: it needs all its rows in order", function->name),
+           "Call it in the query that reads the view.");
+    return false;
+}
+
+/* Also for DISTINCT, which is a grouping without aggregates. */
+static struct flow_operator *compile_groups(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_list keys = {0}, results = {0};
+    struct column_set wanted = columns_for(c, demand);
+    if (plan->grouping_sets != NULL) return refuse(c, "GROUPING SETS, ROLLUP or CUBE", "Use UNION ALL.");
+    for (size_t k = 0; k < plan->keys.count; k++)
+        if (column_list_find(keys, plan->keys.items[k].column->number) < 0)
+            column_list_add(c->arena, &keys, plan->keys.items[k].column->number);
+    struct column_set read = column_set_of(c->arena, keys);
+    if (plan->kind == PLAN_UNIQUE && !column_set_within(wanted, read)) return refuse(c, "DISTINCT ON", NULL);
+    struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
+    for (size_t i = 0; i < plan->call_count; i++) {
+        int result = plan->produces.ids[plan->keys.count + i];
+        if (!column_set_has(wanted, result)) continue;
+        if (!check_aggregate(c, &plan->calls[i])) return NULL;
+        calls[results.count] = compile_call(c, &plan->calls[i], &read);
+        column_list_add(c->arena, &results, result);
+    }
+    note_columns(c, keys.ids, keys.count);
+    note_columns(c, results.ids, results.count);
+    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){read});
+    return input != NULL ? satisfy(c, flow_aggregate(input, keys, calls, results), demand) : NULL;
+}
+
+/* ---- operators of several inputs ---- */
+
+/* UNION ALL, or the use of a WITH query, which is computed anew for each use. */
+static struct flow_operator *compile_union(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    bool is_cte = plan->kind == PLAN_CTE_SCAN;
+    size_t count = is_cte ? 1 : plan->input_count, width = plan->produces.count;
+    struct flow_operator **inputs = ARENA_ARRAY(c->arena, struct flow_operator *, count);
+    struct column_list *renamed = ARENA_ARRAY(c->arena, struct column_list, count);
+    struct column_list produced = list_of(c, columns_for(c, demand));
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < produced.count; k++) {
+            size_t at = (size_t)column_list_find(plan->produces, produced.ids[k]);
+            column_list_add(c->arena, &renamed[i],
+                            is_cte ? plan->cte->results.ids[at] : plan->exprs.items[i * width + at]->number);
+        }
+        note_columns(c, renamed[i].ids, renamed[i].count);
+        inputs[i] = compile(c, is_cte ? plan->cte->plan : plan->inputs[i],
+                            (struct demand){column_set_of(c->arena, renamed[i])});
+        if (inputs[i] == NULL) return NULL;
+    }
+    return satisfy(c, flow_union(inputs, count, renamed, produced), demand);
+}
+
+/* Functions, and what is computed from them, without any table. */
+static bool is_function_item(const struct plan *plan)
+{
+    while (plan->kind == PLAN_MAP || plan->kind == PLAN_EXPAND || plan->kind == PLAN_FILTER) plan = plan->inputs[0];
+    return plan->kind == PLAN_VALUES && plan->row_count == 1 && plan->produces.count == 0;
+}
+
+/* Moves each `left = right` of the conditions to the keys. */
+static void take_keys(struct compiler *c, const struct plan *plan, struct expr_list *conditions,
+                      struct expr_list keys[2])
+{
+    struct expr_list rest = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        size_t left = 0;
+        while (left < 2 && expr_comparison(condition) == COMPARE_EQ &&
+               !(condition->args[0]->columns.count != 0 && condition->args[1]->columns.count != 0 &&
+                 column_set_within(condition->args[left]->columns, plan->inputs[0]->outputs) &&
+                 column_set_within(condition->args[1 - left]->columns, plan->inputs[1]->outputs)))
+            left++;
+        if (left == 2 || expr_comparison(condition) != COMPARE_EQ) {
+            expr_list_add(c->builder, &rest, condition);
+            continue;
+        }
+        expr_list_add(c->builder, &keys[0], condition->args[left]);
+        expr_list_add(c->builder, &keys[1], condition->args[1 - left]);
+    }
+    *conditions = rest;
+}
+
+static struct flow_operator *compile_equijoin(struct compiler *c, const struct plan *plan, struct demand demand,
+                                              struct expr_list on)
+{
+    struct join_side sides[2] = {{.preserved = plan->join != JOIN_INNER}, {.preserved = plan->join == JOIN_FULL}};
+    struct expr_list pushed[2] = {0}, keys[2] = {0};
+    for (size_t side = 0; side < 2; side++) {
+        struct column_set columns = plan->inputs[side]->outputs;
+        if (!sides[1 - side].preserved) pushed[side] = take_conditions(c, &demand.conditions, columns);
+        else if (!sides[side].preserved) pushed[side] = take_conditions(c, &on, columns);
+    }
+    take_keys(c, plan, plan->join == JOIN_INNER ? &demand.conditions : &on, keys);
+    if (keys[0].count == 0)
+        return refuse(c, "a join without an equality between its two sides",
+                      "Tables are joined in the order in which they are written.");
+    struct column_set wanted = with_columns_of(c, columns_for(c, demand), on);
+    note_number(c, plan->join);
+    for (size_t side = 0; side < 2; side++) {
+        struct column_set kept = only_those_in(c, wanted, plan->inputs[side]->outputs);
+        sides[side].columns = list_of(c, kept);
+        sides[side].keys = compile_exprs(c, keys[side].items, keys[side].count);
+        sides[side].input = compile(c, plan->inputs[side],
+                                    (struct demand){with_columns_of(c, kept, keys[side]), pushed[side]});
+        if (sides[side].input == NULL) return NULL;
+    }
+    struct expr *rest = on.count != 0 ? expr_combine(c->builder, EXPR_AND, on) : NULL;
+    return satisfy(c, flow_join(sides, keys[0].count, rest != NULL ? compile_exprs(c, &rest, 1) : NULL), demand);
+}
+
+static struct flow_operator *compile_join(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct expr_list on = {0};
+    if (plan->filter != NULL)
+        expr_split(c->builder, EXPR_AND, plan->filter, plan->join == JOIN_INNER ? &demand.conditions : &on);
+    if (plan->join == JOIN_INNER && is_function_item(plan->inputs[1])) {
+        demand.lateral = plan->inputs[0];
+        return compile(c, plan->inputs[1], demand);
+    }
+    if (plan->inputs[1]->outer.count != 0)
+        return refuse(c, "a LATERAL subquery, or an outer join with a function of its left side", NULL);
+    return compile_equijoin(c, plan, demand, on);
+}
+
+static struct flow_operator *compile(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    if (!builder_step(c->builder)) return NULL;
+    if (c->flow->operator_count > OPERATORS_MAX) return refuse(c, "so many operators", "Divide it into several views.");
+    note_number(c, 1);
+    demand.conditions.capacity = 0; /* the list is the caller's */
+    switch (plan->kind) {
+    case PLAN_SCAN: return compile_scan(c, plan, demand);
+    case PLAN_SOURCE: return compile_source(c, plan, demand);
+    case PLAN_VALUES: return compile_values(c, plan, demand);
+    case PLAN_FILTER:
+        expr_split(c->builder, EXPR_AND, plan->filter, &demand.conditions);
+        return compile(c, plan->inputs[0], demand);
+    case PLAN_MAP: return compile_map(c, plan, demand);
+    case PLAN_EXPAND: return compile_expand(c, plan, demand);
+    case PLAN_JOIN: return compile_join(c, plan, demand);
+    case PLAN_AGGREGATE:
+    case PLAN_UNIQUE: return compile_groups(c, plan, demand);
+    case PLAN_APPEND:
+    case PLAN_CTE_SCAN: return compile_union(c, plan, demand);
+    case PLAN_SORT: return refuse(c, "ORDER BY or DISTINCT ON", "Sort in the query that reads the view.");
+    case PLAN_LIMIT: return refuse(c, "LIMIT or OFFSET", "Use them in the query that reads the view.");
+    case PLAN_WINDOW: return refuse(c, "a window function (OVER)", "For windows of time, use tumble or hop.");
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT: return refuse(c, "INTERSECT or EXCEPT", "Write it as a join.");
+    case PLAN_RECURSE: return refuse(c, "a recursive query", NULL);
+    default: return refuse(c, "a query that changes or locks rows", NULL);
+    }
+}
+
+bool flow_compile(struct dataflow *flow)
+{
+    const struct relation *view = flow->view;
+    struct compiler c = {.flow = flow, .builder = &flow->builder, .arena = &flow->arena};
+    struct bound_statement statement = {0};
+    PgQuery__ParseResult *tree;
+    bool bound = sql_parse(bytes_str(view->view_sql), c.arena, &tree, flow->state.err) &&
+                 bind_statement(c.builder, tree->stmts[0]->stmt, &(struct query_options){.no_parameters = true},
+                                &statement);
+    flow->state.err->position = 0; /* it would be one in the stored text */
+    if (!bound) return false;
+    bool fits = statement.results.count >= view->column_count;
+    statement.results.count = view->column_count;
+    for (size_t i = 0; fits && i < view->column_count; i++)
+        fits = flow_type(flow, statement.results.ids[i]) == view->columns[i].type;
+    if (!fits) return sql_fail(flow->state.err, "42P16", "the query of \"%s\" now has other columns", view->name);
+    c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);
+    note_columns(&c, statement.results.ids, statement.results.count);
+    struct flow_operator *root = compile(&c, statement.plan,
+                                         (struct demand){column_set_of(c.arena, statement.results)});
+    flow->state.err->position = 0;
+    if (root == NULL || c.builder->failed) return false;
+    flow_output(root, statement.results);
+    return c.has_window || view->continuous.watermark_us < 0 ||
+           sql_fail(flow->state.err, "22023", "a watermark needs windows: call tumble or hop in the query");
+}

@@ -1,0 +1,169 @@
+/* dataflow_internal.h - the operators that turn changes of a view's sources into changes of the view.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a dataflow is a tree of operators. Sources push changes up to their parents, and the root writes the view.
+ * Ownership: a dataflow lives for one epoch. All that lasts is in the state, or in the operators' positions.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in flow->state.err. */
+#ifndef CAIRN_QUERY_CONTINUOUS_DATAFLOW_INTERNAL_H
+#define CAIRN_QUERY_CONTINUOUS_DATAFLOW_INTERNAL_H
+
+#include "query/catalog/schema.h"
+#include "query/continuous/checkpoint.h"
+#include "query/expr/eval.h"
+
+enum { DELTA_ROWS = 1024 };
+
+/* Rows that came (a positive weight: so many times) or went. There is at least one. */
+struct delta {
+    struct batch rows; /* columns by id; only the sender's outputs are set */
+    const int64_t *weights;
+};
+
+struct flow_expr {
+    const struct expr *expr;
+    struct column_set columns; /* that it reads */
+    void **sites;
+};
+
+/* A call of an aggregate or of a set-returning function. */
+struct flow_call {
+    struct resolved_call resolved;
+    struct flow_expr *args, *filter;
+    size_t argument_count, result_count;
+    bool distinct;
+};
+
+/* The watermark of a call of tumble or hop. */
+struct watermark {
+    int64_t closed_us; /* windows that end at or before this take no more rows */
+    int64_t size_us;   /* of each window; 0: it varies */
+    int start_column, end_column;
+};
+
+struct flow_operator;
+
+struct flow_class {
+    bool (*push)(struct flow_operator *op, size_t side, const struct delta *delta);
+    /* Once in an epoch, after its inputs: a source reads now, and others pass on what they have held back. May be NULL. */
+    bool (*finish)(struct flow_operator *op);
+    void (*deinit)(struct flow_operator *op); /* may be NULL */
+};
+
+struct flow_operator {
+    const struct flow_class *class;
+    struct dataflow *flow;
+    struct flow_operator *parent;
+    size_t side;     /* which input of its parent it is */
+    uint16_t number; /* its space in the state, and the index of its position */
+    struct arena scratch;
+
+    /* What is known of the changes that it gives. */
+    bool append_only;
+    bool in_stream_order; /* they follow the order of one stream, however that is cut into epochs */
+    bool is_unique;       /* no two of its rows agree in unique_columns, and a row goes before its successor comes */
+    struct column_list unique_columns;
+    const struct watermark *watermark; /* no row has a window that is closed; or NULL */
+
+    /* The rows that flow_emit has collected. */
+    struct column_list row_columns;
+    struct value *held;
+    int64_t *held_weights;
+    size_t held_count;
+    struct arena held_arena;
+};
+
+struct dataflow {
+    struct arena arena;
+    struct builder builder; /* for the types and names of columns */
+    struct evaluator evaluator;
+    struct time_zone time_zone;
+    const struct relation *view;
+    struct state state;
+    uint8_t prefix[4];
+    struct flow_operator **operators; /* inputs before their parents */
+    size_t operator_count, stream_count;
+    const struct relation **tables; /* that it reads */
+    size_t table_count;
+    uint64_t fingerprint; /* of all that gives the stored state its meaning */
+    uint64_t hash_seed;
+
+    struct checkpoint checkpoint;
+    bool is_first;       /* no epoch has been committed */
+    bool has_backlog;    /* a stream has not been read to its end */
+    uint64_t reading_ns; /* for how long each stream may be read; 0: to its end */
+    int64_t now_us;
+};
+
+static inline uint32_t flow_type(const struct dataflow *flow, int column) { return flow->builder.columns[column].type; }
+static inline struct position *flow_position(const struct flow_operator *op)
+{
+    return &op->flow->checkpoint.positions[op->number];
+}
+
+/* ---- dataflow.c ---- */
+
+/* `size` is that of a struct that begins with struct flow_operator. */
+void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, size_t size,
+                        struct flow_operator *const *inputs, size_t input_count);
+void flow_inherit(struct flow_operator *op, const struct flow_operator *input); /* all that is known of its changes */
+struct sql_context flow_context(const struct dataflow *flow, struct arena *arena);
+const struct value **flow_columns(struct flow_operator *op,
+                                  const struct delta *copied); /* in scratch; may be of NULL */
+bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t count, const struct batch *rows,
+               const struct value **out); /* in scratch */
+bool flow_push(struct flow_operator *from, const struct delta *delta);
+/* Copies a row with the columns of op->row_columns, and pushes once enough are collected. */
+bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight);
+bool flow_emit_rest(struct flow_operator *op);
+void flow_encode_row(const struct dataflow *flow, struct column_list columns, const struct value *row, struct buf *out);
+bool flow_decode_row(const struct dataflow *flow, struct column_list columns, struct reader *in, struct arena *arena,
+                     struct value *out);
+void flow_read_row(const struct delta *delta, struct column_list columns, size_t row, struct value *out);
+
+/* ---- compile.c ---- */
+
+/* Makes the operators for flow->view, or fails with the reason why its query can't be maintained. */
+bool flow_compile(struct dataflow *flow);
+
+/* ---- sources.c ---- */
+
+/* The positions in the table of the columns that are given. */
+struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
+                                 struct column_list positions);
+struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns);
+struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
+                                  size_t row_count);
+
+/* ---- stateless.c ---- */
+
+struct flow_operator *flow_filter(struct flow_operator *input, struct flow_expr condition, struct column_set kept);
+struct flow_operator *flow_map(struct flow_operator *input, const struct flow_expr *exprs, struct column_list produced);
+/* renamed[i] has the columns of input i that become `produced`. */
+struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t count, const struct column_list *renamed,
+                                 struct column_list produced);
+/* `produced` has the results of the calls, and then perhaps an ordinality. */
+struct flow_operator *flow_expand(struct flow_operator *input, const struct flow_call *calls, size_t call_count,
+                                  struct column_list produced, struct column_set kept);
+
+/* ---- window.c, join.c, aggregate.c, output.c ---- */
+
+/* Follows a call of tumble or hop, and takes out the rows that are late. `shown` is what is kept of those. */
+struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr event_time, struct watermark model,
+                                  struct column_list shown);
+
+struct join_side {
+    struct flow_operator *input;
+    struct column_list columns;
+    struct flow_expr *keys;
+    bool preserved; /* its rows are given also without a match */
+};
+/* `condition` is what must hold beside equal keys; it may be NULL. */
+struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition);
+
+/* `results` has a column for each call. */
+struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
+                                     const struct flow_call *calls, struct column_list results);
+void flow_output(struct flow_operator *input, struct column_list results);
+
+#endif

@@ -1,0 +1,374 @@
+/* join.c - inner and outer joins on equal keys.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each side keeps its rows by key. Changes of one side are joined with the rows that the other has at that moment, and are
+ * then added to their own side, so each pair of rows is counted once.
+ *
+ * The rows of one side and key are a bucket, whose key is the side (1 byte) and the join key. A small bucket is one value:
+ * the byte 0, then its entries. A large one has the byte 1 and the number of its entries, and each entry is a value of its
+ * own, under the bucket's key and the row. An entry is the row's weight and the weight of its matches (varints), and the
+ * row with a varint length. Matches are counted only on a side whose rows are kept without one. */
+#include "query/continuous/dataflow_internal.h"
+
+enum { BUCKET_SMALL, BUCKET_LARGE };
+enum { SMALL_ENTRIES_MAX = 16, SMALL_BYTES_MAX = 4096 };
+
+struct join_entry {
+    int64_t weight, matches;
+    struct bytes row;
+};
+
+/* What one delta does to one row. Its key is that of the row's entry in a large bucket. */
+struct row_change {
+    struct memo_entry memo;
+    struct join_entry entry;
+    struct value *values;
+    struct bytes stored; /* in a large bucket: its entry so far */
+    struct row_change *next;
+};
+
+struct bucket {
+    struct memo_entry memo;
+    struct row_change *changes;
+};
+
+struct join_operator {
+    struct flow_operator base;
+    struct join_side sides[2];
+    size_t key_count;
+    const struct flow_expr *condition;
+    struct value *pair;         /* the columns of side 0, then those of side 1 */
+    struct batch pair_as_batch; /* for the condition */
+    struct arena row_arena;
+    struct buf key, value, bucket_value;
+
+    /* Of the delta at hand. */
+    size_t side;
+    struct memo buckets, changes;
+    const struct bucket *bucket;
+};
+
+static void put_entry(struct join_entry entry, struct buf *out)
+{
+    buf_put_varint(out, (uint64_t)entry.weight);
+    buf_put_varint(out, (uint64_t)entry.matches);
+    buf_put_lp(out, entry.row);
+}
+
+static struct join_entry take_entry(struct reader *in)
+{
+    struct join_entry entry = {.weight = (int64_t)reader_varint(in)};
+    entry.matches = (int64_t)reader_varint(in);
+    entry.row = reader_lp(in);
+    return entry;
+}
+
+static bool store_entry(struct join_operator *join, struct bytes key, struct join_entry entry)
+{
+    const struct state *state = &join->base.flow->state;
+    if (entry.weight < 0) return state_corrupt(state);
+    buf_clear(&join->value);
+    put_entry(entry, &join->value);
+    return entry.weight != 0 ? state_put(state, key, buf_view(&join->value)) : state_delete(state, key);
+}
+
+static bool is_large(struct bytes bucket) { return bucket.n != 0 && bucket.p[0] == BUCKET_LARGE; }
+
+static struct reader bucket_content(struct bytes bucket)
+{
+    return reader_of(bucket.n != 0 ? bytes_of(bucket.p + 1, bucket.n - 1) : bucket);
+}
+
+static void put_entry_key(struct buf *key, struct bytes bucket_key, struct bytes row)
+{
+    buf_clear(key);
+    buf_put_bytes(key, bucket_key);
+    buf_put_u8(key, 0); /* a row may have no columns */
+    buf_put_bytes(key, row);
+    state_key_shorten(key, bucket_key.n + 1);
+}
+
+/* ---- giving rows ---- */
+
+static struct value *side_of_pair(const struct join_operator *join, size_t side)
+{
+    return join->pair + (side == 0 ? 0 : join->sides[0].columns.count);
+}
+
+static void set_side(const struct join_operator *join, size_t side, const struct value *values)
+{
+    struct value *place = side_of_pair(join, side);
+    for (size_t c = 0; c < join->sides[side].columns.count; c++) place[c] = values != NULL ? values[c] : value_null();
+}
+
+/* Gives the row that stands on one side of the pair, without a partner. */
+static bool emit_alone(struct join_operator *join, size_t side, int64_t weight)
+{
+    set_side(join, 1 - side, NULL);
+    return flow_emit(&join->base, join->pair, weight);
+}
+
+static bool pair_matches(struct join_operator *join, bool *out)
+{
+    struct evaluator *evaluator = &join->base.flow->evaluator;
+    const struct value *result;
+    *out = true;
+    if (join->condition == NULL) return true;
+    struct arena_mark mark = arena_mark(&join->row_arena);
+    evaluator->sites = join->condition->sites;
+    if (!expr_eval(evaluator, join->condition->expr, &join->pair_as_batch, &join->row_arena, &result)) return false;
+    *out = value_is_true(*result);
+    arena_release(&join->row_arena, mark);
+    return evaluator_work(evaluator, 1);
+}
+
+/* Joins the bucket's changes with one row of the other side, and updates the matches of both. */
+static bool meet(struct join_operator *join, struct join_entry *other)
+{
+    struct dataflow *flow = join->base.flow;
+    size_t other_side = 1 - join->side;
+    struct reader in = reader_of(other->row);
+    int64_t gained = 0, weight;
+    arena_reset(&join->row_arena);
+    if (!flow_decode_row(flow, join->sides[other_side].columns, &in, &join->row_arena, side_of_pair(join, other_side)))
+        return false;
+    for (struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
+        bool matches;
+        if (change->entry.weight == 0) continue;
+        set_side(join, join->side, change->values);
+        if (!pair_matches(join, &matches)) return false;
+        if (!matches) continue;
+        if (join->sides[join->side].preserved) change->entry.matches += other->weight;
+        gained += change->entry.weight;
+        if (__builtin_mul_overflow(change->entry.weight, other->weight, &weight))
+            return sql_fail(flow->state.err, "54000", "a join has too many rows");
+        if (!flow_emit(&join->base, join->pair, weight)) return false;
+    }
+    if (!join->sides[other_side].preserved || gained == 0) return true;
+    other->matches += gained;
+    if (other->matches == gained) return emit_alone(join, other_side, -other->weight);
+    return other->matches != 0 || emit_alone(join, other_side, other->weight);
+}
+
+static bool meet_large_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct join_operator *join = scan->ctx;
+    for (size_t i = 0; i < count; i++) {
+        struct reader in = reader_of(rows[i].value);
+        struct join_entry entry = take_entry(&in);
+        int64_t matches = entry.matches;
+        if (!meet(join, &entry) || (entry.matches != matches && !store_entry(join, rows[i].key, entry))) return false;
+    }
+    return true;
+}
+
+static bool meet_bucket(struct join_operator *join, struct bytes key, struct bytes stored)
+{
+    const struct state *state = &join->base.flow->state;
+    if (is_large(stored)) {
+        put_entry_key(&join->key, key, (struct bytes){0});
+        struct bytes entries = bytes_in_arena(&join->base.scratch, buf_view(&join->key));
+        return state_scan(state, &(struct state_scan){.lo = entries, .page = meet_large_page, .ctx = join});
+    }
+    buf_clear(&join->bucket_value);
+    buf_put_u8(&join->bucket_value, BUCKET_SMALL);
+    for (struct reader in = bucket_content(stored); reader_left(&in) != 0;) {
+        struct join_entry entry = take_entry(&in);
+        if (!meet(join, &entry)) return false;
+        put_entry(entry, &join->bucket_value);
+    }
+    struct bytes changed = buf_view(&join->bucket_value);
+    return stored.n == 0 || bytes_equal(changed, stored) || state_put(state, key, changed);
+}
+
+/* ---- keeping rows ---- */
+
+static bool store_large_head(struct join_operator *join, uint64_t entry_count)
+{
+    const struct state *state = &join->base.flow->state;
+    buf_clear(&join->value);
+    buf_put_u8(&join->value, BUCKET_LARGE);
+    buf_put_varint(&join->value, entry_count);
+    return entry_count != 0 ? state_put(state, join->bucket->memo.key, buf_view(&join->value))
+                            : state_delete(state, join->bucket->memo.key);
+}
+
+static bool change_large_bucket(struct join_operator *join, struct bytes stored)
+{
+    struct reader head = bucket_content(stored);
+    uint64_t before = reader_varint(&head), count = before;
+    for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
+        struct reader in = reader_of(change->stored);
+        struct join_entry entry = change->entry;
+        if (entry.weight == 0) continue;
+        entry.weight += take_entry(&in).weight;
+        count = count + (entry.weight != 0) - (change->stored.p != NULL);
+        if (!store_entry(join, change->memo.key, entry)) return false;
+    }
+    return count == before || store_large_head(join, count);
+}
+
+static bool change_small_bucket(struct join_operator *join, struct bytes stored)
+{
+    const struct state *state = &join->base.flow->state;
+    struct buf *entries = &join->bucket_value;
+    uint64_t count = 0;
+    buf_clear(entries);
+    buf_put_u8(entries, BUCKET_SMALL);
+    for (struct reader in = bucket_content(stored); reader_left(&in) != 0;) {
+        struct join_entry entry = take_entry(&in);
+        struct row_change *change = join->bucket->changes;
+        while (change != NULL && (change->entry.weight == 0 || !bytes_equal(change->entry.row, entry.row)))
+            change = change->next;
+        if (change != NULL) change->entry.weight += entry.weight;
+        else put_entry(entry, entries);
+        count += change == NULL;
+    }
+    for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
+        if (change->entry.weight < 0) return state_corrupt(state);
+        if (change->entry.weight > 0) put_entry(change->entry, entries);
+        count += change->entry.weight > 0;
+    }
+    if (count == 0) return state_delete(state, join->bucket->memo.key);
+    if (count == 1 || (count <= SMALL_ENTRIES_MAX && entries->n <= SMALL_BYTES_MAX))
+        return state_put(state, join->bucket->memo.key, buf_view(entries));
+    for (struct reader in = bucket_content(buf_view(entries)); reader_left(&in) != 0;) {
+        struct join_entry entry = take_entry(&in);
+        put_entry_key(&join->key, join->bucket->memo.key, entry.row);
+        if (!store_entry(join, buf_view(&join->key), entry)) return false;
+    }
+    return store_large_head(join, count);
+}
+
+/* ---- a delta ---- */
+
+/* Sorts the rows into buckets, and adds up the weights of equal ones. A row with a NULL key can never have a match. */
+static bool gather_changes(struct join_operator *join, const struct delta *delta)
+{
+    struct flow_operator *op = &join->base;
+    const struct join_side *side = &join->sides[join->side];
+    const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, join->key_count);
+    if (!flow_eval(op, side->keys, join->key_count, &delta->rows, keys)) return false;
+    for (size_t r = 0; r < delta->rows.count; r++) {
+        struct value *values = ARENA_ARRAY(&op->scratch, struct value, side->columns.count);
+        bool has_null = false, added;
+        flow_read_row(delta, side->columns, r, values);
+        state_key_begin(&op->flow->state, op->number, &join->key);
+        buf_put_u8(&join->key, (uint8_t)join->side);
+        size_t start = join->key.n;
+        for (size_t k = 0; k < join->key_count; k++) {
+            has_null = has_null || keys[k][r].null;
+            value_encode_key(side->keys[k].expr->type, keys[k][r], 0, &join->key);
+        }
+        if (has_null) {
+            set_side(join, join->side, values);
+            if (side->preserved && !emit_alone(join, join->side, delta->weights[r])) return false;
+            continue;
+        }
+        state_key_shorten(&join->key, start);
+        struct bucket *bucket = memo_find(&join->buckets, &op->scratch, buf_view(&join->key), sizeof *bucket, NULL);
+        buf_clear(&join->value);
+        flow_encode_row(op->flow, side->columns, values, &join->value);
+        put_entry_key(&join->key, bucket->memo.key, buf_view(&join->value));
+        struct row_change *change = memo_find(&join->changes, &op->scratch, buf_view(&join->key), sizeof *change,
+                                              &added);
+        change->entry.weight += delta->weights[r];
+        if (!added) continue;
+        change->entry.row = bytes_in_arena(&op->scratch, buf_view(&join->value));
+        change->values = values;
+        change->next = bucket->changes;
+        bucket->changes = change;
+    }
+    return true;
+}
+
+/* Reads the entries that are to change in large buckets. */
+static bool read_entries(struct join_operator *join, const struct bytes *own_buckets)
+{
+    struct flow_operator *op = &join->base;
+    struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, memo_count(&join->changes)), *stored;
+    struct row_change **asked = ARENA_ARRAY(&op->scratch, struct row_change *, memo_count(&join->changes));
+    size_t count = 0;
+    for (size_t b = 0; b < memo_count(&join->buckets); b++) {
+        const struct bucket *bucket = memo_at(&join->buckets, b);
+        for (struct row_change *change = bucket->changes; is_large(own_buckets[b]) && change != NULL;
+             change = change->next) {
+            keys[count] = change->memo.key;
+            asked[count++] = change;
+        }
+    }
+    if (!state_get(&op->flow->state, keys, count, &op->scratch, &stored)) return false;
+    for (size_t i = 0; i < count; i++) asked[i]->stored = stored[i];
+    return true;
+}
+
+static bool emit_unmatched_changes(struct join_operator *join)
+{
+    for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
+        if (change->entry.weight == 0 || change->entry.matches != 0) continue;
+        set_side(join, join->side, change->values);
+        if (!emit_alone(join, join->side, change->entry.weight)) return false;
+    }
+    return true;
+}
+
+static bool push_join(struct flow_operator *op, size_t side, const struct delta *delta)
+{
+    struct join_operator *join = (struct join_operator *)op;
+    join->side = side;
+    memo_clear(&join->buckets);
+    memo_clear(&join->changes);
+    if (!gather_changes(join, delta)) return false;
+    size_t count = memo_count(&join->buckets), side_offset = op->flow->state.prefix.n + 2;
+    struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, 2 * count), *stored;
+    for (size_t b = 0; b < count; b++) {
+        keys[b] = ((const struct bucket *)memo_at(&join->buckets, b))->memo.key;
+        uint8_t *other = arena_copy(&op->scratch, keys[b].p, keys[b].n);
+        other[side_offset] = (uint8_t)(1 - side);
+        keys[count + b] = bytes_of(other, keys[b].n);
+    }
+    if (!state_get(&op->flow->state, keys, 2 * count, &op->scratch, &stored) || !read_entries(join, stored))
+        return false;
+    for (size_t b = 0; b < count; b++) {
+        join->bucket = memo_at(&join->buckets, b);
+        if (!meet_bucket(join, keys[count + b], stored[count + b]) ||
+            (join->sides[side].preserved && !emit_unmatched_changes(join)) ||
+            !(is_large(stored[b]) ? change_large_bucket(join, stored[b]) : change_small_bucket(join, stored[b])))
+            return false;
+    }
+    return flow_emit_rest(op);
+}
+
+static void deinit_join(struct flow_operator *op)
+{
+    struct join_operator *join = (struct join_operator *)op;
+    memo_clear(&join->buckets);
+    memo_clear(&join->changes);
+    arena_deinit(&join->row_arena);
+    buf_deinit(&join->key);
+    buf_deinit(&join->value);
+    buf_deinit(&join->bucket_value);
+}
+
+struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition)
+{
+    static const struct flow_class class = {.push = push_join, .deinit = deinit_join};
+    struct dataflow *flow = sides[0].input->flow;
+    struct flow_operator *inputs[] = {sides[0].input, sides[1].input};
+    struct join_operator *join = flow_add_operator(flow, &class, sizeof *join, inputs, 2);
+    struct column_list *columns = &join->base.row_columns;
+    join->base.append_only = true;
+    for (size_t side = 0; side < 2; side++) {
+        join->sides[side] = sides[side];
+        join->base.append_only = join->base.append_only && inputs[side]->append_only && !sides[side].preserved;
+        column_list_add_all(&flow->arena, columns, sides[side].columns.ids, sides[side].columns.count);
+    }
+    join->key_count = key_count;
+    join->condition = condition;
+    join->buckets.seed = join->changes.seed = flow->hash_seed;
+    join->pair = ARENA_ARRAY(&flow->arena, struct value, columns->count);
+    join->pair_as_batch = (struct batch){ARENA_ARRAY(&flow->arena, const struct value *, flow->builder.column_count),
+                                         1};
+    for (size_t c = 0; c < columns->count; c++) join->pair_as_batch.columns[columns->ids[c]] = &join->pair[c];
+    return &join->base;
+}

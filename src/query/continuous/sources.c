@@ -1,0 +1,153 @@
+/* sources.c - the leaves of a dataflow: tables, streams and constant rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/dataflow_internal.h"
+#include "query/continuous/stream_rows.h"
+#include "query/continuous/table_feed.h"
+
+/* ---- tables ---- */
+
+struct table_source {
+    struct flow_operator base;
+    const struct relation *table;
+    struct column_list positions;
+    struct value *row;
+};
+
+static bool make_image(void *ctx, const struct value *stored, struct buf *out)
+{
+    struct table_source *source = ctx;
+    for (size_t c = 0; c < source->positions.count; c++) source->row[c] = stored[source->positions.ids[c]];
+    flow_encode_row(source->base.flow, source->base.row_columns, source->row, out);
+    return true;
+}
+
+static bool emit_image(void *ctx, struct bytes image, int64_t weight)
+{
+    struct table_source *source = ctx;
+    struct flow_operator *op = &source->base;
+    struct reader in = reader_of(image);
+    arena_reset(&op->scratch);
+    op->flow->checkpoint.input_rows++;
+    return flow_decode_row(op->flow, op->row_columns, &in, &op->scratch, source->row) &&
+           flow_emit(op, source->row, weight);
+}
+
+static bool read_table(struct flow_operator *op)
+{
+    struct table_source *source = (struct table_source *)op;
+    bool *wanted = ARENA_ARRAY(&op->flow->arena, bool, source->table->column_count);
+    for (size_t c = 0; c < source->positions.count; c++) wanted[source->positions.ids[c]] = true;
+    struct table_feed feed = {&op->flow->state, op->number, source->table, wanted, make_image, emit_image, source};
+    return table_feed_read(&feed, flow_position(op)) && flow_emit_rest(op);
+}
+
+struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
+                                 struct column_list positions)
+{
+    static const struct flow_class class = {.finish = read_table};
+    struct table_source *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    source->base.row_columns = columns;
+    source->table = table;
+    source->positions = positions;
+    source->row = ARENA_ARRAY(&flow->arena, struct value, columns.count);
+    flow->tables = arena_grow(&flow->arena, flow->tables, flow->table_count, sizeof(void *));
+    flow->tables[flow->table_count++] = table;
+    return &source->base;
+}
+
+/* ---- streams ---- */
+
+struct stream_operator {
+    struct flow_operator base;
+    struct stream_rows rows;
+};
+
+static bool push_page(struct flow_operator *op, const struct value **page, size_t count)
+{
+    const struct value **columns = flow_columns(op, NULL);
+    int64_t *weights = arena_alloc(&op->scratch, DELTA_ROWS * sizeof *weights);
+    for (size_t r = 0; r < DELTA_ROWS; r++) weights[r] = 1;
+    op->flow->checkpoint.input_rows += count;
+    for (size_t first = 0; first < count; first += DELTA_ROWS) {
+        for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = page[c] + first;
+        if (!flow_push(op, &(struct delta){{columns, MIN(count - first, (size_t)DELTA_ROWS)}, weights})) return false;
+    }
+    return true;
+}
+
+static bool read_stream(struct flow_operator *op)
+{
+    struct dataflow *flow = op->flow;
+    struct stream_rows *rows = &((struct stream_operator *)op)->rows;
+    struct sql_context context = flow_context(flow, &op->scratch);
+    uint64_t deadline_ns = sql_session_clock_ns(flow->state.session) + flow->reading_ns;
+    rows->reader.position = *flow_position(op);
+    do {
+        arena_reset(&op->scratch);
+        const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
+        size_t count;
+        if (!stream_rows_next(rows, &context, page, &count) || !push_page(op, page, count)) return false;
+    } while (!rows->reader.at_end &&
+             (flow->reading_ns == 0 || sql_session_clock_ns(flow->state.session) < deadline_ns));
+    *flow_position(op) = rows->reader.position;
+    flow->checkpoint.skipped_rows += rows->skipped;
+    if (!rows->reader.at_end) {
+        flow->has_backlog = true;
+        flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, rows->reader.position.major);
+    }
+    return true;
+}
+
+static void close_stream(struct flow_operator *op)
+{
+    stream_reader_deinit(&((struct stream_operator *)op)->rows.reader);
+}
+
+struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns)
+{
+    static const struct flow_class class = {.finish = read_stream, .deinit = close_stream};
+    struct stream_operator *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    struct stream_rows *rows = &source->rows;
+    source->base.row_columns = columns;
+    source->base.append_only = source->base.in_stream_order = true;
+    flow->stream_count++;
+    if (!stream_description_decode(description, &flow->arena, &rows->description, flow->state.err) ||
+        !stream_check_privilege(flow->state.session, rows->description.name, flow->state.err))
+        return NULL;
+    rows->reader = (struct stream_reader){.session = flow->state.session, .name = rows->description.name};
+    return &source->base;
+}
+
+/* ---- VALUES ---- */
+
+struct values_source {
+    struct flow_operator base;
+    const struct flow_expr *exprs;
+    size_t row_count;
+};
+
+static bool give_values(struct flow_operator *op)
+{
+    const struct values_source *source = (struct values_source *)op;
+    size_t width = op->row_columns.count;
+    const struct value **results = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+    for (size_t r = 0; op->flow->is_first && r < source->row_count; r++) {
+        if (!flow_eval(op, source->exprs + r * width, width, &(struct batch){NULL, 1}, results)) return false;
+        for (size_t c = 0; c < width; c++) row[c] = results[c][0];
+        if (!flow_emit(op, row, 1)) return false;
+    }
+    return flow_emit_rest(op);
+}
+
+struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
+                                  size_t row_count)
+{
+    static const struct flow_class class = {.finish = give_values};
+    struct values_source *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    source->base.row_columns = columns;
+    source->base.append_only = true;
+    source->exprs = exprs;
+    source->row_count = row_count;
+    return &source->base;
+}

@@ -1,0 +1,120 @@
+/* state.c - the rows of a job's state, and tables in memory.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/state.h"
+
+#include <openssl/sha.h>
+
+#include "base/hash.h"
+#include "query/session/session_internal.h"
+
+void state_key_begin(const struct state *state, uint16_t space, struct buf *key)
+{
+    buf_clear(key);
+    buf_put_bytes(key, state->prefix);
+    buf_put_be16(key, space);
+}
+
+void state_key_shorten(struct buf *key, size_t start)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    if (key->n - start <= STATE_IDENTITY_BYTES) return;
+    SHA256(key->p + start, key->n - start, digest);
+    key->n = start + STATE_IDENTITY_BYTES;
+    buf_put(key, digest, sizeof digest);
+}
+
+bool state_get(const struct state *state, const struct bytes *keys, size_t count, struct arena *arena,
+               struct bytes **out_values)
+{
+    struct sql_session *session = state->session;
+    struct data_value *found = ARENA_ARRAY(arena, struct data_value, count);
+    struct bytes *values = *out_values = ARENA_ARRAY(arena, struct bytes, count);
+    if (count == 0) return true;
+    enum status st = data_get(session->data, state->table, keys, count, DATA_NO_LOCK, DATA_LATEST, found,
+                              &session->data_error);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (found[i].found) values[i] = bytes_in_arena(arena, found[i].value);
+    return session_data_ok(session, st, state->err);
+}
+
+bool state_lock(const struct state *state, struct bytes key, enum data_lock lock, struct bytes *out_value)
+{
+    struct sql_session *session = state->session;
+    struct data_value stored = {0};
+    enum status st = data_get(session->data, state->table, &key, 1, lock, DATA_LATEST, &stored, &session->data_error);
+    *out_value = stored.found ? stored.value : (struct bytes){0};
+    return session_data_ok(session, st, state->err);
+}
+
+bool state_put(const struct state *state, struct bytes key, struct bytes value)
+{
+    struct sql_session *session = state->session;
+    return session_data_ok(session, data_put(session->data, state->table, key, value, &session->data_error),
+                           state->err);
+}
+
+bool state_delete(const struct state *state, struct bytes key)
+{
+    struct sql_session *session = state->session;
+    return session_data_ok(session, data_delete(session->data, state->table, key, &session->data_error), state->err);
+}
+
+bool state_corrupt(const struct state *state)
+{
+    return sql_fail(state->err, "XX001", "the stored state of the job can't be read, or does not fit its input");
+}
+
+bool state_scan(const struct state *state, struct state_scan *scan)
+{
+    struct sql_session *session = state->session;
+    struct data_range range = {scan->lo, scan->hi};
+    struct buf end = {0};
+    if (range.hi.n == 0) {
+        buf_put_bytes(&end, range.lo);
+        while (end.p[end.n - 1] == 0xff) end.n--;
+        end.p[end.n - 1]++;
+        range.hi = buf_view(&end);
+    }
+    struct data_cursor *cursor = data_scan(session->data, state->table, range, scan->flags | DATA_LATEST,
+                                           scan->expected_rows);
+    bool ok = true;
+    for (size_t count = 1; ok && count != 0 && !scan->done;) {
+        const struct data_row *rows = NULL;
+        ok = session_data_ok(session, data_next(cursor, &rows, &count, &session->data_error), state->err);
+        for (size_t first = 0; ok && first < count && !scan->done; first += STATE_BATCH_KEYS)
+            ok = scan->page(scan, rows + first, MIN(count - first, (size_t)STATE_BATCH_KEYS));
+    }
+    data_cursor_close(cursor);
+    buf_deinit(&end);
+    return ok;
+}
+
+/* ---- memos ---- */
+
+void *memo_find(struct memo *memo, struct arena *arena, struct bytes key, size_t size, bool *out_added)
+{
+    uint64_t hash = hash64(key, memo->seed);
+    struct memo_entry *first = map_get(&memo->by_hash, hash), *entry = first;
+    while (entry != NULL && !bytes_equal(entry->key, key)) entry = entry->same_hash;
+    if (out_added != NULL) *out_added = entry == NULL;
+    if (entry != NULL) return entry;
+    entry = arena_zalloc(arena, size);
+    *entry = (struct memo_entry){bytes_in_arena(arena, key), first};
+    map_set(&memo->by_hash, hash, entry);
+    buf_put(&memo->entries, &entry, sizeof(void *));
+    return entry;
+}
+
+struct bytes *memo_keys(const struct memo *memo, size_t first, size_t count, struct arena *arena)
+{
+    struct bytes *keys = ARENA_ARRAY(arena, struct bytes, count);
+    for (size_t i = 0; i < count; i++) keys[i] = ((const struct memo_entry *)memo_at(memo, first + i))->key;
+    return keys;
+}
+
+void memo_clear(struct memo *memo)
+{
+    map_deinit(&memo->by_hash);
+    buf_deinit(&memo->entries);
+    *memo = (struct memo){.seed = memo->seed};
+}

@@ -1,0 +1,57 @@
+/* stream.h - reads the entries of a Redis stream, page by page.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a stream is read outside any transaction: its entries do not change, and new ones have higher ids.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. A stream that does not exist is empty. */
+#ifndef CAIRN_QUERY_CONTINUOUS_STREAM_H
+#define CAIRN_QUERY_CONTINUOUS_STREAM_H
+
+#include "model/result.h"
+#include "query/continuous/state.h"
+
+#define STREAM_DEFAULT_TABLE "default"
+
+struct stream_name {
+    struct bytes table, key; /* borrowed */
+};
+
+struct stream_entry {
+    struct bytes id; /* as text */
+    uint64_t time_ms;
+    size_t field_count;
+    struct reader fields; /* for stream_next_field */
+};
+
+/* Zero it, and set the first three members. */
+struct stream_reader {
+    struct sql_session *session;
+    struct stream_name name;
+    struct position position; /* the id of the last entry that was taken */
+    bool at_end;              /* the page is the last one for now */
+    size_t entries_left;      /* in the page */
+    struct buf page;
+    struct reader rest;
+};
+
+bool stream_check_privilege(struct sql_session *session, struct stream_name name, struct sql_error *err);
+
+/* Reads up to count_max entries after the position. */
+bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err);
+/* Takes the next entry off the page, and moves the position. It is valid until the next page is read. */
+bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out);
+void stream_reader_deinit(struct stream_reader *reader);
+
+static inline struct bytes stream_next_field(struct reader *fields)
+{
+    struct result result = {0};
+    if (!result_next_short_bulk(fields, &result.bytes)) result_next(fields, &result);
+    return result.bytes;
+}
+
+/* Appends entries, each given as a jsonb object that has at least one member. Strings are stored as they are, and other
+ * values as JSON. Not in the session's transaction. */
+bool stream_append(struct sql_session *session, struct stream_name name, const struct bytes *objects, size_t count,
+                   struct sql_error *err);
+
+#endif

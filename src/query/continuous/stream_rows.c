@@ -1,0 +1,180 @@
+/* stream_rows.c - turns the entries of a stream into rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/stream_rows.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "query/session/session_internal.h"
+#include "query/value/datetime.h"
+
+enum { PAGE_ENTRIES = 8192 };
+
+struct bytes stream_description_encode(const struct stream_description *description, struct arena *arena)
+{
+    struct buf out = {0};
+    buf_put_lp(&out, description->name.table);
+    buf_put_lp(&out, description->name.key);
+    buf_put_u8(&out, description->skips_malformed);
+    for (size_t i = 0; i < description->column_count; i++) {
+        buf_put_lp(&out, description->columns[i].name);
+        buf_put_u32(&out, description->columns[i].type);
+        buf_put_u32(&out, (uint32_t)description->columns[i].typmod);
+    }
+    struct bytes encoded = bytes_in_arena(arena, buf_view(&out));
+    buf_deinit(&out);
+    return encoded;
+}
+
+bool stream_description_decode(struct bytes encoded, struct arena *arena, struct stream_description *out,
+                               struct sql_error *err)
+{
+    struct reader in = reader_of(encoded);
+    *out = (struct stream_description){.name.table = reader_lp(&in)};
+    out->name.key = reader_lp(&in);
+    out->skips_malformed = reader_u8(&in) != 0;
+    while (reader_left(&in) != 0) {
+        out->columns = arena_grow(arena, out->columns, out->column_count, sizeof *out->columns);
+        struct stream_column *column = &out->columns[out->column_count++];
+        column->name = reader_lp(&in);
+        column->type = reader_u32(&in);
+        column->typmod = (int32_t)reader_u32(&in);
+    }
+    return !in.failed || sql_fail(err, "XX000", "the description of a stream can't be read");
+}
+
+/* Producers tend to keep one order of fields, so the search begins after the column that was found last. */
+static bool find_column(const struct stream_description *description, struct bytes name, size_t *column)
+{
+    for (size_t tried = 0; tried < description->column_count; tried++) {
+        if (++*column >= description->column_count) *column = 0;
+        if (bytes_equal(description->columns[*column].name, name)) return true;
+    }
+    return false;
+}
+
+struct page_layout {
+    struct value *values; /* values[column * capacity + row] */
+    size_t capacity;
+    size_t id_column, time_column; /* or SIZE_MAX */
+};
+
+/* On failure, *column is the one that could not be read. */
+static bool read_entry(const struct stream_description *description, struct sql_context *context,
+                       struct stream_entry *entry, const struct page_layout *page, size_t row, size_t *column)
+{
+    struct value *values = page->values + row;
+    for (size_t c = 0; c < description->column_count; c++) values[c * page->capacity] = value_null();
+    *column = description->column_count;
+    for (size_t i = 0; i < entry->field_count; i++) {
+        struct bytes name = stream_next_field(&entry->fields), text = stream_next_field(&entry->fields);
+        if (!find_column(description, name, column) || *column == page->id_column || *column == page->time_column)
+            continue;
+        const struct stream_column *wanted = &description->columns[*column];
+        if (!value_from_text(context, wanted->type, wanted->typmod, text, &values[*column * page->capacity]))
+            return false;
+    }
+    if (page->id_column != SIZE_MAX) values[page->id_column * page->capacity] = value_bytes(entry->id);
+    *column = page->time_column;
+    return *column == SIZE_MAX || timestamp_result(context, (__int128)entry->time_ms * 1000 - SQL_EPOCH_UNIX_US,
+                                                   &values[*column * page->capacity]);
+}
+
+static size_t column_named(const struct stream_description *description, struct bytes name)
+{
+    size_t column = 0;
+    return find_column(description, name, &column) ? column : SIZE_MAX;
+}
+
+static bool blame_entry(const struct stream_description *description, const struct stream_entry *entry, size_t column,
+                        struct sql_error *err)
+{
+    struct bytes key = description->name.key, name = description->columns[column].name;
+    snprintf(err->context, sizeof err->context, "stream \"%.*s\", entry %.*s, field \"%.*s\"",
+             (int)MIN(key.n, (size_t)NAME_BYTES_MAX), (const char *)key.p, (int)entry->id.n, (const char *)entry->id.p,
+             (int)name.n, (const char *)name.p);
+    return sql_hint(err, "Delete the entry with XDEL, or give read_stream the argument on_error => 'skip'.");
+}
+
+bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,
+                      size_t *out_count)
+{
+    const struct stream_description *description = &rows->description;
+    struct stream_entry entry;
+    if (!stream_read_page(&rows->reader, MAX(PAGE_ENTRIES / (1 + description->column_count / 16), 1), context->error))
+        return false;
+    struct page_layout page = {.capacity = rows->reader.entries_left,
+                               .id_column = column_named(description, BYTES_LIT(STREAM_ID_COLUMN)),
+                               .time_column = column_named(description, BYTES_LIT(STREAM_TIME_COLUMN))};
+    page.values = arena_alloc(context->arena, page.capacity * description->column_count * sizeof *page.values);
+    for (size_t c = 0; c < description->column_count; c++) columns[c] = page.values + c * page.capacity;
+    *out_count = 0;
+    while (stream_next_entry(&rows->reader, &entry)) {
+        size_t column;
+        if (read_entry(description, context, &entry, &page, *out_count, &column)) ++*out_count;
+        else if (description->skips_malformed && strncmp(context->error->sqlstate, "22", 2) == 0) rows->skipped++;
+        else return blame_entry(description, &entry, column, context->error);
+    }
+    return true;
+}
+
+/* ---- in plain queries ---- */
+
+struct query_reader {
+    struct stream_rows rows;
+    struct arena arena, page_arena;
+};
+
+static bool list_splits(struct sql_session *session, struct bytes encoded, struct arena *arena, struct split **out,
+                        size_t *out_count, struct sql_error *err)
+{
+    struct stream_description description;
+    *out = ARENA_NEW(arena, struct split);
+    (*out)->node_id = engine_node_id(session->engine);
+    *out_count = 1;
+    return stream_description_decode(encoded, arena, &description, err) &&
+           stream_check_privilege(session, description.name, err);
+}
+
+static void close_reader(void *ctx)
+{
+    struct query_reader *reader = ctx;
+    stream_reader_deinit(&reader->rows.reader);
+    arena_deinit(&reader->page_arena);
+    arena_deinit(&reader->arena);
+    mem_free(reader);
+}
+
+static bool open_reader(struct sql_session *session, struct bytes encoded, struct bytes split, const bool *wanted,
+                        void **out_reader, struct sql_error *err)
+{
+    struct query_reader *reader = mem_zalloc(sizeof *reader);
+    if (!stream_description_decode(encoded, &reader->arena, &reader->rows.description, err)) {
+        close_reader(reader);
+        return false;
+    }
+    reader->rows.reader = (struct stream_reader){.session = session, .name = reader->rows.description.name};
+    *out_reader = reader;
+    return true;
+}
+
+static bool next_rows(void *ctx, const struct value **columns, size_t *out_count, struct sql_error *err)
+{
+    struct query_reader *reader = ctx;
+    struct stream_rows *rows = &reader->rows;
+    struct sql_context context = session_context(rows->reader.session, &reader->page_arena, err);
+    for (*out_count = 0; *out_count == 0 && !rows->reader.at_end;) {
+        arena_reset(&reader->page_arena);
+        if (!stream_rows_next(rows, &context, columns, out_count)) return false;
+    }
+    if (rows->reader.at_end && rows->skipped != 0) {
+        session_notice(rows->reader.session, "NOTICE", "00000",
+                       "malformed entries of the stream were skipped: %" PRIu64, rows->skipped);
+        rows->skipped = 0;
+    }
+    return true;
+}
+
+const struct split_source stream_source = {
+    .name = "Stream", .list = list_splits, .open = open_reader, .next = next_rows, .close = close_reader};

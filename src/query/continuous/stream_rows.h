@@ -1,0 +1,48 @@
+/* stream_rows.h - read_stream(): the entries of a stream as typed rows.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a column takes the field of its name, read as a literal of its type, or NULL if the entry has none. The
+ *            columns `_id` and `_time` take the entry's id, and the time in it.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_QUERY_CONTINUOUS_STREAM_ROWS_H
+#define CAIRN_QUERY_CONTINUOUS_STREAM_ROWS_H
+
+#include "query/continuous/stream.h"
+#include "query/exec/split_source.h"
+
+#define STREAM_ID_COLUMN   "_id"
+#define STREAM_TIME_COLUMN "_time"
+
+struct stream_column {
+    struct bytes name;
+    uint32_t type;
+    int32_t typmod;
+};
+
+struct stream_description {
+    struct stream_name name;
+    bool skips_malformed;
+    struct stream_column *columns;
+    size_t column_count;
+};
+
+/* For plain queries. Its description is an encoded struct stream_description. */
+extern const struct split_source stream_source;
+
+struct bytes stream_description_encode(const struct stream_description *description, struct arena *arena);
+/* The result points into `encoded`. */
+bool stream_description_decode(struct bytes encoded, struct arena *arena, struct stream_description *out,
+                               struct sql_error *err);
+
+struct stream_rows {
+    struct stream_description description;
+    struct stream_reader reader;
+    uint64_t skipped; /* entries that were malformed */
+};
+
+/* Reads the next page. Points columns[c] at *out_count values in the context's arena and the page; there may be none
+ * although the stream goes on. */
+bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,
+                      size_t *out_count);
+
+#endif

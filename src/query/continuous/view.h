@@ -1,0 +1,33 @@
+/* view.h - continuous views: materialized views that follow their sources, epoch by epoch.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   an epoch reads what has changed since the view's checkpoint, and writes the view's rows, the operators' state
+ *            and the next checkpoint in one transaction. Nothing is kept in memory between epochs, so any node can run the
+ *            next one, and two that run at once are ordered by the lock of the checkpoint.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. */
+#ifndef CAIRN_QUERY_CONTINUOUS_VIEW_H
+#define CAIRN_QUERY_CONTINUOUS_VIEW_H
+
+#include "query/catalog/schema.h"
+#include "query/continuous/checkpoint.h"
+
+/* For DDL, after the view is stored: checks that its query can be maintained, and makes its tables tell their changes.
+ * With `fill` it also runs the first epoch, in the statement's transaction. */
+bool continuous_view_begin(struct sql_session *session, uint32_t oid, bool fill, struct sql_error *err);
+
+struct view_progress {
+    bool gone; /* the view was dropped, or has another job now */
+    uint64_t pause_ns;
+    struct checkpoint checkpoint; /* the newest, without its positions */
+};
+
+/* Runs one epoch in a job's session (job_session.h). */
+bool continuous_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
+                           struct sql_error *err);
+
+/* The view's state, for reading. `prefix` must outlive the result. */
+struct state continuous_view_state(struct sql_session *session, const struct relation *view, uint8_t prefix[4],
+                                   struct sql_error *err);
+
+#endif

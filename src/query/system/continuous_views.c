@@ -1,0 +1,103 @@
+/* continuous_views.c - the view cairn.continuous_views, and the function cairn.late_rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/view.h"
+#include "query/func/func_internal.h"
+#include "query/session/session_internal.h"
+#include "query/system/system_internal.h"
+#include "query/value/datetime.h"
+
+enum { LATE_PAGE_ROWS = 256 };
+
+static void add_view(struct system_scan *scan, const struct relation *view, const struct checkpoint *checkpoint)
+{
+    int64_t lag_us = session_clock_us(scan->session) + SQL_EPOCH_UNIX_US - (int64_t)checkpoint->complete_ms * 1000;
+    row_begin(scan);
+    row_text(scan, "schema_name", schema_namespace_name(scan->session, view->namespace_oid));
+    row_text(scan, "name", view->name);
+    row_int(scan, "job", (int64_t)view->continuous.job);
+    row_int(scan, "checkpoints", (int64_t)checkpoint->number);
+    if (checkpoint->number != 0) {
+        row_int(scan, "complete_until", (int64_t)checkpoint->complete_ms * 1000 - SQL_EPOCH_UNIX_US);
+        row_set(scan, "lag", interval_value(scan->context.arena, (struct interval){.time_us = MAX(lag_us, 0)}));
+    }
+    if (checkpoint->has_watermark) row_int(scan, "watermark", checkpoint->watermark_us);
+    row_int(scan, "input_rows", (int64_t)checkpoint->input_rows);
+    row_int(scan, "late_rows", (int64_t)checkpoint->late_rows);
+    row_int(scan, "skipped_rows", (int64_t)checkpoint->skipped_rows);
+    row_end(scan);
+}
+
+bool cluster_continuous_views_rows(struct system_scan *scan)
+{
+    for (size_t i = 0; i < scan->object_count; i++) {
+        const struct relation *view = scan->objects[i];
+        struct checkpoint checkpoint;
+        uint8_t prefix[4];
+        if (view->continuous.state_id == 0) continue;
+        struct state state = continuous_view_state(scan->session, view, prefix, scan->context.error);
+        if (!checkpoint_read(&state, DATA_NO_LOCK, scan->context.arena, &checkpoint)) return false;
+        add_view(scan, view, &checkpoint);
+    }
+    return !scan->failed;
+}
+
+/* ---- late rows, which are numbered from 1 without gaps ---- */
+
+struct late_listing {
+    struct state state;
+    uint8_t prefix[4];
+    uint64_t count;
+    struct bytes *page;
+};
+
+/* They have all columns of the sources, also those that the view does not show. */
+static bool begin_listing(struct call *call, uint32_t oid, struct late_listing *listing)
+{
+    struct sql_session *session = call->context->session;
+    const struct relation *view = schema_object(session, oid);
+    struct checkpoint checkpoint;
+    if (!privileges_check_database(session, MAY_ADMINISTER, call->context->error)) return false;
+    if (view == NULL || view->continuous.state_id == 0)
+        return sql_fail(call->context->error, "42809", "the argument of late_rows is not a continuous view");
+    listing->state = continuous_view_state(session, view, listing->prefix, call->context->error);
+    if (!checkpoint_read(&listing->state, DATA_NO_LOCK, call->state_arena, &checkpoint)) return false;
+    listing->count = checkpoint.late_rows;
+    return true;
+}
+
+static bool read_late_page(struct call *call, struct late_listing *listing, uint64_t first)
+{
+    size_t count = (size_t)MIN(listing->count - first, (uint64_t)LATE_PAGE_ROWS);
+    struct bytes keys[LATE_PAGE_ROWS];
+    struct buf key = {0};
+    listing->state.err = call->context->error;
+    for (size_t i = 0; i < count; i++) {
+        state_key_begin(&listing->state, SPACE_LATE_ROWS, &key);
+        buf_put_be64(&key, first + i + 1);
+        keys[i] = bytes_in_arena(call->state_arena, buf_view(&key));
+    }
+    buf_deinit(&key);
+    return arena_check(call->state_arena, 0, call->context->error) &&
+           state_get(&listing->state, keys, count, call->state_arena, &listing->page);
+}
+
+bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if (state->data == NULL) {
+        state->data = ARENA_NEW(call->state_arena, struct late_listing);
+        if (!begin_listing(call, (uint32_t)args[0].i, state->data)) return false;
+    }
+    struct late_listing *listing = state->data;
+    uint64_t index = (uint64_t)state->position++;
+    if (index == listing->count) return end_of_set(state);
+    if (index % LATE_PAGE_ROWS == 0 && !read_late_page(call, listing, index)) return false;
+    struct bytes stored = listing->page[index % LATE_PAGE_ROWS];
+    if (stored.n < 2) return sql_fail(call->context->error, "40001", "the view was dropped or refreshed meanwhile");
+    row[0] = value_int(state->position);
+    row[1] = value_string(stored.p[0] != 0 ? "insert" : "delete");
+    row[2] = value_bytes(bytes_of(stored.p + 1, stored.n - 1));
+    return true;
+}
+
+const struct function_column late_row_columns[] = {
+    {"number", TYPE_INT8}, {"change", TYPE_TEXT}, {"record", TYPE_JSONB}, {0}};

@@ -1,0 +1,5 @@
+#!/usr/bin/env bash
+# Many more random views, compared with PostgreSQL.
+# SPDX-License-Identifier: Apache-2.0
+set -euo pipefail
+exec /usr/bin/python3 tests/streams/random_views_test.py "$1" 2 20

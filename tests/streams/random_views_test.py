@@ -1,0 +1,160 @@
+#!/usr/bin/python3
+"""Random continuous views equal PostgreSQL's answers to their queries, while their tables and a stream change.
+
+The optional arguments after the binary are the first seed and the number of seeds."""
+# SPDX-License-Identifier: Apache-2.0
+import random
+import sys
+from collections import Counter
+from typing import Any
+
+from cluster import Cluster, wait_until
+from postgres import Postgres
+from stream_client import OPTIONS, Client, connect
+
+VIEWS, ROUNDS = 25, 6
+COLUMNS = "k int, v int, n numeric, t text, f float8"
+TEXTS = ["", "a", "b", "ab", "x" * 120 + "a", "x" * 120 + "b", "x" * 120 + "c"]
+NUMBERS = ["0", "7", "-3", "1.5", "1.50", "2.125", "123456789012345678901234567890"]
+
+
+class Generator:
+    """Every relation that it makes has the columns k, v, n, t and f, so that they can be nested."""
+
+    def __init__(self, seed: int) -> None:
+        self.rng = random.Random(seed)
+        self.pick = self.rng.choice
+        self.next_id = 0
+
+    def condition(self, of: str) -> str:
+        return self.pick([
+            f"{of}.v > {self.rng.randrange(20)}", f"{of}.k % 2 = 0", f"{of}.t LIKE 'x%'", f"{of}.n IS NULL",
+            f"({of}.k < 3 OR {of}.f > 0)", f"{of}.v IS NOT NULL"
+        ])
+
+    def where(self, *names: str) -> str:
+        return self.pick(["", f" WHERE {self.condition(self.pick(names))}"])
+
+    def aggregates(self) -> str:
+        whole = self.pick([
+            "count(*)", "count(v)", "sum(v)", "min(v)", "max(v)", "count(DISTINCT v)", "sum(DISTINCT v)", "bit_or(v)",
+            "count(DISTINCT t)"
+        ]) + self.pick(["", "", f" FILTER (WHERE {self.condition('x')})"])
+        number = self.pick(["sum(n)", "avg(v)", "trim_scale(max(n))", "var_pop(v)", "sum(v::bigint)"])
+        return f"({whole} % 1000)::int AS v, {number} AS n, {self.pick(['min', 'max'])}(t) AS t, " \
+               f"{self.pick(['sum', 'min', 'max'])}(f) AS f"
+
+    def join(self, left: str, right: str) -> str:
+        kind = self.pick(["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN", ","])
+        on = self.pick(["x.k = y.k", "y.k = x.v", "x.k = y.k AND x.t = y.t", "x.k + 1 = y.k::bigint"])
+        on += self.pick(["", "", " AND x.v < y.v", f" AND {self.condition('x')}", f" AND {self.condition('y')}"])
+        source = f"{left} x {kind} {right} y " + (f"WHERE {on}" if kind == "," else f"ON {on}{self.where('x', 'y')}")
+        return f"SELECT coalesce(x.k, y.k) AS k, y.v, x.n, {self.pick('xy')}.t, {self.pick('xy')}.f FROM {source}"
+
+    def query(self, depth: int, joins: int = 1) -> str:
+        def source(joins: int = joins) -> str:
+            nests = depth > 0 and self.rng.random() < 0.7
+            return f"({self.query(depth - 1, joins)})" if nests else self.pick("abss")
+
+        kind = self.rng.randrange(10)
+        if kind < 3 and joins > 0:
+            return self.join(source(joins - 1), source(0))
+        if kind < 6:
+            key = self.pick(["k", "k % 3", "length(t)"])
+            return f"SELECT {key} AS k, {self.aggregates()} FROM {source()} x{self.where('x')} GROUP BY 1" + \
+                self.pick(["", "", " HAVING count(*) > 2"])
+        return self.pick([
+            lambda: f"SELECT 1 AS k, {self.aggregates()} FROM {source()} x{self.where('x')}",
+            lambda: f"SELECT k, v / 2 AS v, n, t, f FROM {source()} x{self.where('x')}",
+            lambda: f"SELECT DISTINCT k, v % 2 AS v, 1.0 AS n, t, 0::float8 AS f FROM {source()} x",
+            lambda: f"SELECT k, v, n, t, f FROM {source()} x UNION ALL SELECT v, k, n, t, f FROM {source()} y",
+            lambda: f"WITH w AS (SELECT k, v, n, t, f FROM {source(0)} z) " + (
+                self.join("w", "w") if joins else "TABLE w"),
+            lambda: f"SELECT k, g AS v, n, t, f FROM {source()} x, generate_series(1, x.k % 3) g{self.where('x')}"
+        ])()
+
+    def values(self) -> dict[str, str]:
+        values = {"k": str(self.rng.randrange(5)), "v": str(self.rng.randrange(30)), "n": self.pick(NUMBERS),
+                  "t": self.pick(TEXTS), "f": str(self.rng.randrange(-8, 8) / 4)}  # sums of these floats are exact
+        return {name: value for name, value in values.items() if self.rng.random() < 0.9}
+
+    def insert(self, table: str, rows: list[dict[str, str]]) -> str:
+        def literals(row: dict[str, str]) -> str:
+            self.next_id += 1
+            return ", ".join([*(f"'{row[name]}'" if name in row else "NULL" for name in "kvntf"), str(self.next_id)])
+
+        return f"INSERT INTO {table} VALUES " + ", ".join(f"({literals(row)})" for row in rows)
+
+    def change(self) -> str:
+        table = self.pick("ab")
+        rows = self.pick([f"id % 7 = {self.rng.randrange(7)}", self.condition(table),
+                          f"id = {self.rng.randrange(self.next_id)}"])
+        assignment = self.pick(
+            ["k = (k + 1) % 5", "v = v + 1", "v = NULL", "t = 'b'", "n = n * 1.0", "id = -id", "f = -f"])
+        return self.pick([self.insert(table, [self.values() for _ in range(self.rng.randrange(1, 30))]),
+                          f"UPDATE {table} SET {assignment} WHERE {rows}", f"DELETE FROM {table} WHERE {rows}"])
+
+
+def as_text(cursor: Any, query: str) -> "Counter[Any]":
+    cursor.execute(f"SELECT k, v, n::text, t, f + 0 FROM ({query}) AS result")
+    return Counter(cursor.fetchall())
+
+
+def check(client: Client, oracle: Any, queries: list[str]) -> None:
+    """A view is wrong if it differs although it was complete up to a time after the last change."""
+    changed_at = client.sql("SELECT clock_timestamp()::text")[0][0]
+    for number, query in enumerate(queries):
+        wanted = as_text(oracle, query)
+
+        def is_equal() -> bool:
+            is_complete = client.sql(f"SELECT complete_until > '{changed_at}' FROM cairn.continuous_views "
+                                     f"WHERE name = 'v{number}'")[0][0]
+            found = as_text(client.cursor, f"TABLE v{number}")
+            assert found == wanted or not is_complete, f"{query}\nmissing {wanted - found}\nextra {found - wanted}"
+            return found == wanted
+
+        wait_until(is_equal, f"the view has caught up: {query}")
+
+
+def run_seed(seed: int, client: Client, oracle: Any) -> None:
+    generator = Generator(seed)
+
+    def both(statement: str) -> None:
+        client.sql(statement)
+        oracle.execute(statement)
+
+    def append(count: int) -> None:
+        rows = [generator.values() for _ in range(count)]
+        client.add(f"s{seed}", (row | {"other": "1"} for row in rows))
+        oracle.execute(generator.insert("s", rows))
+
+    both(f"CREATE SCHEMA seed; SET search_path = seed; CREATE TABLE a ({COLUMNS}, id int PRIMARY KEY); "
+         f"CREATE TABLE b ({COLUMNS}, id int)")
+    oracle.execute(f"CREATE TABLE s ({COLUMNS}, id int)")
+    client.sql(f"CREATE VIEW s AS SELECT * FROM read_stream('s{seed}') AS s ({COLUMNS})")
+    for table in "ab":
+        both(generator.insert(table, [generator.values() for _ in range(60)]))
+    append(20)
+    queries = [generator.query(2) for _ in range(VIEWS)]
+    for number, query in enumerate(queries):
+        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH (continuous, checkpoint_interval = '200 ms') AS {query}")
+    for _ in range(ROUNDS):
+        check(client, oracle, queries)
+        for _ in range(4):
+            both("; ".join(generator.change() for _ in range(generator.pick([1, 1, 3]))))
+        append(generator.rng.randrange(1, 25))
+    check(client, oracle, queries)
+    both("DROP SCHEMA seed CASCADE")
+    print(f"seed {seed}: {VIEWS} views were right after each of {ROUNDS} rounds", flush=True)
+
+
+def main() -> None:
+    first, count = map(int, sys.argv[2:4] or (1, 1))
+    with Postgres() as postgres, Cluster(sys.argv[1], options=OPTIONS) as cluster:
+        oracle = connect(postgres.port).cursor()
+        for seed in range(first, first + count):
+            run_seed(seed, Client(cluster.nodes[0]), oracle)
+        cluster.nodes[0].stop()
+
+
+main()

@@ -1,0 +1,160 @@
+#!/usr/bin/python3
+"""Continuous views on three nodes: the example, windows and late rows, changes of definitions, jobs, and bad input."""
+# SPDX-License-Identifier: Apache-2.0
+import subprocess
+import sys
+from datetime import datetime
+
+from cluster import Cluster, wait_until
+from stream_client import EXAMPLES, FAST, OPTIONS, Client, check_dashboard, example_clicks
+
+
+def test_example(client: Client) -> None:
+    clicks = example_clicks()
+    client.add("clicks", clicks[:2000])
+    client.sql((EXAMPLES / "dashboard/dashboard.sql").read_text())
+    assert client.sql("SELECT sum(views) FROM dashboard")[0][0] > 1900, "CREATE fills the view"
+    client.add("clicks", clicks[2000:])
+    client.sql("UPDATE pages SET section = 'help' WHERE path = '/faq'")
+    check_dashboard(client, clicks)
+
+
+def test_hopping_windows(client: Client) -> None:
+    def at(second: int) -> datetime:
+        return datetime(2020, 1, 1, 0, 0, second)
+
+    client.sql(f"""CREATE MATERIALIZED VIEW hops WITH ({FAST}, watermark = '2 s') AS
+                   SELECT window_start, window_end, sum(n)
+                   FROM read_stream('hops') AS s (n int, at timestamp, note text), hop(at, '10 s', '5 s')
+                   GROUP BY 1, 2""")
+    events = [(1, 11), (2, 17), (4, 12), (8, 16)]
+    client.add("hops", [{"n": n, "at": str(at(second)), "note": "x"} for n, second in events])
+    client.expect("SELECT * FROM hops", [(at(5), at(15), 1), (at(10), at(20), 15), (at(15), at(25), 10)])
+    assert client.sql("SELECT * FROM cairn.late_rows('hops')") == [(1, "insert", {
+        "n": 4, "at": "2020-01-01T00:00:12", "note": "x",
+        "window_start": "2020-01-01T00:00:05", "window_end": "2020-01-01T00:00:15"})]
+    assert client.sql("SELECT watermark::timestamp FROM cairn.continuous_views WHERE name = 'hops'") == [(at(15),)]
+    client.redis.xtrim("hops", 0, approximate=False)
+    client.add("hops", [{"n": 16, "at": str(at(19))}])
+    client.expect("SELECT sum FROM hops", [(1,), (31,), (26,)])
+
+
+def test_definitions_change(client: Client) -> None:
+    client.sql(f"""CREATE TABLE sales (id int PRIMARY KEY, shop text, amount int, unused int);
+                   INSERT INTO sales VALUES (1, 'a', 5), (2, 'b', 7), (9, 'gone', 9);
+                   CREATE VIEW large AS SELECT shop, amount FROM sales WHERE amount > 1;
+                   CREATE MATERIALIZED VIEW totals WITH ({FAST}) AS SELECT shop, sum(amount) FROM large GROUP BY shop;
+                   INSERT INTO sales VALUES (3, 'a', 10); DELETE FROM sales WHERE id = 9""")
+    client.expect("SELECT * FROM totals", [("a", 15), ("b", 7)])
+    client.sql("CREATE INDEX ON totals (sum)")
+    client.sql("ALTER TABLE sales ADD note text DEFAULT 'n', DROP unused; ALTER TABLE sales RENAME amount TO price")
+    client.sql("UPDATE sales SET price = 8 WHERE id = 2")
+    client.sql("SET enable_seqscan = off")
+    client.expect("SELECT shop FROM totals WHERE sum BETWEEN 7 AND 8 AND sum + 0 = 8", [("b",)])
+    assert client.sql("SELECT shop FROM totals WHERE sum = 7") == []
+    client.sql("RESET enable_seqscan; TRUNCATE sales; INSERT INTO sales VALUES (1, 'c', 2)")
+    client.expect("SELECT * FROM totals", [("c", 2)])
+    job = client.job_of("totals")
+    client.sql("CREATE OR REPLACE VIEW large AS SELECT shop, price AS amount FROM sales WHERE price > 2")
+    wait_until(lambda: "REFRESH" in client.job(job)["error"], "the job shows that its query has changed")
+    client.sql("REFRESH MATERIALIZED VIEW totals")
+    assert client.sql("SELECT * FROM totals") == [] and client.job_of("totals") != job
+    client.sql("INSERT INTO sales VALUES (2, 'd', 3)")
+    client.expect("SELECT * FROM totals", [("d", 3)])
+    assert "other objects depend on it" in client.refusal("DROP TABLE sales")
+    jobs = [job, client.job_of("totals")]
+    client.sql("DROP TABLE sales CASCADE")
+    wait_until(lambda: all(client.job(job)["state"] == "cancelled" for job in jobs), "the jobs have ended")
+
+
+def test_dump_and_restore(client: Client) -> None:
+    client.sql("CREATE DATABASE original")
+    client.sql("CREATE DATABASE restored")
+    Client(client.node, "original").sql("""
+        CREATE TABLE t (at timestamp); INSERT INTO t VALUES ('2020-01-01');
+        CREATE MATERIALIZED VIEW v WITH (continuous, watermark = '1 day') AS
+        SELECT count(*) FROM t, tumble(at, '1 hour') GROUP BY window_end""")
+    address = ["-h", "127.0.0.1", "-p", str(client.node.port), "-U", "cairn"]
+    dump = subprocess.check_output(["pg_dump", *address, "original"])
+    subprocess.run(["psql", *address, "-v", "ON_ERROR_STOP=1", "restored"], input=dump, stdout=subprocess.DEVNULL,
+                   check=True)
+    restored = Client(client.node, "restored")
+    restored.sql("INSERT INTO t VALUES ('2020-01-01'), ('2020-01-01')")
+    restored.expect("SELECT count, watermark::date::text FROM v, cairn.continuous_views", [(3, "2019-12-31")])
+    job = restored.job_of("v")
+    client.sql("DROP DATABASE restored")
+    wait_until(lambda: client.job(job)["state"] == "cancelled", "the job has ended with its database")
+
+
+def test_the_time_zone_is_that_of_the_creation(client: Client) -> None:
+    client.sql(f"""SET TIME ZONE 'Asia/Tokyo'; CREATE TABLE visits (at timestamptz);
+                   CREATE MATERIALIZED VIEW days WITH ({FAST}) AS SELECT at::date::text AS day FROM visits WITH NO DATA;
+                   RESET TIME ZONE""")
+    client.sql("INSERT INTO visits VALUES ('2020-01-01 20:00+00')")
+    client.expect("SELECT day FROM days", [("2020-01-02",)])
+
+
+def test_malformed_entries(client: Client) -> None:
+    for name, on_error in (("strict_sum", "fail"), ("lenient_sum", "skip")):
+        client.sql(f"""CREATE MATERIALIZED VIEW {name} WITH ({FAST}) AS
+                       SELECT sum(n) FROM read_stream('numbers', on_error => '{on_error}') AS s (n int)""")
+    assert client.sql("SELECT * FROM strict_sum") == [(None,)]
+    client.add("numbers", [{"n": 1}, {"other": 2}])
+    bad = client.redis.xadd("numbers", {"n": "three"})
+    client.add("numbers", [{"n": 4}])
+    client.expect("SELECT sum, skipped_rows FROM lenient_sum, cairn.continuous_views WHERE name = 'lenient_sum'",
+                  [(5, 1)])
+    job = client.job_of("strict_sum")
+    wait_until(lambda: bad in client.job(job)["error"], "the job names the malformed entry")
+    assert "view, failing" in client.command("list").stdout and '"three"' in client.command("logs", str(job)).stdout
+    assert bad in client.refusal("SELECT * FROM read_stream('numbers') AS s (n int)")
+    client.redis.xdel("numbers", bad)
+    client.expect("SELECT * FROM strict_sum", [(5,)])
+    wait_until(lambda: client.job(job)["error"] == "" and client.counter(job, "input_rows") == 3, "the job is well")
+    assert client.command("cancel", str(job)).stdout == f"job {job} cancelled\n"
+    assert client.sql("SELECT * FROM strict_sum") == [(5,)]
+
+
+def test_refusals(client: Client) -> None:
+    client.sql("CREATE TABLE t (a int, b text, at timestamp); INSERT INTO t VALUES (0, 'b', now())")
+    client.redis.set("text", "no stream")
+    for query, reason in [("SELECT a FROM t ORDER BY a", "ORDER BY"), ("SELECT a FROM t LIMIT 1", "LIMIT"),
+                          ("SELECT rank() OVER (ORDER BY a) FROM t", "window function"),
+                          ("SELECT now() FROM t", "now()"), ("SELECT a FROM t WHERE random() < 1", "random()"),
+                          ("SELECT string_agg(b, ',') FROM t", "string_agg()"),
+                          ("SELECT a FROM t WHERE a IN (SELECT a FROM t)", "subquery"),
+                          ("SELECT DISTINCT ON (a) b FROM t", "DISTINCT ON"),
+                          ("SELECT x.a FROM t x JOIN t y ON x.a < y.a", "without an equality"),
+                          ("SELECT a FROM t GROUP BY ROLLUP (a)", "ROLLUP"),
+                          ("SELECT a FROM t EXCEPT SELECT 1", "EXCEPT"),
+                          ("SELECT relname FROM pg_class", "no stored rows"),
+                          ("SELECT 1 / a FROM t", "division by zero"),
+                          ("WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n FROM r) SELECT * FROM r", "recursive"),
+                          ("SELECT * FROM t, LATERAL (SELECT a AS c FROM t u WHERE u.a = t.a) AS l", "LATERAL"),
+                          ("SELECT * FROM read_stream('text') AS s (a int)", "WRONGTYPE"),
+                          ("SELECT * FROM read_stream('s')", "columns"),
+                          ("SELECT * FROM read_stream('s', in_table => 'none') AS s (a int)", "does not exist"),
+                          ("SELECT * FROM read_stream('s') AS s (_id int)", "of type text"),
+                          ("SELECT window_end FROM t, tumble(at, '1 month')", "without months")]:
+        refusal = client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous) AS {query}")
+        assert reason in refusal, (query, refusal)
+    for options, reason in [("continuous, watermark = '1s'", "needs windows"), ("watermark = '1s'", "is for a view"),
+                            ("continuous, checkpoint_interval = 'soon'", "must be an interval"),
+                            ("continuous, x", '"x"')]:
+        assert reason in client.refusal(f"CREATE MATERIALIZED VIEW v WITH ({options}) AS SELECT a FROM t")
+    assert "cannot change" in client.refusal("DELETE FROM dashboard")
+    assert "unique index" in client.refusal("CREATE UNIQUE INDEX ON dashboard (minute)")
+    assert "cairn.public.v\n" not in client.command("list").stdout
+
+
+def main() -> None:
+    tests = [test for name, test in globals().items() if name.startswith("test_")]
+    with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
+        for number, test in enumerate(tests):
+            test(Client(cluster.nodes[number % 3]))
+            print("ok", test.__name__, flush=True)
+        for node in cluster.nodes:
+            node.stop()
+
+
+main()
