@@ -97,7 +97,8 @@ def start_expiry(db: Any) -> None:
     fails(67, db.c.create_index, [("a", 1), ("b", 1)], expireAfterSeconds=1)
     kept: list[Any] = [{"at": now, "guest": True}, {"at": now - day}, {"at": 0, "guest": True}, {"guest": True}]
     db.c.insert_many([{"_id": i, **fields} for i, fields in enumerate(kept)])
-    db.c.insert_many([{"at": now - day, "guest": True} for _ in range(1200)] + [{"at": [now, now - day], "guest": True}])
+    db.c.insert_many([{"at": now - day, "guest": True} for _ in range(1200)])
+    db.c.insert_one({"at": [now, now - day], "guest": True})
     db.command("collMod", "c", index={"name": "at_1", "expireAfterSeconds": 3600})
 
 
