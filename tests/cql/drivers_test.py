@@ -17,7 +17,8 @@ def check_sql(node):
     connection.autocommit = True
     cursor = connection.cursor()
     for text, expected in (
-            ("SELECT c1, c5::text, c7::text, c12, c15::text, c16 = '2020-02-29 10:30:00.5Z', c20 FROM shop.types WHERE k = 2",
+            ("SELECT c1, c5::text, c7::text, c12, c15::text, c16 = '2020-02-29 10:30:00.5Z', c20 "
+             "FROM shop.types WHERE k = 2",
              [(-2**63, "-0.00150", "1 year 2 days 00:00:00.003", "é'", str(-2**80), True, {"1": [1], "2": []})]),
             ("SELECT seat, sold, n FROM shop.seats JOIN shop.hits ON k = show ORDER BY seat", [(1, 1, 39), (2, 1, 39)]),
             ("SELECT * FROM shop.brief", [(1, 1, [1])]),
@@ -60,9 +61,10 @@ def main():
             check(session)
         check_sql(cluster.nodes[1])
         check_bad_frames(cluster.nodes[2])
-        subprocess.run(["node", Path(__file__).with_name("driver.mjs"), *(node.address for node in cluster.nodes)], check=True)
-        keyspaces = session.cluster.metadata
-        wait_until(lambda: "notes" in getattr(keyspaces.keyspaces.get("node"), "tables", ()), "an event tells of the table")
+        script = Path(__file__).with_name("driver.mjs")
+        subprocess.run(["node", script, *(node.address for node in cluster.nodes)], check=True)
+        metadata = session.cluster.metadata
+        wait_until(lambda: "notes" in getattr(metadata.keyspaces.get("node"), "tables", ()), "an event arrives")
         session.execute("DROP KEYSPACE node")
         cluster.nodes[2].stop()  # cleanly, with connections open
         session.cluster.shutdown()

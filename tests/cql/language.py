@@ -22,13 +22,16 @@ def rows(session: Any, text: str, page_size: int = 5000) -> list[Any]:
 def check_types(session: Any) -> None:
     samples: dict[str, tuple[str, Any]] = {
         "ascii": ("'a''b'", "a'b"), "bigint": ("-9223372036854775808", -2**63), "blob": ("0x00ff", b"\0\xff"),
-        "boolean": ("true", True), "date": ("'1969-12-31'", Date(-1)), "decimal": ("-1.50e-3", decimal.Decimal("-.00150")),
+        "boolean": ("true", True), "date": ("'1969-12-31'", Date(-1)),
+        "decimal": ("-1.50e-3", decimal.Decimal("-.00150")),
         "double": ("1e100", 1e100), "duration": ("1y2d3ms", Duration(12, 2, 3000000)), "float": ("-0.5", -0.5),
         "inet": ("'::1'", "::1"), "int": ("7", 7), "smallint": ("-300", -300), "text": ("$$é'$$", "é'"),
-        "time": ("'01:02:03.000000004'", Time(3723000000004)), "tinyint": ("-128", -128), "varint": (str(-2**80), -2**80),
+        "time": ("'01:02:03.000000004'", Time(3723000000004)), "tinyint": ("-128", -128),
+        "varint": (str(-2**80), -2**80),
         "timestamp": ("'2020-02-29 12:00:00.5+0130'", datetime.datetime(2020, 2, 29, 10, 30, 0, 500000)),
         "uuid": (str(uuid.UUID(int=5)), uuid.UUID(int=5)), "list<int>": ("[2, 1, 2]", [2, 1, 2]),
-        "set<text>": ("{'b', 'a', 'b'}", {"a", "b"}), "map<int, frozen<list<int>>>": ("{2: [], 1: [1]}", {1: [1], 2: []}),
+        "set<text>": ("{'b', 'a', 'b'}", {"a", "b"}),
+        "map<int, frozen<list<int>>>": ("{2: [], 1: [1]}", {1: [1], 2: []}),
         "tuple<int, text>": ("(1, null)", (1, None)),
     }
     names = ", ".join(f"c{i}" for i in range(len(samples)))
@@ -57,12 +60,14 @@ def check_order_and_paging(session: Any) -> None:
     for _ in range(25):
         p, a, b = dice.choice(keys)
         size, limit, backward = dice.randint(1, 9), dice.randint(1, 20), dice.random() < 0.5
-        where, wanted = dice.choice([(f"a > {a}", lambda row: row[1] > a), (f"a IN ({a}, 1)", lambda row: row[1] in (a, 1)),
+        where, wanted = dice.choice([(f"a > {a}", lambda row: row[1] > a),
+                                     (f"a IN ({a}, 1)", lambda row: row[1] in (a, 1)),
                                      (f"(a, b) <= ({a}, '{b}')", lambda row: row[1:3] <= (a, b)),
                                      (f"a = {a} AND b >= '{b}'", lambda row: row[1] == a and row[2] >= b)])
         expected = [row for row in model if row[0] == p and wanted(row)][::-1 if backward else 1][:limit]
         order = "ASC" if backward else "DESC"
-        same(rows(session, f"SELECT * FROM wide WHERE p = {p} AND {where} ORDER BY a {order} LIMIT {limit}", size), expected)
+        text = f"SELECT * FROM wide WHERE p = {p} AND {where} ORDER BY a {order} LIMIT {limit}"
+        same(rows(session, text, size), expected)
     session.execute("UPDATE wide SET s = 9 WHERE p = 3")
     ring = (1, 0, 2, 3)  # by their tokens
     everything = sorted([*model, (3, None, None, 9, None)], key=lambda row: ring.index(row[0]))
@@ -71,7 +76,8 @@ def check_order_and_paging(session: Any) -> None:
         same(rows(session, "SELECT * FROM wide WHERE v = 1", size), [row for row in everything if row[4] == 1])
         same(rows(session, "SELECT DISTINCT p FROM wide WHERE token(p) > token(1)", size), [(0,), (2,), (3,)])
         same(rows(session, "SELECT p FROM wide PER PARTITION LIMIT 2", size), [(p,) for p in (1, 1, 0, 0, 2, 2, 3)])
-        same(rows(session, "SELECT count(v) FROM wide GROUP BY p", size), [(sum(r[0] == p for r in model),) for p in ring])
+        same(rows(session, "SELECT count(v) FROM wide GROUP BY p", size),
+             [(sum(r[0] == p for r in model),) for p in ring])
     same(rows(session, "SELECT token(p) FROM wide WHERE p = 3"), [(9010454139840013625,)])
     session.execute("DELETE FROM wide WHERE p = 0 AND (a, b) > (0, 'a')")
     session.execute("DELETE FROM wide WHERE p IN (1, 3)")
@@ -90,8 +96,8 @@ def check_collections(session: Any) -> None:
     session.execute("UPDATE things SET l[0] = 7, l = [0] + l, l -= [3], m['c'] = 3, m -= {'a'}, u.zip = 5 WHERE k = 1")
     session.execute(session.prepare("UPDATE things SET l = ?, u.city = ? WHERE k = 1"), [UNSET_VALUE, "Rome"])
     same(rows(session, "SELECT l, m, u, f FROM things"), [([0, 7, 2, 2], {"b": 2, "c": 3}, ("Rome", 5), ("Oslo", None))])
-    for where, count in (("l CONTAINS 2", 1), ("l CONTAINS 3", 0), ("m CONTAINS KEY 'c'", 1), ("m CONTAINS KEY 'a'", 0),
-                         ("m['b'] = 2", 1), ("m['b'] = 3", 0), ("f = {city: 'Oslo'}", 1)):
+    for where, count in (("l CONTAINS 2", 1), ("l CONTAINS 3", 0), ("m CONTAINS KEY 'c'", 1),
+                         ("m CONTAINS KEY 'a'", 0), ("m['b'] = 2", 1), ("m['b'] = 3", 0), ("f = {city: 'Oslo'}", 1)):
         same((where, len(rows(session, f"SELECT k FROM things WHERE {where}"))), (where, count))
     fails(InvalidRequest, "ALLOW FILTERING", session.execute, "SELECT k FROM things WHERE m CONTAINS 2")
     same(rows(session, "SELECT k FROM things WHERE m CONTAINS 2 ALLOW FILTERING"), [(1,)])

@@ -94,7 +94,7 @@ bool cql_type_accepts(const struct cql_type *to, const struct cql_type *from)
     case CQL_BLOB: return kind != CQL_COUNTER;
     case CQL_TEXT: return cql_is_string(from);
     case CQL_UUID: return kind == CQL_UUID || kind == CQL_TIMEUUID;
-    case CQL_VARINT: return kind == CQL_VARINT || kind == CQL_INT || kind == CQL_BIGINT;
+    case CQL_VARINT: return kind == CQL_VARINT || kind == CQL_INT || kind == CQL_BIGINT || kind == CQL_TIMESTAMP;
     case CQL_BIGINT:
     case CQL_TIMESTAMP: return kind == CQL_BIGINT || kind == CQL_TIMESTAMP;
     default: break;

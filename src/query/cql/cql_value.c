@@ -135,19 +135,21 @@ static size_t read_item_count(const struct cql_type *type, struct reader *in)
     return in->failed ? 0 : count;
 }
 
-static struct cql_items read_items(struct arena *arena, const struct cql_type *type, struct reader *in)
+/* A tuple or user type may lack its last fields. */
+static struct cql_items read_items(struct arena *arena, const struct cql_type *type, struct reader *in, bool pads)
 {
     struct cql_items items = {.count = read_item_count(type, in)};
     items.at = ARENA_ARRAY(arena, struct bytes, items.count);
-    for (size_t i = 0; i < items.count && (cql_is_collection(type) || reader_left(in) > 0); i++)
-        items.at[i] = read_item(in);
+    size_t given = 0;
+    while (given < items.count && (cql_is_collection(type) || reader_left(in) > 0)) items.at[given++] = read_item(in);
+    if (!pads) items.count = given;
     return items;
 }
 
 struct cql_items cql_split(struct arena *arena, const struct cql_type *type, struct bytes value)
 {
     struct reader in = reader_of(value);
-    return read_items(arena, type, &in);
+    return read_items(arena, type, &in, true);
 }
 
 struct bytes cql_join(struct arena *arena, const struct cql_type *type, struct cql_items items)
@@ -245,7 +247,7 @@ bool cql_check(struct sql_context *context, const struct cql_type *type, struct 
     const char *fault = cql_is_native(type) ? native_fault(type, value) : NULL;
     if (!cql_is_native(type) && (value.n != 0 || cql_is_collection(type))) {
         struct reader in = reader_of(value);
-        struct cql_items items = read_items(context->arena, type, &in);
+        struct cql_items items = read_items(context->arena, type, &in, false);
         if (!reader_done(&in) || value.n == 0) fault = "its length does not fit its parts";
         for (size_t i = 0; fault == NULL && i < items.count; i++) {
             if (items.at[i].p == NULL && cql_is_collection(type)) fault = "null is not supported inside collections";

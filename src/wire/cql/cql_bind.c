@@ -25,6 +25,8 @@ static void put_selector_name(struct arena *arena, const struct term *term, stru
             put_selector_name(arena, &term->parts[i], out);
         }
         buf_put_u8(out, ')');
+    } else if (term->kind == TERM_CAST && term->type == term->parts[0].type) {
+        put_selector_name(arena, term->parts, out);
     } else if (term->kind == TERM_CAST || term->kind == TERM_FIELD) {
         if (term->kind == TERM_CAST) buf_put_text(out, "cast(");
         put_selector_name(arena, term->parts, out);
@@ -77,7 +79,8 @@ static bool describe_result(struct binder *binder, struct cql_statement *stateme
 static bool has_one_value(const struct cql_statement *statement, size_t column)
 {
     const struct predicate *fixing = cql_fixing(statement, column);
-    return fixing != NULL && fixing->op == OP_EQ;
+    return fixing != NULL &&
+           (fixing->op == OP_EQ || (fixing->right.kind == TERM_TUPLE && fixing->right.part_count == 1));
 }
 
 /* ORDER BY and GROUP BY name columns in the key's order, and may leave out those that have one value. */

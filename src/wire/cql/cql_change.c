@@ -10,6 +10,7 @@ struct parts {
     const struct cql_type *type; /* NULL until the first change */
     struct cql_items items;
     int64_t *expiries;
+    struct cql_items unwanted;   /* the elements, or keys, to take away when the statement ends */
     size_t first_old, old_count; /* of a list: where the elements from before lie */
 };
 
@@ -49,8 +50,15 @@ static void take_away(struct arena *arena, struct parts *parts, struct cql_items
         if (cql_is_among(type, parts->items.at[i], unwanted)) parts->items.at[i] = CQL_NULL;
 }
 
+static void mark_unwanted(struct arena *arena, struct parts *parts, struct cql_items items)
+{
+    for (size_t i = 0; i < items.count; i++)
+        *CQL_APPEND(arena, parts->unwanted.at, parts->unwanted.count) = items.at[i];
+}
+
 static struct cql_cell cell_of(struct arena *arena, struct parts parts)
 {
+    if (parts.unwanted.count > 0) take_away(arena, &parts, parts.unwanted);
     size_t stride = cql_stride(parts.type), kept = 0;
     for (size_t i = 0; i < parts.items.count; i += stride) {
         if (parts.items.at[i].p == NULL && cql_is_collection(parts.type)) continue;
@@ -69,7 +77,7 @@ static bool change_element(struct sql_context *context, struct parts *parts, str
     struct bytes entry[] = {change.key, change.value};
     if (change.key.p == NULL) return cql_invalid(context->error, "Invalid null value for a map key or list index");
     if (parts->type->kind != CQL_LIST) {
-        if (change.value.p == NULL) take_away(context->arena, parts, (struct cql_items){entry, 1});
+        if (change.value.p == NULL) mark_unwanted(context->arena, parts, (struct cql_items){entry, 1});
         else insert(context->arena, parts, (struct cql_items){entry, 2}, false, expiry);
         return true;
     }
@@ -96,7 +104,9 @@ static bool change_parts(struct sql_context *context, struct parts *parts, struc
         return true;
     }
     struct cql_items items = cql_split(context->arena, change.change->value.type, change.value);
-    if (change.change->kind == CHANGE_SUBTRACT) take_away(context->arena, parts, items);
+    if (change.change->kind == CHANGE_SUBTRACT && parts->type->kind == CQL_LIST)
+        take_away(context->arena, parts, items);
+    else if (change.change->kind == CHANGE_SUBTRACT) mark_unwanted(context->arena, parts, items);
     else insert(context->arena, parts, items, change.change->kind == CHANGE_PREPEND, expiry);
     return true;
 }

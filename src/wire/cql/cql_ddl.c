@@ -180,7 +180,7 @@ static bool already_exists(struct definer *definer, const char *table)
 static bool is_missing(struct definer *definer, const char *what)
 {
     if (definer->statement->if_exists) return unchanged(definer);
-    return cql_invalid(definer->err, "%s %s.%s does not exist", what, definer->keyspace_name,
+    return cql_invalid(definer->err, "%s '%s.%s' doesn't exist", what, definer->keyspace_name,
                        definer->statement->name.name);
 }
 
@@ -222,7 +222,7 @@ static bool define_keyspace(struct definer *definer)
     int64_t replicas;
     keyspace.options = cql_merge_options(definer->arena, keyspace.options, statement->definition.options);
     if (!check_name(definer, keyspace.name) ||
-        !cql_check_keyspace_options(definer->context, &keyspace.options, &replicas))
+        !cql_check_keyspace_options(definer->context, keyspace.name, &keyspace.options, &replicas))
         return false;
     if (creates && definer->keyspace != NULL) return already_exists(definer, "");
     if (creates && !RUN_SQL(definer, "CREATE SCHEMA %s; CREATE TABLE %s ()", schema,
@@ -338,7 +338,7 @@ static const struct cql_table *table_of_index(struct definer *definer, const cha
 
 static const char *choose_index_name(struct definer *definer, const struct cql_table *table, const char *column)
 {
-    char stem[CQL_OBJECT_NAME_MAX - 9];
+    char stem[CQL_OBJECT_NAME_MAX];
     size_t length = 0, ignored;
     for (const char *at = arena_printf(definer->arena, "%s_%s", table->name, column);
          *at != 0 && length + 1 < sizeof stem; at++)
@@ -359,7 +359,7 @@ static bool create_index(struct definer *definer)
         !cql_define_index(definer->context, old, definer->statement, &index))
         return false;
     if (index.name == NULL) index.name = choose_index_name(definer, old, old->columns[index.column].name);
-    if (!check_name(definer, index.name)) return false;
+    else if (!check_name(definer, index.name)) return false;
     if (table_of_index(definer, index.name, &ignored) != NULL)
         return definer->statement->if_not_exists ? unchanged(definer)
                                                  : cql_invalid(definer->err, "Index %s already exists", index.name);
@@ -478,6 +478,11 @@ static bool define_type(struct definer *definer)
               ? rename_fields(definer, old, &type)
               : cql_define_type(definer->context, definer->keyspace, old, statement, &type)))
         return false;
+    for (size_t i = 0; statement->definition.alteration == ALTER_ADD && i < user_count; i++)
+        for (size_t k = 0; k < users[i].partition_count; k++) /* the longer value would have another token */
+            if (cql_type_uses(users[i].columns[k].type, name))
+                return cql_invalid(definer->err, "Cannot add a field to %s: it is in the partition key of %s.%s", name,
+                                   users[i].keyspace, users[i].name);
     if (!store_type(definer, name, type)) return false;
     for (size_t i = 0; i < user_count; i++)
         if (!follow_type(definer, &users[i], name)) return false;

@@ -17,6 +17,7 @@ enum error_code {
     ERROR_OVERLOADED,
     ERROR_WRITE_TIMEOUT = 0x1100,
     ERROR_READ_TIMEOUT = 0x1200,
+    ERROR_FUNCTION = 0x1400,
     ERROR_SYNTAX = 0x2000,
     ERROR_UNAUTHORIZED = 0x2100,
     ERROR_INVALID = 0x2200,
@@ -187,7 +188,7 @@ static enum error_code code_of(const char *sqlstate, enum cql_write write)
         {"53200", ERROR_INVALID},       {"53", ERROR_OVERLOADED},
         {"40", ERROR_OVERLOADED},       {"55P03", ERROR_OVERLOADED},
         {"72000", ERROR_READ_TIMEOUT},  {"58", ERROR_SERVER},
-        {"XX", ERROR_SERVER},
+        {"XX", ERROR_SERVER},           {"38000", ERROR_FUNCTION},
     };
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
         if (strncmp(sqlstate, codes[i].prefix, strlen(codes[i].prefix)) == 0)
@@ -220,6 +221,12 @@ void cql_frame_error(struct buf *out, const struct cql_message *message, enum cq
     if (code == ERROR_READ_TIMEOUT) buf_put_u8(out, 0);
     if (code == ERROR_WRITE_TIMEOUT)
         cql_put_string(write == WRITES_COUNTERS ? "COUNTER" : write == WRITES_CONDITIONALLY ? "CAS" : "SIMPLE", out);
+    if (code == ERROR_FUNCTION) { /* only fromJson fails so */
+        cql_put_string("system", out);
+        cql_put_string("fromjson", out);
+        buf_put_be16(out, 1);
+        cql_put_string("text", out);
+    }
     if (code == ERROR_EXISTS) {
         cql_put_string(err->schema, out);
         cql_put_string(err->table, out);

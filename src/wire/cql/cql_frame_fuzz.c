@@ -67,7 +67,7 @@ static void run_text(struct binder binder, struct bytes text)
     if (statement.kind != STATEMENT_CREATE) return;
     if (statement.definition.target == TARGET_TABLE)
         cql_define_table(&binder.context, binder.keyspace, &statement, &table);
-    else cql_check_keyspace_options(&binder.context, &statement.definition.options, &replicas);
+    else cql_check_keyspace_options(&binder.context, "k", &statement.definition.options, &replicas);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -187,9 +187,12 @@ bool cql_bind_cast(struct binder *binder, struct term *term)
 {
     struct arena *arena = binder->context.arena;
     term->function = &cast_function;
-    if (!cql_resolve_type(&binder->context, binder->keyspace, term->named_type, &term->type) ||
-        !cql_bind_term(binder, term->parts, NULL, "a cast"))
-        return false;
+    if (!cql_resolve_type(&binder->context, binder->keyspace, term->named_type, &term->type)) return false;
+    if (term->parts[0].kind == TERM_MARKER && cql_is_native(term->type))
+        return cql_invalid(binder->context.error,
+                           "Ambiguous call to function system.castAs%c%s: name the marker's type, as in (int) ?",
+                           ascii_upper((uint8_t)term->type->name[0]), term->type->name + 1);
+    if (!cql_bind_term(binder, term->parts, NULL, "a cast")) return false;
     const struct cql_type *from = term->parts[0].type, *to = term->type;
     bool printable = from->kind != CQL_BLOB && from->kind != CQL_DURATION && from->kind != CQL_TEXT;
     if (cql_is_native(from) && (from == to || (cql_is_number(from) && cql_is_number(to) && to->kind != CQL_COUNTER) ||
@@ -209,6 +212,13 @@ static struct bytes text_of(struct arena *arena, const struct cql_type *type, st
     struct buf text = {0};
     cql_put_text(type, value, &text);
     return cql_take(arena, &text);
+}
+
+static struct bytes iso_text_of(struct arena *arena, struct bytes timestamp)
+{
+    char *text = arena_string(arena, text_of(arena, cql_native(CQL_TIMESTAMP), timestamp)), *blank = strchr(text, ' ');
+    if (blank != NULL) *blank = 'T';
+    return bytes_str(text);
 }
 
 static bool to_numeric(struct sql_context *context, const struct cql_type *type, struct bytes value, struct value *out)
@@ -263,6 +273,7 @@ static bool convert(struct sql_context *context, const struct cql_type *from, co
                     struct bytes value, struct bytes *out)
 {
     if (from == to) *out = value;
+    else if (cql_is_string(to) && from->kind == CQL_TIMESTAMP) *out = iso_text_of(context->arena, value);
     else if (cql_is_string(to)) *out = text_of(context->arena, from, value);
     else if (value.n == 0) *out = CQL_NULL;
     else if (cql_is_number(from) && cql_is_number(to)) return convert_number(context, from, to, value, out);
@@ -295,7 +306,9 @@ static bool apply(struct scope *scope, const struct term *term, const struct byt
     struct bytes first = arguments[0];
     switch (term->function->action) {
     case DO_CONVERT: return convert(context, term->parts[0].type, term->type, first, out);
-    case DO_FROM_JSON: return cql_from_json(context, term->type, first, out);
+    case DO_FROM_JSON:
+        return cql_from_json(context, term->type, first, out) ||
+               sql_fail(context->error, "38000", "%s", arena_strdup(context->arena, context->error->message));
     case DO_FIRST_TIMEUUID:
         *out = cql_of_timeuuid(context->arena, cql_integer(first), 0, UINT64_C(0x8080808080808080));
         return true;

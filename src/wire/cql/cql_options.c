@@ -66,7 +66,8 @@ static bool unknown_option(struct sql_context *context, const struct cql_option 
     return sql_fail(context->error, "42601", "Unknown property '%s'", option->name);
 }
 
-static bool check_replication(struct sql_context *context, struct cql_option *option, int64_t *out_replicas)
+static bool check_replication(struct sql_context *context, const char *keyspace, struct cql_option *option,
+                              int64_t *out_replicas)
 {
     const struct cql_option *named = cql_find_option(option->entries, option->entry_count, "class");
     if (named == NULL) return misconfigured(context, "Missing replication strategy class");
@@ -81,10 +82,11 @@ static bool check_replication(struct sql_context *context, struct cql_option *op
         const struct cql_option *entry = &option->entries[i];
         if (entry == named) continue;
         if (strcmp(entry->name, "replication_factor") != 0 && (simple || strcmp(entry->name, CQL_DATA_CENTER) != 0))
-            return misconfigured(context,
-                                 "Unrecognized strategy option {%s} passed to %s. The cluster is one data "
-                                 "center, '" CQL_DATA_CENTER "'",
-                                 entry->name, strategy);
+            return misconfigured(
+                context,
+                "Unrecognized strategy option {%s} passed to %s for keyspace %s. The cluster is one data "
+                "center, '" CQL_DATA_CENTER "'",
+                entry->name, strategy, keyspace);
         if (!bytes_to_i64(bytes_str(entry->value), out_replicas) || *out_replicas < 0)
             return misconfigured(context, "The replication factor must be a non-negative number, not '%s'",
                                  entry->value);
@@ -96,7 +98,8 @@ static bool check_replication(struct sql_context *context, struct cql_option *op
     return true;
 }
 
-bool cql_check_keyspace_options(struct sql_context *context, struct cql_options *options, int64_t *out_replicas)
+bool cql_check_keyspace_options(struct sql_context *context, const char *keyspace, struct cql_options *options,
+                                int64_t *out_replicas)
 {
     struct bytes value;
     *out_replicas = -1;
@@ -105,7 +108,7 @@ bool cql_check_keyspace_options(struct sql_context *context, struct cql_options 
         bool replication = strcmp(option->name, "replication") == 0;
         if (!replication && strcmp(option->name, "durable_writes") != 0) return unknown_option(context, option);
         if (!read_value(context, option, replication ? CQL_MAP : CQL_BOOLEAN, &value) ||
-            (replication && !check_replication(context, option, out_replicas)))
+            (replication && !check_replication(context, keyspace, option, out_replicas)))
             return false;
     }
     return *out_replicas >= 0 || misconfigured(context, "Missing mandatory option 'replication'");
@@ -125,6 +128,9 @@ bool cql_check_table_options(struct sql_context *context, const struct cql_table
         while (known < ARRAY_COUNT(table_options) && strcmp(table_options[known].name, option->name) != 0) known++;
         if (known == ARRAY_COUNT(table_options)) return unknown_option(context, option);
         if (!read_value(context, option, table_options[known].kind, &value)) return false;
+        if (strcmp(option->name, "compaction") == 0 &&
+            cql_find_option(option->entries, option->entry_count, "class") == NULL)
+            return misconfigured(context, "Missing sub-option 'class' for the 'compaction' option");
         if (table_options[known].kind == CQL_INT && cql_integer(value) < 0)
             return misconfigured(context, "%s must be greater than or equal to 0", option->name);
         if (strcmp(option->name, "default_time_to_live") == 0) *out_default_ttl = cql_integer(value);

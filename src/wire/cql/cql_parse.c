@@ -67,6 +67,7 @@ static void parse_parentheses(struct parser *parser, struct term *term, enum col
     if (parser_sees_name(parser) || parser_sees(parser, "set")) type = parse_type(&trial);
     if (type.name.name == NULL || !parser_takes(&trial, ")") || !sees_term(&trial)) {
         term->kind = TERM_TUPLE;
+        if (parser_sees(parser, ")")) parser_unexpected(parser, "a value");
         parse_parts(parser, term, columns, ")");
         return;
     }
@@ -143,6 +144,17 @@ static struct term parse_primary(struct parser *parser, enum columns columns)
     return term;
 }
 
+static void parse_subscript(struct parser *parser, struct term *term)
+{
+    const struct term open = {.kind = TERM_NULL};
+    add_part(parser, term, parser_sees(parser, "..") ? open : parse_term(parser, NO_COLUMNS));
+    if (parser_takes(parser, "..")) {
+        term->kind = TERM_SLICE;
+        add_part(parser, term, parser_sees(parser, "]") ? open : parse_term(parser, NO_COLUMNS));
+    }
+    parser_expect(parser, "]");
+}
+
 static struct term parse_term(struct parser *parser, enum columns columns)
 {
     const uint8_t *start = parser->token.p;
@@ -156,9 +168,7 @@ static struct term parse_term(struct parser *parser, enum columns columns)
         parser_advance(parser);
         add_part(parser, &outer, term);
         if (outer.kind == TERM_FIELD) outer.name = parse_name(parser);
-        else if (!parser_sees(parser, "..")) add_part(parser, &outer, parse_term(parser, NO_COLUMNS));
-        if (parser_sees(parser, "..")) parser_refuse(parser, "A slice of a collection");
-        if (outer.kind == TERM_ELEMENT) parser_expect(parser, "]");
+        else parse_subscript(parser, &outer);
         term = outer;
     }
     parser->depth = depth;
@@ -184,7 +194,8 @@ static struct term parse_target(struct parser *parser)
     struct parser ahead = looking_ahead(parser);
     if (!parser_sees_name(parser) || parser_sees(&ahead, "(")) parser_unexpected(parser, "a column");
     struct term term = parse_term(parser, WITH_COLUMNS);
-    if (term.kind != TERM_COLUMN && (term.kind < TERM_COLUMN || term.parts[0].kind != TERM_COLUMN))
+    if (term.kind != TERM_COLUMN &&
+        (term.kind < TERM_COLUMN || term.kind == TERM_SLICE || term.parts[0].kind != TERM_COLUMN))
         parser_fail(parser, "42601", "Only a column, or one element or field of it, can stand here");
     return term;
 }
@@ -214,6 +225,7 @@ static void parse_predicate(struct parser *parser, bool in_where, struct predica
 {
     struct parser ahead = looking_ahead(parser);
     parser_advance(&ahead);
+    const uint8_t *start = parser->token.p;
     bool of_columns = parser_sees(&ahead, ",") || parser_sees(&ahead, ")");
     if (in_where && parser_takes(parser, "token")) {
         parser_expect(parser, "(");
@@ -230,12 +242,20 @@ static void parse_predicate(struct parser *parser, bool in_where, struct predica
     } else {
         out->left = parse_target(parser);
     }
+    if (!parser->failed) out->left.source = bytes_of(start, (size_t)(parser->previous_end - start));
     if (parser_sees(parser, "is"))
         parser_refuse(parser, arena_printf(parser->arena, "%.*s IS NOT NULL", SHOWN(out->left.source)));
+    if (out->left.kind > TERM_COLUMN && parser_sees(parser, "contains")) parser_unexpected(parser, "a comparison");
     out->op = parse_operator(parser);
     if ((out->op == OP_IN || out->left.kind == TERM_TUPLE) && !parser_sees(parser, "(") && !parser_sees(parser, "?") &&
         !parser_sees(parser, ":"))
         parser_unexpected(parser, "'(' or a marker");
+    struct parser after = looking_ahead(parser);
+    if (out->op == OP_IN && parser_sees(&after, ")") && parser_takes(parser, "(")) {
+        out->right.kind = TERM_TUPLE;
+        parser_advance(parser);
+        return;
+    }
     out->right = *parse_value(parser);
 }
 

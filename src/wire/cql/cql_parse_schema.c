@@ -114,6 +114,7 @@ static void parse_members(struct parser *parser, struct definition_syntax *defin
 {
     parser_expect(parser, "(");
     do {
+        if (parser_sees(parser, ",") && definition->column_count > 0) continue;
         if (takes_primary_key(parser, definition)) {
             parse_key(parser, definition);
             continue;

@@ -12,7 +12,7 @@
 #include "query/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
-enum { HEADER_BYTES = 10 };
+enum { HEADER_BYTES = 10, STORED_KEY_BYTES_MAX = 8192 /* storage refuses longer ones */ };
 
 struct bytes cql_concat(struct arena *arena, struct bytes first, struct bytes second)
 {
@@ -158,7 +158,7 @@ static bool find_slices(const struct planner *planner, struct cql_spans *out)
         for (size_t i = table->partition_count; i < fixed; i++)
             cql_put_key(table->columns[i].type, span->key[i], table->columns[i].descending, &key);
         struct bytes prefix = span->low = cql_take(arena, &key);
-        if (prefix.n > CQL_KEY_BYTES_MAX) return cql_invalid(planner->context->error, "The clustering key is too long");
+
         if (!arena_check(arena, 0, planner->context->error)) return false;
         span->single = fixed == table->key_count;
         if (span->single) continue;
@@ -222,6 +222,7 @@ bool cql_spans_of(struct scope *scope, const struct cql_statement *statement, co
             struct cql_span span = slices.at[backward ? slices.count - 1 - i : i];
             if (!arena_check(arena, 0, scope->context.error)) return false;
             span.low = cql_concat(arena, partition->low, span.low);
+            if (span.single && span.low.n > STORED_KEY_BYTES_MAX && statement->kind == STATEMENT_SELECT) continue;
             if (!span.single) span.high = cql_concat(arena, partition->low, span.high);
             span.key = arena_copy(arena, span.key, table->key_count * sizeof *span.key);
             memcpy(span.key, partition->key, table->partition_count * sizeof *span.key);

@@ -91,9 +91,6 @@ static bool evaluate_choices(struct scope *scope, const struct predicate *predic
             if (!evaluate_set(scope, predicate, &right->parts[i], &out->at[i])) return false;
     } else {
         if (!evaluate_set(scope, predicate, right, &list)) return false;
-        if (list.p == NULL)
-            return cql_invalid(scope->context.error, "Invalid null value in condition for column %s",
-                               receiver_of(arena, &predicate->left));
         *out = cql_split(arena, right->type, list);
     }
     for (size_t i = 0; cql_is_multicell(predicate->left.type) && i < out->count; i++)

@@ -42,6 +42,7 @@ bool cql_page_init(struct cql_page *page, struct cql_request *request, struct cq
     if (!evaluate_limit(&page->scope, statement->limit, &page->rows_left) ||
         !evaluate_limit(&page->scope, statement->partition_limit, &page->partition_limit))
         return false;
+    page->group_position = BYTES_LIT("");
     arena_init(&page->scratch, CQL_REQUEST_MEMORY_MAX);
     page->scope.context.arena = &page->scratch;
     page->sorts = statement->order_count > 0 && !statement->access->one_partition;
@@ -116,7 +117,7 @@ static bool emit(struct cql_page *page, const struct cql_cell *row)
     page->row_count++;
     page->partition_rows++;
     if (page->sorts) {
-        struct bytes position = page->position.n != 0 ? buf_view(&page->position) : BYTES_LIT("");
+        struct bytes position = is_grouped(page) ? page->group_position : buf_view(&page->position);
         struct row_place place = {cql_copy(&page->request->arena, text_from(position, cql_partition_of(position).n)),
                                   start, page->rows.n, page->statement->selection->backward};
         buf_put(&page->order, &place, sizeof place);
@@ -156,6 +157,7 @@ static bool add_to_group(struct cql_page *page, const struct cql_cell *row)
     size_t column_count = page->statement->table->column_count;
     if (page->group_row == NULL) {
         arena_reset(&page->group_arena);
+        page->group_position = cql_copy(&page->group_arena, buf_view(&page->position));
         page->group_row = ARENA_ARRAY(&page->group_arena, struct cql_cell, column_count);
         for (size_t i = 0; i < column_count; i++)
             page->group_row[i] = (struct cql_cell){cql_copy(&page->group_arena, row[i].value), row[i].expiry};
@@ -209,11 +211,11 @@ bool cql_page_finish(struct cql_page *page)
 {
     const struct cql_statement *statement = page->statement;
     struct buf *out = &page->request->output;
-    bool more = page->full && page->rows_left > 0;
-    if (page->group_row == NULL && statement->selection->aggregate_count > 0 &&
-        statement->selection->group_columns == 0)
+    bool one_group = statement->selection->aggregate_count > 0 && statement->selection->group_columns == 0;
+    if (page->group_row == NULL && one_group)
         page->group_row = ARENA_ARRAY(&page->scratch, struct cql_cell, statement->table->column_count);
     if (page->group_row != NULL && !emit_group(page)) return false;
+    bool more = page->full && page->rows_left > 0 && !one_group;
     buf_put_be32(out, RESULT_ROWS);
     buf_put_be32(out, ROWS_ONE_TABLE | (more ? ROWS_MORE_PAGES : 0));
     buf_put_be32(out, statement->json ? 1 : (uint32_t)statement->selector_count);

@@ -25,7 +25,8 @@ struct cql_page {
     bool sorts;
 
     struct arena group_arena;
-    struct cql_cell *group_row; /* the first of the open group, or NULL */
+    struct cql_cell *group_row;  /* the first of the open group, or NULL */
+    struct bytes group_position; /* of that row */
     struct aggregate_state *states;
 };
 

@@ -81,7 +81,8 @@ const char *cql_index_target_text(struct arena *arena, const struct cql_table *t
 const struct cql_option *cql_find_option(const struct cql_option *options, size_t count, const char *name);
 struct cql_options cql_merge_options(struct arena *arena, struct cql_options old, struct cql_options changes);
 /* Also gives the classes their full names. *out_replicas is how many replicas the options ask for. */
-bool cql_check_keyspace_options(struct sql_context *context, struct cql_options *options, int64_t *out_replicas);
+bool cql_check_keyspace_options(struct sql_context *context, const char *keyspace, struct cql_options *options,
+                                int64_t *out_replicas);
 bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl);
 
 #define CQL_DATA_CENTER "datacenter1"

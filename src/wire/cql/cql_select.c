@@ -203,10 +203,14 @@ static void choose_index(struct reading *reading)
     const struct cql_index *index = access->index;
     if (index == NULL || (access->partitions_given && reading->table->columns[index->column].is_static)) return;
     const struct operand *operand = &reading->operands[access->index_predicate];
+    const struct predicate *predicate = &reading->statement->where[access->index_predicate];
+    struct bytes value = operand->values.at[0];
+    if (predicate->left.kind == TERM_TUPLE)
+        value = cql_split(&reading->request->arena, predicate->left.type, value)
+                    .at[index->column - cql_first_column(predicate)];
     reading->index = index;
-    reading->index_key = cql_index_key(
-        &reading->request->arena, reading->table->columns[index->column].type, index->target,
-        index->target == CQL_INDEX_KEYS ? operand->values.at[0] : operand->key, operand->values.at[0]);
+    reading->index_key = cql_index_key(&reading->request->arena, reading->table->columns[index->column].type,
+                                       index->target, index->target == CQL_INDEX_KEYS ? value : operand->key, value);
 }
 
 static bool read_table(struct reading *reading, struct scope *scope)

@@ -58,6 +58,7 @@ enum term_kind {
     TERM_COLUMN,  /* from here on, the terms that need a row */
     TERM_FIELD,   /* part.name */
     TERM_ELEMENT, /* part[part] */
+    TERM_SLICE,   /* part[part..part]; an open end is TERM_NULL */
 };
 
 struct term {

@@ -120,9 +120,16 @@ static bool bind_part_of(struct binder *binder, struct term *term)
     }
     if (!cql_is_collection(type))
         return cql_invalid(binder->context.error, "Column %s is not a collection, so it cannot be subscripted", name);
-    term->type = type->parts[type->part_count - 1];
-    return cql_bind_term(binder, &term->parts[1], type->kind == CQL_LIST ? cql_native(CQL_INT) : type->parts[0],
-                         arena_printf(arena, "%s(%s)", type->kind == CQL_LIST ? "idx" : "key", name));
+    if (type->kind == CQL_LIST && binder->selection != NULL)
+        return cql_invalid(binder->context.error, "%s selection is only allowed on sets and maps, but %s is a list",
+                           term->kind == TERM_SLICE ? "Slice" : "Element", name);
+    term->type = term->kind == TERM_SLICE ? type : type->parts[type->part_count - 1];
+    const char *receiver = arena_printf(arena, "%s(%s)", type->kind == CQL_LIST ? "idx" : "key", name);
+    for (size_t i = 1; i < term->part_count; i++)
+        if (!cql_bind_term(binder, &term->parts[i], type->kind == CQL_LIST ? cql_native(CQL_INT) : type->parts[0],
+                           receiver))
+            return false;
+    return true;
 }
 
 static bool bind_typed(struct binder *binder, struct term *term, const struct cql_type *expected, const char *receiver)
@@ -218,6 +225,24 @@ static bool evaluate_part(struct scope *scope, const struct term *term, struct b
     return true;
 }
 
+static bool evaluate_slice(struct scope *scope, const struct term *term, struct bytes *out)
+{
+    const struct cql_type *type = term->type;
+    struct bytes whole, low, high;
+    if (!cql_evaluate(scope, &term->parts[0], &whole) || !cql_evaluate(scope, &term->parts[1], &low) ||
+        !cql_evaluate(scope, &term->parts[2], &high))
+        return false;
+    struct cql_items items = cql_split(scope->context.arena, type, whole);
+    size_t first = 0, end = items.count, stride = cql_stride(type);
+    while (first < end && !cql_is_unset(low) && cql_compare(type->parts[0], items.at[first], low) < 0) first += stride;
+    while (end > first && high.p != NULL && !cql_is_unset(high) &&
+           cql_compare(type->parts[0], items.at[end - stride], high) > 0)
+        end -= stride;
+    bool none = whole.p == NULL || (first == end && !type->frozen);
+    *out = none ? CQL_NULL : cql_join(scope->context.arena, type, (struct cql_items){items.at + first, end - first});
+    return true;
+}
+
 bool cql_evaluate(struct scope *scope, const struct term *term, struct bytes *out)
 {
     switch (term->kind) {
@@ -228,6 +253,7 @@ bool cql_evaluate(struct scope *scope, const struct term *term, struct bytes *ou
     case TERM_HINT: return cql_evaluate(scope, term->parts, out);
     case TERM_CAST:
     case TERM_CALL: return cql_call(scope, term, out);
+    case TERM_SLICE: return evaluate_slice(scope, term, out);
     case TERM_FIELD:
     case TERM_ELEMENT: return evaluate_part(scope, term, out);
     default: return evaluate_literal(scope, term, out);

@@ -98,8 +98,9 @@ static bool restrict_column(struct analysis *analysis, size_t column, unsigned r
 
 static bool add_predicate(struct binder *binder, struct analysis *analysis, struct predicate *predicate)
 {
-    if ((predicate->left.kind < TERM_COLUMN && !check_columns(analysis, predicate)) ||
-        !check_operator(binder, predicate) || !cql_bind_predicate(binder, predicate))
+    if (!check_operator(binder, predicate) ||
+        (predicate->left.kind < TERM_COLUMN && !check_columns(analysis, predicate)) ||
+        !cql_bind_predicate(binder, predicate))
         return false;
     unsigned restriction = restriction_of(predicate);
     if (is_token(predicate)) return restrict_column(analysis, analysis->table->column_count, restriction);
@@ -168,6 +169,9 @@ static bool refuse_filtered(const struct analysis *analysis, size_t column)
 static bool index_serves(const struct cql_index *index, const struct predicate *predicate)
 {
     enum term_kind kind = predicate->left.kind;
+    if (kind == TERM_TUPLE)
+        return index->target == CQL_INDEX_WHOLE && predicate->op == OP_EQ &&
+               index->column - cql_first_column(predicate) < cql_column_span(predicate);
     if (kind < TERM_COLUMN || cql_first_column(predicate) != index->column) return false;
     switch (index->target) {
     case CQL_INDEX_WHOLE: return kind == TERM_COLUMN && predicate->op == OP_EQ;
@@ -202,11 +206,14 @@ static bool check_reading(struct analysis *analysis)
     if (!access->partitions_given) left += count_restricted(analysis, 0, table->key_count);
     else if (filtered < table->key_count) left += count_restricted(analysis, access->fixed_count, table->key_count);
     if (left == 0 || (left == 1 && access->index != NULL && analysis->element_tests <= 1)) return true;
+    /* Tools and test suites know the following refusal by Cassandra's words. */
     bool partial_key = !access->partitions_given && count_restricted(analysis, 0, table->partition_count) > 0;
     if (filtered < table->key_count && access->index == NULL && !partial_key)
         return refuse_filtered(analysis, filtered);
-    return cql_invalid(analysis->err, "Cannot execute this query as it might involve data filtering and thus may have "
-                                      "unpredictable performance. To run it all the same, use ALLOW FILTERING");
+    return cql_invalid(analysis->err,
+                       "Cannot execute this query as it might involve data filtering and thus may have "
+                       "unpredictable performance. If you want to execute this query despite the performance "
+                       "unpredictability, use ALLOW FILTERING");
 }
 
 static bool refuse_missing(struct binder *binder, const struct analysis *analysis, size_t from, size_t to,
