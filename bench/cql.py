@@ -81,7 +81,7 @@ def main() -> None:
         for work in STATEMENTS:
             rounds = [[run(cluster, clients, work, random.choices(keys, k=options.requests)) for clients in protocols]
                       for _ in range(options.rounds)]
-            sql, cql = map(statistics.median, zip(*rounds))
+            sql, cql = (statistics.median(costs[at] for costs in rounds) for at in range(2))
             print(f"| {work} | {sql:.0f} µs | {cql:.0f} µs | {cql / sql:.2f} |", flush=True)
 
 

@@ -95,12 +95,17 @@ def check_collections(session: Any) -> None:
     session.execute("ALTER TYPE place ADD zip int")
     session.execute("UPDATE things SET l[0] = 7, l = [0] + l, l -= [3], m['c'] = 3, m -= {'a'}, u.zip = 5 WHERE k = 1")
     session.execute(session.prepare("UPDATE things SET l = ?, u.city = ? WHERE k = 1"), [UNSET_VALUE, "Rome"])
-    same(rows(session, "SELECT l, m, u, f FROM things"), [([0, 7, 2, 2], {"b": 2, "c": 3}, ("Rome", 5), ("Oslo", None))])
+    same(rows(session, "SELECT l, m, u, f FROM things"),
+         [([0, 7, 2, 2], {"b": 2, "c": 3}, ("Rome", 5), ("Oslo", None))])
     for where, count in (("l CONTAINS 2", 1), ("l CONTAINS 3", 0), ("m CONTAINS KEY 'c'", 1),
-                         ("m CONTAINS KEY 'a'", 0), ("m['b'] = 2", 1), ("m['b'] = 3", 0), ("f = {city: 'Oslo'}", 1)):
+                         ("m CONTAINS KEY 'a'", 0), ("m['b'] = 2", 1), ("m['b'] = 3", 0),
+                         ("f = {city: 'Oslo'}", 1)):
         same((where, len(rows(session, f"SELECT k FROM things WHERE {where}"))), (where, count))
     fails(InvalidRequest, "ALLOW FILTERING", session.execute, "SELECT k FROM things WHERE m CONTAINS 2")
     same(rows(session, "SELECT k FROM things WHERE m CONTAINS 2 ALLOW FILTERING"), [(1,)])
+    same(rows(session, "SELECT m['c'], m['a'..'b'], m['d'..] FROM things"), [(3, {"b": 2}, None)])
+    session.execute("CREATE TABLE places (p frozen<place> PRIMARY KEY)")
+    fails(InvalidRequest, "partition key", session.execute, "ALTER TYPE place ADD street text")
     fails(InvalidRequest, "still used", session.execute, "DROP TYPE place")
 
 

@@ -20,7 +20,7 @@ enum { SQL_EPOCH_DAYS = 10957 /* from 1970 to 2000 */, DIGITS_MAX = 9800, YEAR_M
 
 static bool take(struct bytes *text, char character)
 {
-    if (text->n == 0 || ascii_lower(text->p[0]) != character) return false;
+    if (text->n == 0 || ascii_lower(text->p[0]) != (uint8_t)character) return false;
     *text = text_from(*text, 1);
     return true;
 }

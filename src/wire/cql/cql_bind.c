@@ -52,8 +52,9 @@ static bool bind_selectors(struct binder *binder, struct cql_statement *statemen
     for (size_t i = 0; i < statement->selector_count; i++) {
         struct selector *selector = &statement->selectors[i];
         if (!cql_bind_term(binder, &selector->term, NULL, "a selection")) return false;
-        if (selector->name == NULL && selector->term.kind == TERM_COLUMN) selector->name = selector->term.name;
         if (selector->name != NULL) continue;
+        selector->name = selector->term.name;
+        if (selector->term.kind == TERM_COLUMN) continue;
         struct buf name = {0};
         put_selector_name(arena, &selector->term, &name);
         selector->name = arena_string(arena, utf8_clip(cql_take(arena, &name), CQL_NAME_BYTES_MAX));

@@ -371,7 +371,7 @@ static bool create_index(struct definer *definer)
                                      old->indexes[i].name);
     struct cql_table table = edit_table(definer->arena, old);
     *CQL_APPEND(definer->arena, table.indexes, table.index_count) = index;
-    return build_index(definer, &table, &index) && store_table(definer, &table, &old) && changed(definer, table.name);
+    return build_index(definer, old, &index) && store_table(definer, &table, &old) && changed(definer, table.name);
 }
 
 static bool drop_index(struct definer *definer)

@@ -310,11 +310,13 @@ static bool apply(struct scope *scope, const struct term *term, const struct byt
         return cql_from_json(context, term->type, first, out) ||
                sql_fail(context->error, "38000", "%s", arena_strdup(context->arena, context->error->message));
     case DO_FIRST_TIMEUUID:
-        *out = cql_of_timeuuid(context->arena, cql_integer(first), 0, UINT64_C(0x8080808080808080));
-        return true;
-    case DO_LAST_TIMEUUID:
-        *out = cql_of_timeuuid(context->arena, cql_integer(first), 9999, UINT64_C(0x7f7f7f7f7f7f7f7f));
-        return true;
+    case DO_LAST_TIMEUUID: {
+        bool last = term->function->action == DO_LAST_TIMEUUID;
+        *out = cql_of_timeuuid(context->arena, cql_integer(first), last ? 9999 : 0,
+                               last ? UINT64_C(0x7f7f7f7f7f7f7f7f) : UINT64_C(0x8080808080808080));
+        return cql_timeuuid_ms(*out) == cql_integer(first) ||
+               cql_invalid(context->error, "The timestamp is out of range for a timeuuid");
+    }
     case DO_TOKEN:
         if (!cql_partition_key(context, arguments, term->part_count, &first)) return false;
         *out = cql_of_integer(context->arena, cql_token(first), 8);

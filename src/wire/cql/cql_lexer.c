@@ -100,7 +100,7 @@ static enum token_kind cut_number(struct bytes text, size_t *end)
 {
     enum token_kind kind = TOKEN_INTEGER;
     *end = skip_digits(text, 1);
-    if (at(text, *end) == '.' && at(text, *end + 1) != '.') {
+    if (at(text, *end) == '.' && (at(text, *end + 1) != '.' || at(text, *end + 2) == '.')) { /* not 1..2 */
         kind = TOKEN_FLOAT;
         *end = skip_digits(text, *end + 1);
     }
@@ -175,8 +175,8 @@ void parser_advance(struct parser *parser)
 
 bool parser_sees(const struct parser *parser, const char *word)
 {
-    return (parser->kind == TOKEN_WORD || parser->kind == TOKEN_SYMBOL) && ascii_lower(parser->token.p[0]) == *word &&
-           bytes_equal_nocase(parser->token, word);
+    return (parser->kind == TOKEN_WORD || parser->kind == TOKEN_SYMBOL) &&
+           ascii_lower(parser->token.p[0]) == (uint8_t)*word && bytes_equal_nocase(parser->token, word);
 }
 
 bool parser_takes(struct parser *parser, const char *word)
@@ -196,7 +196,7 @@ bool parser_sees_name(const struct parser *parser)
     if (parser->kind != TOKEN_WORD) return parser->kind == TOKEN_QUOTED_NAME && parser->token.n > 2;
     uint8_t first = ascii_lower(parser->token.p[0]);
     for (size_t i = 0; i < ARRAY_COUNT(reserved_words); i++)
-        if (*reserved_words[i] == first && bytes_equal_nocase(parser->token, reserved_words[i])) return false;
+        if ((uint8_t)*reserved_words[i] == first && bytes_equal_nocase(parser->token, reserved_words[i])) return false;
     return true;
 }
 

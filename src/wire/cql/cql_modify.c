@@ -38,6 +38,7 @@ struct writing {
     struct named_row *rows; /* by table and position */
     size_t row_count;
     bool batch;
+    bool overtaken; /* a row that a range deletion has locked was newer than its scan */
 };
 
 static bool is_conditional(const struct cql_statement *statement)
@@ -410,13 +411,16 @@ static bool delete_batch(struct writing *writing, struct mutation *mutation, str
     if (!table_lock_rows(writing->request->session, table->relation, doomed, doomed_count, ROW_LOCK_UPDATE, ROW_WAIT,
                          scratch, outcomes, writing->err))
         return false;
-    for (size_t i = 0; i < doomed_count; i++)
+    for (size_t i = 0; i < doomed_count; i++) {
+        if (outcomes[i] == ROW_CHANGED) writing->overtaken = true;
         if (outcomes[i] != ROW_GONE && !table_delete(writer, &doomed[i], writing->err)) return false;
+    }
     return true;
 }
 
 /* A lone deletion of one range commits after every RANGE_ROWS_PER_COMMIT rows, so that it needs no memory for the rest. */
-static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span, struct bytes resume)
+static bool delete_scanned(struct writing *writing, struct mutation *mutation, struct cql_span span,
+                           struct bytes resume)
 {
     struct cql_request *request = writing->request;
     const struct cql_table *table = mutation->statement->table;
@@ -447,6 +451,18 @@ static bool delete_range(struct writing *writing, struct mutation *mutation, str
     table_scan_close(scan);
     arena_deinit(&scratch);
     return ok;
+}
+
+/* A batch that has changed one of the rows since the scan may also have added some, and must not be deleted in part. So
+ * the range is scanned again; that ends soon, as the rows stay locked. */
+static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span, struct bytes resume)
+{
+    do {
+        writing->overtaken = false;
+        txn_statement(sql_session_data(writing->request->session));
+        if (!delete_scanned(writing, mutation, span, resume)) return false;
+    } while (writing->overtaken && writing->request->resume.p == NULL);
+    return true;
 }
 
 static bool apply(struct writing *writing)

@@ -135,6 +135,7 @@ static void parse_index(struct parser *parser, struct cql_statement *statement)
     parser_expect(parser, "on");
     statement->name = parse_qualified_name(parser);
     parser_expect(parser, "(");
+    if (parser_sees(parser, "(")) parser_refuse(parser, "A local index");
     struct parser ahead = *parser;
     parser_advance(&ahead);
     for (size_t i = 0; i < ARRAY_COUNT(parts) && definition->index_part == NULL && parser_sees(&ahead, "("); i++)

@@ -91,7 +91,7 @@ static bool evaluate_choices(struct scope *scope, const struct predicate *predic
             if (!evaluate_set(scope, predicate, &right->parts[i], &out->at[i])) return false;
     } else {
         if (!evaluate_set(scope, predicate, right, &list)) return false;
-        *out = cql_split(arena, right->type, list);
+        if (list.p != NULL) *out = cql_split(arena, right->type, list); /* else it stays one null */
     }
     for (size_t i = 0; cql_is_multicell(predicate->left.type) && i < out->count; i++)
         if (cql_is_collection(predicate->left.type) && out->at[i].n == 4) out->at[i] = CQL_NULL;
