@@ -26,6 +26,16 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     session.execute("DELETE FROM logs.lines WHERE file = 1 AND line > 1")
     same(list(session.execute("SELECT line FROM logs.lines WHERE file = 1")), [(0,), (1,)])
 
+    for step in range(1, 200):  # a batch that races a deletion is there whole or not at all
+        batch = BatchStatement()
+        batch.add(insert, (3, 0, 0))
+        batch.add(insert, (3, step, 0))
+        for pending in session.execute_async(batch), session.execute_async("DELETE FROM logs.lines WHERE file = 3"):
+            pending.result()
+        assert list(session.execute("SELECT line FROM logs.lines WHERE file = 3")) in ([], [(0,), (step,)])
+        session.execute(insert, (3, 0, 0))
+    session.execute("DELETE FROM logs.lines WHERE file = 3")
+
     connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, user="cairn", dbname="cairn")
     connection.autocommit = True
     cursor = connection.cursor()
