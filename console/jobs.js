@@ -9,15 +9,17 @@ const JOBS_SHOWN = 20;
 const BOX = { width: 170, height: 58, gapAcross: 44, gapDown: 14, letters: 22 };
 const TONES = { running: 'plain', succeeded: 'good', failed: 'bad', cancelled: 'warn' };
 
-/** A stage names the stages that feed it in `inputs`; without that it follows the one before it. */
+/** A topology has a graph, whose stages name their inputs. Any other job is a chain from its input to its output. */
 function vertices(job) {
-  const all = job.input ? [{ name: 'input', detail: job.input, from: [] }] : [];
-  for (const stage of job.stages ?? []) {
-    const from = stage.inputs ? all.filter(vertex => stage.inputs.includes(vertex.name)) : all.slice(-1);
-    const detail = stage.done != null ? `${count(stage.done)} of ${count(stage.tasks)} tasks` : '';
-    all.push({ name: stage.name, detail, share: stage.done / stage.tasks, from });
-  }
-  if (job.output) all.push({ name: 'output', detail: job.output, from: all.slice(-1) });
+  const chain = [
+    job.input && { name: 'input', detail: job.input },
+    ...job.stages.map(({ name, done, tasks }) => ({ name, detail: `${count(done)} of ${count(tasks)} tasks`, share: done / tasks })),
+    job.output && { name: 'output', detail: job.output },
+  ].filter(Boolean);
+  const all = job.graph?.map(({ name, role, inputs }) => ({ name, detail: role, inputs })) ?? chain;
+  all.forEach((vertex, index) => {
+    vertex.from = all.slice(0, index).filter((source, at) => vertex.inputs?.includes(source.name) ?? at === index - 1);
+  });
   const heights = [];
   for (const vertex of all) {
     vertex.column = Math.max(-1, ...vertex.from.map(source => source.column)) + 1;
@@ -52,7 +54,7 @@ function graph(job) {
 
 function jobCard(job, ...details) {
   const title = h('span.row', {}, h('a', { id: `job-${job.id}`, href: `#jobs/${job.id}` }, `Job ${job.id}`),
-    h('span.muted', {}, job.type, job.name && ` · ${job.name}`), job.failing ? badge('bad', 'failing') : badge(TONES[job.state] ?? 'plain', job.state));
+    h('span.muted', {}, job.type, job.graph && ` · ${job.output || job.input}`), job.failing ? badge('bad', 'failing') : badge(TONES[job.state] ?? 'plain', job.state));
   const took = job.ended_ms ? ` · took ${duration(job.ended_ms - job.submitted_ms)}` : '';
   return card(title, moment(job.submitted_ms) + took, graph(job), details);
 }
@@ -61,7 +63,7 @@ async function oneJob(id) {
   const job = await get(`/api/jobs/${id}`);
   const programs = ['mapper', 'combiner', 'reducer', 'sql'].filter(role => job[role]).map(role => [role, job[role]]);
   return [
-    jobCard(job, job.error && notice('bad', 'Failed.', job.error), job.stderr && h('pre', {}, job.stderr),
+    jobCard(job, job.error && notice('bad', job.state === 'running' ? 'Failing.' : 'Failed.', job.error), job.stderr && h('pre', {}, job.stderr),
       programs.length > 0 && table(['Step', ['Runs', 'mono']], programs)),
     h('div.columns', {},
       card('Running tasks', '', table(['Stage', 'Task', 'Attempt', 'Node'],

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "job/standing/standing.h"
+#include "job/topology/topology.h"
 
 static void put_summary(struct json *j, const struct job *job)
 {
@@ -33,8 +34,9 @@ static enum status put_listed_job(struct job_store *s, void *ctx, const struct d
     if (!job_decode(row->value, &job)) return job_row_corrupt(s);
     json_begin_object(ctx, NULL);
     put_summary(ctx, &job);
+    enum status st = job.kind == JOB_TOPOLOGY ? topology_put_graph(s, job.id, ctx) : ST_OK;
     json_end_object(ctx);
-    return ST_OK;
+    return st;
 }
 
 static void put_attempt_id(struct json *j, struct task_id task, uint64_t attempt, uint64_t node)
@@ -140,6 +142,7 @@ static enum status report_body(struct data_session *session, void *ctx, struct e
                           job_is_standing(&job) ? put_log_entry : put_attempt, &j);
     } else {
         put_summary(&j, &job);
+        if (job.kind == JOB_TOPOLOGY && (st = topology_put_graph(s, job.id, &j)) != ST_OK) return st;
         put_details(&j, &job);
         if (job.state == JOB_RUNNING && job_is_standing(&job))
             st = job_row_scan(s, job_key_of_job(JOB_ROW_STANDING, job.id), put_holder, &j);

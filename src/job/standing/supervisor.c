@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "blob/rows.h"
+#include "data/transfer.h"
 #include "job/scheduler.h"
 #include "job/standing/standing.h"
 #include "session/gate/gate.h"
@@ -313,7 +314,7 @@ static void supervise(void *ctx)
     struct job_store *s = &supervisor->store;
     job_store_open(s, supervisor->options.files);
     while (!data_stopping(data) || supervisor->held_count != 0) {
-        bool has_table = data_internal_table_find(data, JOB_TABLE, &s->table) == ST_OK;
+        bool has_table = data_internal_table_find(data, JOB_TABLE, &s->table) == ST_OK && !data_is_being_restored(data);
         tend_jobs(supervisor);
         if (has_table) look_for_failed_jobs(supervisor);
         bool has_more = has_table && look_for_tasks(supervisor);

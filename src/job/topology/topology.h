@@ -20,4 +20,8 @@ struct topology_submission {
 
 enum status topology_submit(struct job_store *s, const struct topology_submission *submission, uint64_t *out_id);
 
+/* Adds the member "graph": each stage with its role and inputs. Nothing once the topology's state has been removed. */
+struct json;
+enum status topology_put_graph(struct job_store *s, uint64_t id, struct json *j);
+
 #endif

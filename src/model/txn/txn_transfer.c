@@ -136,7 +136,8 @@ static bool add_head(void *ctx, struct bytes row, struct bytes value)
     struct window *w = ctx;
     struct kv_head head;
     bool is_head = row.n > TABLE_BYTES + 2 && row.p[TABLE_BYTES + 2] == SPACE_HEAD;
-    if (!is_head && w->past) return true;
+    /* A scan of the past goes on to the end of the slot in which it should stop. */
+    if (w->past && w->end->n != 0 && bytes_compare(row, buf_view(w->end)) >= 0) return false;
     if (!is_head || w->count == WINDOW_HEADS || w->heads->n >= WINDOW_BYTES) {
         buf_clear(w->end);
         buf_put_bytes(w->end, row);
@@ -418,7 +419,8 @@ static enum status import_record(struct txn_run *run, const struct key_record *r
     return ST_OK;
 }
 
-/* Writes no history: a key's version alone hides it from older snapshots. */
+/* Writes no history: a key's version alone hides it from older snapshots. In a new partition history begins here, so that a
+ * restored continuous view does not take the absence of changes since its checkpoint for the truth. */
 enum status txn_op_import(struct txn_run *run)
 {
     struct reader *body = &run->kv.body;
@@ -432,6 +434,9 @@ enum status txn_op_import(struct txn_run *run)
         if (!op_here(run->kv.view, &at)) return txn_verdict(run, VERDICT_MOVED, 0);
     }
     if (survey.failed) return txn_malformed(run);
+    struct op_counters *counters = run->kv.view->counters;
+    if (counters->retention_ms != 0 && counters->keys == 0 && counters->last_delete == 0)
+        counters->watermark = run->kv.view->ts;
     enum status st = ST_OK;
     while (st == ST_OK && key_record_get(body, &record)) st = import_record(run, &record, options);
     return st == ST_OK && run->rest.n != 0 ? txn_refuse(run, "a value can't be merged with the one that exists") : st;

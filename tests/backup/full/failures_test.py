@@ -69,7 +69,7 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
                           stderr=subprocess.PIPE, text=True) as backup:
         wait_until(lambda: list(source.directory.glob("again/blocks/*")), "the backup is under way")
         backup.send_signal(signal.SIGSTOP)
-        cairn(first, "table", "drop", "doomed")
+        cairn(first, "table", "drop", "doomed", "--yes")
         backup.send_signal(signal.SIGCONT)
         assert "beginning again" in backup.communicate()[1] and backup.returncode == 0
 

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""A job that was running at the moment of a backup ends in the restored cluster, as the user who submitted it."""
+"""A job that was running at the moment of a backup ends in the restored cluster, as the user who submitted it.
+
+A continuous view goes on too, with the changes that it had not seen by then.
+"""
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys
@@ -17,6 +20,9 @@ ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
 with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
     old, new, place = source.nodes[0], target.nodes[0], source.directory / "backups"
     sql(old, "CREATE TABLE done (id int PRIMARY KEY, who text)", "INSERT INTO done VALUES (1, NULL)")
+    sql(new, "SELECT 1")  # so that the database's history reaches back before the backup
+    sql(old, "CREATE TABLE sales (amount int)",
+        "CREATE MATERIALIZED VIEW total WITH (continuous) AS SELECT sum(amount) FROM sales")
     for name in ("root", "dropped", "worker", "other"):  # so that the restored roles get other ids
         cairn(old, "user", "create", name, "--role", "admin", "--password-stdin", stdin=PASSWORD, **ROOT)
     cairn(old, "user", "drop", "dropped", **ROOT)
@@ -24,9 +30,12 @@ with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS
     blocker.cursor().execute("SELECT FROM done FOR UPDATE")
     with subprocess.Popen(command(old, "job", "sql", "UPDATE done SET who = current_user"),
                           env=ENVIRONMENT | ROOT | {"CAIRN_USER": "worker"}) as job:
-        wait_until(lambda: "running" in cairn(old, "job", "list", **ROOT), "the job runs")
+        wait_until(lambda: cairn(old, "job", "list", **ROOT).count("running") == 2, "the job runs")
+        sql(old, "INSERT INTO sales VALUES (5)", user="root", password=PASSWORD)
         cairn(old, "backup", "create", "--to", place, **ROOT)
         job.kill()
     cairn(new, "backup", "restore", "--from", place)
     who = wait_until(lambda: sql(new, "SELECT who FROM done", user="root", password=PASSWORD)[0][0], "the job ends")
     assert who == "worker", who
+    sql(new, "INSERT INTO sales VALUES (2)", user="root", password=PASSWORD)
+    wait_until(lambda: sql(new, "TABLE total", user="root", password=PASSWORD) == [(7,)], "the view follows")

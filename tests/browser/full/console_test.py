@@ -46,6 +46,11 @@ def fill():
         cairn("fs", "cp", "-", f"cairn:/texts/{path}", stdin="<script>window.injected = 1</script>\n" * 3000)
     cairn("job", "mapreduce", "--input", "/texts/input", "--output", "/texts/counted", "--mapper", "cat",
           "--reducer", "uniq -c", "--reducers", 2)
+    stages = [{"name": "clicks", "stream": "clicks"}, {"name": "clean", "input": "clicks", "program":
+                                                       "cat"}, {"name": "sample", "input": "clicks", "program": "cat"},
+              {"name": "kept", "input": "clean", "stream": "kept"}]
+    (cluster.directory / "topology.json").write_text(json.dumps({"name": "clicks", "stages": stages}))
+    cairn("job", "run", cluster.directory / "topology.json")
 
 
 def make_load(at):
