@@ -105,6 +105,12 @@ SQL = {
                      "ALTER TABLE gone RENAME TO y", "ALTER TABLE gone SET SCHEMA public", "ANALYZE t",
                      "CREATE DATABASE cairn"], OWN),
     "SELECT * FROM cairn.entries('default')": READ,
+    "SELECT * FROM read_text('/bucket/kept')": READ,
+    "BEGIN; COPY t TO '/bucket/exported'": WRITE,
+    "BEGIN; COPY t TO '/private/exported'": CLUSTER_WRITE,
+    **dict.fromkeys(["SELECT * FROM read_text('/private/kept')", "TABLE private_lines"], CLUSTER_READ),
+    **dict.fromkeys(["TABLE cairn.jobs", "TABLE cairn.job_attempts", "TABLE cairn.job_counters"], ADMIN),
+    "REFRESH MATERIALIZED VIEW gone": OWN,
     "SELECT * FROM cairn.documents('cairn', 'absent')": READ,
     "SELECT * FROM cairn.documents('other', 'absent')": CLUSTER_READ,
     **dict.fromkeys(["SELECT * FROM cairn.locks", "SELECT * FROM cairn.entries('bucket')", "TABLE other_entries"],
@@ -209,6 +215,7 @@ def walk_files(clients):
 def walk_sql(clients):
     assert "CREATE VIEW" in clients["root"].psql("CREATE TABLE t (id serial, x int)", "CREATE VIEW v AS TABLE t")
     assert "CREATE VIEW" in clients["root"].psql("CREATE VIEW other_entries AS SELECT key FROM cairn.entries('bucket')")
+    assert "CREATE VIEW" in clients["root"].psql("CREATE VIEW private_lines AS SELECT * FROM read_text('/private')")
     for user, client in clients.items():
         output = client.psql(*(text for statement in SQL for text in (statement, "ROLLBACK", r"\warn ====")))
         answers = output.split("====")[:-1] if user in READ else ["42501"] * len(SQL)
