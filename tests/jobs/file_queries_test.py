@@ -173,6 +173,10 @@ def cached_tables_are_never_stale(sql: Sql, other: Sql) -> None:
     change(other, "TRUNCATE {}")
     check()
     sql.rows("RESET cairn.distribute")
+    other.rows("CREATE MATERIALIZED VIEW kept WITH (cache) AS SELECT count(*) AS n FROM slow")
+    assert "Cached Scan" in str(sql.rows("EXPLAIN TABLE kept")) and sql.one("TABLE kept") == 0
+    other.rows("INSERT INTO slow VALUES (1, 1); REFRESH MATERIALIZED VIEW kept")
+    assert sql.one("TABLE kept") == 1
 
 
 def sql_jobs(sql: Sql) -> None:

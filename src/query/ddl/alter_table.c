@@ -316,18 +316,17 @@ static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQu
 }
 
 /* Each time that caching is turned on, the table gets new marks: the old ones have missed writes. */
-static bool set_options(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
+bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options, size_t count, bool resets)
 {
-    bool was_cached = table->cache_id != 0, cached = was_cached;
-    for (size_t i = 0; i < command->def->list->n_items; i++) {
-        PgQuery__Node *const *option = &command->def->list->items[i];
-        bool is_cache = strcmp((*option)->def_elem->defname, "cache") == 0;
-        if (is_cache ? !option_bool((*option)->def_elem, ddl->arena, &cached, ddl->err)
-                     : !ddl_check_storage_options(ddl, option, 1))
-            return false;
-        if (is_cache && command->subtype == COMMAND(ResetRelOptions)) cached = false;
+    bool was_cached = ddl_object(ddl, oid)->cache_id != 0, cached = was_cached;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(options[i]->def_elem->defname, "cache") != 0) continue;
+        if (!option_bool(options[i]->def_elem, ddl->arena, &cached, ddl->err)) return false;
+        cached = cached && !resets;
     }
     if (cached == was_cached) return true;
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table == NULL) return false;
     table->cache_id = 0;
     return (!cached || catalog_new_oid(ddl->session, &table->cache_id, ddl->err)) && ddl_store(ddl, table) &&
            cached_table_mark(ddl->session, table, ddl->err);
@@ -361,7 +360,10 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     case COMMAND(ValidateConstraint):
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
     case COMMAND(SetRelOptions):
-    case COMMAND(ResetRelOptions): return set_options(ddl, table, command);
+    case COMMAND(ResetRelOptions):
+        return ddl_check_storage_options(ddl, command->def->list->items, command->def->list->n_items) &&
+               table_apply_cache_option(ddl, table->oid, command->def->list->items, command->def->list->n_items,
+                                        command->subtype == COMMAND(ResetRelOptions));
     case COMMAND(SetLogged):
     case COMMAND(SetUnLogged): return true; /* every table is logged */
     case COMMAND(EnableRowSecurity):

@@ -207,8 +207,7 @@ bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, s
             known = known || strncmp(option->defname, harmless[k], strlen(harmless[k])) == 0;
         if (strcmp(option->defname, "oids") == 0)
             known = option_bool(option, ddl->arena, &with_oids, ddl->err) && !with_oids;
-        if (strcmp(option->defname, "cache") == 0)
-            return sql_fail(ddl->err, "0A000", "the parameter \"cache\" is set by ALTER TABLE ... SET (cache)");
+        known = known || strcmp(option->defname, "cache") == 0; /* see table_apply_cache_option */
         if (!known)
             return sql_fail(ddl->err, "0A000", "the storage parameter \"%s\" is not supported", option->defname);
     }
@@ -461,13 +460,24 @@ static bool dispatch(struct ddl *ddl, struct portal *portal)
     }
 }
 
+static bool cache_new_table(struct ddl *ddl, const PgQuery__Node *node)
+{
+    if (ddl->empty_table == 0) return true;
+    if (NODE_IS(node, CREATE_STMT))
+        return table_apply_cache_option(ddl, ddl->empty_table, node->create_stmt->options, node->create_stmt->n_options,
+                                        false);
+    const PgQuery__IntoClause *into = NODE_IS(node, CREATE_TABLE_AS_STMT) ? node->create_table_as_stmt->into : NULL;
+    return into == NULL || table_apply_cache_option(ddl, ddl->empty_table, into->options, into->n_options, false);
+}
+
 bool ddl_run(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct ddl ddl = ddl_begin(session, err);
     const char *tag = tag_of(&ddl, portal->statement);
     if (tag == NULL || !transaction_check_writable(session, tag, err)) return false;
     snprintf(portal->tag, sizeof portal->tag, "%s", tag);
-    bool ok = (session->run.fresh || catalog_refresh(session, err)) && dispatch(&ddl, portal);
+    bool ok = (session->run.fresh || catalog_refresh(session, err)) && dispatch(&ddl, portal) &&
+              cache_new_table(&ddl, portal->statement->node);
     ddl_end(&ddl);
     return ok;
 }

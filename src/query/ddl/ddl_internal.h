@@ -142,6 +142,7 @@ bool foreign_check_types(struct ddl *ddl, const struct relation *table, const st
 /* ---- alter_table.c ---- */
 
 bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node);
+bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options, size_t count, bool resets);
 bool table_renew_storage(struct ddl *ddl,
                          struct relation *table); /* of a table that is being edited: it has no rows then */
 /* Stores the edited table under new storage ids, and copies its rows. With an expression, that computes one column. */

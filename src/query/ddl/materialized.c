@@ -60,6 +60,7 @@ static bool define(struct ddl *ddl, struct relation *view, const PgQuery__Create
                            column->type, column->typmod) != NULL;
     }
     view->view_sql = object_text(view, text);
+    ddl->empty_table = view->oid;
     ok = ok && view_set_dependencies(ddl, view, description);
     query_unref(query);
     return ok;

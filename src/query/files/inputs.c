@@ -145,7 +145,7 @@ static struct bytes unescape(struct arena *arena, const char *text, size_t lengt
     for (size_t i = 0; i < length; i++) {
         bool escaped = text[i] == '%' && i + 2 < length && isxdigit((uint8_t)text[i + 1]) &&
                        isxdigit((uint8_t)text[i + 2]);
-        out[size++] = escaped ? (char)strtol((const char[]){text[i + 1], text[i + 2], 0}, NULL, 16) : text[i];
+        out[size++] = (char)(escaped ? strtol((const char[]){text[i + 1], text[i + 2], 0}, NULL, 16) : text[i]);
         i += escaped ? 2 : 0;
     }
     return bytes_of(out, size);
