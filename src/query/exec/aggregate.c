@@ -76,16 +76,17 @@ static bool set_has_key(const struct plan *plan, size_t set, size_t key)
 }
 
 /* `row` has room for a whole group, and its states are zero. `in` may be NULL if the set has no keys. NO_ROW if
- * the group is new and the table is full. */
+ * the group is new and the table is full. `hashes` are those of the batch, or NULL. */
 static uint32_t find_group(struct aggregate_state *state, size_t set, const struct batch *in, size_t at,
-                           struct value *row)
+                           const uint32_t *hashes, struct value *row)
 {
     const struct plan *plan = state->base.plan;
     for (size_t k = 0; k < plan->keys.count; k++)
         row[k] = in != NULL && set_has_key(plan, set, k) ? in->columns[plan->keys.items[k].column->slot][at]
                                                          : value_null();
     if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
-    uint32_t hash = row_table_hash(state->groups, row), group = row_table_find(state->groups, row, hash, NO_ROW);
+    uint32_t hash = hashes != NULL ? hashes[at] : row_table_hash(state->groups, row);
+    uint32_t group = row_table_find(state->groups, row, hash, NO_ROW);
     if (group != NO_ROW || state->full) return group;
     row_table_add(state->groups, row, hash);
     return (uint32_t)state->groups->count - 1;
@@ -171,6 +172,15 @@ static bool take_collected(struct aggregate_state *state, struct running_aggrega
     return ok;
 }
 
+static const uint32_t *hash_keys(struct aggregate_state *state, const struct batch *in)
+{
+    struct exec_operator *op = &state->base;
+    if (op->plan->grouping_sets != NULL || op->plan->keys.count == 0) return NULL;
+    const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, op->plan->keys.count);
+    for (size_t k = 0; k < op->plan->keys.count; k++) keys[k] = in->columns[op->plan->keys.items[k].column->slot];
+    return row_table_hash_all(state->groups, keys, in->count, &op->scratch);
+}
+
 /* groups[row] becomes the group of each row in this set, or NO_ROW if the row belongs to another pass. */
 static bool find_groups(struct aggregate_state *state, size_t set, const struct batch *in, uint32_t *groups)
 {
@@ -179,10 +189,11 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
     struct value *aside = ARENA_ARRAY(&op->scratch, struct value, width + 1);
     const struct value *sets = state->parts.current.depth != 0 ? in->columns[width] : NULL;
+    const uint32_t *hashes = hash_keys(state, in);
     for (size_t r = 0; r < in->count; r++) {
         groups[r] = NO_ROW;
         if (sets != NULL && (size_t)sets[r].i != set) continue;
-        groups[r] = find_group(state, set, in, r, row);
+        groups[r] = find_group(state, set, in, r, hashes, row);
         if (groups[r] != NO_ROW) continue;
         batch_read_row(in->columns, width, r, aside);
         aside[width] = value_int((int64_t)set);
@@ -250,7 +261,7 @@ static bool aggregate_start(struct exec_operator *op)
     for (size_t set = 0; set < plan->set_count; set++) {
         size_t k = 0;
         while (k < plan->keys.count && !set_has_key(plan, set, k)) k++;
-        if (k == plan->keys.count) find_group(state, set, NULL, 0, row);
+        if (k == plan->keys.count) find_group(state, set, NULL, 0, NULL, row);
     }
     return run_pass(state);
 }

@@ -146,6 +146,9 @@ struct value *row_table_add(struct row_table *table, const struct value *row, ui
 bool row_table_add_batch(struct row_table *table, const struct batch *batch,
                          const int *slots); /* no keys; NULL: in order */
 /* The next row with these keys, newest first: after `after`, or the first if that is NO_ROW. NO_ROW at the end. */
+/* The hashes of a batch of keys, by column. It also has the processor load the rows that they will probably find. */
+uint32_t *row_table_hash_all(const struct row_table *table, const struct value *const *keys, size_t count,
+                             struct arena *arena);
 uint32_t row_table_find(const struct row_table *table, const struct value *keys, uint32_t hash, uint32_t after);
 /* The row with the keys of `row`, which is added if there is none. */
 struct value *row_table_intern(struct row_table *table, const struct value *row, bool *out_added);

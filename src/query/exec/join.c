@@ -17,6 +17,7 @@ struct join_state {
     struct arena left_arena; /* for the left batch */
     struct batch left;
     const struct value **left_keys;
+    const uint32_t *left_hashes; /* NULL until the batch is first searched for */
     size_t left_row;
     uint32_t candidate; /* the right row that left_row was last paired with; NO_ROW before the first */
     bool row_matched;   /* left_row has had a match in an earlier batch of pairs */
@@ -197,6 +198,7 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     state->left_ended = state->left.count == 0;
     if (state->left_ended) return state->filled || !keeps_right(plan) || fill_right(state);
     arena_reset(&state->left_arena);
+    state->left_hashes = NULL;
     for (size_t k = 0; k < state->key_count; k++)
         if (!expr_eval(exec_evaluator(op), plan->exprs.items[2 * k], &state->left, &state->left_arena,
                        &state->left_keys[k]))
@@ -214,10 +216,12 @@ static void find_candidates(struct join_state *state, size_t limit, struct pairs
     struct value *keys = ARENA_ARRAY(&state->base.scratch, struct value, state->key_count);
     bool one_is_enough = plan->join == JOIN_SEMI || plan->join == JOIN_ANTI;
     bool marks_ends = plan->join != JOIN_INNER && plan->join != JOIN_RIGHT;
+    if (state->left_hashes == NULL)
+        state->left_hashes = row_table_hash_all(state->right, state->left_keys, state->left.count, &state->left_arena);
     for (bool resumed = true; state->left_row < state->left.count; state->left_row++, resumed = false) {
         batch_read_row(state->left_keys, state->key_count, state->left_row, keys);
         bool searches = !has_null(keys, state->key_count) && !(one_is_enough && resumed && state->row_matched);
-        uint32_t hash = searches ? row_table_hash(state->right, keys) : 0;
+        uint32_t hash = state->left_hashes[state->left_row];
         do {
             if (pairs->count == limit) return;
             state->candidate = searches ? row_table_find(state->right, keys, hash, state->candidate) : NO_ROW;

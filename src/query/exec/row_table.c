@@ -4,6 +4,7 @@
 #include "query/exec/exec_internal.h"
 
 #define INSERTION_SORT_ROWS 8
+#define PREFETCHED_ROWS_MIN 4096 /* a smaller table stays in the processor's caches */
 
 struct row_table *row_table_new(struct execution *execution, size_t width, size_t key_count)
 {
@@ -54,6 +55,41 @@ uint32_t row_table_hash(const struct row_table *table, const struct value *keys)
     uint64_t hash = table->execution->hash_seed;
     for (size_t k = 0; k < table->key_count; k++) hash = value_hash_as(table->representations[k], keys[k], hash);
     return (uint32_t)(hash ^ hash >> 32);
+}
+
+/* A lookup is a chain of loads that each wait for the last. Each loop here takes one step for the whole batch, so that its
+ * cache misses overlap. */
+static void prefetch_rows(const struct row_table *table, const uint32_t *hashes, size_t count, uint32_t *rows)
+{
+    for (size_t r = 0; r < count; r++) rows[r] = table->buckets[hashes[r] & (table->bucket_count - 1)];
+    for (size_t r = 0; r < count; r++) {
+        if (rows[r] == NO_ROW) continue;
+        __builtin_prefetch(&table->hashes[rows[r]]);
+        __builtin_prefetch(&table->chain[rows[r]]);
+    }
+    for (size_t r = 0; r < count; r++) {
+        while (rows[r] != NO_ROW && table->hashes[rows[r]] != hashes[r]) rows[r] = table->chain[rows[r]];
+        if (rows[r] != NO_ROW) __builtin_prefetch((const void *)&table->rows[rows[r]]);
+    }
+    for (size_t r = 0; r < count; r++) {
+        if (rows[r] == NO_ROW) continue;
+        __builtin_prefetch(table->rows[rows[r]]);
+        __builtin_prefetch(table->rows[rows[r]] + table->width); /* the bytes of its first key */
+    }
+}
+
+uint32_t *row_table_hash_all(const struct row_table *table, const struct value *const *keys, size_t count,
+                             struct arena *arena)
+{
+    uint32_t *hashes = arena_alloc(arena, 2 * count * sizeof *hashes);
+    for (size_t r = 0; r < count; r++) {
+        uint64_t hash = table->execution->hash_seed;
+        for (size_t k = 0; k < table->key_count; k++) hash = value_hash_as(table->representations[k], keys[k][r], hash);
+        hashes[r] = (uint32_t)(hash ^ hash >> 32);
+    }
+    if (table->key_count != 0 && table->count >= PREFETCHED_ROWS_MIN)
+        prefetch_rows(table, hashes, count, hashes + count);
+    return hashes;
 }
 
 static void link_row(struct row_table *table, uint32_t row)
