@@ -51,7 +51,7 @@ static void watch_hold(void *data)
     while (data_history_held(gate_catalog(gate))) {
         snprintf(seen, sizeof seen, "%s", catalog_setting(gate_catalog(gate), DATA_HOLD_SETTING));
         if (data_sleep(session, BACKUP_HOLD_NS, &err) != ST_OK) break;
-        if (data_catch_up(session, &err) != ST_OK || seen[0] == 0) continue;
+        if (data_catch_up_settings(session, &err) != ST_OK || seen[0] == 0) continue;
         if (strcmp(seen, catalog_setting(gate_catalog(gate), DATA_HOLD_SETTING)) != 0) continue;
         if (data_set_setting(session, DATA_HOLD_SETTING, "", &err) == ST_OK) diag(DIAG_WARN, "backup.abandoned");
     }
@@ -69,7 +69,7 @@ static uint64_t hold_owner(struct served *r) { return setting_number(gate_catalo
 
 static enum status check_owner(struct served *r, uint64_t owner)
 {
-    enum status st = data_catch_up(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     if (st != ST_OK || hold_owner(r) == owner) return st;
     return error_set(r->err, ST_TOO_OLD,
                      "the cluster stopped keeping history for this backup, which was silent for too long");
@@ -80,7 +80,7 @@ static enum status serve_hold(struct served *r)
     uint64_t owner = reader_varint(&r->in), renewals = reader_varint(&r->in);
     char value[48];
     if (!reader_done(&r->in) || owner == 0) return served_malformed(r);
-    enum status st = renewals != 0 ? check_owner(r, owner) : data_catch_up(r->session, r->err);
+    enum status st = renewals != 0 ? check_owner(r, owner) : data_catch_up_settings(r->session, r->err);
     if (st != ST_OK) return st;
     if (hold_owner(r) != 0 && hold_owner(r) != owner)
         return error_set(r->err, ST_BUSY, "another backup of this cluster is running");
@@ -94,7 +94,7 @@ static enum status serve_release(struct served *r)
     hlc_t finished = reader_varint(&r->in);
     if (!reader_done(&r->in)) return served_malformed(r);
     enum status st = finished != 0 ? set_number(r, BACKUP_LAST_SETTING, hlc_ms(finished)) : ST_OK;
-    if (st == ST_OK) st = data_catch_up(r->session, r->err);
+    if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
     return st == ST_OK && hold_owner(r) == owner ? data_set_setting(r->session, DATA_HOLD_SETTING, "", r->err) : st;
 }
 
@@ -107,7 +107,7 @@ static void put_inventory(struct served *r, hlc_t moment)
 
 static enum status serve_inventory(struct served *r)
 {
-    enum status st = data_catch_up(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     if (st == ST_OK) put_inventory(r, 0);
     return st;
 }

@@ -187,7 +187,7 @@ enum status serve_finish(struct served *r)
 {
     struct policy policy = {0};
     if (!policy_decode(served_rest(r), &policy)) return served_malformed(r);
-    enum status st = data_catch_up(r->session, r->err);
+    enum status st = data_catch_up_settings(r->session, r->err);
     if (st == ST_OK) st = add_roles(r, &policy);
     policy_deinit(&policy);
     return st == ST_OK ? data_set_setting(r->session, DATA_RESTORE_SETTING, "", r->err) : st;

@@ -36,7 +36,7 @@ enum status data_set_setting(struct data_session *s, const char *name, const cha
 {
     struct request request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_SETTING};
     struct buf answer = {0};
-    struct result result;
+    struct result result = {0};
     enum status st = session_check(s, err);
     catalog_op_setting(&request.body, name, value);
     if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
@@ -44,8 +44,20 @@ enum status data_set_setting(struct data_session *s, const char *name, const cha
     if (st == ST_OK && result_next(&in, &result) && result.tag == 'e')
         st = error_set(err, ST_INVALID, "%.*s", (int)MIN(result.bytes.n, 300), (const char *)result.bytes.p);
     buf_deinit(&request.body);
+    request = (struct request){.kind = REQUEST_READ,
+                               .table = TABLE_CATALOG,
+                               .opcode = CATALOG_READ,
+                               .op_flags = OP_READ,
+                               .epoch = (uint64_t)result.number};
+    if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
     buf_deinit(&answer);
     return st;
+}
+
+/* The catalog tells its newest epoch only to a writer. */
+enum status data_catch_up_settings(struct data_session *s, struct error *err)
+{
+    return data_set_setting(s, "catch-up", "", err);
 }
 
 /* As table_ref_of, but for tables of all kinds. */

@@ -24,10 +24,13 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
 /* Then jobs must wait, because their input and their users are not there yet. Does not block. */
 bool data_is_being_restored(struct data *d);
 
-/* Afterwards this node's catalog has every change that was made before the call. */
+/* Afterwards this node's catalog has every change of a table that was made before the call. */
 enum status data_catch_up(struct data_session *s, struct error *err);
+/* Likewise for every change, of settings and users too. It costs a write. */
+enum status data_catch_up_settings(struct data_session *s, struct error *err);
 /* Submits the change (session/admin/table_change.h) and waits for it. Takes over its borders. */
 enum status data_change_table(struct data_session *s, const struct table_change *change, struct error *err);
+/* Returns once this node's catalog has the value. */
 enum status data_set_setting(struct data_session *s, const char *name, const char *value, struct error *err);
 
 /* Raises *latest to the time of each partition of the table. ST_BUSY: some partition does not hold its history yet. */

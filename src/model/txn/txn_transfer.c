@@ -114,7 +114,7 @@ struct window {
     struct buf *end;   /* the row before which the window ends; empty: it reaches as far as was asked */
     size_t count;
     bool past;      /* the view shows the past, and the end has been chosen */
-    bool ends_slot; /* `end` is no head */
+    bool ends_slot; /* the scan stopped at a row that is no head */
     bool has_newer, corrupt;
 };
 
@@ -161,10 +161,10 @@ static enum status read_window(struct exporter *e)
     buf_clear(w->heads);
     buf_clear(w->end);
     enum status st = view->scan(view->ctx, buf_view(e->from), buf_view(e->until), false, add_head, w);
-    if (w->ends_slot) {
-        struct point slot = point_of_slot(get_be16(w->end->p + TABLE_BYTES));
+    if (w->ends_slot) { /* the slot's history belongs to the window: it may have keys that were deleted since */
+        struct point next = point_of_slot(get_be16(w->end->p + TABLE_BYTES) + 1u);
         buf_clear(w->end);
-        row_prefix(w->end, view->table, &slot, SPACE_ELEMENT);
+        row_prefix(w->end, view->table, &next, SPACE_HEAD);
     }
     if (st == ST_OK && e->reads_past && (w->has_newer || view->counters->last_delete > e->ts)) {
         buf_clear(e->hi);
@@ -262,11 +262,6 @@ static enum status export_window(struct exporter *e)
     }
     buf_clear(e->element);
     go_on_at(e, buf_view(w->end->n != 0 ? w->end : e->until));
-    if (w->ends_slot) {
-        struct point next = point_of_slot(get_be16(w->end->p + TABLE_BYTES) + 1u);
-        buf_clear(e->from);
-        row_prefix(e->from, e->run->kv.view->table, &next, SPACE_HEAD);
-    }
     return st;
 }
 

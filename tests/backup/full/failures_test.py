@@ -57,6 +57,7 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
         third.kill()
         assert request(first, "DELETE", "/files/large")[0] == 204
         third.start()
+        source.wait_healthy()
         assert backup.wait() == 0
 
     full = subprocess.run(command(first, "backup", "create", "--to", place, "--full", "--keep", "1"),
