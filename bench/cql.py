@@ -22,13 +22,13 @@ from dynamo import CONNECTIONS, KEYS, TEXT, Client, SqlClient, run  # noqa: E402
 STARTUP, QUERY, PREPARE, EXECUTE = 1, 7, 9, 10
 QUORUM = b"\0\4"
 SCHEMA = [
-    "CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
-    "CREATE TABLE IF NOT EXISTS bench.items (id text PRIMARY KEY, hits bigint, body text)",
+    "CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    "CREATE TABLE IF NOT EXISTS shop.items (id text PRIMARY KEY, hits bigint, body text)",
 ]
 STATEMENTS = {
-    "put": "INSERT INTO bench.items (id, hits, body) VALUES (?, 0, ?)",
-    "get": "SELECT * FROM bench.items WHERE id = ?",
-    "update": "UPDATE bench.items SET hits = 1 WHERE id = ?",
+    "put": "INSERT INTO shop.items (id, hits, body) VALUES (?, 0, ?)",
+    "get": "SELECT * FROM shop.items WHERE id = ?",
+    "update": "UPDATE shop.items SET hits = 1 WHERE id = ?",
 }
 
 
