@@ -20,8 +20,8 @@ FAST = "continuous, checkpoint_interval = '50 ms'"
 Row = tuple[Any, ...]
 
 
-def connect(port: int, database: str = "cairn") -> Any:
-    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname=database)
+def connect(port: int, database: str = "cairn", user: str = "cairn", password: str = "") -> Any:
+    connection = psycopg2.connect(host="127.0.0.1", port=port, user=user, password=password, dbname=database)
     connection.autocommit = True
     return connection
 

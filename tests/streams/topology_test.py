@@ -93,13 +93,14 @@ def test_programs_that_misbehave(client: Client, _: Path) -> None:
 
 
 def test_a_program_that_hangs_and_is_cancelled(client: Client, directory: Path) -> None:
-    program = f"while read -r line; do echo $$ > {directory}/pid; sleep 1000; done"
+    program = f"cd {directory}; while read -r line; do echo $$ > next; mv next pid; sleep 1000; done"
     job = start(client, "hangs", {"name": "in", "stream": "slow"},
                 {"name": "hangs", "input": "in", "program": program, "attempts": 1, "timeout_ms": 1000})
     client.add("slow", [{"n": 1}])
     letters = wait_until(lambda: client.entries("hangs:dead"), "the record is given up")
     assert "did not answer within" in letters[0]["error"]
     client.add("slow", [{"n": 2}] * 1000)
+    wait_until((directory / "pid").exists, "the program has started")
     assert client.command("cancel", str(job)).returncode == 0
     wait_until(lambda: not Path("/proc", (directory / "pid").read_text().strip()).exists(), "the program has ended")
 

@@ -4,9 +4,12 @@
 import subprocess
 import sys
 from datetime import datetime
+from typing import Any
+
+import psycopg2
 
 from cluster import Cluster, wait_until
-from stream_client import EXAMPLES, FAST, OPTIONS, Client, check_dashboard, example_clicks
+from stream_client import EXAMPLES, FAST, OPTIONS, Client, check_dashboard, connect, example_clicks
 
 
 def test_example(client: Client) -> None:
@@ -147,12 +150,35 @@ def test_refusals(client: Client) -> None:
     assert "cairn.public.v\n" not in client.command("list").stdout
 
 
+def check_privileges(client: Client) -> None:
+    """It creates the first user, so it comes last. A database's administrator has no right to streams."""
+    client.sql("CREATE USER root SUPERUSER PASSWORD 'a long secret'")
+    root = wait_until(lambda: try_login(client, "root"), "root can log in")
+    root.execute("CREATE USER owner PASSWORD 'a long secret'")
+    root.execute("GRANT ALL ON DATABASE cairn TO owner")
+    client.cursor = wait_until(lambda: try_login(client, "owner"), "the owner can log in")
+    client.sql("CREATE MATERIALIZED VIEW of_a_table WITH (continuous) AS SELECT a FROM t")
+    for statement in ("TABLE clicks", "CREATE MATERIALIZED VIEW v WITH (continuous) AS TABLE clicks WITH NO DATA",
+                      "REFRESH MATERIALIZED VIEW page_minutes"):
+        assert "permission denied" in client.refusal(statement)
+    client.sql("INSERT INTO t VALUES (1)")
+    client.expect("TABLE of_a_table", [(0,), (1,)])
+
+
+def try_login(client: Client, user: str) -> Any:
+    try:
+        return connect(client.node.port, user=user, password="a long secret").cursor()
+    except psycopg2.OperationalError:
+        return None
+
+
 def main() -> None:
     tests = [test for name, test in globals().items() if name.startswith("test_")]
     with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
         for number, test in enumerate(tests):
             test(Client(cluster.nodes[number % 3]))
             print("ok", test.__name__, flush=True)
+        check_privileges(Client(cluster.nodes[0]))
         for node in cluster.nodes:
             node.stop()
 

@@ -41,8 +41,8 @@ bool topology_blame(const struct stage_spec *stage, struct sql_error *err); /* n
 /* ---- program_stage.c ---- */
 
 /* Returns when each record has been answered or given up. The answers are added to `out`, in the arena. */
-bool program_stage_run(struct topology *topology, size_t stage, struct records input, struct arena *arena,
+bool program_stage_run(struct topology *topology, size_t index, struct records input, struct arena *arena,
                        struct records *out);
-void program_stage_end(struct topology *topology, size_t stage);
+void program_stage_end(struct topology *topology, size_t index);
 
 #endif

@@ -108,7 +108,7 @@ static const char *input_definition(struct arena *arena, const struct record_col
 static PgQuery__WithClause **with_clause_of(const PgQuery__ParseResult *tree)
 {
     PgQuery__Node *node = tree->n_stmts == 1 ? tree->stmts[0]->stmt : NULL;
-    if (!statement_is_query(node)) return NULL;
+    if (node == NULL || !statement_is_query(node)) return NULL;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_SELECT_STMT: return &node->select_stmt->with_clause;
     case PG_QUERY__NODE__NODE_INSERT_STMT: return &node->insert_stmt->with_clause;

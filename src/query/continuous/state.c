@@ -69,6 +69,7 @@ bool state_scan(const struct state *state, struct state_scan *scan)
     struct sql_session *session = state->session;
     struct data_range range = {scan->lo, scan->hi};
     struct buf end = {0};
+    ASSERT(range.lo.n != 0);
     if (range.hi.n == 0) {
         buf_put_bytes(&end, range.lo);
         while (end.p[end.n - 1] == 0xff) end.n--;

@@ -55,7 +55,7 @@ static bool load_checkpoint(struct dataflow *flow)
     catalog_guard(flow->state.session, flow->view);
     if (!checkpoint_read(&flow->state, DATA_UPDATE, &flow->arena, checkpoint)) return false;
     flow->is_first = checkpoint->number == 0;
-    if (flow->is_first) {
+    if (checkpoint->position_count == 0) {
         checkpoint->fingerprint = flow->fingerprint;
         checkpoint->position_count = flow->operator_count;
         checkpoint->positions = ARENA_ARRAY(&flow->arena, struct position, flow->operator_count);
@@ -96,8 +96,11 @@ bool continuous_view_begin(struct sql_session *session, uint32_t oid, bool fill,
     for (size_t i = 0; ok && i < flow.table_count; i++)
         ok = table_feed_enable(session, schema_object(session, flow.tables[i]->oid), err);
     close_flow(&flow);
-    if (!ok || !fill) return ok;
-    ok = open_flow(&flow, session, schema_object(session, oid), err) && run_operators(&flow, &worth_committing);
+    if (!ok) return false;
+    /* The fingerprint is stored in any case, so the job reads only the streams that this user was allowed to. */
+    ok = open_flow(&flow, session, schema_object(session, oid), err) &&
+         (fill ? run_operators(&flow, &worth_committing)
+               : load_checkpoint(&flow) && checkpoint_write(&flow.state, &flow.checkpoint));
     close_flow(&flow);
     return ok;
 }
