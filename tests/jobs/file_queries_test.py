@@ -204,6 +204,8 @@ def sql_jobs(sql: Sql) -> None:
 def main() -> None:
     with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         sessions = [Sql(node) for node in cluster.nodes]
+        for sql in sessions[:2]:
+            sql.rows("SET cairn.distribute = always")
         for i, test in enumerate([infers_types, splits_lose_and_repeat_nothing, directories_and_patterns, bad_input,
                                   copies_to_files, cached_files_are_never_stale, sql_jobs]):
             test(sessions[i % 3])
