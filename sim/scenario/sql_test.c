@@ -1,5 +1,6 @@
 /* sql_test.c - SQL under faults: transfers keep their total, indexes equal their tables, and unique and foreign keys hold,
- * also while indexes are built and tables are altered. With CAIRN_MUTATIONS, each planted bug must be found.
+ * also while indexes are built and tables are altered. A second workload does the same with partitioned tables and distributed
+ * queries, whose answers must be whole. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/scenario/rig_test_util.h"
 #include "wire/pg/pg_message.h"
@@ -27,6 +28,32 @@ static const char audit[] =
     "SELECT 'a name is there twice' FROM parent GROUP BY name + 0 HAVING count(*) > 1 UNION ALL "
     "SELECT 'a child has no parent' FROM child WHERE parent + 0 NOT IN (SELECT id + 0 FROM parent)";
 
+/* Each statement is a transaction, as making a partitioned table takes a while. */
+static const char partitioned_schema[] =
+    "CREATE TABLE IF NOT EXISTS parent (id int PRIMARY KEY, name int UNIQUE) WITH (partitions = 2); COMMIT;"
+    "CREATE TABLE IF NOT EXISTS child (id int PRIMARY KEY, parent int NOT NULL REFERENCES parent) WITH (replicas = 'all');"
+    "COMMIT;"
+    "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL) WITH (partitions = 3);"
+    "COMMIT;"
+    "CREATE TABLE IF NOT EXISTS entry (account int, id int, note text, PRIMARY KEY (account, id)) "
+    "  WITH (key = 'account', colocate_with = 'account'); COMMIT;"
+    "CREATE INDEX IF NOT EXISTS by_balance ON account (balance);"
+    "INSERT INTO account SELECT generate_series(0, 11), 100, 0 ON CONFLICT DO NOTHING;"
+    "INSERT INTO entry SELECT g % 12, g, rpad(g::text, 900, 'x') FROM generate_series(1, 120) g ON CONFLICT DO NOTHING";
+
+/* Each account has ten entries. */
+static const char *const distributed_audits[] = {
+    "SELECT 'the total is wrong' FROM account HAVING sum(balance) <> 1200 OR count(*) <> 12",
+    "SELECT 'the join is wrong' FROM account a JOIN entry e ON e.account = a.id "
+    "  HAVING count(*) <> 120 OR sum(balance) <> 12000",
+    "SELECT 'the join on notes is wrong' FROM entry a FULL JOIN entry b USING (note) HAVING count(*) <> 120 "
+    "  OR sum(a.id + b.id) IS DISTINCT FROM 14520",
+    "SELECT 'the groups are wrong' FROM (SELECT id % 7, count(*) FROM entry GROUP BY 1) g "
+    "  HAVING count(*) <> 7 OR sum(count) <> 120",
+    "SELECT 'the order is wrong' WHERE ARRAY(SELECT id FROM entry ORDER BY id) <> ARRAY(SELECT generate_series(1, 120))",
+    "SELECT 'a child has no parent' FROM child c WHERE NOT EXISTS (SELECT FROM parent p WHERE p.id = c.parent)",
+};
+
 static const char *const schema_changes[] = {
     "CREATE INDEX CONCURRENTLY IF NOT EXISTS by_tag ON account (tag)",
     "ALTER TABLE account ADD IF NOT EXISTS note int DEFAULT 7",
@@ -50,14 +77,14 @@ struct client {
     uint8_t input[4096];
     size_t input_bytes;
     bool waiting, asked, failed;
-    char request[1024];
+    char request[1280];
 };
 
 struct workload {
     struct sim_cluster *cluster;
     struct rng rng;
     struct client clients[CLIENTS];
-    bool schema_made, stopping;
+    bool distributed, schema_made, stopping;
     uint64_t succeeded[ROLE_WRITER + 1];
     char finding[1500];
 };
@@ -96,6 +123,19 @@ static void choose_write(struct client *client)
                  "UPDATE account SET balance = balance + %d WHERE id = %d; COMMIT",
                  levels[rng_below(rng, ARRAY_COUNT(levels))], amount, amount, MIN(from, to), amount, MAX(from, to));
     }
+}
+
+static void choose_distributed_audit(struct client *client)
+{
+    static const char *const joins[] = {"auto", "broadcast", "shuffle"};
+    struct rng *rng = &client->workload->rng;
+    const char *join = joins[rng_below(rng, ARRAY_COUNT(joins))];
+    const char *memory = rng_below(rng, 2) != 0 ? "64kB" : "64MB";
+    const char *query = distributed_audits[rng_below(rng, ARRAY_COUNT(distributed_audits))];
+    if (rng_below(rng, 8) == 0) query = audit;
+    snprintf(client->request, sizeof client->request,
+             "SET cairn.distribute = always; SET cairn.distributed_joins = %s; SET cairn.statement_memory = '%s'; %s",
+             join, memory, query);
 }
 
 static void send_request(struct client *client, struct buf *bytes)
@@ -192,7 +232,8 @@ static void on_timer(struct env_timer *timer)
     struct workload *workload = client->workload;
     if (client->waiting) {
         disconnect(client);
-    } else if (client->role != ROLE_AUDITOR && (!workload->schema_made || workload->stopping)) {
+    } else if ((client != workload->clients && !workload->schema_made) ||
+               (client->role != ROLE_AUDITOR && workload->stopping)) {
         rest(client);
     } else if (client->stream == NULL) {
         connect_to_a_node(client);
@@ -201,7 +242,10 @@ static void on_timer(struct env_timer *timer)
         snprintf(client->request, sizeof client->request, "%s",
                  client->role == ROLE_SCHEMA ? change
                  : workload->schema_made     ? audit
+                 : workload->distributed     ? partitioned_schema
                                              : schema);
+        if (client->role == ROLE_AUDITOR && workload->distributed && workload->schema_made)
+            choose_distributed_audit(client);
         if (client->role == ROLE_WRITER) choose_write(client);
         struct buf query = {0};
         pg_message_put(&query, 'Q', bytes_of(client->request, strlen(client->request) + 1));
@@ -217,46 +261,50 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
         struct client *client = &workload->clients[i];
         *client = (struct client){
             .workload = workload, .role = (enum client_role)MIN(i, (size_t)ROLE_WRITER), .loop = loops[0]};
+        if (workload->distributed && i >= CLIENTS - 2) client->role = ROLE_AUDITOR;
         env_timer_init(client->loop, &client->timer, on_timer);
         rest(client);
     }
 }
 
-/* So that rows, index entries and definitions lie in different partitions. */
-static void split_database(struct world *world, struct sim_cluster *cluster)
+/* Splits a partition of the table that was made last. */
+static void split_newest_table(struct sim_cluster *cluster, size_t turn)
 {
-    for (int round = 0; round < 3; round++) {
-        const struct catalog *catalog = cluster_catalog(cluster);
-        struct catalog_partition partition;
-        uint64_t ids[8];
-        size_t count = 0;
-        for (struct catalog_at at = {0};
-             count < ARRAY_COUNT(ids) &&
-             catalog_each_of(catalog, catalog->tables[catalog->table_count - 1].id, &at, &partition);)
-            ids[count++] = partition.id;
-        ASSERT(count > 0);
-        admin_split_middle(cluster, ids[(size_t)round % count]);
-        world_run(world, NS_PER_S);
-    }
+    const struct catalog *catalog = cluster_catalog(cluster);
+    struct catalog_partition partition;
+    uint64_t ids[16];
+    size_t count = 0;
+    for (struct catalog_at at = {0};
+         catalog != NULL && count < ARRAY_COUNT(ids) &&
+         catalog_each_of(catalog, catalog->tables[catalog->table_count - 1].id, &at, &partition);)
+        ids[count++] = partition.id;
+    if (count > 0) admin_split_middle(cluster, ids[turn % count]);
 }
 
-static void run_seed(uint64_t seed, struct workload *workload)
+static void run_seed(uint64_t seed, bool distributed, struct workload *workload)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
                             1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP |
                             1u << FAULT_DISK_STALL | 1u << FAULT_STOP | 1u << FAULT_FRAME_DROP |
-                            1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE;
+                            1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE |
+                            (distributed ? 1u << FAULT_ADD_NODE | 1u << FAULT_DRAIN : 0);
     struct world *world = world_new(seed);
     struct sim_cluster_options options = {
         .nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
-    *workload = (struct workload){.cluster = sim_cluster_new(world, &options)};
+    *workload = (struct workload){.cluster = sim_cluster_new(world, &options), .distributed = distributed};
     rng_init(&workload->rng, seed);
     world_run(world, 5 * NS_PER_S);
     world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, workload);
     for (int i = 0; i < 60 && !workload->schema_made; i++) world_run(world, NS_PER_S);
-    split_database(world, workload->cluster);
+    for (size_t turn = 0; turn < 3; turn++) { /* so that rows, index entries and definitions lie apart */
+        split_newest_table(workload->cluster, turn);
+        world_run(world, NS_PER_S);
+    }
     sim_cluster_disturb(workload->cluster, true);
-    for (int i = 0; i < 20 && workload->finding[0] == 0; i++) world_run(world, NS_PER_S);
+    for (size_t second = 0; second < 20 && workload->finding[0] == 0; second++) {
+        if (distributed && second % 4 == 0) split_newest_table(workload->cluster, second / 4);
+        world_run(world, NS_PER_S);
+    }
     sim_cluster_heal(workload->cluster);
     workload->stopping = true;
     uint64_t audits = workload->succeeded[ROLE_AUDITOR];
@@ -278,23 +326,35 @@ static void test_the_rules_hold_under_faults(void **state)
 {
     static struct workload workload;
     for (uint64_t seed = 1; seed <= seed_count; seed++) {
-        run_seed(seed, &workload);
+        run_seed(seed, false, &workload);
         assert_string_equal(workload.finding, "");
         assert_true(workload.succeeded[ROLE_WRITER] > 20 && workload.succeeded[ROLE_SCHEMA] > 0);
+    }
+}
+
+static void test_distributed_answers_are_whole(void **state)
+{
+    static struct workload workload;
+    for (uint64_t seed = 1; seed <= (seed_count + 1) / 2; seed++) {
+        run_seed(seed, true, &workload);
+        assert_string_equal(workload.finding, "");
+        assert_true(workload.succeeded[ROLE_WRITER] > 10 && workload.succeeded[ROLE_AUDITOR] > 30);
     }
 }
 
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"sql_index_entry_left", "sql_unique_not_checked", "sql_parent_not_locked",
-                                       "sql_schema_not_guarded"};
+    static const char *const bugs[] = {"sql_index_entry_left",        "sql_unique_not_checked",
+                                       "sql_parent_not_locked",       "sql_schema_not_guarded",
+                                       "split_off_partition_skipped", "exchange_frame_loss_ignored"};
     static struct workload workload;
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         printf("planted: %s\n", bugs[i]);
         mutation_set(bugs[i]);
         workload.finding[0] = 0;
-        for (uint64_t seed = 1; seed <= HUNT_SEEDS && workload.finding[0] == 0; seed++) run_seed(seed, &workload);
+        for (uint64_t seed = 1; seed <= HUNT_SEEDS && workload.finding[0] == 0; seed++)
+            run_seed(seed, strncmp(bugs[i], "sql_", 4) != 0, &workload);
         mutation_set(NULL);
         assert_string_not_equal(workload.finding, "");
     }
@@ -307,6 +367,7 @@ int main(int argc, char **argv)
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_rules_hold_under_faults),
+        cmocka_unit_test(test_distributed_answers_are_whole),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif

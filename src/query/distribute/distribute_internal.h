@@ -1,4 +1,4 @@
-/* distribute_internal.h - the messages and the state of distributed queries. README.md explains the protocol.
+/* distribute_internal.h - the messages and the state of distributed queries. See docs/internals/distributed-queries.md.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_QUERY_DISTRIBUTE_DISTRIBUTE_INTERNAL_H
 #define CAIRN_QUERY_DISTRIBUTE_DISTRIBUTE_INTERNAL_H

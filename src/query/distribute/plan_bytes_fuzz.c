@@ -1,0 +1,38 @@
+/* plan_bytes_fuzz.c - any bytes as a plan, an assignment or rows: reading ends cleanly, and what is read can be written.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/distribute/distribute_internal.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_rows(struct bytes input)
+{
+    struct value row[3], again[3];
+    struct buf first = {0};
+    for (struct reader in = reader_of(input); row_bytes_get(&in, row, 3); buf_clear(&first)) {
+        row_bytes_put(row, 3, &first);
+        struct reader written = reader_of(buf_view(&first));
+        ASSERT(row_bytes_get(&written, again, 3) && reader_done(&written));
+        for (size_t c = 0; c < 3; c++) ASSERT(row[c].null == again[c].null && row[c].n == again[c].n);
+        for (size_t c = 0; c < 3; c++) ASSERT(row[c].n != 0 || again[c].i == row[c].i);
+    }
+    buf_deinit(&first);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct bytes input = bytes_of(data, MIN(size, 4096)); /* there is no fiber, whose stack would bound the depth */
+    struct shipped_plan shipped = {0};
+    struct assignment assignment = {0};
+    struct reader in = reader_of(input);
+    if (plan_bytes_get(&in, &shipped)) ASSERT(shipped.plan.root->number < shipped.plan.operator_count);
+    in = reader_of(input);
+    if (assignment_get(&in, &shipped.arena, &assignment)) {
+        struct buf written = {0};
+        assignment_put(&assignment, 0, &written);
+        ASSERT(written.n <= input.n);
+        buf_deinit(&written);
+    }
+    shipped_plan_deinit(&shipped);
+    check_rows(input);
+    return 0;
+}
