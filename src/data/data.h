@@ -105,6 +105,9 @@ struct data_range {
 void data_spans(struct data *d, uint32_t table, struct data_range range,
                 void (*each)(void *ctx, struct data_range span, uint64_t leader_node), void *ctx);
 
+/* Whether some partition has no majority, as its nodes are known to be down. Does not block. */
+bool data_table_is_down(struct data *d, uint32_t table);
+
 /* ---- transactions ---- */
 
 enum txn_isolation {

@@ -54,6 +54,23 @@ void data_spans(struct data *d, uint32_t table, struct data_range range,
     mem_free(all);
 }
 
+bool data_table_is_down(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    size_t down_nodes = 0;
+    for (size_t n = 0; n < map.node_count; n++) down_nodes += !map.nodes[n].up;
+    for (size_t i = 0; i < map.partition_count && down_nodes != 0; i++) {
+        const struct gate_partition *p = &map.partitions[i];
+        size_t down = 0;
+        for (size_t r = 0; r < p->replica_count; r++)
+            for (size_t n = 0; n < map.node_count; n++)
+                down += map.nodes[n].node_id == p->replica_nodes[r] && !map.nodes[n].up;
+        if (down != 0 && 2 * down >= p->replica_count) return true;
+    }
+    return false;
+}
+
 /* ---- changes of the catalog ---- */
 
 struct waited_change {

@@ -121,7 +121,12 @@ def check_definitions(connections):
     rows(first, "TRUNCATE visit; INSERT INTO visit VALUES (1, 'only'); ALTER TABLE visit ADD PRIMARY KEY (item, note)")
     assert rows(second, "SELECT count(*), min(note) FROM visit") == [("1", "only")]
     rows(first, "BEGIN; CREATE TABLE undone (a int PRIMARY KEY) WITH (partitions = 2); ROLLBACK")
-    rows(first, "DROP TABLE customer, purchase, visit, nation, item")
+    rows(first, "ALTER TABLE nation DROP CONSTRAINT nation_pkey; DROP TABLE customer CASCADE")
+    rows(first, "CREATE TABLE later (a int PRIMARY KEY) WITH (colocate_with = 'purchase')")
+    assert rows(second, "SELECT colocated_with FROM cairn.placements WHERE name = 'later'") == [("public.purchase",)]
+    rows(second, "SET application_name = pg_dump")
+    assert rows(second, "SELECT count(reloptions) FROM pg_class") == [("0",)]
+    rows(first, "DROP TABLE later, purchase, visit, nation, item")
     assert ask(second, "SELECT * FROM item WHERE id = 1").sqlstate == "42P01"
 
     def collected():

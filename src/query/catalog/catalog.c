@@ -252,7 +252,8 @@ bool catalog_lock(struct sql_session *session, const struct relation *object, en
     enum status st = data_get(session->data, table, &object_key, 1, lock, DATA_LATEST, &stored, &session->data_error);
     if (st == ST_OK && stored.version != object->version) return session_stale(session, err);
     return session_data_ok(session, st, err) &&
-           (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || catalog_lock_rows(session, object, 0, err));
+           (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || placement_is_down(session, object) ||
+            catalog_lock_rows(session, object, 0, err));
 }
 
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)

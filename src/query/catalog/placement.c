@@ -70,6 +70,14 @@ bool placement_table(struct sql_session *session, const struct relation *relatio
     return st == ST_NOT_FOUND ? session_stale(session, err) : session_data_ok(session, st, err);
 }
 
+bool placement_is_down(struct sql_session *session, const struct relation *relation)
+{
+    struct sql_error ignored;
+    uint32_t table;
+    return relation->placement.kind != PLACED_IN_DATABASE && placement_table(session, relation, &table, &ignored) &&
+           data_table_is_down(data_of(session->data), table);
+}
+
 static struct bytes marker_value(uint8_t out[8], struct bytes stored)
 {
     put_be64(out, hash64(stored, 0));
@@ -111,6 +119,7 @@ bool placement_mark(struct sql_session *session, const struct relation *relation
 {
     uint32_t table;
     uint8_t value[8];
+    if (stored.n == 0 && placement_is_down(session, relation)) return true;
     if (!placement_table(session, relation, &table, err)) return false;
     txn_changes_guarded(session->data, table);
     return session_data_ok(

@@ -21,6 +21,8 @@ bool placement_table(struct sql_session *session, const struct relation *relatio
                      struct sql_error *err);
 enum status placement_find(struct data_session *data, const struct sql_database *database, uint32_t relation_oid,
                            uint32_t *out, struct error *err);
+/* Whether it is a placed table that is known to be unavailable. That must not hold up work on other tables, nor its DROP. */
+bool placement_is_down(struct sql_session *session, const struct relation *relation);
 /* What catalog_guard is for other tables. */
 bool placement_guard(struct sql_session *session, const struct relation *relation, struct sql_error *err);
 /* The transaction stores this definition; or drops the table, if `stored` is empty. */

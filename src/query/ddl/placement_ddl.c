@@ -55,7 +55,8 @@ static bool read_key(struct ddl *ddl, struct relation *table, const char *text)
 {
     struct placement *placement = &table->placement;
     const struct index *primary = relation_primary(table);
-    for (size_t k = 0; text == NULL && primary != NULL && k < primary->key_count; k++)
+    for (size_t k = 0; text == NULL && placement->kind == PLACED_BY_HASH && primary != NULL && k < primary->key_count;
+         k++)
         *OBJECT_APPEND(table, placement->key_numbers,
                        placement->key_count) = table->columns[primary->keys[k].column].number;
     struct value names;

@@ -49,10 +49,10 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
         BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i].data = txn_savepoint(session->data);
     if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
     const struct schema_view *view = session->catalog.view;
-    if (storage_snapshot(session, view->objects, view->object_count, err)) return true;
+    if (storage_snapshot_all(session, err)) return true;
     /* A placed table of the cached view may have been dropped. */
     if (!catalog_refresh(session, err) || view == session->catalog.view) return false;
-    return storage_snapshot(session, session->catalog.view->objects, session->catalog.view->object_count, err);
+    return storage_snapshot_all(session, err);
 }
 
 /* Leaves the session's own part of the transaction open: its block, settings and portals. */

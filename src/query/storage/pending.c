@@ -161,6 +161,7 @@ void storage_end_transaction(struct sql_session *session, bool committed)
     buf_deinit(&session->storage.deferred);
     buf_deinit(&session->storage.timings);
     buf_deinit(&session->storage.placed);
+    buf_deinit(&session->storage.left_out);
     statistics_end_transaction(session, committed);
 }
 
@@ -174,4 +175,5 @@ void storage_session_deinit(struct storage_session *storage)
     buf_deinit(&storage->timings);
     buf_deinit(&storage->counts);
     buf_deinit(&storage->placed);
+    buf_deinit(&storage->left_out);
 }

@@ -12,6 +12,9 @@ bool table_attach(struct sql_session *session, const struct relation *relation, 
     catalog_guard(session, relation);
     if (!placement_table(session, relation, out_table, err)) return false;
     if (relation->placement.kind == PLACED_IN_DATABASE) return true;
+    for (size_t i = 0; i < BUF_COUNT(session->storage.left_out, uint32_t); i++)
+        if (BUF_ITEMS(session->storage.left_out, uint32_t)[i] == relation->oid)
+            return sql_fail(err, "40001", "table \"%s\" was unavailable when this transaction began", relation->name);
     uint8_t prefix[PREFIX_BYTES];
     put_be32(prefix, relation->storage_id);
     struct placed_storage placed = {relation->storage_id, *out_table};
@@ -31,6 +34,23 @@ bool storage_snapshot(struct sql_session *session, const struct relation *const 
             !placement_table(session, objects[i], &tables[table_count++], err))
             return false;
     return session_data_ok(session, txn_snapshot(session->data, tables, table_count, &session->data_error), err);
+}
+
+bool storage_snapshot_all(struct sql_session *session, struct sql_error *err)
+{
+    typedef const struct relation *relation_pointer;
+    const struct schema_view *view = session->catalog.view;
+    relation_pointer *available = NULL;
+    size_t count = 0;
+    buf_clear(&session->storage.left_out);
+    for (size_t i = 0; i < view->object_count; i++) {
+        const struct relation *object = view->objects[i];
+        if (object->placement.kind == PLACED_IN_DATABASE) continue;
+        if (available == NULL) available = ARENA_ARRAY(&session->arena, relation_pointer, view->object_count - i);
+        if (placement_is_down(session, object)) buf_put(&session->storage.left_out, &object->oid, sizeof object->oid);
+        else available[count++] = object;
+    }
+    return storage_snapshot(session, available, count, err);
 }
 
 const struct placed_storage *placed_storage_of(const struct sql_session *session, struct bytes key)

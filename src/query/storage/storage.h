@@ -21,9 +21,10 @@ struct storage_session {
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
     struct buf checks, deferred;
-    struct buf timings; /* SET CONSTRAINTS */
-    struct buf counts;  /* rows changed in each table, for the statistics */
-    struct buf placed;  /* of struct placed_storage: the placed tables that the transaction has used */
+    struct buf timings;  /* SET CONSTRAINTS */
+    struct buf counts;   /* rows changed in each table, for the statistics */
+    struct buf placed;   /* of struct placed_storage: the placed tables that the transaction has used */
+    struct buf left_out; /* of oids: the placed tables that its snapshot does not cover */
 };
 
 /* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */
@@ -32,6 +33,7 @@ bool table_attach(struct sql_session *session, const struct relation *relation, 
 /* Takes the transaction's snapshot, if it has none, over the database's table and those of these objects. */
 bool storage_snapshot(struct sql_session *session, const struct relation *const *objects, size_t count,
                       struct sql_error *err);
+bool storage_snapshot_all(struct sql_session *session, struct sql_error *err); /* but those that are down */
 
 /* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
 bool storage_finish_statement(struct sql_session *session, struct sql_error *err);

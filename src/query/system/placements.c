@@ -1,6 +1,8 @@
 /* placements.c - how tables are partitioned and replicated, in pg_class.reloptions and cairn.placements.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/placement.h"
+#include "query/session/session.h"
+#include "query/session/sql_settings.h"
 #include "query/system/system_internal.h"
 
 static const char *kind_name(const struct placement *placement)
@@ -32,11 +34,14 @@ static const char *replicas_text(struct system_scan *scan, const struct placemen
     return placement->replicas != 0 ? arena_printf(scan->context.arena, "%u", placement->replicas) : NULL;
 }
 
-/* NULL if the table leads its group, or if the one that did has been dropped. */
+/* The oldest table of its group; NULL if it is that itself. */
 static const char *base_name(struct system_scan *scan, const struct relation *table)
 {
-    const struct relation *base = schema_object(scan->session, table->placement.group_oid);
-    if (base == NULL || base == table) return NULL;
+    const struct relation *base = table;
+    for (size_t o = 0; o < scan->object_count; o++)
+        if (scan->objects[o]->placement.group_oid == table->placement.group_oid && scan->objects[o]->oid < base->oid)
+            base = scan->objects[o];
+    if (base == table) return NULL;
     return arena_printf(scan->context.arena, "%s.%s", schema_namespace_name(scan->session, base->namespace_oid),
                         base->name);
 }
@@ -47,6 +52,8 @@ void row_placement_options(struct system_scan *scan, const struct relation *tabl
     struct value cached = value_string("cache=true");
     if (placement->kind == PLACED_IN_DATABASE && table->cache_id != 0) row_array(scan, "reloptions", &cached, 1);
     if (placement->kind == PLACED_IN_DATABASE) return;
+    /* PostgreSQL would refuse a dump with these options, and so would Cairn: pg_dump adds the primary keys last. */
+    if (strcmp(sql_settings_get(sql_session_settings(scan->session), "application_name", NULL), "pg_dump") == 0) return;
     struct arena *arena = scan->context.arena;
     const char *const options[][2] = {{"cache", table->cache_id != 0 ? "true" : NULL},
                                       {"partitioning", kind_name(placement)},
