@@ -57,10 +57,10 @@ def load(connection: Any, directory: Path, is_cairn: bool) -> None:
 
 
 def query_text(directory: Path, number: int) -> str:
-    """qgen puts the limit in a statement of its own, and makes a view for query 15."""
+    """qgen puts the limit in a statement of its own, gives an interval a precision, and makes a view for query 15."""
     text = (directory / f"{number}.sql").read_text()
     text = re.sub(r"create view (.*?) as(.*?);(.*)drop view \w+;", r"with \1 as (\2) \3", text, flags=re.S)
-    return text.replace("limit -1", "").replace(";", "")
+    return text.replace("day (3)", "day").replace("limit -1", "").replace(";", "")
 
 
 def time_queries(connection: Any, directory: Path, repeats: int) -> list[tuple[float, Any]]:

@@ -148,12 +148,14 @@ uint64_t reader_be48(struct reader *r)
 uint64_t reader_long_varint(struct reader *r)
 {
     uint64_t v = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = reader_u8(r);
-        if (r->failed) return 0;
-        if ((shift == 63 && byte > 1) || (byte == 0 && shift > 0)) break;
-        v |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) return v;
+    size_t most = r->failed ? 0 : MIN(reader_left(r), VARINT_MAX);
+    for (size_t i = 0; i < most; i++) {
+        uint8_t byte = r->p[i];
+        v |= (uint64_t)(byte & 0x7f) << 7 * i;
+        if (byte >= 0x80) continue;
+        if ((i == VARINT_MAX - 1 && byte > 1) || (byte == 0 && i > 0)) break;
+        r->p += i + 1;
+        return v;
     }
     r->failed = true;
     return 0;

@@ -6,7 +6,8 @@
 
 #include "query/plan/planner_internal.h"
 
-#define COST_INDEXED_ROW 3.0 /* an entry of a secondary index, and then its row */
+#define COST_INDEXED_ROW  3.0  /* an entry of a secondary index, and then its row */
+#define COST_RANGE_LOOKUP 60.0 /* a scan for one row of a join, which opens an iterator of its own */
 
 struct request {
     struct planner *planner;
@@ -241,7 +242,7 @@ static void estimate_path(const struct request *request, struct path *path, doub
     double row_cost = index == NULL || index->primary ? 1 : COST_INDEXED_ROW;
     path->cost = path->rows_read * row_cost;
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
-    else path->cost += COST_ROUND_TRIP;
+    else path->cost += path->uses_join ? COST_RANGE_LOOKUP : COST_ROUND_TRIP;
     /* A table that is small now may not stay so while the plan is cached, and a small index scan costs little. */
     if (index == NULL) path->cost += 4 * COST_ROUND_TRIP;
     if (index == NULL ? planner->settings->table_scan_disabled : planner->settings->index_scan_disabled)

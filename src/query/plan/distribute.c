@@ -86,25 +86,6 @@ static struct subtree spread_scan(struct planner *planner, struct plan *plan)
     return result;
 }
 
-/* The conditions that can't leave the client's session are checked there, after the others. */
-static struct plan *spread_part_of_filter(struct planner *planner, struct plan *plan)
-{
-    struct builder *builder = planner->builder;
-    struct expr_list all = {0}, shipped = {0}, kept = {0};
-    expr_split(builder, EXPR_AND, plan->filter, &all);
-    for (size_t i = 0; i < all.count; i++)
-        expr_list_add(builder, expr_is_shippable(builder, all.items[i]) ? &shipped : &kept, all.items[i]);
-    struct plan *scan = plan_copy(builder, plan);
-    scan->filter = join_conditions(builder, shipped);
-    plan_derive(builder, scan);
-    if (!operator_is_shippable(builder, scan)) return plan;
-    struct subtree below = spread_scan(planner, scan);
-    if (!worth_spreading(planner, below)) return plan;
-    struct plan filter = {
-        .kind = PLAN_FILTER, .filter = join_conditions(builder, kept), .rows = plan->rows, .cost = plan->cost};
-    return plan_make(builder, &filter, collect(planner, below), NULL);
-}
-
 /* ---- joins ---- */
 
 static bool is_column(struct expr *expr, int id)
@@ -237,35 +218,11 @@ static bool groups_are_whole(struct builder *builder, const struct plan *plan, s
     return false;
 }
 
-static bool can_combine(const struct plan *plan)
-{
-    for (const struct plan_call *call = plan->calls; call < plan->calls + plan->call_count; call++)
-        if (call->distinct || call->args.count != call->argument_count ||
-            call->resolved.function->aggregate->combine == NULL)
-            return false;
-    return true;
-}
-
 /* Puts the first phase on top of `below`, and returns the model of the second. */
 static struct plan *split_phases(struct builder *builder, const struct plan *plan, struct subtree *below)
 {
-    struct plan *partial = plan_copy(builder, plan), *final = plan_copy(builder, plan);
-    if (plan->kind == PLAN_AGGREGATE) {
-        partial->phase = AGGREGATE_PARTIAL;
-        final->phase = AGGREGATE_FINAL;
-        partial->produces = (struct column_list){0};
-        column_list_add_all(builder->arena, &partial->produces, plan->produces.ids, plan->keys.count);
-    }
-    for (struct plan_call *call = final->calls; call < final->calls + final->call_count; call++) {
-        call->filter = NULL;
-        call->args = (struct expr_list){0};
-        for (size_t i = 0; i < call->resolved.function->aggregate->state_count; i++) {
-            int id = builder_add_column(builder,
-                                        (struct column_info){.name = "state", .type = TYPE_VOID, .typmod = -1});
-            column_list_add(builder->arena, &partial->produces, id);
-            expr_list_add(builder, &call->args, expr_column(builder, id));
-        }
-    }
+    struct plan *partial, *final;
+    phases_split(builder, plan, plan->keys, &partial, &final);
     below->spread = plan_make(builder, partial, below->spread, NULL);
     return final;
 }
@@ -277,13 +234,13 @@ static bool spread_groups(struct planner *planner, const struct plan *plan, stru
     below.computes = true;
     if (plan->grouping_sets != NULL) return false;
     if (plan->keys.count == 0) {
-        if (!can_combine(plan) || !worth_spreading(planner, below)) return false;
+        if (!phases_can_split(plan) || !worth_spreading(planner, below)) return false;
         const struct plan *final = split_phases(builder, plan, &below);
         *result = (struct subtree){with_inputs(builder, final, collect(planner, below), NULL)};
         return true;
     }
-    if (!groups_are_whole(builder, plan, below.by)) {
-        if (can_combine(plan)) plan = split_phases(builder, plan, &below);
+    if (plan->phase != AGGREGATE_PARTIAL && !groups_are_whole(builder, plan, below.by)) {
+        if (phases_can_split(plan)) plan = split_phases(builder, plan, &below);
         shuffle(builder, &below, key_exprs(builder, plan), 0);
     }
     result->spread = with_inputs(builder, plan, below.spread, NULL);
@@ -338,6 +295,27 @@ static bool spread_operator(struct planner *planner, struct plan *plan, struct s
     }
 }
 
+/* Of a scan or an inner join. The conditions that can't leave the client's session are checked there, after the others. */
+static struct plan *spread_part_of_filter(struct planner *planner, const struct plan *plan)
+{
+    struct builder *builder = planner->builder;
+    struct expr_list all = {0}, shipped = {0}, kept = {0};
+    expr_split(builder, EXPR_AND, plan->filter, &all);
+    for (size_t i = 0; i < all.count; i++)
+        expr_list_add(builder, expr_is_shippable(builder, all.items[i]) ? &shipped : &kept, all.items[i]);
+    struct plan *lower = plan_copy(builder, plan);
+    lower->filter = join_conditions(builder, shipped);
+    plan_derive(builder, lower);
+    struct subtree below = distribute(planner, lower, false);
+    if (!worth_spreading(planner, below)) {
+        below.local->filter = plan->filter;
+        return plan_make(builder, below.local, NULL, NULL);
+    }
+    struct plan filter = {
+        .kind = PLAN_FILTER, .filter = join_conditions(builder, kept), .rows = plan->rows, .cost = plan->cost};
+    return plan_make(builder, &filter, collect(planner, below), NULL);
+}
+
 /* A hash join fills its table once, however often it runs. */
 static bool input_is_kept(const struct plan *plan, size_t input)
 {
@@ -352,10 +330,12 @@ static struct subtree distribute(struct planner *planner, struct plan *plan, boo
     if (!builder_step(builder)) return (struct subtree){plan};
     repeated |= plan->outer.count != 0;
     bool movable = !repeated && !plan->in_order;
+    bool has_conditions = plan->kind == PLAN_SCAN || (plan->kind == PLAN_JOIN && plan->join == JOIN_INNER);
+    if (movable && has_conditions && plan->filter != NULL && !expr_is_shippable(builder, plan->filter))
+        return (struct subtree){spread_part_of_filter(planner, plan)};
     if (plan->input_count == 0) {
-        if (!movable || (plan->kind != PLAN_SCAN && plan->kind != PLAN_SOURCE)) return (struct subtree){plan};
-        if (operator_is_shippable(builder, plan)) return spread_scan(planner, plan);
-        return (struct subtree){plan->filter != NULL ? spread_part_of_filter(planner, plan) : plan};
+        movable &= plan->kind == PLAN_SCAN || plan->kind == PLAN_SOURCE;
+        return movable && operator_is_shippable(builder, plan) ? spread_scan(planner, plan) : (struct subtree){plan};
     }
     struct subtree *inputs = ARENA_ARRAY(builder->arena, struct subtree, plan->input_count);
     struct subtree result = {plan, .computes = true, .everywhere = true};

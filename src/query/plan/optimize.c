@@ -268,7 +268,7 @@ static struct plan *optimize_groups(struct planner *planner, const struct plan *
     plan->rows = group_count(planner, plan);
     plan->in_order = logical->kind == PLAN_UNIQUE && logical->inputs[0]->kind == PLAN_SORT;
     plan->cost += plan->rows * COST_KEPT_ROW;
-    return plan;
+    return phases_group_kept_rows(planner, plan);
 }
 
 static struct plan *optimize_sort(struct planner *planner, const struct plan *logical, struct expr_list *conditions,

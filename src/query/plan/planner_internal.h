@@ -90,6 +90,15 @@ struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan
 struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal);
 
+/* ---- phases.c ---- */
+
+bool phases_can_split(const struct plan *plan); /* of PLAN_AGGREGATE or PLAN_UNIQUE */
+/* Models of both phases, which still need their inputs. The first groups by these keys. */
+void phases_split(struct builder *builder, const struct plan *plan, struct sort_keys first_keys,
+                  struct plan **out_partial, struct plan **out_final);
+/* If a correlated aggregate probes rows that it keeps, it keeps a state for each key instead. Else it is returned as it is. */
+struct plan *phases_group_kept_rows(struct planner *planner, struct plan *aggregate);
+
 /* ---- shippable.c, distribute.c ---- */
 
 bool expr_is_shippable(struct builder *builder, const struct expr *expr);

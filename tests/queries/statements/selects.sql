@@ -182,3 +182,7 @@ SELECT id, (SELECT sum(id) FROM many WHERE a = d.id OR b = d.id + 1) FROM dept d
 UPDATE many SET a = b, b = a WHERE a = 7 OR b = 7 RETURNING *;
 SELECT id, sum(b) OVER w, count(b) FILTER (WHERE a > 9) OVER w, avg(a / 7.0) OVER w, max(b::text) OVER w, md5(string_agg(a::text, ',') OVER w)
   FROM many WINDOW w AS (ORDER BY id ROWS BETWEEN 5 PRECEDING AND 400 FOLLOWING);
+-- A correlated aggregate over a table without an index keeps a state for each key.
+CREATE TABLE measured AS SELECT g % 50 AS k, nullif(g % 7, 3) AS v FROM generate_series(1, 3000) g;
+ANALYZE measured;
+SELECT g, (SELECT count(*) + count(v) * avg(v) + max(v) FROM measured WHERE k = g), (SELECT count(*) FROM measured WHERE k = g) FROM generate_series(45, 55) g;
