@@ -148,7 +148,7 @@ uint64_t reader_be48(struct reader *r)
 uint64_t reader_long_varint(struct reader *r)
 {
     uint64_t v = 0;
-    size_t most = r->failed ? 0 : MIN(reader_left(r), VARINT_MAX);
+    size_t most = MIN(reader_left(r), VARINT_MAX);
     for (size_t i = 0; i < most; i++) {
         uint8_t byte = r->p[i];
         v |= (uint64_t)(byte & 0x7f) << 7 * i;
