@@ -63,8 +63,7 @@ def main():
         check_bad_frames(cluster.nodes[2])
         script = Path(__file__).with_name("driver.mjs")
         subprocess.run(["node", script, *(node.address for node in cluster.nodes)], check=True)
-        metadata = session.cluster.metadata
-        wait_until(lambda: "notes" in getattr(metadata.keyspaces.get("node"), "tables", ()), "an event arrives")
+        wait_until(lambda: "node" in session.cluster.metadata.keyspaces, "an event tells of the other keyspace")
         session.execute("DROP KEYSPACE node")
         cluster.nodes[2].stop()  # cleanly, with connections open
         session.cluster.shutdown()

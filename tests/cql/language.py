@@ -144,7 +144,9 @@ def check_schema_changes(session: Any) -> None:
         session.execute(f"ALTER TABLE moving {change}")
         if row is not None:
             same(session.execute(select, [1]).one(), row)
-    same(list(session.cluster.metadata.keyspaces[session.keyspace].tables["moving"].columns), ["key", "a", "b"])
+    keyspaces = session.cluster.metadata.keyspaces  # an earlier event's refresh may overtake that of the last change
+    wait_until(lambda: list(keyspaces[session.keyspace].tables["moving"].columns) == ["key", "a", "b"],
+               "the driver knows the new columns")
     fails(AlreadyExists, "moving", session.execute, "CREATE TABLE moving (k int PRIMARY KEY)")
     session.execute("TRUNCATE moving")
     same(rows(session, "SELECT count(*) FROM moving"), [(0,)])
