@@ -42,6 +42,17 @@ def test_hopping_windows(client: Client) -> None:
     client.expect("SELECT sum FROM hops", [(1,), (31,), (26,)])
 
 
+def test_windows_agree_with_date_bin(client: Client) -> None:
+    times = "generate_series(timestamp '1969-12-31 23:50', '1970-01-01 00:10', '13.5 s') AS at"
+    assert client.sql(f"""SELECT bool_and(window_start = date_bin('7 s', at, 'epoch'))
+                          FROM {times}, tumble(at, '7 s')""") == [(True,)]
+    hops = client.sql(f"SELECT at, window_start FROM {times}, hop(at, '10 s', '4 s') ORDER BY 1, 2")
+    assert hops and hops == client.sql(f"""
+        SELECT at, start FROM {times}, generate_series(0, 2) AS back,
+        LATERAL (SELECT date_bin('4 s', at, 'epoch') - back * interval '4 s' AS start) AS s
+        WHERE at < start + interval '10 s' ORDER BY 1, 2""")
+
+
 def test_definitions_change(client: Client) -> None:
     client.sql(f"""CREATE TABLE sales (id int PRIMARY KEY, shop text, amount int, unused int);
                    INSERT INTO sales VALUES (1, 'a', 5), (2, 'b', 7), (9, 'gone', 9);
