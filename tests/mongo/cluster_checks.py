@@ -55,6 +55,7 @@ def check_commits_elsewhere(clients: list[Any]) -> None:
                                   **fields)
 
     sessions = one_session_for_all(clients)
+    clients[0].moved.c.delete_many({})
     send(0, 1, "insert", "c", documents=[{"_id": 1}], startTransaction=True)
     send(0, 1, "commitTransaction")
     send(1, 1, "commitTransaction")

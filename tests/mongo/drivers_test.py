@@ -12,10 +12,22 @@ import cluster_checks
 from cluster import PATIENT, Cluster
 from language import CHECKS, fails, same
 from pymongo import MongoClient
+from pymongo.errors import OperationFailure
 
 
 def connect(node):
     return MongoClient(f"mongodb://{node.address}", serverSelectionTimeoutMS=120000, connectTimeoutMS=120000)
+
+
+def until_not_aborted(check, *arguments):
+    """The cluster may move a leader at any time, which can abort a transaction."""
+    for _ in range(5):
+        try:
+            return check(*arguments)
+        except OperationFailure as error:
+            if not error.has_error_label("TransientTransactionError"):
+                raise
+    return check(*arguments)
 
 
 def check_refusals(db):
@@ -26,9 +38,19 @@ def check_refusals(db):
         ("collation", lambda: db.c.find_one({}, collation={"locale": "fr"})),
         ("text", lambda: db.c.create_index([("a", "text")])),
         ("capped", lambda: db.create_collection("log", capped=True)),
+        ("$expr", lambda: db.c.create_index("a", partialFilterExpression={"$expr": {"$lt": ["$a", "$$NOW"]}})),
+        ("strongest", lambda: db.command("find", "c", readConcern={"level": "strongest"})),
+        ("extra", lambda: db.c.update_one({}, {"$push": {"a": {"extra": 1, "$each": [1]}}})),
     ]:
         assert name in str(fails(238, action)), name
     assert "mapReduce" in str(fails(59, db.command, "mapReduce"))
+    too_many = {f"{i // 150}.{i}": 1 for i in range(20001)}
+    assert "20000" in str(fails(2, db.c.update_one, {}, {"$set": too_many}))
+    assert "20000" in str(fails(2, db.c.find_one, {}, too_many))
+    fails(2, db.c.find_one, {"a": {"$size": None}})
+    fails(14, db.c.aggregate, [{"$match": None}])
+    fails(2, db.c.aggregate, [{"$set": {"a": {"$switch": {"branches": [{"if": 1, "then": 1}], "default": 2}}}}])
+    fails(2, db.c.aggregate, [{"$lookup": {"from": "c", "localField": "$a", "foreignField": "a", "as": "b"}}])
 
 
 def check_plans(db):
@@ -55,6 +77,7 @@ def check_plans(db):
 
 def check_transactions(client, other):
     mine, theirs = client.bank.accounts, other.bank.accounts
+    mine.delete_many({})
     mine.insert_many([{"_id": 1, "n": 10}, {"_id": 2, "n": 0}])
     with client.start_session() as session:
         with session.start_transaction():
@@ -97,6 +120,7 @@ def check_bad_messages(node):
         same(send(stream, b"\x09\0\0\0\x02a\0\xff\0")["code"], 22)
         same(send(stream, bson.encode(deep))["code"], 22)
         same(send(stream, bson.encode({"ping": 1, "$db": "a"}))["ok"], 1)
+        same(send(stream, bson.encode({"listCollections": 1, "$db": "bank.a"}))["code"], 73)
         connection.sendall(struct.pack("<iiii", 2**31 - 1, 1, 0, 2013))
         same(stream.read(1), b"")
 
@@ -111,11 +135,11 @@ def main():
         same(clients[2].list_database_names(), [])
         cluster_checks.start_expiry(clients[2].expiring)
         cluster_checks.check_repeated_writes(clients)
-        cluster_checks.check_commits_elsewhere(clients)
+        until_not_aborted(cluster_checks.check_commits_elsewhere, clients)
         cluster_checks.check_changed_definitions(clients)
         cluster_checks.check_read_preferences(clients)
         cluster_checks.check_sql(clients[0], cluster.nodes[1])
-        check_transactions(clients[0], clients[1])
+        until_not_aborted(check_transactions, clients[0], clients[1])
         check_concurrent_upserts(clients)
         check_bad_messages(cluster.nodes[0])
         hosts = ",".join(node.address for node in cluster.nodes)

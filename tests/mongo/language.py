@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from bson import Decimal128, Int64, MaxKey, MinKey, ObjectId
+from bson import Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex
 from pymongo import DeleteOne, InsertOne, ReturnDocument, UpdateOne
 from pymongo.errors import BulkWriteError, OperationFailure
 
@@ -182,5 +182,39 @@ def check_positional_projection(db: Any) -> None:
     same(db.c.find_one({"d.e": {"$gt": 5}}, {"d.e.$": 1, "_id": 0}), {"d": {"e": [6]}})
 
 
+def check_array_updates(db: Any) -> None:
+    def updated(update: object, query: object = 1, **options: object) -> Any:
+        db.c.replace_one({"_id": 1}, {"a": [{"state": "open"}, {"state": "paid"}], "b": ["x"]}, upsert=True)
+        db.c.update_one({"_id": 1} if query == 1 else query, update, **options)
+        return db.c.find_one(1)
+
+    is_open = {"e.state": "open"}
+    same(updated({"$set": {"a.$[e].state": "paid", "a.$[e].when": 7}}, array_filters=[is_open])["a"],
+         [{"state": "paid", "when": 7}, {"state": "paid"}])
+    swap = {"$set": {"a.$[e].state": "paid", "a.$[f].state": "open"}}
+    same(updated(swap, array_filters=[is_open, {"f.state": "paid"}])["a"], [{"state": "paid"}, {"state": "open"}])
+    same(updated({"$set": {"b.10": 1, "b.2": 2}})["b"], ["x", None, 2, *[None] * 7, 1])
+    for filters in ([is_open, {"e.n": 1}], [is_open, {"f.n": 1}], [{**is_open, "f.n": None}]):
+        fails(9, updated, {"$set": {"a.$[e].n": 1}}, array_filters=filters)
+    fails(40, updated, {"$inc": {"a.$[].n": 1, "a.0.n": 1}})
+    fails(40, updated, {"$inc": {"a.$[e].n": 1, "a.$[f].n": 1}}, array_filters=[is_open, {"f.state": "open"}])
+    fails(2, updated, {"$set": {"a.$.n": 1}}, {"$or": [{"a.state": "paid", "absent": 1}, {"_id": 1}]})
+    same(updated({"$pullAll": {"b": [Regex("x")]}})["b"], ["x"])
+    same(db.c.find_one_and_update({"_id": 2, "$or": [{"k": 1}]}, {"$set": {"n": 1}}, upsert=True,
+                                  return_document=ReturnDocument.AFTER), {"_id": 2, "k": 1, "n": 1})
+    fails(52, db.c.replace_one, {"_id": 1}, {"n": 1, "$set": {"m": 1}})
+
+
+def check_sums_and_joins(db: Any) -> None:
+    db.c.insert_many([{"x": 0.1, "n": n} for n in [Int64(2**63 - 1), 5, -10, *[0] * 7]])
+    totals = {"_id": 0, "x": {"$sum": "$x"}, "mean": {"$avg": "$x"}, "n": {"$sum": "$n"}}
+    same(list(db.c.aggregate([{"$group": totals}])), [{"_id": 0, "x": 1.0, "mean": 0.1, "n": 2**63 - 6}])
+    db.right.insert_many([{"_id": 1}, {"_id": 2, "k": "a"}])
+    db.left.insert_many([{"_id": i, "a": a} for i, a in enumerate([{"k": []}, {"k": Regex("a")}, [{"k": "a"}, {}]])])
+    joined = db.left.aggregate([{"$lookup": {"from": "right", "localField": "a.k", "foreignField": "k", "as": "r"}}])
+    same([ids(document["r"]) for document in joined], [[1], [], [2]])
+
+
 CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
-          check_indexes_change_no_result, check_aggregation, check_positional_projection]
+          check_indexes_change_no_result, check_aggregation, check_positional_projection, check_array_updates,
+          check_sums_and_joins]

@@ -232,6 +232,8 @@ static bool list_one(void *ctx, const struct data_row *row)
 struct doc_list collection_list(struct doc_context *context, uint32_t table, const char *database)
 {
     struct listing listing = {context};
+    if (database != NULL && strchr(database, '.') != NULL) /* the prefix would reach into another database */
+        doc_fail(context, DOC_INVALID_NAMESPACE, "Invalid database name '%s'", database);
     struct bytes prefix = database != NULL ? descriptor_key(context, database, "") : BYTES_LIT("c");
     stored_each(context, table, stored_range(context, prefix), 0, list_one, &listing);
     return listing.descriptors;
@@ -289,10 +291,20 @@ static bool is_new_index(struct collection *collection, const struct collection_
            doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a collection has at most %d indexes", COLLECTION_INDEXES_MAX);
 }
 
+static bool has_expression(const struct filter *filter)
+{
+    for (const struct filter *child = filter->children; child != NULL; child = child->next)
+        if (has_expression(child)) return true;
+    return filter->kind == FILTER_EXPRESSION;
+}
+
 void collection_add_index(struct collection *collection, struct bson definition)
 {
     struct doc_context *context = collection->context;
     struct collection_index index = parse_index(context, new_index_id(context), check_definition(context, definition));
+    /* With $$NOW, a document's entry would no longer be found when it has to be deleted. */
+    if (index.partial != NULL && has_expression(index.partial))
+        doc_unsupported(context, "in a partialFilterExpression, the operator", "$expr");
     if (!doc_ok(context) || !is_new_index(collection, &index)) return;
     collection->indexes[collection->index_count++] = index;
     save(collection);

@@ -84,6 +84,7 @@ const char *doc_code_name(enum doc_code code)
     case DOC_CURSOR_NOT_FOUND: return "CursorNotFound";
     case DOC_NAMESPACE_EXISTS: return "NamespaceExists";
     case DOC_TIME_EXPIRED: return "MaxTimeMSExpired";
+    case DOC_DOLLAR_FIELD: return "DollarPrefixedFieldName";
     case DOC_COMMAND_NOT_FOUND: return "CommandNotFound";
     case DOC_OUTCOME_UNKNOWN: return "WriteConcernFailed";
     case DOC_IMMUTABLE_FIELD: return "ImmutableField";

@@ -7,17 +7,32 @@
 
 /* ---- accumulators ---- */
 
+/* Integers are added exactly, and doubles by Neumaier's method, so that rounding errors do not pile up. */
 static struct bson sum(struct doc_context *context, struct doc_list values, bool average)
 {
-    struct bson total = doc_integer(context, 0);
+    __int128 whole = 0;
+    long double real = 0, lost = 0;
+    bool has_long = false, has_double = false;
     size_t count = 0;
     for (size_t i = 0; i < values.count && doc_poll(context); i++) {
-        if (!bson_is_number(values.entries[i].value)) continue;
-        total = doc_arithmetic(context, '+', total, values.entries[i].value);
+        struct bson value = values.entries[i].value;
+        if (!bson_is_number(value)) continue;
+        if (value.type == BSON_DECIMAL) doc_unsupported(context, "arithmetic on type", "decimal");
+        long double number = bson_number(value), next = real + number;
         count++;
+        if (bson_is_integer(value)) {
+            whole += (int64_t)number;
+            has_long |= value.type == BSON_INT64;
+            continue;
+        }
+        if (isfinite(next)) lost += fabsl(real) >= fabsl(number) ? real - next + number : number - next + real;
+        real = next;
+        has_double = true;
     }
-    if (!average) return total;
-    return count != 0 ? doc_double(context, (double)bson_number(total) / (double)count) : BSON_NULL_VALUE;
+    double total = (double)((long double)whole + real + lost);
+    if (average) return count != 0 ? doc_double(context, total / (double)count) : BSON_NULL_VALUE;
+    if (has_double || whole < INT64_MIN || whole > INT64_MAX) return doc_double(context, total);
+    return has_long ? doc_wide(context, BSON_INT64, (int64_t)whole) : doc_integer(context, (int64_t)whole);
 }
 
 /* Welford's method, which does not lose the differences between large numbers. */
@@ -370,6 +385,15 @@ static bool check_children(struct doc_context *context, struct bson container)
     return doc_ok(context);
 }
 
+static void check_branches(struct doc_context *context, struct bson branches)
+{
+    doc_expect(context, branches, BSON_ARRAY, "the branches of $switch");
+    for (struct bson_field branch = bson_fields(branches); bson_next(&branch);)
+        if (bson_count(branch.value) != 2 || bson_get(branch.value, "case").type == BSON_MISSING ||
+            bson_get(branch.value, "then").type == BSON_MISSING)
+            doc_fail(context, DOC_BAD_VALUE, "a branch of $switch has the fields case and then, and no others");
+}
+
 bool expression_check(struct doc_context *context, struct bson expression)
 {
     const char *text = bson_text(expression);
@@ -392,6 +416,7 @@ bool expression_check(struct doc_context *context, struct bson expression)
                 doc_fail(context, DOC_BAD_VALUE, "%s needs all of: %s", first.name, found->required);
             name += word.n;
         }
+        if (found->run == run_switch) check_branches(context, bson_get(first.value, "branches"));
         return check_children(context, first.value);
     }
     size_t count = first.value.type == BSON_ARRAY ? bson_count(first.value) : 1;

@@ -117,11 +117,16 @@ static bool is_value_condition(struct bson value)
     return has_operators(value) && !doc_name_in(bson_first(value).name, "$and $or $nor $expr");
 }
 
+void filter_add_among(struct doc_context *context, struct filter *filter, const char *path, struct bson array)
+{
+    add(context, filter, FILTER_IN, path, array)->set = doc_set_of(context, doc_list_of(context, array));
+}
+
 static void add_in(struct doc_context *context, struct filter *parent, const char *path, struct bson_field operation)
 {
     if (operation.value.type != BSON_ARRAY) doc_fail(context, DOC_BAD_VALUE, "%s needs an array", operation.name);
-    struct filter *node = add(context, parent, FILTER_IN, path, operation.value);
-    node->set = doc_set_of(context, doc_list_of(context, operation.value));
+    filter_add_among(context, parent, path, operation.value);
+    struct filter *node = parent->last_child;
     for (struct bson_field element = bson_fields(operation.value); bson_next(&element) && doc_poll(context);) {
         if (has_operators(element.value)) doc_fail(context, DOC_BAD_VALUE, "cannot nest $ under %s", operation.name);
         if (element.value.type == BSON_REGEX) add_regex(context, node, NULL, element.value, BSON_NONE);
@@ -148,6 +153,7 @@ static void add_array_operator(struct doc_context *context, struct filter *all, 
 {
     struct bson operand = operation.value;
     if (strcmp(operation.name, "$size") == 0) {
+        if (!bson_is_number(operand)) doc_fail(context, DOC_BAD_VALUE, "$size needs a number");
         doc_size(context, operand, "$size");
         add(context, all, FILTER_SIZE, path, operand);
     } else if (strcmp(operation.name, "$all") == 0) {
@@ -351,7 +357,10 @@ bool filter_match(struct doc_context *context, const struct filter *filter, stru
 {
     if (filter->kind <= FILTER_NOR) {
         for (const struct filter *child = filter->children; child != NULL && doc_ok(context); child = child->next) {
-            bool matched = filter_match(context, child, value, filter->kind == FILTER_NOR ? NULL : out_position);
+            size_t position = 0; /* a branch that fails may have matched an element on its way */
+            bool matched = filter_match(context, child, value, &position);
+            if (matched && position != 0 && out_position != NULL && filter->kind != FILTER_NOR)
+                *out_position = position;
             if (matched != (filter->kind == FILTER_AND)) return filter->kind == FILTER_OR;
         }
         return filter->kind != FILTER_OR && doc_ok(context);

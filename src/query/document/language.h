@@ -8,6 +8,8 @@
 
 #include "query/document/document.h"
 
+enum { PATHS_MAX = 20000 }; /* of an update or a projection, whose time grows with the square of their number */
+
 /* ---- filter.c ---- */
 
 enum filter_kind {
@@ -42,6 +44,8 @@ struct filter {
 struct filter *filter_parse(struct doc_context *context, struct bson query); /* a missing query matches all */
 /* A condition on an element of an array, as $pull takes it. */
 struct filter *filter_parse_element(struct doc_context *context, struct bson condition);
+/* Adds a condition like $in, except that each element of the array stands for itself, even a regular expression. */
+void filter_add_among(struct doc_context *context, struct filter *filter, const char *path, struct bson array);
 /* out_position may be NULL. It is set to 1 + the index of the array element that matched, if one did. */
 bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value, size_t *out_position);
 /* The conditions that must all hold. */

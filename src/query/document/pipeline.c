@@ -29,6 +29,7 @@ static bool has_input(const struct stage *stage, size_t index)
 
 static void run_match(struct stage *stage)
 {
+    doc_expect(stage->context, stage->operand, BSON_DOCUMENT, stage->name);
     const struct filter *filter = filter_parse(stage->context, stage->operand);
     for (size_t i = 0; has_input(stage, i); i++)
         if (filter_match(stage->context, filter, stage->input.entries[i].value, NULL))
@@ -166,17 +167,20 @@ static void run_sort_by_count(struct stage *stage)
     if (doc_ok(context)) sort_list(context, doc_of(context, "count", doc_integer(context, -1)), &stage->output);
 }
 
-/* A leading $match is applied while the other collection is read. */
-static struct bson look_up(struct stage *stage, const char *from, struct bson query, struct bson stages)
+/* The array of values by which a document is joined. One that has none is joined by null. */
+static struct bson local_values(struct doc_context *context, struct bson document, const char *path)
 {
-    struct doc_context *context = stage->context;
-    struct doc_builder both = doc_begin(context, BSON_ARRAY);
-    doc_put(&both, "", query);
-    doc_put(&both, "", bson_get(bson_first(stages).value, "$match"));
-    const struct filter *filter = filter_parse(context, doc_of(context, "$and", doc_end(&both)));
-    struct doc_list found = stage->source->find(stage->source->ctx, from, filter);
-    return doc_array_of(context,
-                        stages.type != BSON_MISSING ? pipeline_run(context, stages, found, stage->source) : found);
+    struct doc_list values = doc_path_values(context, document, path);
+    struct doc_builder array = doc_begin(context, BSON_ARRAY);
+    for (size_t i = 0; i < values.count; i++) {
+        struct bson value = values.entries[i].value;
+        if (value.type != BSON_ARRAY) doc_put(&array, "", value);
+        else
+            for (struct bson_field element = bson_fields(value); bson_next(&element);)
+                doc_put(&array, "", element.value);
+    }
+    if (array.count == 0) doc_put(&array, "", BSON_NULL_VALUE);
+    return doc_end(&array);
 }
 
 static void run_lookup(struct stage *stage)
@@ -193,17 +197,19 @@ static void run_lookup(struct stage *stage)
     if (*from == 0 || *as == 0 || (*local == 0) != (*foreign == 0) || (*local == 0 && stages.type == BSON_MISSING))
         doc_fail(context, DOC_FAILED_TO_PARSE, "$lookup needs from, as, and localField and foreignField or a pipeline");
     doc_check_path(context, as);
+    if (*local == '$' || *foreign == '$')
+        doc_fail(context, DOC_BAD_VALUE, "the fields of $lookup are written without '$'");
     if (stages.type != BSON_MISSING) pipeline_run(context, stages, (struct doc_list){0}, stage->source);
     for (size_t i = 0; stage->source != NULL && has_input(stage, i); i++) {
-        struct bson document = stage->input.entries[i].value, query = BSON_EMPTY;
-        if (*local != 0) {
-            struct doc_list wanted = doc_path_elements(context, document, local);
-            query = doc_of(context, foreign, doc_of(context, "$in", doc_array_of(context, wanted)));
-        }
+        struct bson document = stage->input.entries[i].value;
         context->variables = expression_bind(context, definitions, document, outer);
-        struct bson found = look_up(stage, from, query, stages);
+        /* A leading $match is applied while the other collection is read. */
+        struct filter *filter = filter_parse(context, bson_get(bson_first(stages).value, "$match"));
+        if (*local != 0) filter_add_among(context, filter, foreign, local_values(context, document, local));
+        struct doc_list found = stage->source->find(stage->source->ctx, from, filter);
+        if (stages.type != BSON_MISSING) found = pipeline_run(context, stages, found, stage->source);
         context->variables = outer;
-        emit_new(stage, doc_path_set(context, document, as, found));
+        emit_new(stage, doc_path_set(context, document, as, doc_array_of(context, found)));
     }
 }
 

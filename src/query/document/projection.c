@@ -15,6 +15,7 @@ struct projection {
     enum projection_use use;        /* of the root */
     const struct filter *query;     /* of the root of a find */
     const char *positional;         /* of the root: the path before ".$" */
+    size_t path_count;              /* of the root */
     struct projection *children, *next;
 };
 
@@ -60,6 +61,8 @@ static void add_field(struct doc_context *context, struct projection *root, cons
         if (root->positional != NULL) doc_fail(context, DOC_BAD_VALUE, "a projection has at most one positional path");
         path = root->positional = arena_string(&context->arena, bytes_of(path, length - 2));
     }
+    if (++root->path_count > PATHS_MAX)
+        doc_fail(context, DOC_BAD_VALUE, "a projection has at most %d paths", PATHS_MAX);
     if (!doc_check_path(context, path)) return;
     if (value.type == BSON_DOCUMENT && *first.name != '$' && (*first.name != 0 || root->use != PROJECT_ADD_FIELDS)) {
         if (*first.name == 0) doc_fail(context, DOC_BAD_VALUE, "the projection of '%s' is empty", path);

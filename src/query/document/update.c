@@ -15,6 +15,7 @@ struct change {
 struct array_filter {
     struct bytes name;
     const struct filter *filter;
+    bool used;
 };
 
 struct update {
@@ -34,7 +35,7 @@ static bool is(const struct change *change, const char *operations)
 /* ---- parsing ---- */
 
 /* For a part such as "$[name]". */
-static const struct array_filter *find_array_filter(const struct update *update, struct bytes part)
+static struct array_filter *find_array_filter(const struct update *update, struct bytes part)
 {
     if (part.n < 4 || memcmp(part.p, "$[", 2) != 0 || part.p[part.n - 1] != ']') return NULL;
     for (size_t i = 0; i < update->array_filter_count; i++)
@@ -48,8 +49,9 @@ static void check_update_path(struct doc_context *context, const struct update *
     size_t depth = 0;
     for (const char *rest = path; rest != NULL && doc_ok(context); rest = doc_path_tail(rest)) {
         struct bytes part = doc_path_head(rest);
-        bool positional = bytes_equal(part, BYTES_LIT("$")) || bytes_equal(part, BYTES_LIT("$[]")) ||
-                          find_array_filter(update, part) != NULL;
+        struct array_filter *filter = find_array_filter(update, part);
+        bool positional = bytes_equal(part, BYTES_LIT("$")) || bytes_equal(part, BYTES_LIT("$[]")) || filter != NULL;
+        if (filter != NULL) filter->used = true;
         if (part.n == 0 || ++depth > BSON_DEPTH_MAX || (*rest == '$' && (!positional || rest == path)))
             doc_fail(context, DOC_BAD_VALUE, "The update path '%s' is not valid, or lacks its array filter", path);
     }
@@ -69,14 +71,17 @@ static void check_operand(struct doc_context *context, struct change *change)
     } else if (is(change, "$pull")) {
         change->condition = filter_parse_element(context, operand);
     } else if (is(change, "$pullAll") && doc_expect(context, operand, BSON_ARRAY, "$pullAll")) {
-        change->condition = filter_parse_element(context, doc_of(context, "$in", operand));
+        struct filter *among = filter_parse(context, BSON_NONE);
+        filter_add_among(context, among, NULL, operand);
+        change->condition = among;
     } else if (is(change, "$rename") && doc_expect(context, operand, BSON_STRING, "the target of $rename")) {
         doc_check_path(context, change->path);
         doc_check_path(context, bson_text(operand));
     } else if (is(change, "$currentDate") && operand.type != BSON_BOOL &&
                !doc_name_in(bson_text(bson_get(operand, "$type")), "date timestamp")) {
         doc_fail(context, DOC_BAD_VALUE, "$currentDate expects true, or a $type of 'date' or 'timestamp'");
-    } else if (is(change, "$push $addToSet") && *bson_first(operand).name == '$') {
+    } else if (is(change, "$push $addToSet") &&
+               (*bson_first(operand).name == '$' || bson_get(operand, "$each").type != BSON_MISSING)) {
         doc_check_fields(context, operand, change->operation,
                          is(change, "$push") ? "$each $position $slice $sort" : "$each");
         doc_expect(context, bson_get(operand, "$each"), BSON_ARRAY, "$each");
@@ -108,9 +113,35 @@ static void order_changes(struct doc_context *context, struct update *update)
     }
 }
 
+static bool names_only(const struct filter *filter, struct bytes name)
+{
+    if (filter->kind > FILTER_NOR) return filter->path != NULL && bytes_equal(doc_path_head(filter->path), name);
+    for (const struct filter *child = filter->children; child != NULL; child = child->next)
+        if (!names_only(child, name)) return false;
+    return true;
+}
+
+/* A filter, or a part of one, that had no effect would leave the update changing more elements than were meant. */
+static void check_array_filters(struct doc_context *context, const struct update *update)
+{
+    for (size_t i = 0; i < update->array_filter_count && doc_poll(context); i++) {
+        const struct array_filter *filter = &update->array_filters[i];
+        const char *name = arena_string(&context->arena, filter->name);
+        if (!filter->used)
+            doc_fail(context, DOC_FAILED_TO_PARSE, "The array filter for '%s' is not used, or is given twice", name);
+        if (!names_only(filter->filter, filter->name))
+            doc_fail(context, DOC_FAILED_TO_PARSE,
+                     "Each condition in the array filter for '%s' must begin with that name", name);
+    }
+}
+
 static void parse_array_filters(struct doc_context *context, struct update *update, struct bson filters)
 {
     if (!bson_is_nullish(filters)) doc_expect(context, filters, BSON_ARRAY, "arrayFilters");
+    if (bson_count(filters) > PATHS_MAX) {
+        doc_fail(context, DOC_BAD_VALUE, "an update has at most %d array filters", PATHS_MAX);
+        return;
+    }
     update->array_filters = ARENA_ARRAY(&context->arena, struct array_filter, bson_count(filters));
     for (struct bson_field field = bson_fields(filters); bson_next(&field) && doc_poll(context);) {
         struct bson_field first = bson_first(field.value);
@@ -125,6 +156,24 @@ bool update_is_replacement(const struct update *update)
     return update->source.type == BSON_DOCUMENT && *bson_first(update->source).name != '$';
 }
 
+static void parse_operators(struct doc_context *context, struct update *update)
+{
+    for (struct bson_field group = bson_fields(update->source); bson_next(&group);) {
+        if (!doc_name_in(group.name, OPERATORS))
+            doc_fail(context, DOC_FAILED_TO_PARSE, "Unknown or unsupported modifier: %s", group.name);
+        doc_expect(context, group.value, BSON_DOCUMENT, group.name);
+        for (struct bson_field field = bson_fields(group.value); bson_next(&field) && doc_poll(context);) {
+            update->changes = arena_grow(&context->arena, update->changes, update->change_count, sizeof(struct change));
+            update->changes[update->change_count] = (struct change){group.name, field.name, field.value};
+            if (update->change_count == PATHS_MAX)
+                doc_fail(context, DOC_BAD_VALUE, "an update has at most %d paths", PATHS_MAX);
+            check_update_path(context, update, field.name);
+            check_operand(context, &update->changes[update->change_count++]);
+        }
+    }
+    order_changes(context, update);
+}
+
 struct update *update_parse(struct doc_context *context, struct bson change, struct bson array_filters)
 {
     struct update *update = ARENA_NEW(&context->arena, struct update);
@@ -135,21 +184,14 @@ struct update *update_parse(struct doc_context *context, struct bson change, str
             doc_check_fields(context, stage.value, "an update pipeline",
                              "$set $addFields $unset $project $replaceRoot $replaceWith");
         pipeline_run(context, change, (struct doc_list){0}, NULL);
-        return update;
+    } else if (update_is_replacement(update)) {
+        for (struct bson_field field = bson_fields(change); bson_next(&field);)
+            if (*field.name == '$' && !doc_name_in(field.name, "$ref $id $db"))
+                doc_fail(context, DOC_DOLLAR_FIELD, "A replacement cannot have the field '%s'", field.name);
+    } else if (doc_expect(context, change, BSON_DOCUMENT, "an update")) {
+        parse_operators(context, update);
     }
-    if (!doc_expect(context, change, BSON_DOCUMENT, "an update") || update_is_replacement(update)) return update;
-    for (struct bson_field group = bson_fields(change); bson_next(&group);) {
-        if (!doc_name_in(group.name, OPERATORS))
-            doc_fail(context, DOC_FAILED_TO_PARSE, "Unknown or unsupported modifier: %s", group.name);
-        doc_expect(context, group.value, BSON_DOCUMENT, group.name);
-        for (struct bson_field field = bson_fields(group.value); bson_next(&field) && doc_poll(context);) {
-            update->changes = arena_grow(&context->arena, update->changes, update->change_count, sizeof(struct change));
-            update->changes[update->change_count] = (struct change){group.name, field.name, field.value};
-            check_update_path(context, update, field.name);
-            check_operand(context, &update->changes[update->change_count++]);
-        }
-    }
-    order_changes(context, update);
+    check_array_filters(context, update);
     return update;
 }
 
@@ -292,16 +334,29 @@ static void check_viable(struct doc_context *context, const struct change *chang
     }
 }
 
-/* `position` is what the query's match gives to "$". */
-static struct bson change_at(struct doc_context *context, const struct update *update, const struct change *change,
-                             struct bson root, const char *path, size_t position)
+/* Paths with positional parts may turn out to meet. Null counts as missing, since another change may pad an array. */
+static void check_untouched(struct doc_context *context, const struct change *change, struct bson value,
+                            struct bson original)
 {
-    if (path == NULL) return change_value(context, change, root);
+    if (bson_is_nullish(value) && bson_is_nullish(original)) return;
+    if (value.type != original.type || !bytes_equal(value.data, original.data))
+        doc_fail(context, DOC_CONFLICTING_UPDATE, "Updating two paths would create a conflict in '%s'", change->path);
+}
+
+/* `original` is `root` as it was before the first change; array filters look at that. `position` is what the query's
+ * match gives to "$". */
+static struct bson change_at(struct doc_context *context, const struct update *update, const struct change *change,
+                             struct bson root, struct bson original, const char *path, size_t position)
+{
+    if (path == NULL) {
+        check_untouched(context, change, root, original);
+        return change_value(context, change, root);
+    }
     if (*path != '$') {
         const char *positional = strstr(path, ".$");
         if (positional != NULL) path = arena_string(&context->arena, bytes_of(path, (size_t)(positional - path)));
         if (is(change, "$pop $pull $pullAll")) check_viable(context, change, root, path);
-        struct bson value = change_at(context, update, change, doc_path_get(root, path),
+        struct bson value = change_at(context, update, change, doc_path_get(root, path), doc_path_get(original, path),
                                       positional != NULL ? positional + 1 : NULL, position);
         return doc_path_set(context, root, path, value);
     }
@@ -313,20 +368,21 @@ static struct bson change_at(struct doc_context *context, const struct update *u
     const struct array_filter *filter = find_array_filter(update, part);
     const char *name = filter != NULL ? arena_string(&context->arena, filter->name) : "";
     struct doc_builder array = doc_begin(context, BSON_ARRAY);
+    struct bson_field originals = bson_fields(original);
     for (struct bson_field element = bson_fields(root); bson_next(&element) && doc_poll(context);) {
-        struct bson value = element.value;
+        struct bson value = element.value, old = bson_next(&originals) ? originals.value : BSON_NONE;
         if (part.n == 1 ? array.count + 1 == position
-                        : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, value), NULL))
-            value = change_at(context, update, change, value, doc_path_tail(path), position);
+                        : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, old), NULL))
+            value = change_at(context, update, change, value, old, doc_path_tail(path), position);
         doc_put(&array, "", bson_or_null(value));
     }
     return doc_end(&array);
 }
 
 static struct bson apply_change(struct doc_context *context, const struct update *update, const struct change *change,
-                                struct bson document, size_t position)
+                                struct bson document, struct bson original, size_t position)
 {
-    if (!is(change, "$rename")) return change_at(context, update, change, document, change->path, position);
+    if (!is(change, "$rename")) return change_at(context, update, change, document, original, change->path, position);
     struct bson value = doc_path_get(document, change->path);
     check_viable(context, change, document, change->path);
     if (value.type == BSON_MISSING) return document;
@@ -340,10 +396,11 @@ static struct bson apply_changes(struct doc_context *context, const struct updat
                                  size_t position, bool inserting)
 {
     struct arena_mark mark = arena_mark(&context->arena);
+    struct bson original = document;
     for (size_t i = 0; i < update->order.count && doc_poll(context); i++) {
         size_t index = update->order.entries[i].position;
         if (index >= update->change_count || (!inserting && is(&update->changes[index], "$setOnInsert"))) continue;
-        document = apply_change(context, update, &update->changes[index], document, position);
+        document = apply_change(context, update, &update->changes[index], document, original, position);
         void *held = mem_copy(document.data.p, document.data.n);
         arena_release(&context->arena, mark);
         document = doc_copy(context, (struct bson){BSON_DOCUMENT, bytes_of(held, document.data.n)});
@@ -388,6 +445,8 @@ struct seed {
 static void seed_equality(void *ctx, const struct filter *condition)
 {
     struct seed *seed = ctx;
+    if (condition->kind == FILTER_OR && condition->children != NULL && condition->children->next == NULL)
+        filter_each_conjunct(condition->children, seed_equality, seed);
     struct bson value = condition->kind == FILTER_EQ ? condition->operand : BSON_NONE;
     if (condition->kind == FILTER_IN && condition->set.count == 1 && condition->children == NULL)
         value = condition->set.entries[0].value;

@@ -111,10 +111,13 @@ static void check_options(struct mongo_command *command, const struct command_ki
         doc_unsupported(context, "document sequence", sequence);
     struct bson concern = command_field(command, "readConcern");
     if (concern.type != BSON_MISSING) doc_check_fields(context, concern, "readConcern", "level afterClusterTime");
+    struct bson level = bson_get(concern, "level");
+    if (level.type != BSON_MISSING && !doc_name_in(bson_text(level), "local available majority linearizable snapshot"))
+        doc_unsupported(context, "read concern", bson_text(level));
     if (!names_transaction(command)) {
         if (command_field(command, "txnNumber").type != BSON_MISSING && kind->traits != WRITE)
             doc_fail(context, DOC_INVALID_OPTIONS, "%s is not a retryable write", command->name);
-        if (strcmp(bson_text(bson_get(concern, "level")), "snapshot") == 0)
+        if (strcmp(bson_text(level), "snapshot") == 0)
             doc_unsupported(context, "outside a transaction, read concern", "snapshot");
         if (doc_name_in(command->name, "commitTransaction abortTransaction"))
             doc_fail(context, DOC_INVALID_OPTIONS, "%s must be run within a transaction", command->name);
