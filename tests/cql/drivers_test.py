@@ -7,12 +7,25 @@ import sys
 from pathlib import Path
 
 import psycopg2
+from cassandra import ConsistencyLevel, InvalidRequest
+from cassandra.query import SimpleStatement
 from cluster import PATIENT, Cluster, wait_until
-from cql_client import KEYSPACE, connect, same
+from cql_client import KEYSPACE, connect, fails, same
 from language import CHECKS
 
 
-def check_sql(node):
+def check_one_replica(session):
+    """With a replication factor of 1, Cassandra shows every acknowledged write at the drivers' default level."""
+    session.execute("CREATE KEYSPACE solo WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    session.execute("CREATE TABLE solo.latest (k int PRIMARY KEY, v int)")
+    read = SimpleStatement("SELECT v FROM solo.latest WHERE k = 1", consistency_level=ConsistencyLevel.LOCAL_ONE)
+    for value in range(20):
+        session.execute("UPDATE solo.latest SET v = %s WHERE k = 1", [value])
+        for pending in [session.execute_async(read, host=host) for host in session.cluster.metadata.all_hosts()]:
+            same(list(pending.result()), [(value,)])
+
+
+def check_sql(session, node):
     connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")
     connection.autocommit = True
     cursor = connection.cursor()
@@ -25,6 +38,8 @@ def check_sql(node):
             ("SELECT u->>'city' FROM shop.things", [("Rome",)])):
         cursor.execute(text)
         same(cursor.fetchall(), expected)
+    cursor.execute("CREATE VIEW shop.report AS SELECT 1 AS k")
+    fails(InvalidRequest, "SQL relation", session.execute, "CREATE TABLE shop.report (k int PRIMARY KEY)")
     connection.close()
 
 
@@ -59,7 +74,8 @@ def main():
         session.set_keyspace("shop")
         for check in CHECKS:
             check(session)
-        check_sql(cluster.nodes[1])
+        check_one_replica(session)
+        check_sql(session, cluster.nodes[1])
         check_bad_frames(cluster.nodes[2])
         script = Path(__file__).with_name("driver.mjs")
         subprocess.run(["node", script, *(node.address for node in cluster.nodes)], check=True)

@@ -78,6 +78,9 @@ def check_order_and_paging(session: Any) -> None:
         same(rows(session, "SELECT p FROM wide PER PARTITION LIMIT 2", size), [(p,) for p in (1, 1, 0, 0, 2, 2, 3)])
         same(rows(session, "SELECT count(v) FROM wide GROUP BY p", size),
              [(sum(r[0] == p for r in model),) for p in ring])
+    for operator in "<", "<=":  # tools that split the ring end its last range with the least token
+        text = f"SELECT DISTINCT p FROM wide WHERE token(p) > token(0) AND token(p) {operator} {-2**63}"
+        same(rows(session, text), [(2,), (3,)])
     same(rows(session, "SELECT token(p) FROM wide WHERE p = 3"), [(9010454139840013625,)])
     session.execute("DELETE FROM wide WHERE p = 0 AND (a, b) > (0, 'a')")
     session.execute("DELETE FROM wide WHERE p IN (1, 3)")

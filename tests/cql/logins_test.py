@@ -52,6 +52,11 @@ def check(node, certificates):
     cairn_user("grant", "clerk", "write", "--database", "cairn")
     clerk.execute("INSERT INTO shop.items (k) VALUES (2)")
     fails(Unauthorized, "permission denied", clerk.execute, "DROP TABLE shop.items")
+    clerk_sql = psycopg2.connect(host=node.host, port=node.port, user="clerk", password=PASSWORD, dbname="cairn")
+    clerk_sql.autocommit = True
+    for text in ("INSERT INTO {} VALUES ('x')", "UPDATE {} SET c4 = 'x'", "DELETE FROM {}"):
+        fails(psycopg2.Error, "permission denied", clerk_sql.cursor().execute, text.format('shop."items$rows"'))
+    sql.cursor().execute('DELETE FROM shop."items$rows"')
     for session in (root, clerk):
         session.cluster.shutdown()
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/session/privileges.h"
 
+#include "query/cql/cql_names.h"
 #include "query/session/session_internal.h"
 
 static const struct access *access_of(const struct sql_session *session)
@@ -43,11 +44,22 @@ static bool check_system_relation(struct sql_session *session, const struct rela
     return relation->namespace_oid != OID_NAMESPACE_CAIRN || privileges_check_cluster(session, MAY_MONITOR, err);
 }
 
+/* A malformed row there breaks the table for all its readers, so only administrators write it, as to restore a dump. */
+static bool holds_cql_rows(struct sql_session *session, const struct relation *relation)
+{
+    const char *suffix = strchr(relation->name, '$');
+    if (suffix == NULL || strcmp(suffix, CQL_ROWS_SUFFIX) != 0) return false;
+    const char *schema = schema_namespace_name(session, relation->namespace_oid);
+    return schema != NULL && schema_find_relation(session, schema, CQL_KEYSPACE_RELATION) != NULL;
+}
+
 bool privileges_check_relation(struct sql_session *session, const struct relation *relation, unsigned privileges,
                                struct sql_error *err)
 {
     if (!access_is_locked(access_of(session))) return true;
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(session, relation, err);
+    if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && holds_cql_rows(session, relation))
+        return privileges_check_database(session, MAY_ADMINISTER, err);
     if ((held(session, relation) & privileges) == privileges) return true;
     const char *kind = relation->kind == OBJECT_VIEW       ? "view"
                        : relation->kind == OBJECT_SEQUENCE ? "sequence"

@@ -243,6 +243,8 @@ static bool create_table(struct definer *definer)
         !cql_define_table(definer->context, definer->keyspace, definer->statement, &table))
         return false;
     if (cql_find_table(definer->request->session, table.keyspace, name) != NULL) return already_exists(definer, name);
+    if (schema_find_relation(definer->request->session, table.keyspace, name) != NULL)
+        return cql_invalid(definer->err, "A SQL relation has the name %s.%s", table.keyspace, name);
     const char *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
     struct buf cells = {0};
     for (size_t i = 0; i < table.column_count; i++) buf_printf(&cells, ", c%zu bytea", STORED_CELLS + i + 1);

@@ -114,6 +114,15 @@ bool cql_check_keyspace_options(struct sql_context *context, const char *keyspac
     return *out_replicas >= 0 || misconfigured(context, "Missing mandatory option 'replication'");
 }
 
+int64_t cql_replication_factor(const struct cql_keyspace *keyspace)
+{
+    const struct cql_option *option = cql_find_option(keyspace->options.at, keyspace->options.count, "replication");
+    int64_t factor;
+    for (size_t i = 0; option != NULL && i < option->entry_count; i++)
+        if (bytes_to_i64(bytes_str(option->entries[i].value), &factor)) return factor;
+    return 0;
+}
+
 bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl)
 {
     *out_default_ttl = 0;

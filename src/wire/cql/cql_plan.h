@@ -48,6 +48,7 @@ struct cql_selection {
     bool *used;           /* for each column: a selector names it */
     size_t group_columns; /* rows that agree in so many columns of the key form a group; 0: no GROUP BY */
     bool backward;
+    bool may_lag;          /* a read at ONE may miss acknowledged writes */
     struct bytes metadata; /* the protocol's description of the result's columns */
 };
 
@@ -100,6 +101,8 @@ struct operand {
     struct bytes key; /* of m[key] */
 };
 bool cql_evaluate_operands(struct scope *scope, const struct predicate *predicates, size_t count, struct operand **out);
+/* Whether it is `token(…) < least` or `<= least`, where the least token stands for the end of the ring and bounds nothing. */
+bool cql_is_ring_end(const struct predicate *predicate, const struct operand *operand);
 bool cql_is_among(const struct cql_type *type, struct bytes value, struct cql_items sorted);
 /* In WHERE, null matches nothing. In IF, it equals null. */
 bool cql_predicate_holds(struct scope *scope, const struct predicate *predicate, const struct operand *operand,

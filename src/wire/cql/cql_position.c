@@ -193,6 +193,7 @@ static struct cql_spans token_span(const struct planner *planner)
     for (size_t i = 0; i < planner->statement->where_count; i++) {
         enum cql_operator op = planner->statement->where[i].op;
         if (planner->statement->where[i].left.kind != TERM_CALL) continue;
+        if (cql_is_ring_end(&planner->statement->where[i], &planner->operands[i])) continue;
         int64_t token = cql_integer(planner->operands[i].values.at[0]);
         if (op == OP_EQ || op >= OP_GT) span->low = token_bound(arena, token, op == OP_GT);
         if (op <= OP_LE) span->high = token_bound(arena, token, op != OP_LT);

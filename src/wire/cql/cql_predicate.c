@@ -115,6 +115,12 @@ bool cql_evaluate_operands(struct scope *scope, const struct predicate *predicat
     return true;
 }
 
+bool cql_is_ring_end(const struct predicate *predicate, const struct operand *operand)
+{
+    return predicate->left.kind == TERM_CALL && (predicate->op == OP_LT || predicate->op == OP_LE) &&
+           cql_integer(operand->values.at[0]) == INT64_MIN;
+}
+
 bool cql_is_among(const struct cql_type *type, struct bytes value, struct cql_items sorted)
 {
     for (size_t low = 0, high = sorted.count; low < high;) {
@@ -154,7 +160,8 @@ bool cql_predicate_holds(struct scope *scope, const struct predicate *predicate,
     const struct cql_type *type = predicate->left.type;
     enum cql_operator op = predicate->op;
     struct bytes left;
-    *out = false;
+    *out = cql_is_ring_end(predicate, operand);
+    if (*out) return true;
     if (!cql_evaluate(scope, &predicate->left, &left)) return false;
     if (in_where && left.p == NULL) return true;
     if (op == OP_IN) {

@@ -9,11 +9,8 @@
 #define CAIRN_WIRE_CQL_CQL_SCHEMA_H
 
 #include "query/catalog/schema.h"
+#include "query/cql/cql_names.h"
 #include "wire/cql/cql_syntax.h"
-
-#define CQL_KEYSPACE_RELATION "$keyspace"
-#define CQL_ROWS_SUFFIX       "$rows"
-#define CQL_INDEX_SUFFIX      "$index"
 
 enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_TTL_MAX = 630720000 };
 enum { STORED_POSITION, STORED_MARKER, STORED_EXPIRY, STORED_CELLS }; /* the columns of "t$rows" */
@@ -83,6 +80,7 @@ struct cql_options cql_merge_options(struct arena *arena, struct cql_options old
 /* Also gives the classes their full names. *out_replicas is how many replicas the options ask for. */
 bool cql_check_keyspace_options(struct sql_context *context, const char *keyspace, struct cql_options *options,
                                 int64_t *out_replicas);
+int64_t cql_replication_factor(const struct cql_keyspace *keyspace); /* 0 if it has none */
 bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl);
 
 #define CQL_DATA_CENTER "datacenter1"

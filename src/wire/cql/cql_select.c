@@ -225,7 +225,8 @@ static bool read_table(struct reading *reading, struct scope *scope)
                       reading->table->has_static && reading->index == NULL, true, &spans))
         return false;
     bool one_row = spans.count == 1 && spans.at[0].single && reading->index == NULL;
-    if (consistency == CONSISTENCY_ONE || consistency == CONSISTENCY_LOCAL_ONE)
+    if ((consistency == CONSISTENCY_ONE || consistency == CONSISTENCY_LOCAL_ONE) &&
+        reading->statement->selection->may_lag)
         embedded_set_reads(request->session, EMBEDDED_EVENTUAL);
     else if (one_row) embedded_set_reads(request->session, EMBEDDED_LATEST);
     reading->resumed = cql_copy(&request->arena, buf_view(&reading->page.position));
