@@ -154,7 +154,7 @@ struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const stru
 bool inbox_next(struct inbox *inbox, size_t wanted, struct batch *out)
 {
     struct exec_operator *op = inbox->op;
-    struct stream *stream;
+    struct stream *stream = NULL;
     if (op->plan->keys.count != 0) return row_merger_give(&inbox->merger, wanted, &op->scratch, out);
     inbox->turn++;
     if (!wait_for_rows(inbox, inbox->streams, inbox->stream_count, &stream)) return false;

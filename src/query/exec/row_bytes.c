@@ -44,7 +44,7 @@ static uint64_t get_low_bytes(struct reader *in, unsigned length)
     bool can_read_ahead = reader_left(in) >= 8;
     struct bytes bytes = reader_bytes(in, length);
     uint64_t number = 0;
-    if (can_read_ahead && length != 0) return get_u64(bytes.p) & UINT64_MAX >> (64 - 8 * length);
+    if (can_read_ahead && bytes.n != 0) return get_u64(bytes.p) & UINT64_MAX >> (64 - 8 * length);
     for (size_t i = 0; i < bytes.n; i++) number |= (uint64_t)bytes.p[i] << 8 * i;
     return number;
 }

@@ -36,6 +36,7 @@ static struct plan *with_inputs(struct builder *builder, const struct plan *mode
 
 static struct plan *exchange(struct builder *builder, struct plan model, struct plan *input)
 {
+    ASSERT(input != NULL);
     model.kind = PLAN_EXCHANGE;
     model.rows = input->rows;
     model.cost = input->cost + input->rows * COST_KEPT_ROW;
