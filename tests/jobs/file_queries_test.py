@@ -53,6 +53,20 @@ def splits_lose_and_repeat_nothing(sql: Sql) -> None:
         assert sorted(line for line, in found) == sorted(lines.splitlines())
 
 
+def edges_of_splits(sql: Sql) -> None:
+    sql.put("/data/late-header.csv", "\nname\n" + "x\n" * 1000)
+    sql.put("/data/null-first.csv", "\n\n" + "x\n" * 1000)
+    for size in ["1KiB", "1GiB"]:
+        count = f"SELECT count(*), min(name) FROM read_csv({{}}, split_size => '{size}') AS t (name text)"
+        assert sql.rows(count.format("'/data/late-header.csv'")) == [(1000, "x")], size
+        assert sql.rows(count.format("'/data/null-first.csv', header => false")) == [(1002, "x")], size
+    for delimiter in ",\t":  # a value whose lines look like rows, and hide its quotes from the next split
+        sql.put("/data/long.csv", ('a,b\n1,"y\n' + "x,y\n" * 30000 + 'x,y"\n2,z\n').replace(",", delimiter))
+        count = f"SELECT count(*) FROM read_csv('/data/long.csv', delimiter => '{delimiter}', split_size => '{{}}')"
+        assert sql.one(count.format("1GiB")) == 2
+        sql.fails(count.format("32KiB"), "22P04", "line 2: a quote is not closed")
+
+
 def directories_and_patterns(sql: Sql) -> None:
     for path, text in {"year=2023/city=New%20York/a.csv": "n\n1\n", "year=2024/city=Oslo/a.csv": "n\n2\n3\n",
                        "year=2024/city=__HIVE_DEFAULT_PARTITION__/b.csv": "n\n4\n", "_temporary/c.csv": "junk",
@@ -207,7 +221,7 @@ def main() -> None:
         for sql in sessions[:2]:
             sql.rows("SET cairn.distribute = always")
         for i, test in enumerate([infers_types, splits_lose_and_repeat_nothing, directories_and_patterns, bad_input,
-                                  copies_to_files, cached_files_are_never_stale, sql_jobs]):
+                                  copies_to_files, cached_files_are_never_stale, sql_jobs, edges_of_splits]):
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
         cached_tables_are_never_stale(*sessions[:2])

@@ -109,12 +109,20 @@ static enum record_step bad_quotes(struct text_records *records, const struct er
         return RECORD_FAILED;
     }
     bool is_open = strstr(cause->text, ": the quote is never closed") != NULL;
-    bool is_cut = is_open && records->end < records->input->file.size;
     if (next_line(records, &ignored, err) == RECORD_FAILED) return RECORD_FAILED;
     sql_error_set(err, "22P04", is_open ? "a quote is not closed" : "a quote inside a quoted value is not doubled");
-    sql_error_hint(err, is_cut ? "If the value is very long, give a split_size above the file's size."
-                               : "Give quotes => false if quotes are ordinary text.");
-    return is_cut ? RECORD_FAILED : RECORD_MALFORMED;
+    sql_error_hint(err, "Give quotes => false if quotes are ordinary text.");
+    return RECORD_MALFORMED;
+}
+
+/* The next split may begin inside this value, so it can't be skipped. */
+static enum record_step quote_open_at_boundary(struct text_records *records, struct sql_error *err)
+{
+    records->line = records->text.line;
+    sql_error_set(err, "22P04", "a quote is not closed");
+    sql_error_hint(err, "If the value is very long, give a split_size above the file's size. "
+                        "Give quotes => false if quotes are ordinary text.");
+    return RECORD_FAILED;
 }
 
 /* In a file of one column an empty line is a NULL. */
@@ -125,7 +133,9 @@ static enum record_step next_row(struct text_records *records, struct sql_error 
     for (struct error cause;;) {
         struct bytes in = text_peek(text);
         if (in.n == 0 && text->ended) return RECORD_END;
-        enum status st = csv_row_parse(row, records->dialect, in, text->ended, text->line, &cause);
+        bool at_boundary = text->ended && records->end < records->input->file.size;
+        enum status st = csv_row_parse(row, records->dialect, in, text->ended && !at_boundary, text->line, &cause);
+        if (st == ST_NOT_READY && at_boundary) return quote_open_at_boundary(records, err);
         if (st == ST_NOT_READY && !more_text(records, err)) return RECORD_FAILED;
         if (st == ST_NOT_READY) continue;
         if (st != ST_OK) return bad_quotes(records, &cause, err);
@@ -258,9 +268,21 @@ static bool read_names(struct text_records *records, struct sql_error *err)
     }
     records->name_count = row->count;
     if (records->scan->header) return true;
+    if (records->line > 1) /* the empty lines before the row may be NULLs */
+        return begin_range(records, 0, records->end, records->text.encoding, err);
     records->text.at -= row->size; /* the row is data */
     records->text.line = records->line;
     return true;
+}
+
+/* Passes over what read_names has read, which includes empty lines before the header. */
+static bool skip_header(struct text_records *records, struct sql_error *err)
+{
+    size_t name_count = records->name_count;
+    records->name_count = 0;
+    enum record_step step = next_row(records, err);
+    records->name_count = name_count;
+    return step != RECORD_FAILED;
 }
 
 static bool read_csv_head(struct text_records *records, struct sql_error *err)
@@ -329,7 +351,7 @@ bool text_records_open(struct text_records *records, const struct file_scan *sca
         return input_blame(input->input, 0, err);
     }
     bool ok = begin_range(records, start, end, encoding, err) &&
-              (start != 0 || scan->format != FILE_CSV || !scan->header || next_row(records, err) != RECORD_FAILED);
+              (start != 0 || scan->format != FILE_CSV || !scan->header || skip_header(records, err));
     return ok || text_records_blame(records, err);
 }
 
