@@ -101,6 +101,10 @@ def bad_input(sql: Sql) -> None:
     sql.put("/data/bad.jsonl", '{"a": 1}\n{"a": \n{"a": 3}\n')
     sql.fails("SELECT * FROM read_json('/data/bad.jsonl')", "22P04", "/data/bad.jsonl, line 2: ")
     assert sql.one("SELECT sum(a) FROM read_json('/data/bad.jsonl', on_error => 'skip')") == 4
+    for sampled, late in [("2024-01-01", "2024-01-01 10:00"), ("2024-01-01 10:00", "2024-01-01 10:00+05")]:
+        sql.put("/data/times.csv", "at\n" + f"{sampled}\n" * 200 + late)
+        sql.fails("SELECT at FROM read_csv('/data/times.csv', sample_size => '1KiB')", "22007", "line 202")
+        assert sql.one("SELECT count(DISTINCT at) FROM read_csv('/data/times.csv') AS t (at date)") == 1
     sql.put("/data/bad.txt", b"fine\n\xff\n")
     sql.put("/data/cut.gz", gzip.compress(b"line\n" * 1000)[:-9])
     for call, code, message in [("read_text('/data/bad.txt')", "22021", "line 2"),

@@ -169,6 +169,18 @@ static const struct record_field *find_member(struct split_reader *reader, const
     return NULL;
 }
 
+/* SQL's input functions drop the time of a date and the zone of a timestamp. A query that declares the type asks for that. */
+static bool check_inferred_type(uint32_t type, struct bytes text, struct sql_error *err)
+{
+    enum { MINUTES_END = sizeof "2000-01-01 00:00" - 1 };
+    if (type == TYPE_DATE && text.n != 0 && memchr(text.p, ':', text.n) != NULL)
+        return sql_fail(err, "22007", "the value has a time, but the sample has only dates");
+    for (size_t i = MINUTES_END; type == TYPE_TIMESTAMP && i < text.n; i++)
+        if (strchr("0123456789:. ", text.p[i]) == NULL)
+            return sql_fail(err, "22007", "the value has a time zone or other suffix, but the sample has none");
+    return true;
+}
+
 static bool convert_field(struct sql_context *context, const struct file_column *column,
                           const struct record_field *field, struct value *out)
 {
@@ -201,7 +213,10 @@ static bool convert_record(struct split_reader *reader, struct sql_context *cont
                                                                      : &record->fields[reader->sources[i]];
         struct value *out = &reader->outputs[i][row];
         *out = value_null();
-        if (field == NULL || field_is_null(scan, field) || convert_field(context, column, field, out)) continue;
+        if (field == NULL || field_is_null(scan, field)) continue;
+        if ((scan->declared || check_inferred_type(column->type, field->value, context->error)) &&
+            convert_field(context, column, field, out))
+            continue;
         struct sql_error cause = *context->error;
         sql_error_set(context->error, cause.sqlstate, "column \"%s\": %s", column->name, cause.message);
         if (strcmp(cause.sqlstate, "22021") == 0)
