@@ -120,6 +120,15 @@ def bad_input(sql: Sql) -> None:
         sql.fails(f"SELECT * FROM {call}", code, message)
 
 
+def endless_blanks_can_be_cancelled(sql: Sql) -> None:
+    """64 GiB of empty lines in 2 MiB: a zstd frame whose blocks each repeat one byte 128 Ki times."""
+    head = b"\x28\xb5\x2f\xfd\x00\x38" + (4 << 3).to_bytes(3, "little") + b"a,b\n"
+    sql.put("/data/blanks.zst", head + ((128 << 10 << 3 | 2).to_bytes(3, "little") + b"\n") * (1 << 19))
+    hasty = Sql(sql.node)
+    hasty.rows("SET statement_timeout = 300")
+    hasty.fails("SELECT * FROM read_csv('/data/blanks.zst')", "57014", "timeout")
+
+
 def copies_to_files(sql: Sql) -> None:
     sql.rows("""CREATE TABLE source AS SELECT i AS id, (ARRAY['a/b', 'c', NULL])[i % 3 + 1] AS kind, i % 2 = 0 AS even,
                        nullif(i % 7, 0) * -1.25 AS amount, (i / 8.0)::numeric(9, 3) AS fixed, i / 4.0::float8 AS ratio,
@@ -225,7 +234,8 @@ def main() -> None:
         for sql in sessions[:2]:
             sql.rows("SET cairn.distribute = always")
         for i, test in enumerate([infers_types, splits_lose_and_repeat_nothing, directories_and_patterns, bad_input,
-                                  copies_to_files, cached_files_are_never_stale, sql_jobs, edges_of_splits]):
+                                  copies_to_files, cached_files_are_never_stale, sql_jobs, edges_of_splits,
+                                  endless_blanks_can_be_cancelled]):
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
         cached_tables_are_never_stale(*sessions[:2])

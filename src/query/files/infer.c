@@ -208,7 +208,7 @@ static bool sample_file(struct inference *inference, const struct input *file, u
     bool ok = input_open(&input, &inference->client, file, inference->err);
     if (ok && inference->scan->format == FILE_PARQUET) ok = sample_parquet(inference, &input);
     else if (ok)
-        ok = text_records_open(&records, inference->scan, &input, 0, file->size, inference->err) &&
+        ok = text_records_open(&records, inference->session, inference->scan, &input, 0, file->size, inference->err) &&
              sample_records(inference, &records, bytes);
     text_records_close(&records);
     file_deinit(&input.file);

@@ -147,7 +147,8 @@ static bool open_records(struct split_reader *reader, struct sql_error *err)
     static const char *const line[] = {"line"};
     const struct file_scan *scan = &reader->scan;
     struct text_records *records = &reader->records;
-    if (!text_records_open(records, scan, &reader->input, reader->split.start, reader->split.end, err)) return false;
+    if (!text_records_open(records, reader->session, scan, &reader->input, reader->split.start, reader->split.end, err))
+        return false;
     for (size_t i = 0; scan->format == FILE_JSON && i < scan->column_count; i++)
         if (scan->columns[i].origin == FROM_RECORD) add_target(reader, i, i);
     if (scan->format == FILE_JSON || (scan->format == FILE_CSV && records->name_count == 0)) return true;

@@ -7,6 +7,7 @@
 #include "query/catalog/schema.h"
 #include "query/format/decompress.h"
 #include "query/format/json_records.h"
+#include "query/session/session_internal.h"
 
 enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
 
@@ -29,6 +30,17 @@ static enum status read_range(void *ctx, uint8_t *out, size_t max, size_t *out_s
     if (*out_size != 0) memcpy(out, records->piece.p + records->piece_at, *out_size);
     records->piece_at += *out_size;
     return ST_OK;
+}
+
+/* A small compressed file can hold gigabytes of blanks without a record, so other work gets its turn here. */
+static enum status read_decompressed(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err)
+{
+    struct text_records *records = ctx;
+    struct byte_source source = decompressor_source(records->decompressor);
+    if (sql_session_poll(records->session, &records->read_error))
+        return source.read(source.ctx, out, max, out_size, err);
+    records->read_failed = true;
+    return error_set(err, ST_IO, "%s", records->read_error.message);
 }
 
 /* The errors of query/format begin with a line, which is taken off here. */
@@ -67,7 +79,7 @@ static bool begin_range(struct text_records *records, uint64_t start, uint64_t e
     records->piece_bytes = FIRST_PIECE_BYTES;
     if (start == 0 && decompressor_new(source, &records->decompressor, &cause) != ST_OK)
         return format_failed(records, &cause, err);
-    text_init(&records->text, start == 0 ? decompressor_source(records->decompressor) : source, encoding);
+    text_init(&records->text, start == 0 ? (struct byte_source){read_decompressed, records} : source, encoding);
     records->text.line_ends = LINE_ENDS_LF; /* carriage returns stay as they are, in every split alike */
     if (!more_text(records, err)) return false;
     struct bytes head = text_peek(&records->text);
@@ -331,10 +343,10 @@ static bool read_head(struct text_records *records, struct sql_error *err)
     return scan->format != FILE_CSV || read_csv_head(records, err);
 }
 
-bool text_records_open(struct text_records *records, const struct file_scan *scan, struct input_reader *input,
-                       uint64_t start, uint64_t end, struct sql_error *err)
+bool text_records_open(struct text_records *records, struct sql_session *session, const struct file_scan *scan,
+                       struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err)
 {
-    *records = (struct text_records){scan, input, .lines_before = UINT64_MAX};
+    *records = (struct text_records){session, scan, input, .lines_before = UINT64_MAX};
     if (!read_head(records, err)) return text_records_blame(records, err);
     enum text_encoding encoding = records->text.encoding;
     if (start == 0 && end == input->file.size) return true;

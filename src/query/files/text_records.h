@@ -16,6 +16,7 @@
 enum record_step { RECORD_READ, RECORD_MALFORMED, RECORD_END, RECORD_FAILED };
 
 struct text_records {
+    struct sql_session *session;
     const struct file_scan *scan;
     struct input_reader *input;
     struct arena arena;
@@ -40,8 +41,8 @@ struct text_records {
 };
 
 /* Close it also if this fails. */
-bool text_records_open(struct text_records *records, const struct file_scan *scan, struct input_reader *input,
-                       uint64_t start, uint64_t end, struct sql_error *err);
+bool text_records_open(struct text_records *records, struct sql_session *session, const struct file_scan *scan,
+                       struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err);
 /* The record is borrowed until the next call. The fields of CSV and text have no names. RECORD_MALFORMED and
  * RECORD_FAILED fill the error, but only after the first can reading go on. */
 enum record_step text_records_next(struct text_records *records, struct record *out, struct sql_error *err);
