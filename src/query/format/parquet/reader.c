@@ -10,7 +10,7 @@
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 
-enum { NESTED_BYTES_MAX = 32 << 20, NESTED_ENTRIES_MAX = 1 << 24, BATCH_BYTES = 8 << 20 };
+enum { NESTED_BYTES_MAX = 32 << 20, NESTED_ENTRIES_MAX = 1 << 24, BATCH_BYTES = 8 << 20, HELD_BYTES_MAX = 1 << 30 };
 
 struct leaf_reader {
     struct page_reader pages;
@@ -27,6 +27,7 @@ struct parquet_reader {
     struct jsonb_writer json;
     size_t entries; /* of the nested value in `json` */
     struct buf text;
+    size_t held_bytes; /* by the pages of all leaves */
 };
 
 static bool is_nested(const struct parquet_node *node)
@@ -42,6 +43,24 @@ static const struct parquet_node *column_node(const struct parquet_reader *reade
 static bool short_column(struct sql_context *context)
 {
     return parquet_damaged(context, "a column has too few values");
+}
+
+static size_t held_by(const struct page_reader *pages)
+{
+    return pages->input.cap + pages->page.cap + pages->dictionary_arena.bytes;
+}
+
+/* Each page has a limit of its own, but a file has many columns. */
+static bool advance(struct parquet_reader *reader, struct page_reader *pages)
+{
+    if (pages->left != 0) return true;
+    reader->held_bytes -= held_by(pages);
+    bool ok = pages_advance(reader->context, pages);
+    reader->held_bytes += held_by(pages);
+    if (!ok || reader->held_bytes <= HELD_BYTES_MAX) return ok;
+    sql_error_set(reader->context->error, "54000", "the Parquet pages of these columns need more than %d MiB of memory",
+                  HELD_BYTES_MAX >> 20);
+    return sql_hint(reader->context->error, "Select fewer columns, or write the file with smaller row groups.");
 }
 
 /* ---- plain columns ---- */
@@ -70,7 +89,7 @@ static bool peek(struct parquet_reader *reader, struct leaf_reader *leaf)
 {
     struct page_reader *pages = &leaf->pages;
     if (leaf->peeked) return true;
-    if (!pages_advance(reader->context, pages)) return false;
+    if (!advance(reader, pages)) return false;
     leaf->peeked = true;
     leaf->ended = pages->left == 0;
     leaf->definition = leaf->repetition = 0;
@@ -252,7 +271,7 @@ bool parquet_read(struct parquet_reader *reader, struct sql_context *context, st
         struct page_reader *pages = &reader->leaves[column_node(reader, i)->first_leaf]->pages;
         nested += is_nested(column_node(reader, i));
         if (is_nested(column_node(reader, i))) continue;
-        if (!pages_advance(context, pages)) return false;
+        if (!advance(reader, pages)) return false;
         if (pages->left == 0) return short_column(context);
         rows = MIN(rows, pages->left);
     }
