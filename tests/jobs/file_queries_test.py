@@ -179,6 +179,8 @@ def cached_tables_are_never_stale(sql: Sql, other: Sql) -> None:
 
     change(other, "CREATE TABLE {0} (id int PRIMARY KEY, n int); INSERT INTO {0} SELECT i, i % 7 "
            "FROM generate_series(1, 2500) i")
+    for statement in ["CREATE INDEX ON fast (n) WITH (cache)", "ALTER TABLE fast ADD UNIQUE (id, n) WITH (cache)"]:
+        other.fails(statement, "0A000", "not for indexes")
     other.rows("ALTER TABLE fast SET (cache)")
     assert "Cached Scan" in str(sql.rows("EXPLAIN SELECT sum(n) FROM fast"))
     check("WHERE n > 3")

@@ -101,7 +101,7 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
     if (node->deferrable) return sql_unsupported(ddl->err, "a DEFERRABLE primary key or unique constraint");
     if (*node->indexname != 0) return adopt_index(ddl, table, constraint, node->indexname);
     struct index *index = index_append(ddl, table);
-    if (index == NULL || !ddl_check_storage_options(ddl, node->options, node->n_options)) return false;
+    if (index == NULL || !ddl_check_index_options(ddl, node->options, node->n_options)) return false;
     index->primary = primary;
     index->unique = true;
     index->nulls_not_distinct = node->nulls_not_distinct;

@@ -214,6 +214,14 @@ bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, s
     return true;
 }
 
+bool ddl_check_index_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(options[i]->def_elem->defname, "cache") == 0)
+            return sql_fail(ddl->err, "0A000", "the storage parameter \"cache\" is for tables, not for indexes");
+    return ddl_check_storage_options(ddl, options, count);
+}
+
 /* ---- temporary tables ---- */
 
 static uint64_t own_shard(const struct sql_session *session)

@@ -57,6 +57,7 @@ const char *ddl_choose_name(struct ddl *ddl, uint32_t namespace_oid, const char 
 const char *ddl_kind_name(enum object_kind kind);
 const char *ddl_qualified(struct ddl *ddl, const char *schema, const char *name); /* quoted as SQL needs it */
 bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count);
+bool ddl_check_index_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count);
 
 /* ---- stored_text.c ---- */
 

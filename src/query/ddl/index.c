@@ -194,7 +194,7 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
     if (strcmp(node->access_method, "btree") != 0)
         return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", node->access_method);
     if (*node->table_space != 0) return sql_unsupported(ddl->err, "TABLESPACE");
-    if (!ddl_check_storage_options(ddl, node->options, node->n_options) ||
+    if (!ddl_check_index_options(ddl, node->options, node->n_options) ||
         !ddl_find(ddl, node->relation, 0, false, &found))
         return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
