@@ -4,6 +4,9 @@
 
 enum { TAIL_BYTES = 64 << 10, FOOTER_BYTES_MAX = 64 << 20, NODES_MAX = 20000, NESTING_MAX = 60 };
 
+/* A real column chunk takes more than 16 bytes of the footer. An empty one takes one byte there, and far more in memory. */
+enum { CHUNKS_MAX = FOOTER_BYTES_MAX / 16 };
+
 /* ---- the schema ---- */
 
 static void read_logical_parameter(struct reader *in, struct thrift_field field, struct parquet_node *node)
@@ -186,7 +189,7 @@ static void read_chunk_metadata(struct arena *arena, struct reader *in, struct p
 static void read_chunks(struct arena *arena, struct reader *in, size_t count, const struct parquet_file *file,
                         struct parquet_group *group)
 {
-    if (count != file->root->leaf_count) in->failed = true;
+    if (count != file->root->leaf_count || group->chunks != NULL) in->failed = true;
     if (in->failed) return;
     struct parquet_chunk *chunks = ARENA_ARRAY(arena, struct parquet_chunk, count);
     for (size_t i = 0; i < count; i++) {
@@ -205,7 +208,8 @@ static void read_chunks(struct arena *arena, struct reader *in, size_t count, co
 static void read_groups(struct arena *arena, struct reader *in, size_t count, struct parquet_file *file)
 {
     struct parquet_group *groups = NULL;
-    if (file->root == NULL || file->groups != NULL) in->failed = true;
+    if (file->root == NULL || file->groups != NULL || count * MAX(file->root->leaf_count, (size_t)1) > CHUNKS_MAX)
+        in->failed = true;
     for (size_t i = 0; i < count && !in->failed; i++) {
         groups = arena_grow(arena, groups, i, sizeof *groups);
         for (struct thrift_field field = {0}; thrift_next(in, &field);) {
