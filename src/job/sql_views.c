@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "job/sql_views.h"
 
+#include "job/standing/standing.h"
 #include "job/store.h"
 #include "query/catalog/schema.h"
 #include "query/value/value.h"
@@ -56,20 +57,39 @@ static enum status add_counters(struct job_store *store, void *rows, const struc
     return ST_OK;
 }
 
-static void add_attempt(struct virtual_rows *rows, struct attempt *attempt, const char *state)
+/* The log of a standing job has no stages and tasks. */
+static void add_attempt(struct virtual_rows *rows, struct attempt *attempt, const char *state, bool has_task)
 {
-    const struct value values[] = {number_value(attempt->task.job),   value_string(job_stage_name(attempt->task.stage)),
-                                   number_value(attempt->task.index), number_value(attempt->number),
-                                   number_value(attempt->node),       value_string(state),
-                                   text_value(attempt->error),        text_value(attempt->error_output)};
+    const struct value values[] = {number_value(attempt->task.job),
+                                   has_task ? value_string(job_stage_name(attempt->task.stage)) : value_null(),
+                                   has_task ? number_value(attempt->task.index) : value_null(),
+                                   number_value(attempt->number),
+                                   number_value(attempt->node),
+                                   value_string(state),
+                                   text_value(attempt->error),
+                                   text_value(attempt->error_output)};
     virtual_rows_add(rows, values);
 }
 
-static enum status add_ended_attempt(struct job_store *store, void *rows, const struct data_row *row)
+struct attempt_listing {
+    struct virtual_rows *rows;
+    uint64_t job; /* of the last attempt */
+    bool is_standing;
+};
+
+static enum status add_ended_attempt(struct job_store *store, void *ctx, const struct data_row *row)
 {
+    struct attempt_listing *listing = ctx;
     struct attempt attempt;
     if (!attempt_decode(row->value, &attempt)) return job_row_corrupt(store);
-    add_attempt(rows, &attempt, attempt_outcome_name(attempt.outcome));
+    if (attempt.task.job != listing->job) {
+        struct job job;
+        enum status st = job_get(store, attempt.task.job, DATA_NO_LOCK, &job);
+        if (st != ST_OK && st != ST_NOT_FOUND) return st;
+        listing->job = attempt.task.job;
+        listing->is_standing = st == ST_OK && job_is_standing(&job);
+    }
+    add_attempt(listing->rows, &attempt, attempt_outcome_name(attempt.outcome), !listing->is_standing);
     return ST_OK;
 }
 
@@ -78,8 +98,8 @@ static enum status add_running_attempts(struct job_store *store, void *rows, con
     struct task task;
     if (!task_decode(row->value, &task)) return job_row_corrupt(store);
     if (task.slow_node != 0)
-        add_attempt(rows, &(struct attempt){task.id, task.slow_attempt, task.slow_node}, "running");
-    if (task.node != 0) add_attempt(rows, &(struct attempt){task.id, task.attempt, task.node}, "running");
+        add_attempt(rows, &(struct attempt){task.id, task.slow_attempt, task.slow_node}, "running", true);
+    if (task.node != 0) add_attempt(rows, &(struct attempt){task.id, task.attempt, task.node}, "running", true);
     return ST_OK;
 }
 
@@ -88,7 +108,8 @@ static enum status add_rows(struct job_store *store, enum job_listing listing, s
     if (listing != LISTING_ATTEMPTS)
         return job_row_scan(store, job_key_of_kind(JOB_ROW_JOB), listing == LISTING_JOBS ? add_job : add_counters,
                             rows);
-    enum status st = job_row_scan(store, job_key_of_kind(JOB_ROW_ATTEMPT), add_ended_attempt, rows);
+    enum status st = job_row_scan(store, job_key_of_kind(JOB_ROW_ATTEMPT), add_ended_attempt,
+                                  &(struct attempt_listing){.rows = rows});
     if (st == ST_OK) st = job_row_scan(store, job_key_of_kind(JOB_ROW_TASK), add_running_attempts, rows);
     return st == ST_OK ? job_row_scan(store, job_key_of_kind(JOB_ROW_SQL_TASK), add_running_attempts, rows) : st;
 }

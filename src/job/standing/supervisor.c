@@ -60,7 +60,7 @@ static void show_error(struct held_job *job, const struct sql_error *err)
 {
     char text[sizeof job->error];
     snprintf(text, sizeof text, "%.250s%s%.140s", err->message, err->context[0] != 0 ? "; in " : "", err->context);
-    if (strcmp(text, job->error) != 0 && !job->run.has_log_entry) standing_log(&job->run, text, err->hint);
+    if (strcmp(text, job->error) != 0) standing_log(&job->run, text, err->hint);
     memcpy(job->error, text, sizeof text);
 }
 
@@ -148,7 +148,10 @@ struct task_change {
     struct held_job *job;
     struct standing_task task; /* as it is afterwards */
     bool ended, has_log_entry;
+    /* As they were at one moment, so that no error or count shows before its log entry. */
     struct attempt log_entry;
+    struct job_counters counters;
+    char error[sizeof((struct attempt *)0)->error];
 };
 
 static enum status claim_body(struct job_store *s, void *ctx)
@@ -178,10 +181,10 @@ static enum status renew_body(struct job_store *s, void *ctx)
     enum status st = lock_task(s, &held->run.task, &job, &change->task);
     if (st != ST_OK) return st;
     change->ended = job.state != JOB_RUNNING;
-    change->task.failing = held->error[0] != 0 && !change->ended;
+    change->task.failing = change->error[0] != 0 && !change->ended;
     if (!change->ended) {
-        if (held->run.counters.count != 0) job.counters = held->run.counters;
-        snprintf(job.error, sizeof job.error, "%s", held->error);
+        if (change->counters.count != 0) job.counters = change->counters;
+        snprintf(job.error, sizeof job.error, "%s", change->error);
         st = job_put(s, &job);
     }
     if (st == ST_OK && !change->ended && change->has_log_entry) st = put_log_entry(s, &change->task, change->log_entry);
@@ -227,6 +230,8 @@ static void claim(struct supervisor *supervisor, const struct standing_task *tas
 static void renew(struct supervisor *supervisor, struct held_job *job)
 {
     struct task_change change = {.job = job, .has_log_entry = job->run.has_log_entry, .log_entry = job->run.log_entry};
+    change.counters = job->run.counters;
+    memcpy(change.error, job->error, sizeof change.error);
     job->run.has_log_entry = false;
     if (job->finished) (void)job_cancel(&supervisor->store, job->run.task.job);
     enum status st = job_transact(&supervisor->store, renew_body, &change);
