@@ -49,6 +49,14 @@ class Client:
             pipeline.xadd(key, dict(entry))
         pipeline.execute()
 
+    def add_and_trim(self, key: str, entries: Iterable[Mapping[Any, Any]], keep: int) -> None:
+        """In one transaction, so that no reader sees the entries that are trimmed."""
+        pipeline = self.redis.pipeline(transaction=True)
+        for entry in entries:
+            pipeline.xadd(key, dict(entry))
+        pipeline.xtrim(key, keep, approximate=False)
+        pipeline.execute()
+
     def entries(self, key: str) -> list[dict[str, str]]:
         return [fields for _, fields in self.redis.xrange(key)]
 

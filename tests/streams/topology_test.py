@@ -76,6 +76,28 @@ def test_from_a_table_into_a_table(client: Client, _: Path) -> None:
     assert json.loads(letter["record"]) == {"id": 3, "units": 100, "_change": "insert"}
 
 
+def test_a_table_is_replaced(client: Client, _: Path) -> None:
+    client.sql("""CREATE TABLE prices (id int PRIMARY KEY); INSERT INTO prices VALUES (1);
+                  CREATE TABLE price_changes (change text, id int)""")
+    start(client, "prices", {"name": "prices", "table": "prices"},
+          {"name": "save", "input": "prices", "columns": {"_change": "text", "id": "int"},
+           "sql": "INSERT INTO price_changes SELECT _change, id FROM input"})
+    client.expect("TABLE price_changes", [("insert", 1)])
+    client.sql("DROP TABLE prices; CREATE TABLE prices (id int PRIMARY KEY); INSERT INTO prices VALUES (2)")
+    client.expect("TABLE price_changes", [("insert", 1), ("delete", 1), ("insert", 2)])
+    client.sql("INSERT INTO prices VALUES (3)")
+    client.expect("SELECT change FROM price_changes WHERE id = 3", [("insert",)])
+
+
+def test_entries_that_are_trimmed_unread(client: Client, _: Path) -> None:
+    client.add("short", [{"n": 0}])
+    job = start(client, "short", {"name": "in", "stream": "short"}, {"name": "out", "input": "in", "stream": "rest"})
+    wait_for_records(client, job, "in", 1)
+    client.add_and_trim("short", [{"n": n} for n in range(1, 6)], keep=2)
+    wait_for_records(client, job, "in", 3)
+    wait_until(lambda: client.counter(job, "missed_entries") == 3, "the job counts what it has missed")
+
+
 def test_programs_that_misbehave(client: Client, _: Path) -> None:
     job = start(client, "moody", {"name": "in", "stream": "moods"},
                 {"name": "moody", "input": "in", "program": MOODY, "attempts": 2},

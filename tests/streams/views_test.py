@@ -129,6 +129,32 @@ def test_malformed_entries(client: Client) -> None:
     assert client.sql("SELECT * FROM strict_sum") == [(5,)]
 
 
+def test_entries_that_are_trimmed_unread(client: Client) -> None:
+    progress = "SELECT sum, skipped_rows FROM kept, cairn.continuous_views WHERE name = 'kept'"
+    client.add_and_trim("short", [{"n": 100}, {"n": 1}], keep=1)
+    client.sql(f"CREATE MATERIALIZED VIEW kept WITH ({FAST}) AS SELECT sum(n) FROM read_stream('short') AS s (n int)")
+    client.add_and_trim("short", [{"n": 2}], keep=1)
+    client.expect(progress, [(3, 0)])
+    client.add_and_trim("short", [{"n": 100}, {"n": 100}, {"n": 4}], keep=1)
+    client.expect(progress, [(7, 2)])
+    job = client.job_of("kept")
+    client.expect(f"SELECT DISTINCT stage, task FROM cairn.job_attempts WHERE job = {job}", [(None, None)])
+    client.redis.delete("short")
+    client.redis.xadd("short", {"n": 8}, id="1-1")
+    wait_until(lambda: "has begun anew" in client.job(job)["error"], "the job shows that it can't see the new entry")
+    client.sql("REFRESH MATERIALIZED VIEW kept")
+    client.expect(progress, [(8, 0)])
+
+
+def test_a_row_with_a_match_is_never_given_alone(client: Client) -> None:
+    client.sql(f"""CREATE TABLE bills (id int, total int); CREATE TABLE parties (bill int, people int);
+                   INSERT INTO bills VALUES (1, 90); INSERT INTO parties VALUES (1, 3);
+                   CREATE MATERIALIZED VIEW shares WITH ({FAST}) AS
+                   SELECT total / coalesce(people, 0) FROM bills LEFT JOIN parties ON bill = id""")
+    client.sql("INSERT INTO bills VALUES (2, 40); INSERT INTO parties VALUES (2, 2)")
+    client.expect("TABLE shares", [(30,), (20,)])
+
+
 def test_refusals(client: Client) -> None:
     client.sql("CREATE TABLE t (a int, b text, at timestamp); INSERT INTO t VALUES (0, 'b', now())")
     client.redis.set("text", "no stream")

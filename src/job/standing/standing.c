@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "job/standing/standing.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "query/continuous/view.h"
@@ -78,6 +79,14 @@ void standing_log(struct standing_run *run, const char *text, const char *error_
     snprintf(run->log_entry.error_output, sizeof run->log_entry.error_output, "%s", error_output);
 }
 
+void standing_log_missed(struct standing_run *run, uint64_t entries)
+{
+    char text[sizeof run->log_entry.error];
+    snprintf(text, sizeof text, "entries were trimmed or deleted from a stream before they were read: %" PRIu64,
+             entries);
+    if (entries != 0) standing_log(run, text, "");
+}
+
 static bool step_view(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
 {
     struct view_progress progress;
@@ -86,6 +95,7 @@ static bool step_view(struct standing_run *run, void **state, struct standing_st
     uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(run->options->data)));
     *out = (struct standing_step){progress.pause_ns, progress.gone};
     if (progress.gone) return true;
+    standing_log_missed(run, progress.missed_entries);
     run->counters.count = 0;
     job_count(&run->counters, "checkpoints", (int64_t)checkpoint->number);
     job_count(&run->counters, "lag_ms", (int64_t)(now_ms - MIN(now_ms, checkpoint->complete_ms)));

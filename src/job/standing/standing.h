@@ -65,6 +65,8 @@ struct standing_run {
 
 /* Adds to the job's log; of several entries within a second the last is kept. */
 void standing_log(struct standing_run *run, const char *text, const char *error_output);
+/* Logs that so many entries left a stream before the job had read them, if any did. */
+void standing_log_missed(struct standing_run *run, uint64_t entries);
 
 /* What a kind of job does. `step` is called again and again, after the pause that it asks for or after an error. */
 struct standing_step {

@@ -191,9 +191,11 @@ static bool read_stream(struct source_batch *batch)
     struct stream_reader reader = {topology->session, topology->spec.stages[batch->stage].stream, *position};
     struct stream_entry entry;
     uint64_t deadline_ns = sql_session_clock_ns(topology->session) + READING_NS;
-    bool ok;
+    uint64_t missed;
+    bool ok = stream_resume(&reader, &topology->state, (uint16_t)batch->stage, &missed);
+    topology->checkpoint.skipped_rows += missed;
     do {
-        ok = stream_read_page(&reader, BATCH_RECORDS, topology->err);
+        ok = ok && stream_read_page(&reader, BATCH_RECORDS, topology->err);
         while (ok && stream_next_entry(&reader, &entry)) ok = add_entry(batch, &entry);
         ok = ok && send_batch(batch);
     } while (ok && !reader.at_end && sql_session_clock_ns(topology->session) < deadline_ns);
@@ -202,6 +204,7 @@ static bool read_stream(struct source_batch *batch)
         topology->has_backlog = true;
         topology->checkpoint.complete_ms = MIN(topology->checkpoint.complete_ms, position->major);
     }
+    ok = ok && stream_suspend(&reader, &topology->state, (uint16_t)batch->stage);
     stream_reader_deinit(&reader);
     return ok;
 }
@@ -297,6 +300,8 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
     char name[JOB_COUNTER_NAME_BYTES];
     counters->count = 0;
     job_count(counters, "lag_ms", (int64_t)(now_ms - MIN(now_ms, topology->checkpoint.complete_ms)));
+    if (topology->checkpoint.skipped_rows != 0)
+        job_count(counters, "missed_entries", (int64_t)topology->checkpoint.skipped_rows);
     for (size_t i = 0; i < topology->spec.stage_count; i++) {
         snprintf(name, sizeof name, "%s.records", topology->spec.stages[i].name);
         job_count(counters, name, (int64_t)counters_of(topology, i)->major);
@@ -314,6 +319,7 @@ static bool run_epoch(struct topology *topology, struct arena *arena)
         !load_checkpoint(topology, arena))
         return false;
     uint64_t rows_before = checkpoint->input_rows, began_ms = checkpoint->complete_ms = env_wall_ms(env);
+    uint64_t missed_before = checkpoint->skipped_rows;
     topology->has_backlog = false;
     for (size_t i = 0; i < topology->spec.stage_count; i++) {
         enum stage_role role = topology->spec.stages[i].role;
@@ -323,12 +329,15 @@ static bool run_epoch(struct topology *topology, struct arena *arena)
         arena_deinit(&batch.arena);
         if (!ok) return false;
     }
-    if (checkpoint->input_rows != rows_before || began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS) {
+    uint64_t missed = checkpoint->skipped_rows - missed_before;
+    if (checkpoint->input_rows != rows_before || missed != 0 ||
+        began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS) {
         checkpoint->number++;
         checkpoint->written_ms = env_wall_ms(env);
         if (!checkpoint_write(&topology->state, checkpoint) || !job_session_commit(topology->session, topology->err))
             return false;
     }
+    standing_log_missed(topology->run, missed);
     publish_counters(topology, env_wall_ms(env));
     return true;
 }

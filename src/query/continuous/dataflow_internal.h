@@ -92,6 +92,7 @@ struct dataflow {
     bool is_first;       /* no epoch has been committed */
     bool has_backlog;    /* a stream has not been read to its end */
     uint64_t reading_ns; /* for how long each stream may be read; 0: to its end */
+    uint64_t missed_entries;
     int64_t now_us;
 };
 

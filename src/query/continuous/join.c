@@ -350,6 +350,19 @@ static void deinit_join(struct flow_operator *op)
     buf_deinit(&join->bucket_value);
 }
 
+/* Lets the operators of the right side run before those of the left. A left row that arrives in the same epoch as its match is
+ * then never given with NULLs, for which an expression above could fail. Operators are numbered in the order of compiling. */
+static void run_right_side_first(struct dataflow *flow, struct flow_operator *const inputs[2])
+{
+    size_t moved = 0;
+    for (size_t i = 0; i < flow->operator_count; i++) {
+        struct flow_operator *op = flow->operators[i];
+        if (op->number <= inputs[0]->number || op->number > inputs[1]->number) continue;
+        memmove(flow->operators + moved + 1, flow->operators + moved, (i - moved) * sizeof(void *));
+        flow->operators[moved++] = op;
+    }
+}
+
 struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition)
 {
     static const struct flow_class class = {.push = push_join, .deinit = deinit_join};
@@ -363,6 +376,7 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
         join->base.append_only = join->base.append_only && inputs[side]->append_only && !sides[side].preserved;
         column_list_add_all(&flow->arena, columns, sides[side].columns.ids, sides[side].columns.count);
     }
+    if (sides[0].preserved) run_right_side_first(flow, inputs);
     join->key_count = key_count;
     join->condition = condition;
     join->buckets.seed = join->changes.seed = flow->hash_seed;

@@ -81,7 +81,9 @@ static bool read_stream(struct flow_operator *op)
     struct stream_rows *rows = &((struct stream_operator *)op)->rows;
     struct sql_context context = flow_context(flow, &op->scratch);
     uint64_t deadline_ns = sql_session_clock_ns(flow->state.session) + flow->reading_ns;
+    uint64_t missed;
     rows->reader.position = *flow_position(op);
+    if (!stream_resume(&rows->reader, &flow->state, op->number, &missed)) return false;
     do {
         arena_reset(&op->scratch);
         const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
@@ -90,12 +92,13 @@ static bool read_stream(struct flow_operator *op)
     } while (!rows->reader.at_end &&
              (flow->reading_ns == 0 || sql_session_clock_ns(flow->state.session) < deadline_ns));
     *flow_position(op) = rows->reader.position;
-    flow->checkpoint.skipped_rows += rows->skipped;
+    flow->checkpoint.skipped_rows += rows->skipped + missed;
+    flow->missed_entries += missed;
     if (!rows->reader.at_end) {
         flow->has_backlog = true;
         flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, rows->reader.position.major);
     }
-    return true;
+    return stream_suspend(&rows->reader, &flow->state, op->number);
 }
 
 static void close_stream(struct flow_operator *op)

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/continuous/stream.h"
 
+#include <inttypes.h>
+
 #include "model/kv/stream/kv_build_stream.h"
 #include "query/session/session_internal.h"
 #include "query/value/jsonb.h"
@@ -75,6 +77,7 @@ bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out)
     struct result pair, fields;
     if (reader->entries_left == 0 || !result_next(&reader->rest, &pair)) return false;
     reader->entries_left--;
+    reader->passed++;
     out->id = stream_next_field(&reader->rest);
     if (!result_next(&reader->rest, &fields)) return false;
     reader->position = position_of_id(out->id);
@@ -86,6 +89,91 @@ bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out)
 }
 
 void stream_reader_deinit(struct stream_reader *reader) { buf_deinit(&reader->page); }
+
+/* ---- entries that were removed before they were read ---- */
+
+/* All zero for a stream that does not exist. */
+struct stream_summary {
+    uint64_t length, added;
+    struct position first, last;
+};
+
+static int compare_ids(struct position a, struct position b)
+{
+    if (a.major != b.major) return a.major < b.major ? -1 : 1;
+    return (a.minor > b.minor) - (a.minor < b.minor);
+}
+
+/* If the key holds no stream, reading its first page says so. */
+static bool read_summary(struct stream_reader *reader, struct stream_summary *out, struct sql_error *err)
+{
+    struct buf body = {0};
+    buf_put_lp(&body, reader->name.key);
+    buf_put_u8(&body, false); /* not FULL */
+    buf_put_u64(&body, 1);
+    bool ok = run_op(reader->session, reader->name, KV_XINFO_STREAM, OP_READ, buf_view(&body), &reader->page, err);
+    buf_deinit(&body);
+    struct reader in = reader_of(buf_view(&reader->page));
+    struct result map, name, value;
+    *out = (struct stream_summary){0};
+    if (!ok || !result_next(&in, &map) || map.tag != 'm') return ok;
+    while (result_next(&in, &name) && result_next(&in, &value) && result_inner(&value) == 0) {
+        if (bytes_equal(name.bytes, BYTES_LIT("length"))) out->length = (uint64_t)value.number;
+        if (bytes_equal(name.bytes, BYTES_LIT("entries-added"))) out->added = (uint64_t)value.number;
+        if (bytes_equal(name.bytes, BYTES_LIT("recorded-first-entry-id"))) out->first = position_of_id(value.bytes);
+        if (bytes_equal(name.bytes, BYTES_LIT("last-generated-id"))) out->last = position_of_id(value.bytes);
+    }
+    return true;
+}
+
+static bool load_passed(struct stream_reader *reader, const struct state *state, uint16_t space)
+{
+    struct arena arena = {0};
+    struct buf key = {0};
+    struct bytes *stored;
+    state_key_begin(state, space, &key);
+    bool ok = state_get(state, (struct bytes[]){buf_view(&key)}, 1, &arena, &stored);
+    struct reader in = reader_of(stored[0]);
+    reader->knows_passed = stored[0].p != NULL;
+    reader->passed = reader->knows_passed ? reader_varint(&in) : 0;
+    buf_deinit(&key);
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* The stream tells how many entries lie behind the reader only if that has taken all that it holds, or none of them. */
+bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed)
+{
+    struct stream_summary stream;
+    *out_missed = 0;
+    if (!load_passed(reader, state, space) || !read_summary(reader, &stream, state->err)) return false;
+    int end_order = compare_ids(stream.last, reader->position);
+    if (end_order < 0 && stream.length != 0 && reader->knows_passed)
+        return sql_fail(state->err, "55000",
+                        "stream \"%.*s\" has begun anew with ids below %" PRIu64 "-%" PRIu64
+                        ", which has been read: refresh the view, or run the topology again",
+                        SHOWN_TEXT(reader->name.key), reader->position.major, reader->position.minor);
+    bool holds_only_new = stream.length == 0 || compare_ids(stream.first, reader->position) > 0;
+    bool starts_ahead = end_order < 0 && !reader->knows_passed;
+    if (starts_ahead || (end_order != 0 && !holds_only_new)) return true;
+    uint64_t passed = holds_only_new ? stream.added - stream.length : stream.added;
+    if (reader->knows_passed && passed > reader->passed) *out_missed = passed - reader->passed;
+    reader->passed = passed;
+    reader->knows_passed = true;
+    return true;
+}
+
+bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space)
+{
+    struct buf key = {0}, value = {0};
+    if (!reader->knows_passed) return true;
+    state_key_begin(state, space, &key);
+    buf_put_varint(&value, reader->passed);
+    bool ok = state_put(state, buf_view(&key), buf_view(&value));
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return ok;
+}
 
 /* ---- appending ---- */
 

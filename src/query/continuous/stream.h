@@ -32,6 +32,10 @@ struct stream_reader {
     size_t entries_left;      /* in the page */
     struct buf page;
     struct reader rest;
+
+    /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
+    uint64_t passed;
+    bool knows_passed;
 };
 
 bool stream_check_privilege(struct sql_session *session, struct stream_name name, struct sql_error *err);
@@ -41,6 +45,11 @@ bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql
 /* Takes the next entry off the page, and moves the position. It is valid until the next page is read. */
 bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out);
 void stream_reader_deinit(struct stream_reader *reader);
+
+/* A job calls these before and after an epoch's reading. They keep `passed` in a space of its state, and so find how many
+ * entries were removed unread since the last call. Fails if the stream has begun anew with ids below the position. */
+bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed);
+bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space);
 
 static inline struct bytes stream_next_field(struct reader *fields)
 {

@@ -125,7 +125,8 @@ bool table_feed_read(const struct table_feed *feed, struct position *position)
     struct sql_session *session = feed->state->session;
     struct comparison_pass pass = {.feed = feed, .session = session, .has_images = position->major != 0};
     struct catalog_key key;
-    ASSERT(feed->table->followed);
+    if (!feed->table->followed) /* the job enables the feed when it starts again */
+        return sql_fail(feed->state->err, "40001", "table \"%s\" has been replaced", feed->table->name);
     catalog_guard(session, feed->table);
     enum status st = txn_snapshot(session->data, &session->database->table, 1, &session->data_error);
     if (!session_data_ok(session, st, feed->state->err)) return false;

@@ -118,6 +118,7 @@ static bool run_epoch(struct sql_session *session, const struct relation *view, 
         ok = checkpoint_write(&flow.state, &flow.checkpoint);
     uint64_t taken_ns = sql_session_clock_ns(session) - began_ns;
     out->pause_ns = flow.has_backlog ? 0 : interval_ns - MIN(taken_ns, interval_ns);
+    out->missed_entries = flow.missed_entries;
     out->checkpoint = flow.checkpoint;
     out->checkpoint.positions = NULL;
     out->checkpoint.position_count = 0;

@@ -19,6 +19,7 @@ bool continuous_view_begin(struct sql_session *session, uint32_t oid, bool fill,
 struct view_progress {
     bool gone; /* the view was dropped, or has another job now */
     uint64_t pause_ns;
+    uint64_t missed_entries;      /* found in this epoch to have left a stream before they were read */
     struct checkpoint checkpoint; /* the newest, without its positions */
 };
 
