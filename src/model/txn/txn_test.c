@@ -9,7 +9,9 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
+#include "model/result.h"
 #include "model/txn/txn.h"
+#include "model/txn/txn_transfer.h"
 #include "model/view/memory_view.h"
 
 struct partition {
@@ -96,6 +98,38 @@ static void test_a_flush_waits_for_keys_that_are_yet_to_be_created(void **state)
     assert_int_equal(p->view.counters.keys, 0);
 }
 
+static void import_string(struct partition *p, const char *key, const char *value)
+{
+    txn_header_put(&(struct txn_header){.owner = 1}, &p->body);
+    buf_put_varint(&p->body, 1); /* the salt */
+    buf_put_u8(&p->body, IMPORT_KEYS);
+    key_record_put_string(bytes_str(key), bytes_str(value), &p->body);
+    run_step(p, TXN_OP_IMPORT);
+}
+
+static void assert_value(struct partition *p, const char *key, const char *expected)
+{
+    struct result result;
+    assert_int_equal(get(p, key), ST_OK);
+    struct reader in = reader_of(buf_view(&p->result));
+    assert_true(result_next(&in, &result));
+    assert_true(bytes_equal(result.bytes, bytes_str(expected)));
+}
+
+/* A table whose keys have all expired counts as empty, although they are removed only later. */
+static void test_an_import_replaces_a_key_only_if_it_has_expired(void **state)
+{
+    struct partition *p = *state;
+    kv_build_set(&p->body, BYTES_LIT("a"), 0, (struct kv_when){KV_WHEN_RELATIVE, 1000}, BYTES_LIT("first"));
+    assert_int_equal(run(p, KV_SET, 0), ST_OK);
+    import_string(p, "a", "second");
+    assert_value(p, "a", "first");
+    p->now += hlc_from_ms(1000);
+    import_string(p, "a", "third");
+    assert_value(p, "a", "third");
+    assert_int_equal(p->view.counters.keys, 1);
+}
+
 static int set_up(void **state)
 {
     struct partition *p = *state = mem_zalloc(sizeof *p);
@@ -121,6 +155,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_read_of_several_keys_waits_for_a_transaction_prepared_after_it_came),
         TEST(test_a_flush_waits_for_keys_that_are_yet_to_be_created),
+        TEST(test_an_import_replaces_a_key_only_if_it_has_expired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

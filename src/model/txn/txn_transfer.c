@@ -402,7 +402,9 @@ static enum status import_record(struct txn_run *run, const struct key_record *r
     bool has_head = kv_head_decode(record->head, &head);
     if (options.values == IMPORT_MERGED) return kv_merge_take(kv, record->key, head.text, true);
     enum status st = kv_open_stored(kv, &k, record->key);
-    if (st != ST_OK || (k.stored.type != KV_NONE && options.values != IMPORT_PARTS)) return st;
+    if (st != ST_OK) return st;
+    bool exists = k.stored.type != KV_NONE && !kv_head_expired(&k.stored, kv->now_ms);
+    if (exists && options.values != IMPORT_PARTS) return ST_OK;
     if (options.values == IMPORT_REGISTERS) return import_register(kv, &k, head.text);
     head.incarnation = incarnation_of(record->key, options.salt);
     for (struct reader in = reader_of(record->elements); txn_element_get(&in, &element);) {
