@@ -316,6 +316,8 @@ enum status backup_create(struct backup_run *run, struct create_options options,
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK) st = copy_any_moment(&c, options);
     if (st == ST_OK) backup_name(run->cluster.moment, out_name);
+    if (st == ST_OK && run->cluster.restore_mark.n != 0)
+        run_note(run, "a restore into this cluster is unfinished, and the backup has only what it has written so far");
     if (st == ST_OK && options.keep != 0 && repository_prune(run, options.keep, out_name) != ST_OK)
         run_note(run, "old backups were not removed: %s", run->err.text);
     if (c.holding) release_hold(&c, st == ST_OK ? run->cluster.moment : 0);

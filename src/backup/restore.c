@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/transfer.h"
+#include "query/catalog/database_registry.h"
 #include "table/replica_sets.h"
 
 enum { BOUNDARIES_MAX = 255, BLOBS_PER_REQUEST = 1000, MARK_BYTES = 64 };
@@ -40,6 +41,12 @@ static enum status call_for_id(struct restore *r, const char *verb, struct buf *
 }
 
 /* ---- before anything is written ---- */
+
+static bool restore_pauses_cluster(const struct inventory *cluster)
+{
+    struct bytes prefix = BYTES_LIT(DATA_RESTORING_ALL), mark = cluster->restore_mark;
+    return bytes_equal(bytes_of(mark.p, MIN(mark.n, prefix.n)), prefix);
+}
 
 static enum status check_blocks(struct restore *r)
 {
@@ -90,14 +97,31 @@ static uint64_t restore_identity(const struct restore *r)
     return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
 }
 
-/* The mark is "IDENTITY SALT" in hex, after a prefix for a whole restore. It says that what the tables hold was put there by this restore. */
+/* The default database has the tables of CQL and DynamoDB, on which nodes work in the background. */
+static bool pauses_background_work(const struct restore_options *options)
+{
+    return options->scope == RESTORE_ALL ||
+           (options->scope == RESTORE_DATABASE && database_built_in_oid(options->new_name) == OID_DEFAULT_DATABASE);
+}
+
+/* A cluster has one mark. If a restore of a part took it, the other could not be resumed, and jobs would start on half the data. */
+static enum status check_no_other_restore(struct restore *r)
+{
+    if (r->options->scope == RESTORE_ALL || r->options->resume || !restore_pauses_cluster(&r->run->cluster))
+        return ST_OK;
+    return error_set(&r->run->err, ST_BUSY,
+                     "a restore into this cluster is unfinished: wait for it, or run it again with --resume");
+}
+
+/* The mark is "IDENTITY SALT" in hex, after a prefix if background work must wait. It says that what the tables hold was put
+ * there by this restore. */
 static enum status claim_target(struct restore *r)
 {
     struct bytes found = r->run->cluster.restore_mark;
     struct buf body = {0};
     char identity[MARK_BYTES], mark[MARK_BYTES];
-    snprintf(identity, sizeof identity, "%s%016" PRIx64 " ", r->options->scope == RESTORE_ALL ? DATA_RESTORING_ALL : "",
-             restore_identity(r));
+    snprintf(identity, sizeof identity, "%s%016" PRIx64 " ",
+             pauses_background_work(r->options) ? DATA_RESTORING_ALL : "", restore_identity(r));
     snprintf(mark, sizeof mark, "%.*s", (int)found.n, found.n != 0 ? (const char *)found.p : "");
     bool interrupted = strncmp(mark, identity, strlen(identity)) == 0;
     if (r->options->resume && !interrupted)
@@ -323,6 +347,7 @@ enum status backup_restore(struct backup_run *run, const struct backup_manifest 
     struct restore r = {run, manifest, options, mem_zalloc((manifest->inventory.table_count + 1) * sizeof *r.tables)};
     enum status st = restore_choose(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
+    if (st == ST_OK) st = check_no_other_restore(&r);
     if (st == ST_OK) st = check_blocks(&r);
     if (st == ST_OK && options->scope == RESTORE_DATABASE) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */

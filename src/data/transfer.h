@@ -18,10 +18,11 @@ struct table_change;
 bool data_history_held(const struct catalog *catalog); /* false for NULL */
 uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct catalog_table *table);
 
-/* This one has a value from the first write of a restore to its last. It begins with the prefix if all data is being restored. */
+/* This one has a value from the first write of a restore to its last. It begins with the prefix if all data, or the
+ * default database, is being restored. */
 #define DATA_RESTORE_SETTING "restore-unfinished"
 #define DATA_RESTORING_ALL   "all "
-/* Then jobs must wait, because their input and their users are not there yet. Does not block. */
+/* Then jobs and expiry must wait, because rows, index entries and users are not all there yet. Does not block. */
 bool data_is_being_restored(struct data *d);
 
 /* Afterwards this node's catalog has every change of a table that was made before the call. */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/session/embedded.h"
 
+#include "data/transfer.h"
 #include "query/session/session_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };
@@ -138,7 +139,8 @@ bool embedded_leads_database(const struct embedded_pool *pool)
     struct catalog_key key;
     uint32_t table;
     uint64_t leader = 0;
-    if (!database_find_default(data, &table)) return false;
+    /* Rows arrive before their index entries, so work on half of a restored table would leave entries without rows. */
+    if (!database_find_default(data, &table) || data_is_being_restored(data)) return false;
     data_spans(data, table, catalog_range(&key, PREFIX_VERSION), note_leader, &leader);
     return leader != 0 && leader == engine_node_id(pool->engine);
 }

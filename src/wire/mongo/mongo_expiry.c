@@ -3,6 +3,7 @@
  *
  * The first node that is up does it. If two nodes both think that they are first, their transactions merely conflict. */
 #include "base/diag.h"
+#include "data/transfer.h"
 #include "env/clock_guard.h"
 #include "query/document/record.h"
 #include "session/gate/gate.h"
@@ -93,6 +94,7 @@ void mongo_expire(void *data)
         is_behind = false;
         if (data_internal_table_find(data, DOCUMENT_TABLE, &table) != ST_OK || !mongo_is_first(data)) continue;
         if (gate_clock(data_gate(data))->fenced) continue;
+        if (data_is_being_restored(data)) continue; /* a document's index entries may be yet to come */
         struct doc_context context = {.session = session, .now_ms = clock_guard_wall_ms(gate_clock(data_gate(data)))};
         bool with_records = env_now_ns(env) >= records_due_ns;
         if (with_records) records_due_ns = env_now_ns(env) + RECORDS_EVERY_NS;
