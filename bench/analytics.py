@@ -4,8 +4,8 @@
     bench/analytics.py build/cairn [--tpch DIR [--larger DIR]] [--only tpch scan sort]
 
 DIR holds what the public TPC-H kit makes: dss.ddl, the .tbl files, and qgen's queries as 1.sql to 22.sql. Both systems
-get the primary keys, and PostgreSQL also indexes on foreign keys. Each query runs twice, and the second run counts; the answers must
-be equal. The data of --larger is for Cairn alone. `scan` needs the program scan_bench beside the binary.
+get the primary keys, and PostgreSQL also indexes on foreign keys. Each query runs twice, and the second run counts;
+the answers must be equal. The data of --larger is for Cairn alone. `scan` needs scan_bench beside the binary.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -81,7 +81,8 @@ def tpch(options: argparse.Namespace) -> None:
         load(connection, options.tpch, False)
         theirs = time_queries(connection, options.tpch, 2)
     for number, ((seconds, rows), (their_seconds, their_rows)) in enumerate(zip(ours, theirs), 1):
-        print(f"query {number}: {seconds:.2f} s, PostgreSQL {their_seconds:.2f} s", "" if rows == their_rows else "WRONG")
+        verdict = "" if rows == their_rows else "WRONG"
+        print(f"query {number}: {seconds:.2f} s, PostgreSQL {their_seconds:.2f} s", verdict)
     total, their_total = (sum(seconds for seconds, _ in results) for results in (ours, theirs))
     print(f"TPC-H: {total:.1f} s, PostgreSQL {their_total:.1f} s, ratio {their_total / total:.2f}", flush=True)
     if [rows for _, rows in ours] != [rows for _, rows in theirs]:
@@ -106,7 +107,7 @@ def scan(options: argparse.Namespace) -> None:
         raw = subprocess.run([options.cairn.with_name("scan_bench"), "raw", f"{copy}/engine-0"], check=True,
                              capture_output=True, text=True).stdout.split()
     theirs = int(raw[0]) / int(raw[1]) * 1e9
-    print(f"filter and sum: {ours:,.0f} rows/s, RocksDB's iterator {theirs:,.0f}, ratio {ours / theirs:.2f}", flush=True)
+    print(f"filter and sum: {ours:,.0f} rows/s, the iterator {theirs:,.0f}, ratio {ours / theirs:.2f}", flush=True)
 
 
 def peak_mib(node: Node) -> int:

@@ -139,6 +139,10 @@ enum status txn_share_range(struct data_session *s, uint32_t table, struct data_
 uint64_t txn_savepoint(struct data_session *s);
 void txn_rollback_to(struct data_session *s, uint64_t savepoint);
 
+/* ST_CONFLICT if a key that the transaction found and locked was changed all the same, after a failover. Ask before blaming the
+ * client for an error that may only follow from that. A very large transaction is not checked. */
+enum status txn_recheck(struct data_session *s, struct error *err);
+
 /* Ends the transaction, whatever it returns. After ST_OK, data_token is the commit timestamp or later. */
 enum status txn_commit(struct data_session *s, struct error *err);
 /* Does not block. Does nothing outside a transaction. Cursors of an ended transaction can only be closed. */

@@ -369,7 +369,7 @@ static enum status recheck_batch(struct data_session *s, uint32_t table_id, stru
 }
 
 /* The write set has not spilled, so the keys of its states stay valid. */
-static enum status recheck_reads(struct data_session *s, struct error *err)
+static enum status recheck_reads(struct data_session *s, bool only_present, struct error *err)
 {
     struct write_set_iterator *it = write_set_iterate(s->txn->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
     struct buf states = {0};
@@ -377,6 +377,7 @@ static enum status recheck_reads(struct data_session *s, struct error *err)
     uint32_t table = 0;
     enum status st = ST_OK;
     while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
+        if (only_present && state.checks.version == 0) continue;
         if (states.n != 0 && (get_be32(state.key.p) != table || LENGTH_OF(struct key_state, states) == RECHECK_KEYS))
             st = recheck_batch(s, table, &states, err);
         table = get_be32(state.key.p);
@@ -388,6 +389,12 @@ static enum status recheck_reads(struct data_session *s, struct error *err)
     return st;
 }
 
+enum status txn_recheck(struct data_session *s, struct error *err)
+{
+    struct write_set *writes = s->txn->writes;
+    return writes != NULL && write_set_spilled_bytes(writes) == 0 ? recheck_reads(s, true, err) : ST_OK;
+}
+
 static enum status commit(struct data_session *s, struct error *err)
 {
     struct txn *t = s->txn;
@@ -395,7 +402,7 @@ static enum status commit(struct data_session *s, struct error *err)
     if (st != ST_OK) return st;
     bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
     if (t->wrote || (t->validates_reads && (spilled || t->ranges.n != 0))) return commit_logged(s, err);
-    if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, err);
+    if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
     s->data->stats.commits_read_only += st == ST_OK;
     return st;
 }

@@ -194,7 +194,7 @@ def check_array_updates(db: Any) -> None:
     swap = {"$set": {"a.$[e].state": "paid", "a.$[f].state": "open"}}
     same(updated(swap, array_filters=[is_open, {"f.state": "paid"}])["a"], [{"state": "paid"}, {"state": "open"}])
     same(updated({"$set": {"b.10": 1, "b.2": 2}})["b"], ["x", None, 2, *[None] * 7, 1])
-    for filters in ([is_open, {"e.n": 1}], [is_open, {"f.n": 1}], [{**is_open, "f.n": None}]):
+    for filters in ([is_open, {"e.n": 1}], [is_open, {"f.n": 1}], [{"e.state": "open", "f.n": None}]):
         fails(9, updated, {"$set": {"a.$[e].n": 1}}, array_filters=filters)
     fails(40, updated, {"$inc": {"a.$[].n": 1, "a.0.n": 1}})
     fails(40, updated, {"$inc": {"a.$[e].n": 1, "a.$[f].n": 1}}, array_filters=[is_open, {"f.state": "open"}])

@@ -108,7 +108,8 @@ def check_definitions(connections):
     assert rows(second, "SELECT reloptions FROM pg_class WHERE relname = 'purchase'") == [
         ("{partitioning=hash,partitions=6,key=customer,colocate_with=public.customer}",)]
     assert rows(second, "SELECT name, count(*) FROM cairn.placements JOIN cairn.partitions USING (table_name) "
-                        "WHERE name IN ('item', 'purchase') GROUP BY 1 ORDER BY 1") == [("item", "3"), ("purchase", "6")]
+                        "WHERE name IN ('item', 'purchase') GROUP BY 1 ORDER BY 1") == [
+        ("item", "3"), ("purchase", "6")]
     for options, sqlstate in (("partitioning = 'list'", "22023"), ("key = 'b'", "0A000"), ("key = 'c'", "42703"),
                               ("partitions = 0", "22023"), ("colocate_with = 'item'", "0A000"),
                               ("partitioning = 'range', partitions = 3", "22023"), ("replicas = 9", "22023")):

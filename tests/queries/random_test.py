@@ -85,7 +85,7 @@ def compare_seeds(binary, seeds, nodes, options):
             wait_until(lambda: not options or partition_count(cluster) >= before + 3, "there are more partitions")
 
         differences = sum(compare_seed(seed, postgres, cairn, nodes > 1, wait_for_splits) for seed in seeds)
-        print(f"seeds {list(seeds)}: {partition_count(cluster) - before} new partitions, {differences} statements differ")
+        print(f"seeds {list(seeds)}: {partition_count(cluster) - before} new partitions, {differences} differences")
         return differences
 
 

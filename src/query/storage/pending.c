@@ -89,7 +89,9 @@ static bool check_batch(struct sql_session *session, struct pending **batch, siz
     for (size_t i = 0; i < count; i++) keys[i] = batch[i]->key;
     if (!storage_get(session, keys, count, lock ? DATA_EXCLUSIVE : DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
     for (size_t i = 0; i < count; i++) {
-        if (found[i].found) return storage_report_duplicate(session, keys[i], err);
+        if (found[i].found)
+            return session_data_ok(session, txn_recheck(session->data, &session->data_error), err) &&
+                   storage_report_duplicate(session, keys[i], err);
         batch[i]->locked = lock;
     }
     return true;

@@ -14,7 +14,8 @@ with Cluster(sys.argv[1], 3, DEFAULT_OPTIONS) as cluster:
                 "CREATE TABLE fragile (id int PRIMARY KEY) WITH (partitions = 6, replicas = 1)",
                 "INSERT INTO kept SELECT generate_series(1, 20000)"):
         assert ask(cairn, sql).sqlstate is None, sql
-    leaders = "SELECT count(DISTINCT leader) FROM cairn.placements JOIN cairn.partitions USING (table_name) GROUP BY name"
+    leaders = ("SELECT count(DISTINCT leader) FROM cairn.placements JOIN cairn.partitions USING (table_name) "
+               "GROUP BY name")
     wait_until(lambda: ask(cairn, leaders).rows == [("3",), ("3",)], "each node leads partitions of both tables")
 
     opened = ask(cairn, "BEGIN; DECLARE c CURSOR FOR SELECT repeat(id::text, 500) FROM kept WHERE id % 2 = 0; FETCH c")
