@@ -31,6 +31,31 @@ static bool finds_the_others(uint64_t seed)
     return good;
 }
 
+/* The first node has no --join, and comes back after the others have moved. */
+static bool is_found_by_the_others(uint64_t seed)
+{
+    desk_init_with(&d, seed, (struct sim_cluster_options){.partitions = 3, .shards = 1});
+    desk_expect(&d, 0, "SET a 1", "OK");
+    for (unsigned i = 0; i < NODES; i++) server_crash(server(i), SIM_KILL);
+    for (unsigned i = NODES; i-- > 0;) {
+        if (i != 0) server_move(server(i));
+        server_restart_later(server(i), i != 0 ? NS_PER_MS : 8 * NS_PER_S);
+    }
+    desk_run(&d, 40);
+    bool good = sim_cluster_ready(d.g.c);
+    if (good) desk_expect(&d, 0, "GET a", "1");
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_all_others_have_moved(void **state)
+{
+    assert_true(is_found_by_the_others(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("lost_members_not_called", is_found_by_the_others, 1));
+#endif
+}
+
 static void test_new_addresses(void **state)
 {
     for (uint64_t seed = 1; seed <= 8; seed++)
@@ -42,6 +67,7 @@ static void test_new_addresses(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_new_addresses)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_new_addresses),
+                                       cmocka_unit_test(test_all_others_have_moved)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,8 @@
 #define CALLED_MAX     24u /* in a round; two rounds at once stay below MESH_CALLS_MAX */
 #define CALL_NS        (400 * NS_PER_MS)
 #define CLOCKS_REST_NS (200 * NS_PER_MS)
+#define LOST_AFTER_NS  (20 * NS_PER_S)
+#define LOST_REST_NS   (10 * NS_PER_S)
 
 struct sighting {
     uint64_t node_id, boot;
@@ -28,7 +30,7 @@ struct peers {
     struct map moved; /* node id → struct sighting, of starts that the catalog here does not know yet */
     size_t next;      /* in a large cluster, rounds take turns among the members */
     unsigned address_calls, clock_calls;
-    uint64_t clocks_asked_ns;
+    uint64_t clocks_asked_ns, lost_called_ns;
     struct clock_sample clocks[CALLED_MAX + 1]; /* of this round, the latest time first */
     size_t clock_count, clocks_needed;
 };
@@ -155,6 +157,24 @@ void peers_exchange_addresses(struct peers *p)
         mesh_call(n->shards[0].mesh, n->join, MESH_WHERE, buf_view(&body), CALL_NS, on_addresses, p);
     }
     buf_deinit(&body);
+}
+
+void peers_call_the_lost(struct peers *p)
+{
+    struct control *control = p->node->control;
+    const struct catalog *c = control_catalog(control);
+    uint64_t now_ns = env_now_ns(p->node->env);
+    if (!control_leads(control) || now_ns < p->lost_called_ns + LOST_REST_NS || MUTATION("lost_members_not_called"))
+        return;
+    for (size_t i = 0; i < c->node_count; i++) {
+        struct swim_health health;
+        if (c->nodes[i].state == NODE_REMOVED || !control_health(control, c->nodes[i].id, &health) ||
+            health.state != SWIM_DOWN || now_ns < health.since_ns + LOST_AFTER_NS)
+            continue;
+        p->lost_called_ns = now_ns;
+        peers_exchange_addresses(p);
+        return;
+    }
 }
 
 void peers_on_where(struct peers *p, const struct mesh_frame *f)

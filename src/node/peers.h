@@ -3,7 +3,8 @@
  *
  * Addresses:  the catalog has them, but changing the catalog takes a quorum, and a quorum takes addresses. So until its
  *             start is in the catalog, a node exchanges all addresses that it knows with the node given by --join and with
- *             the other members. Of two addresses of a node, the one from its later start counts.
+ *             the other members. Of two addresses of a node, the one from its later start counts. A member that was away while all
+ *             others moved can reach nobody, so the metadata leader also starts an exchange while one has long been down.
  * Clocks:     a node whose wall clock is ahead of the time that it trusts asks for the others' clocks (env/clock_guard.h).
  * Format:     MESH_WHERE and MESH_WHERE_REPLY: for each node: id varint | boot count varint | lp address.
  *             They are sent at every cluster version: members that have lost each other could never raise it. An older
@@ -22,6 +23,7 @@ struct peers *peers_new(struct node *n); /* once the node has its control */
 void peers_free(struct peers *p);        /* after the mesh; NULL is fine */
 
 void peers_exchange_addresses(struct peers *p);                      /* one round, unless one is under way */
+void peers_call_the_lost(struct peers *p);                           /* call it every second or more often */
 void peers_on_where(struct peers *p, const struct mesh_frame *f);    /* MESH_WHERE */
 void peers_on_catalog(struct peers *p, const struct catalog *newer); /* after the shards were sent it */
 

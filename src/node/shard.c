@@ -667,6 +667,7 @@ static void on_tick(struct env_timer *timer)
         drive_salter(s);
         if (blob_service_in_use(s->blobs)) end_if_removed(s);
         if (s->index == 0) upgrade_step(&n->upgrade, s);
+        if (s->index == 0 && n->control != NULL && n->peers != NULL) peers_call_the_lost(n->peers);
     }
     /* A step's probation begins now, also on an idle shard. */
     if (clock_guard_in_doubt(&s->clock)) node_on_shard(s->node, 0, ask_clocks, NULL);
