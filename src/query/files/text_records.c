@@ -209,28 +209,6 @@ enum record_step text_records_next(struct text_records *records, struct record *
 
 /* ---- boundaries ---- */
 
-static bool is_edge(uint8_t byte, uint8_t delimiter) { return byte == delimiter || byte == '\n' || byte == '\r'; }
-
-/* A quote between a delimiter and an ordinary character opens a value, and one the other way round closes it. The first
- * such quote tells which line ends after it are outside quotes. Returns the offset behind the first of those, or 0. */
-static size_t boundary_by_quotes(struct bytes window, uint8_t delimiter)
-{
-    bool known = false, inside = false;
-    for (size_t i = 1; i + 1 < window.n; i++) {
-        if (known && !inside && window.p[i] == '\n') return i + 1;
-        if (window.p[i] != '"') continue;
-        uint8_t before = window.p[i - 1], after = window.p[i + 1];
-        if (known) {
-            inside = !inside && (is_edge(before, delimiter) || before == '"' || before == ' ');
-        } else if (before != '"' && after != '"' && is_edge(before, delimiter) != is_edge(after, delimiter) &&
-                   before != ' ') {
-            known = true;
-            inside = is_edge(before, delimiter);
-        }
-    }
-    return 0;
-}
-
 /* Moves an offset forward to where a record begins, or to the end of the file. */
 static bool find_boundary(struct text_records *records, uint64_t *offset, struct sql_error *err)
 {
@@ -242,7 +220,7 @@ static bool find_boundary(struct text_records *records, uint64_t *offset, struct
         buf_clear(window);
         if (!input_read(records->input, *offset, MIN(length, size - *offset), window, err)) return false;
         bool has_quotes = records->scan->format == FILE_CSV && records->scan->quotes && *offset == first;
-        size_t skipped = has_quotes ? boundary_by_quotes(buf_view(window), records->dialect.delimiter) : 0;
+        size_t skipped = has_quotes ? csv_boundary_find(buf_view(window), records->dialect.delimiter) : 0;
         bool is_last = has_quotes && *offset + window->n == size && memchr(window->p, '"', window->n) != NULL;
         const uint8_t *newline = memchr(window->p, '\n', window->n);
         if (skipped == 0 && newline != NULL && !is_last) skipped = (size_t)(newline - window->p) + 1;

@@ -32,6 +32,10 @@ size_t csv_row_extent(const struct csv_row *row);
 /* Digits and the punctuation of numbers, dates and times only. */
 bool csv_looks_like_number(struct bytes text);
 
+/* The offset of a row's start in a window that begins anywhere in a file; 0 if its quotes do not show one (csv_boundary.c).
+ * Odd quoting can mislead it. The text before that offset then ends in an open quote, which its reader must check. */
+size_t csv_boundary_find(struct bytes window, uint8_t delimiter);
+
 struct csv_layout {
     struct csv_dialect dialect;
     uint64_t header_line; /* lines before it are skipped; without a header, the first line of data */
