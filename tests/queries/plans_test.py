@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import difflib
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -19,6 +20,14 @@ def run_block(cairn, block):
     return "\n".join([commands, "----", *lines])
 
 
+def check_estimate_of_alternatives(cairn):
+    """The planner derives a filter for each table from this OR, and must not count what those remove twice."""
+    join = "FROM customer a, customer b WHERE (a.region = 1 AND b.region = 2) OR (a.region = 2 AND b.region = 1)"
+    estimate = int(re.search(r"rows=(\d+)", ask(cairn, f"EXPLAIN SELECT * {join}").rows[0][0])[1])
+    actual = int(ask(cairn, f"SELECT count(*) {join}").rows[0][0])
+    assert actual / 2 < estimate < actual * 2, (estimate, actual)
+
+
 def main():
     differences = []
     with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
@@ -30,6 +39,7 @@ def main():
                 path.write_text(got)
             else:
                 differences += difflib.unified_diff(expected.splitlines(), got.splitlines(), path.name, lineterm="")
+        check_estimate_of_alternatives(cairn)
     sys.exit("\n".join(differences) or 0)
 
 

@@ -52,13 +52,26 @@ static void add_implied_lists(struct builder *builder, const struct expr_list *a
     }
 }
 
+static struct expr_list *split_arms(struct builder *builder, const struct expr *either)
+{
+    struct expr_list *arms = ARENA_ARRAY(builder->arena, struct expr_list, either->arg_count);
+    for (size_t i = 0; i < either->arg_count; i++) expr_split(builder, EXPR_AND, either->args[i], &arms[i]);
+    return arms;
+}
+
+struct expr_list implied_lists(struct builder *builder, const struct expr *either)
+{
+    struct expr_list lists = {0};
+    if (either->kind == EXPR_OR && either->args[0]->kind == EXPR_AND)
+        add_implied_lists(builder, split_arms(builder, either), either->arg_count, (struct expr_list){0}, &lists);
+    return lists;
+}
+
 /* (a AND b) OR (a AND c) is a AND (b OR c). */
 static void split_alternatives(struct builder *builder, struct expr *either, struct expr_list *out)
 {
     size_t arm_count = either->arg_count;
-    struct expr_list *arms = ARENA_ARRAY(builder->arena, struct expr_list, either->arg_count), common = {0},
-                     rests = {0};
-    for (size_t i = 0; i < either->arg_count; i++) expr_split(builder, EXPR_AND, either->args[i], &arms[i]);
+    struct expr_list *arms = split_arms(builder, either), common = {0}, rests = {0};
     for (size_t c = 0; c < arms[0].count; c++) {
         size_t i = 1;
         while (i < either->arg_count && expr_list_has(builder, arms[i], arms[0].items[c])) i++;

@@ -44,8 +44,9 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
 {
     const struct column_info *column = stored_column(planner, expr);
     const struct expr *bare = expr_strip_casts(expr);
-    if (bare->kind == EXPR_COLUMN && planner->builder->columns[bare->number].source_distinct != 0)
-        return fmin(rows, planner->builder->columns[bare->number].source_distinct);
+    const struct column_info *source = bare->kind == EXPR_COLUMN ? &planner->builder->columns[bare->number] : NULL;
+    if (source != NULL && source->source_distinct != 0) return fmin(rows, source->source_distinct);
+    if (source != NULL && source->source_rows != 0) rows = fmin(rows, source->source_rows);
     if (column == NULL) return fmin(rows, expr->type == TYPE_BOOL ? 2 : DEFAULT_DISTINCT);
     const struct relation *relation = column->relation;
     struct table_statistics statistics = statistics_of(planner, relation);
@@ -91,7 +92,9 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     case EXPR_NOT: return 1 - fraction(planner, expr->args[0], own);
     case EXPR_IS_TRUE: return fraction(planner, expr->args[0], own);
     case EXPR_IS_NULL: return null_fraction(planner, expr->args[0]);
-    case EXPR_AND: return estimate_selectivity(planner, (struct expr_list){expr->args, expr->arg_count}, own);
+    case EXPR_AND:
+        for (size_t i = 0; i < expr->arg_count; i++) result *= fraction(planner, expr->args[i], own);
+        return result;
     case EXPR_OR:
         for (size_t i = 0; i < expr->arg_count; i++) result *= 1 - fraction(planner, expr->args[i], own);
         return 1 - result;
@@ -109,9 +112,18 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     }
 }
 
+/* The rows that the implied lists of an OR remove are counted where those are checked, and must not be counted again. */
+static double fraction_beyond_implied(struct planner *planner, const struct expr *condition, struct column_set own)
+{
+    double result = fraction(planner, condition, own);
+    struct expr_list lists = implied_lists(planner->builder, condition);
+    for (size_t i = 0; i < lists.count; i++) result /= fraction(planner, lists.items[i], own);
+    return fmin(result, 1);
+}
+
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own)
 {
     double result = 1;
-    for (size_t i = 0; i < conditions.count; i++) result *= fraction(planner, conditions.items[i], own);
+    for (size_t i = 0; i < conditions.count; i++) result *= fraction_beyond_implied(planner, conditions.items[i], own);
     return result;
 }

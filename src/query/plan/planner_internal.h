@@ -43,6 +43,8 @@ struct plan *apply_conditions(struct planner *planner, struct plan *physical, st
 
 /* Appends the simplified parts of an AND, which is their normal form. `condition` may be NULL. */
 void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out);
+/* The lists of values that split_condition has put beside this condition because it implies them. */
+struct expr_list implied_lists(struct builder *builder, const struct expr *either);
 struct expr *join_conditions(struct builder *builder, struct expr_list conditions); /* NULL if there is none */
 /* Whether some condition is false or NULL whenever all these columns are NULL. */
 bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns);
