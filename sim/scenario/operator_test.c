@@ -65,6 +65,52 @@ static void test_all_disks_full(void **state)
     rig_deinit(&d.g);
 }
 
+/* The reserve is used up, for instance by a new segment of the log. The catalog can still be saved, but the engine has no room
+ * for the flush that ends the drop. */
+static bool drop_waits_for_room(uint64_t seed)
+{
+    struct sim_cluster_counters counters;
+    const uint64_t room_bytes = 8 << 10;
+    char command[250] = "";
+    desk_init(&d, seed, 1);
+    desk_expect(&d, 0, "TABLE CREATE t partitions 1", "OK");
+    desk_expect(&d, 0, "SET kept yes", "OK");
+    desk_run(&d, 15);
+    size_t replicas = host_of(&d.g, 0)->replicas.count;
+    for (unsigned i = 0; engine_unflushed_bytes(host_of(&d.g, 0)->engine) < 4 * room_bytes; i++) {
+        assert_true(i < 1000);
+        snprintf(command, sizeof command, "SET k%u ", i);
+        for (size_t at = strlen(command); at < sizeof command - 1; at++)
+            command[at] = (char)('a' + rng_below(world_rng(d.g.w), 26));
+        desk_expect(&d, 1, command, "OK");
+    }
+    struct sim_disk_options *disk = sim_disk_options(server(0)->machine);
+    uint64_t capacity = disk->capacity_bytes;
+    disk->capacity_bytes = sim_disk_used(server(0)->machine) + room_bytes;
+    desk_expect(&d, 1, "TABLE DROP t", "OK");
+    desk_run(&d, 10);
+    sim_cluster_counters(d.g.c, &counters);
+    bool good = counters.node_failures == 0;
+    if (good) {
+        assert_int_equal(host_of(&d.g, 0)->dropping.count, 1);
+        desk_expect(&d, 0, "GET kept", "yes");
+        disk->capacity_bytes = capacity;
+        desk_run(&d, 10);
+        assert_int_equal(host_of(&d.g, 0)->dropping.count, 0);
+        assert_int_equal(host_of(&d.g, 0)->replicas.count, replicas - 1);
+    }
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_drop_without_room_for_a_flush(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(drop_waits_for_room(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("full_disk_fails_drop", drop_waits_for_room, 1));
+#endif
+}
+
 static void test_dead_replica_of_a_multi_table_is_decommissioned(void **state)
 {
     struct catalog_partition p;
@@ -153,7 +199,9 @@ static void test_first_watch_of_a_table_continues(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_one_full_disk), cmocka_unit_test(test_all_disks_full),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_one_full_disk),
+                                       cmocka_unit_test(test_all_disks_full),
+                                       cmocka_unit_test(test_drop_without_room_for_a_flush),
                                        cmocka_unit_test(test_dead_replica_of_a_multi_table_is_decommissioned),
                                        cmocka_unit_test(test_orderly_stop_raises_no_alarm),
                                        cmocka_unit_test(test_first_watch_of_a_table_continues)};

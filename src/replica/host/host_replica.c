@@ -110,19 +110,31 @@ static void drop_run(struct env_job *job)
     mem_free(all);
 }
 
+static void drop_finish(struct host *h, struct replica *r, bool rows_gone)
+{
+    diag(DIAG_INFO, "replica.dropped partition=%llu replica=%llu", (unsigned long long)r->partition_id,
+         (unsigned long long)r->replica_id);
+    map_remove(&h->dropping, r->partition_id);
+    if (rows_gone) host_open_again(h, r->partition_id);
+    replica_free(r);
+}
+
+/* A drop ends with a flush. If the disk has no room for that, the drop waits as any flush does, and is then repeated. */
 static void drop_done(struct env_job *job)
 {
     struct drop_job *d = CONTAINER_OF(job, struct drop_job, job);
     struct host *h = d->host;
     h->drops = false;
-    if (d->status != ST_OK) host_fail(h, d->status, d->err.text);
+    bool waits = d->status == ST_DISK_FULL && !MUTATION("full_disk_fails_drop");
+    if (waits) {
+        h->space.drop_ns = host_now(h) + NS_PER_S;
+        host_tick_soon(h);
+    } else if (d->status != ST_OK) {
+        host_fail(h, d->status, d->err.text);
+    }
     for (size_t i = 0; i < d->count; i++) {
-        struct replica *r = d->replicas[i];
-        diag(DIAG_INFO, "replica.dropped partition=%llu replica=%llu", (unsigned long long)r->partition_id,
-             (unsigned long long)r->replica_id);
-        map_remove(&h->dropping, r->partition_id);
-        if (d->status == ST_OK) host_open_again(h, r->partition_id);
-        replica_free(r);
+        if (waits) list_push_back(&h->dropped, &d->replicas[i]->busy);
+        else drop_finish(h, d->replicas[i], d->status == ST_OK);
         row_ranges_deinit(&d->rows[i]);
         buf_deinit(&d->lo[i]);
         buf_deinit(&d->hi[i]);
@@ -270,6 +282,7 @@ void host_reap_dropped(struct host *h)
 {
     struct drop_job *d = NULL;
     struct link *next;
+    bool must_wait = h->drops || host_now(h) < h->space.drop_ns;
     for (struct link *k = list_first(&h->dropped); k != NULL; k = next) {
         struct replica *r = CONTAINER_OF(k, struct replica, busy);
         next = list_next(&h->dropped, k);
@@ -278,7 +291,7 @@ void host_reap_dropped(struct host *h)
             reap_retired(r);
             continue;
         }
-        if (h->drops || (d != NULL && d->count == DROPS_MAX) || !rows_may_delete(h->rows, ROW_RANGES_MAX + 1))
+        if (must_wait || (d != NULL && d->count == DROPS_MAX) || !rows_may_delete(h->rows, ROW_RANGES_MAX + 1))
             continue; /* with the next ones */
         if (d == NULL) {
             d = mem_zalloc(sizeof *d);
@@ -352,8 +365,9 @@ bool host_drop_tables(struct host *h, bool (*known)(void *ctx, uint32_t table), 
     }
     buf_deinit(&lo);
     buf_deinit(&hi);
-    if (st != ST_OK && st != ST_BUSY) host_fail(h, st, err.text);
-    return st != ST_BUSY;
+    bool waits = st == ST_BUSY || st == ST_DISK_FULL;
+    if (st != ST_OK && !waits) host_fail(h, st, err.text);
+    return !waits;
 }
 
 enum status host_checksum(struct replica *r, bool (*skip)(void *replica, struct bytes key, struct bytes value),

@@ -18,6 +18,7 @@ struct host_space {
     struct id_queue shrunk; /* partitions that have had deletes since the disk is full */
     uint64_t compact_ns;    /* when the next of them is compacted */
     uint64_t flush_ns;      /* a flush has found no space: the next is not tried before */
+    uint64_t drop_ns;       /* likewise for dropping the rows of replicas */
     uint64_t first_delete_ns, tight_until_ns;
     bool compacting;
 };

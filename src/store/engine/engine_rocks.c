@@ -588,7 +588,7 @@ static enum status rocks_drop_ranges(struct engine *base, const struct engine_ra
 {
     struct rocks *e = (struct rocks *)base;
     char *text = NULL;
-    enum status st = ST_OK;
+    enum status st = resume(e, err);
     for (size_t i = 0; i < count && st == ST_OK; i++)
         if (!ranges[i].last) st = drop_files(e, ranges[i].lo, ranges[i].hi, err);
     if (st != ST_OK) return st;
