@@ -10,7 +10,7 @@
 #define OVERFLOW_FOR_NS (50 * NS_PER_MS)  /* after a starving consumer was served */
 #define POLL_NS         (200 * NS_PER_MS)
 
-enum { FRAMES_IN_MEMORY = 3, FRAME_BYTES_MIN = 16 << 10, FRAME_BYTES_MAX = 128 << 10 };
+enum { FRAMES_IN_MEMORY = 3, FRAME_BYTES_MIN = 16 << 10, FRAME_BYTES_MAX = 128 << 10, ENCODED_BYTES = 2 << 10 };
 
 struct queued_frame {
     struct link link;
@@ -163,6 +163,7 @@ struct producer {
     struct arena arena, scratch;
     struct sql_error error;
     uint8_t *worker_of_hash; /* of a shuffle */
+    struct buf encoded;      /* rows that go to every consumer */
 };
 
 static bool may_overflow(const struct outbox *outbox)
@@ -231,7 +232,7 @@ static bool hash_rows(struct producer *producer, const struct batch *batch, uint
     return true;
 }
 
-static bool queue_rows(struct producer *producer, const struct batch *batch)
+static bool shuffle_rows(struct producer *producer, const struct batch *batch)
 {
     struct outbox *outbox = producer->outbox;
     size_t width = outbox->plan->width;
@@ -240,17 +241,33 @@ static bool queue_rows(struct producer *producer, const struct batch *batch)
     uint64_t *hashes = ARENA_ARRAY(&producer->scratch, uint64_t, batch->count);
     if (!hash_rows(producer, batch, hashes)) return false;
     for (size_t r = 0; r < batch->count; r++) {
-        struct queue *queue = outbox->queues, *end = queue + outbox->queue_count;
-        if (producer->worker_of_hash != NULL) {
-            queue += producer->worker_of_hash[placement_hash_of(hashes[r])];
-            end = queue + 1;
-        }
+        struct queue *queue = &outbox->queues[producer->worker_of_hash[placement_hash_of(hashes[r])]];
         batch_read_row(batch->columns, width, r, row);
-        for (; queue < end; queue++) {
-            row_bytes_put(row, width, &queue->filling);
+        row_bytes_put(row, width, &queue->filling);
+        if (queue->filling.n >= outbox->frame_bytes && !pass_on(producer, queue)) return false;
+    }
+    return true;
+}
+
+/* Of a gather or a broadcast. A row is encoded once, however many consumers it has. */
+static bool send_rows_to_all(struct producer *producer, const struct batch *batch)
+{
+    struct outbox *outbox = producer->outbox;
+    for (size_t r = 0; r < batch->count;) {
+        buf_clear(&producer->encoded);
+        r = row_bytes_put_batch(batch, outbox->plan->width, r, ENCODED_BYTES, &producer->encoded);
+        for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+            buf_put_bytes(&queue->filling, buf_view(&producer->encoded));
             if (queue->filling.n >= outbox->frame_bytes && !pass_on(producer, queue)) return false;
         }
     }
+    return true;
+}
+
+static bool queue_rows(struct producer *producer, const struct batch *batch)
+{
+    struct outbox *outbox = producer->outbox;
+    if (!(producer->worker_of_hash != NULL ? shuffle_rows : send_rows_to_all)(producer, batch)) return false;
     for (size_t i = 0; i < outbox->queue_count; i++) send_if_asked(&outbox->queues[i]);
     return true;
 }
@@ -298,6 +315,7 @@ static void produce(void *context)
     if (!outbox->cancelled && run_input(&producer)) close_inputs(task, outbox->plan);
     else if (!outbox->cancelled) fail_task(task, &producer.error);
     execution_deinit(execution);
+    buf_deinit(&producer.encoded);
     arena_deinit(&producer.scratch);
     arena_deinit(&producer.arena);
     sql_worker_session_free(outbox->session);

@@ -33,7 +33,7 @@ static void set_up_collecting(struct exec_operator *op, struct running_aggregate
                                             call->distinct ? 1 + distinct_count : 0);
     struct row_order *order = ARENA_ARRAY(op->execution->arena, struct row_order, 1 + sort_count + distinct_count);
     table->memory_kind = MEMORY_SPILLABLE;
-    for (size_t k = 0; k < table->key_count; k++)
+    for (size_t k = 0; k < table->index.key_count; k++)
         row_table_set_key(table, k, k == 0 ? TYPE_INT8 : call->args.items[k - 1]->type);
     for (size_t k = 0; k < sort_count + distinct_count; k++) {
         size_t arg = k < sort_count ? call->argument_count + k : k - sort_count;
@@ -75,21 +75,24 @@ static bool set_has_key(const struct plan *plan, size_t set, size_t key)
     return plan->grouping_sets == NULL || plan->grouping_sets[set * plan->keys.count + key];
 }
 
-/* `row` has room for a whole group, and its states are zero. `in` may be NULL if the set has no keys. NO_ROW if
- * the group is new and the table is full. `hashes` are those of the batch, or NULL. */
-static uint32_t find_group(struct aggregate_state *state, size_t set, const struct batch *in, size_t at,
-                           const uint32_t *hashes, struct value *row)
+static const struct value *repeat(struct arena *arena, struct value value, size_t count)
+{
+    struct value *column = arena_alloc(arena, count * sizeof *column);
+    for (size_t r = 0; r < count; r++) column[r] = value;
+    return column;
+}
+
+/* The columns of the keys by which the rows are grouped in one set. */
+static const struct value **key_columns(struct aggregate_state *state, size_t set, const struct batch *in)
 {
     const struct plan *plan = state->base.plan;
+    struct arena *scratch = &state->base.scratch;
+    const struct value **keys = ARENA_ARRAY(scratch, const struct value *, state->groups->index.key_count);
     for (size_t k = 0; k < plan->keys.count; k++)
-        row[k] = in != NULL && set_has_key(plan, set, k) ? in->columns[plan->keys.items[k].column->slot][at]
-                                                         : value_null();
-    if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
-    uint32_t hash = hashes != NULL ? hashes[at] : row_table_hash(state->groups, row);
-    uint32_t group = row_table_find(state->groups, row, hash, NO_ROW);
-    if (group != NO_ROW || state->full) return group;
-    row_table_add(state->groups, row, hash);
-    return (uint32_t)state->groups->count - 1;
+        keys[k] = set_has_key(plan, set, k) ? in->columns[plan->keys.items[k].column->slot]
+                                            : repeat(scratch, value_null(), in->count);
+    if (plan->grouping_sets != NULL) keys[plan->keys.count] = repeat(scratch, value_int((int64_t)set + 1), in->count);
+    return keys;
 }
 
 static bool step(struct aggregate_state *state, struct running_aggregate *aggregate, uint32_t group,
@@ -100,9 +103,68 @@ static bool step(struct aggregate_state *state, struct running_aggregate *aggreg
         &aggregate->call, state->groups->rows[group] + aggregate->state_slot, arguments);
 }
 
-/* groups[set * in->count + row] is the group of a row in a set, or NO_ROW. */
+/* The group of each row of a batch in each set. */
+struct batch_groups {
+    size_t count;
+    uint32_t *numbers;         /* at set * count + row; NO_ROW if the row belongs to another pass */
+    struct value **first_rows; /* those of the first set as rows of the table, which most aggregates share */
+};
+
+/* `selected` has the rows of the batch that are wanted; NULL: the first `count`. */
+static void find_group_rows(const struct aggregate_state *state, const uint32_t *numbers, const uint32_t *selected,
+                            size_t count, struct value **out)
+{
+    struct value **rows = state->groups->rows;
+    for (size_t r = 0; r < count; r++) {
+        uint32_t group = numbers[selected != NULL ? selected[r] : r];
+        out[r] = group != NO_ROW ? rows[group] : NULL;
+    }
+}
+
+static bool step_all(struct aggregate_state *state, struct running_aggregate *aggregate,
+                     const struct batch_groups *groups, const uint32_t *selected, const struct batch *args)
+{
+    struct exec_operator *op = &state->base;
+    struct value **rows = NULL;
+    for (size_t set = 0; set < op->plan->set_count; set++) {
+        if (set != 0 || selected != NULL) {
+            if (rows == NULL) rows = arena_alloc(&op->scratch, args->count * sizeof *rows);
+            find_group_rows(state, groups->numbers + set * groups->count, selected, args->count, rows);
+        }
+        struct aggregate_batch batch = {rows != NULL ? rows : groups->first_rows, aggregate->state_slot, args->columns,
+                                        args->count};
+        if (!aggregate->call.function->aggregate->step_all(&aggregate->call, batch)) return false;
+    }
+    return true;
+}
+
+static bool step_each(struct aggregate_state *state, struct running_aggregate *aggregate,
+                      const struct batch_groups *groups, const uint32_t *selected, const struct batch *args)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan_call *call = aggregate->plan;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, 1 + call->args.count);
+    bool takes_null = (call->resolved.function->flags & FUNCTION_TAKES_NULL) != 0 || op->plan->phase == AGGREGATE_FINAL;
+    size_t skips_null = takes_null ? 0 : call->argument_count;
+    struct row_table *collected = aggregate->collected.table;
+    for (size_t r = 0; r < args->count; r++) {
+        bool skipped = false, added;
+        batch_read_row(args->columns, call->args.count, r, row + 1);
+        for (size_t a = 0; a < skips_null; a++) skipped |= row[1 + a].null;
+        for (size_t set = 0; set < op->plan->set_count && !skipped; set++) {
+            uint32_t group = groups->numbers[set * groups->count + (selected != NULL ? selected[r] : r)];
+            row[0] = value_int(group);
+            if (group == NO_ROW) continue;
+            if (call->distinct) row_table_intern(collected, row, &added);
+            else if (collected != NULL) row_table_add(collected, row, 0);
+            else if (!step(state, aggregate, group, row + 1)) return false;
+        }
+    }
+    return collected == NULL || row_sorter_make_room(&aggregate->collected);
+}
+
 static bool accumulate(struct aggregate_state *state, struct running_aggregate *aggregate, const struct batch *in,
-                       const uint32_t *groups)
+                       const struct batch_groups *groups)
 {
     struct exec_operator *op = &state->base;
     const struct plan_call *call = aggregate->plan;
@@ -115,26 +177,12 @@ static bool accumulate(struct aggregate_state *state, struct running_aggregate *
         rows.columns = ARENA_ARRAY(&op->scratch, const struct value *, width);
         batch_gather(&op->scratch, in->columns, width, selected, rows.count, rows.columns);
     }
-    const struct value **args = ARENA_ARRAY(&op->scratch, const struct value *, call->args.count);
-    struct value *row = ARENA_ARRAY(&op->scratch, struct value, 1 + call->args.count);
-    if (!expr_eval_all(exec_evaluator(op), call->args.items, call->args.count, &rows, &op->scratch, args)) return false;
-    bool takes_null = (call->resolved.function->flags & FUNCTION_TAKES_NULL) != 0 || op->plan->phase == AGGREGATE_FINAL;
-    size_t skips_null = takes_null ? 0 : call->argument_count;
-    struct row_table *collected = aggregate->collected.table;
-    for (size_t r = 0; r < rows.count; r++) {
-        bool skipped = false, added;
-        batch_read_row(args, call->args.count, r, row + 1);
-        for (size_t a = 0; a < skips_null; a++) skipped |= row[1 + a].null;
-        for (size_t set = 0; set < op->plan->set_count && !skipped; set++) {
-            uint32_t group = groups[set * in->count + (selected != NULL ? selected[r] : r)];
-            row[0] = value_int(group);
-            if (group == NO_ROW) continue;
-            if (call->distinct) row_table_intern(collected, row, &added);
-            else if (collected != NULL) row_table_add(collected, row, 0);
-            else if (!step(state, aggregate, group, row + 1)) return false;
-        }
-    }
-    return (collected == NULL || row_sorter_make_room(&aggregate->collected)) &&
+    struct batch args = {ARENA_ARRAY(&op->scratch, const struct value *, call->args.count), rows.count};
+    if (!expr_eval_all(exec_evaluator(op), call->args.items, call->args.count, &rows, &op->scratch, args.columns))
+        return false;
+    bool at_once = call->resolved.function->aggregate->step_all != NULL && op->plan->phase != AGGREGATE_FINAL &&
+                   aggregate->collected.table == NULL;
+    return (at_once ? step_all : step_each)(state, aggregate, groups, selected, &args) &&
            evaluator_work(exec_evaluator(op), rows.count * op->plan->set_count);
 }
 
@@ -172,15 +220,6 @@ static bool take_collected(struct aggregate_state *state, struct running_aggrega
     return ok;
 }
 
-static const uint32_t *hash_keys(struct aggregate_state *state, const struct batch *in)
-{
-    struct exec_operator *op = &state->base;
-    if (op->plan->grouping_sets != NULL || op->plan->keys.count == 0) return NULL;
-    const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, op->plan->keys.count);
-    for (size_t k = 0; k < op->plan->keys.count; k++) keys[k] = in->columns[op->plan->keys.items[k].column->slot];
-    return row_table_hash_all(state->groups, keys, in->count, &op->scratch);
-}
-
 /* groups[row] becomes the group of each row in this set, or NO_ROW if the row belongs to another pass. */
 static bool find_groups(struct aggregate_state *state, size_t set, const struct batch *in, uint32_t *groups)
 {
@@ -189,16 +228,28 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
     struct value *aside = ARENA_ARRAY(&op->scratch, struct value, width + 1);
     const struct value *sets = state->parts.current.depth != 0 ? in->columns[width] : NULL;
-    const uint32_t *hashes = hash_keys(state, in);
-    for (size_t r = 0; r < in->count; r++) {
-        groups[r] = NO_ROW;
-        if (sets != NULL && (size_t)sets[r].i != set) continue;
-        groups[r] = find_group(state, set, in, r, hashes, row);
+    struct arena_mark mark = arena_mark(&op->scratch); /* there may be thousands of sets */
+    const struct value **keys = key_columns(state, set, in);
+    const uint32_t *hashes = row_table_find_all(state->groups, keys, in->count, &op->scratch, groups);
+    for (size_t r = 0, count = in->count; r < count; r++) {
+        if (sets != NULL && (size_t)sets[r].i != set) {
+            groups[r] = NO_ROW;
+            continue;
+        }
         if (groups[r] != NO_ROW) continue;
-        batch_read_row(in->columns, width, r, aside);
-        aside[width] = value_int((int64_t)set);
-        if (!spill_parts_add(op, &state->parts, 0, row_table_hash(state->groups, row), aside, width + 1)) return false;
+        if (state->full) {
+            batch_read_row(in->columns, width, r, aside);
+            aside[width] = value_int((int64_t)set);
+            if (!spill_parts_add(op, &state->parts, 0, hashes[r], aside, width + 1)) return false;
+            continue;
+        }
+        batch_read_row(keys, state->groups->index.key_count, r, row);
+        groups[r] = row_table_find(state->groups, row, hashes[r]); /* an earlier row of this batch may have added it */
+        if (groups[r] != NO_ROW) continue;
+        groups[r] = (uint32_t)state->groups->count;
+        row_table_add(state->groups, row, hashes[r]);
     }
+    if (op->plan->grouping_sets != NULL) arena_release(&op->scratch, mark);
     return evaluator_work(exec_evaluator(op), in->count) && row_table_check_memory(state->groups);
 }
 
@@ -206,11 +257,13 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
-    uint32_t *groups = ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count);
-    for (size_t set = 0; set < plan->set_count && state->groups->key_count != 0; set++)
-        if (!find_groups(state, set, in, groups + set * in->count)) return false;
+    struct batch_groups groups = {in->count, ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count),
+                                  arena_alloc(&op->scratch, in->count * sizeof *groups.first_rows)};
+    for (size_t set = 0; set < plan->set_count && state->groups->index.key_count != 0; set++)
+        if (!find_groups(state, set, in, groups.numbers + set * in->count)) return false;
+    find_group_rows(state, groups.numbers, NULL, in->count, groups.first_rows);
     for (size_t i = 0; i < plan->call_count; i++)
-        if (!accumulate(state, &state->aggregates[i], in, groups)) return false;
+        if (!accumulate(state, &state->aggregates[i], in, &groups)) return false;
     if (!row_table_check_memory(state->groups)) return false;
     state->full |= row_table_is_full(state->groups);
     return true;
@@ -261,7 +314,10 @@ static bool aggregate_start(struct exec_operator *op)
     for (size_t set = 0; set < plan->set_count; set++) {
         size_t k = 0;
         while (k < plan->keys.count && !set_has_key(plan, set, k)) k++;
-        if (k == plan->keys.count) find_group(state, set, NULL, 0, NULL, row);
+        if (k != plan->keys.count) continue;
+        bool added;
+        batch_read_row(key_columns(state, set, &(struct batch){.count = 1}), state->groups->index.key_count, 0, row);
+        row_table_intern(state->groups, row, &added);
     }
     return run_pass(state);
 }

@@ -6,11 +6,11 @@
 #ifndef CAIRN_QUERY_EXEC_EXEC_INTERNAL_H
 #define CAIRN_QUERY_EXEC_EXEC_INTERNAL_H
 
+#include "query/exec/key_index.h"
 #include "query/expr/eval.h"
 #include "query/plan/explain.h"
 
 #define BATCH_ROWS 1024
-#define NO_ROW     UINT32_MAX
 
 struct exec_operator;
 struct row_table;
@@ -57,6 +57,7 @@ struct exec_operator {
     struct batch made; /* by the last `next` */
     size_t given;      /* how much of it the caller has had */
     const struct value **picked;
+    bool *is_picked;     /* by column of `made`. `next` need not fill the others */
     struct cte_run *cte; /* if it is the root of a WITH query: the rows that it has given */
 };
 
@@ -94,11 +95,19 @@ struct value *batch_allocate(struct arena *arena, const struct value **columns, 
 /* to[c] becomes the given rows of from[c]; NO_ROW gives NULL. `to` may be `from`. */
 void batch_gather(struct arena *arena, const struct value **from, size_t count, const uint32_t *rows, size_t row_count,
                   const struct value **to);
-void batch_read_row(const struct value **columns, size_t count, size_t row, struct value *out);
+/* As batch_gather, into the first columns of the operator's result. It leaves out those that nobody reads. */
+void batch_gather_picked(struct exec_operator *op, const struct value **from, size_t count, const uint32_t *rows,
+                         size_t row_count, const struct value **to);
+static inline void batch_read_row(const struct value **columns, size_t count, size_t row, struct value *out)
+{
+    for (size_t c = 0; c < count; c++) out[c] = columns[c][row];
+}
 /* Keeps the rows of a batch of `width` columns for which the condition is true. */
 bool batch_filter(struct exec_operator *op, const struct expr *condition, struct batch *batch, size_t width);
 /* How many rows to ask for after `asked` rows gave none that is wanted. */
 size_t exec_ask_more(const struct plan *plan, size_t asked);
+/* An empty index with the execution's seed. The caller fills in its representations. */
+struct key_index exec_key_index(struct execution *execution, size_t key_count);
 
 /* ---- memory.c ---- */
 
@@ -106,6 +115,9 @@ void exec_memory_init(struct execution *execution);
 /* Counts the change of one operator's memory, from *counted to `bytes`. */
 void exec_memory_set(struct exec_memory *memory, enum memory_kind kind, size_t *counted, size_t bytes);
 bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_t own_bytes); /* error 53200 */
+/* Both of these for a table of rows. It also fails if there are too many rows to number. */
+bool exec_memory_count_rows(struct execution *execution, enum memory_kind kind, size_t row_count, size_t *counted,
+                            size_t bytes);
 bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes);
 /* For an arena of values that are computed for one batch. */
 static inline size_t exec_scratch_limit(const struct execution *execution)
@@ -122,11 +134,8 @@ struct row_table {
     struct value **rows;
     struct arena arena; /* the rows; the owner may allocate here too */
 
-    /* An index on the first key_count columns, in which NULL equals NULL. */
-    size_t key_count;
-    enum representation *representations;
-    uint32_t *buckets, *chain, *hashes;
-    size_t bucket_count, capacity, counted_bytes;
+    struct key_index index; /* on the first columns, which no two rows may have in common. It may have no keys */
+    size_t capacity, counted_bytes;
     enum memory_kind memory_kind; /* an owner that spills sets it, and asks row_table_is_full */
 };
 
@@ -140,16 +149,19 @@ static inline bool row_table_is_full(const struct row_table *table)
     return table->memory_kind == MEMORY_SPILLABLE && table->count != 0 &&
            exec_memory_is_short(&table->execution->memory, table->counted_bytes);
 }
-uint32_t row_table_hash(const struct row_table *table, const struct value *keys);
+static inline uint32_t row_table_hash(const struct row_table *table, const struct value *keys)
+{
+    return key_index_hash(&table->index, keys);
+}
 /* Copies the row, with what its values point at. The hash matters only if there are keys. */
 struct value *row_table_add(struct row_table *table, const struct value *row, uint32_t hash);
 bool row_table_add_batch(struct row_table *table, const struct batch *batch,
                          const int *slots); /* no keys; NULL: in order */
-/* The next row with these keys, newest first: after `after`, or the first if that is NO_ROW. NO_ROW at the end. */
-/* The hashes of a batch of keys, by column. It also has the processor load the rows that they will probably find. */
-uint32_t *row_table_hash_all(const struct row_table *table, const struct value *const *keys, size_t count,
-                             struct arena *arena);
-uint32_t row_table_find(const struct row_table *table, const struct value *keys, uint32_t hash, uint32_t after);
+/* The row with these keys, or NO_ROW. */
+uint32_t row_table_find(const struct row_table *table, const struct value *keys, uint32_t hash);
+/* The same for each row of keys[key][row]. Returns their hashes. */
+const uint32_t *row_table_find_all(const struct row_table *table, const struct value *const *keys, size_t count,
+                                   struct arena *arena, uint32_t *out_rows);
 /* The row with the keys of `row`, which is added if there is none. */
 struct value *row_table_intern(struct row_table *table, const struct value *row, bool *out_added);
 /* Gives up to BATCH_ROWS rows from *position on, with their first `width` columns, and advances it. */

@@ -5,19 +5,21 @@
  * hash join fills it once, a lookup join for each left batch, and a lateral join for each left row.
  *
  * If a hash join's table becomes full, both inputs are divided by their keys, and the parts are joined one by one. */
+#include "query/exec/join_table.h"
 #include "query/exec/spill.h"
 
 #define DIVISIONS_MAX 5 /* a part that is still too large has too many rows of one key */
 
 struct join_state {
     struct exec_operator base;
-    size_t key_count, left_width, right_width;
-    struct row_table *right; /* the keys, the right columns, and whether the row has had a match */
+    size_t key_count, left_width;
+    struct join_table right;
+    size_t *right_slots; /* for each column of that table, its place in the right input */
     bool filled;
     struct arena left_arena; /* for the left batch */
     struct batch left;
     const struct value **left_keys;
-    const uint32_t *left_hashes; /* NULL until the batch is first searched for */
+    const uint32_t *first_matches; /* by left row; NULL until the batch is first searched for */
     size_t left_row;
     uint32_t candidate; /* the right row that left_row was last paired with; NO_ROW before the first */
     bool row_matched;   /* left_row has had a match in an earlier batch of pairs */
@@ -35,24 +37,33 @@ struct pairs {
 
 static bool keeps_right(const struct plan *plan) { return plan->join == JOIN_RIGHT || plan->join == JOIN_FULL; }
 
+static void set_up(struct join_state *state)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    struct join_table *right = &state->right;
+    state->key_count = plan->exprs.count / 2;
+    state->left_width = plan->inputs[0]->layout.count;
+    *right = (struct join_table){
+        op->execution, exec_key_index(op->execution, state->key_count), .tracks_matches = keeps_right(plan),
+        .one_row_per_key = (plan->join == JOIN_SEMI || plan->join == JOIN_ANTI) && plan->filter == NULL};
+    for (size_t k = 0; k < state->key_count; k++)
+        right->index.representations[k] = type_representation(plan->exprs.items[2 * k + 1]->type);
+    state->right_slots = ARENA_ARRAY(op->execution->arena, size_t, plan->inputs[1]->layout.count);
+    for (size_t slot = 0; slot < plan->inputs[1]->layout.count; slot++)
+        if (plan->filter != NULL || op->is_picked[state->left_width + slot]) state->right_slots[right->width++] = slot;
+    state->left_keys = ARENA_ARRAY(op->execution->arena, const struct value *, state->key_count);
+    arena_init(&state->left_arena, exec_scratch_limit(op->execution));
+    if (plan->method == JOIN_HASH && state->key_count != 0 && !plan->in_order && plan->outer.count == 0 &&
+        !plan->is_volatile)
+        right->memory_kind = MEMORY_SPILLABLE;
+}
+
 static bool join_start(struct exec_operator *op)
 {
     struct join_state *state = (struct join_state *)op;
     const struct plan *plan = op->plan;
-    if (state->right == NULL) {
-        state->key_count = plan->exprs.count / 2;
-        state->left_width = plan->inputs[0]->layout.count;
-        state->right_width = plan->inputs[1]->layout.count;
-        state->right = row_table_new(op->execution, state->key_count + state->right_width + keeps_right(plan),
-                                     state->key_count);
-        for (size_t k = 0; k < state->key_count; k++)
-            row_table_set_key(state->right, k, plan->exprs.items[2 * k + 1]->type);
-        state->left_keys = ARENA_ARRAY(op->execution->arena, const struct value *, state->key_count);
-        arena_init(&state->left_arena, exec_scratch_limit(op->execution));
-        if (plan->method == JOIN_HASH && state->key_count != 0 && !plan->in_order && plan->outer.count == 0 &&
-            !plan->is_volatile)
-            state->right->memory_kind = MEMORY_SPILLABLE;
-    }
+    if (state->right.execution == NULL) set_up(state);
     state->filled &= state->parts.current.depth == 0;
     spill_parts_clear(op, &state->parts);
     /* Right rows that depend on no outer column are the same in each run. */
@@ -63,106 +74,96 @@ static bool join_start(struct exec_operator *op)
     return true;
 }
 
-static bool has_null(const struct value *keys, size_t count)
-{
-    for (size_t k = 0; k < count; k++)
-        if (keys[k].null) return true;
-    return false;
-}
-
-static bool add_right_rows(struct join_state *state, const struct batch *in)
+static bool eval_keys(struct join_state *state, size_t side, const struct batch *in, struct arena *arena,
+                      const struct value **out)
 {
     struct exec_operator *op = &state->base;
-    const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, state->key_count);
-    struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->right->width);
-    bool only_existence = (op->plan->join == JOIN_SEMI || op->plan->join == JOIN_ANTI) && op->plan->filter == NULL;
     for (size_t k = 0; k < state->key_count; k++)
-        if (!expr_eval(exec_evaluator(op), op->plan->exprs.items[2 * k + 1], in, &op->scratch, &keys[k])) return false;
-    for (size_t r = 0; r < in->count; r++) {
-        batch_read_row(keys, state->key_count, r, row);
-        if (has_null(row, state->key_count) && !keeps_right(op->plan)) continue;
-        batch_read_row(in->columns, state->right_width, r, row + state->key_count);
-        uint32_t hash = row_table_hash(state->right, row);
-        if (!only_existence || row_table_find(state->right, row, hash, NO_ROW) == NO_ROW)
-            row_table_add(state->right, row, hash);
-    }
-    return row_table_check_memory(state->right);
+        if (!expr_eval(exec_evaluator(op), op->plan->exprs.items[2 * k + side], in, arena, &out[k])) return false;
+    return true;
 }
 
-/* Chains are newest first. Turned round, they give a left row's matches in the order of the right input. */
-static void reverse_chains(struct row_table *table)
+static bool pull_left(struct join_state *state, size_t wanted, struct batch *out)
 {
-    for (size_t b = 0; b < table->bucket_count; b++) {
-        uint32_t reversed = NO_ROW;
-        for (uint32_t row = table->buckets[b], next; row != NO_ROW; row = next) {
-            next = table->chain[row];
-            table->chain[row] = reversed;
-            reversed = row;
-        }
-        table->buckets[b] = reversed;
-    }
+    return spill_parts_input(&state->base, &state->parts, 0, state->left_width, wanted, out);
 }
 
-static bool pull(struct join_state *state, size_t side, size_t wanted, struct batch *out)
-{
-    return spill_parts_input(&state->base, &state->parts, side, side == 0 ? state->left_width : state->right_width,
-                             wanted, out);
-}
-
-/* Divides a batch of one side, and all later ones. */
-static bool divide_side(struct join_state *state, size_t side, struct batch in)
+/* Right rows as the table and the parts on disk have them: their keys, and then the columns that are kept. */
+static bool pull_right(struct join_state *state, struct batch *out)
 {
     struct exec_operator *op = &state->base;
-    size_t width = side == 0 ? state->left_width : state->right_width;
-    while (in.count != 0) {
-        arena_reset(&op->scratch);
-        const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, state->key_count);
-        struct value *row = ARENA_ARRAY(&op->scratch, struct value, MAX(width, state->key_count));
-        for (size_t k = 0; k < state->key_count; k++)
-            if (!expr_eval(exec_evaluator(op), op->plan->exprs.items[2 * k + side], &in, &op->scratch, &keys[k]))
-                return false;
-        for (size_t r = 0; r < in.count; r++) {
-            batch_read_row(keys, state->key_count, r, row);
-            uint32_t hash = row_table_hash(state->right, row);
-            batch_read_row(in.columns, width, r, row);
-            if (!spill_parts_add(op, &state->parts, side, hash, row, width)) return false;
-        }
-        if (!pull(state, side, BATCH_ROWS, &in)) return false;
+    size_t width = state->key_count + state->right.width;
+    arena_reset(&op->scratch);
+    if (state->parts.current.depth != 0) return spill_parts_input(op, &state->parts, 1, width, BATCH_ROWS, out);
+    struct batch in;
+    if (!exec_input(op, 1, BATCH_ROWS, &in)) return false;
+    *out = (struct batch){ARENA_ARRAY(&op->scratch, const struct value *, width), in.count};
+    if (in.count == 0) return true;
+    for (size_t c = 0; c < state->right.width; c++)
+        out->columns[state->key_count + c] = in.columns[state->right_slots[c]];
+    return eval_keys(state, 1, &in, &op->scratch, out->columns);
+}
+
+static bool divide_batch(struct join_state *state, size_t side, const struct batch *in, const struct value **keys)
+{
+    struct exec_operator *op = &state->base;
+    size_t width = side == 0 ? state->left_width : state->key_count + state->right.width;
+    const uint32_t *hashes = key_index_hash_all(&state->right.index, keys, in->count, &op->scratch);
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+    for (size_t r = 0; r < in->count; r++) {
+        batch_read_row(in->columns, width, r, row);
+        if (!spill_parts_add(op, &state->parts, side, hashes[r], row, width)) return false;
     }
+    return true;
+}
+
+static bool divide_table(struct join_state *state)
+{
+    struct exec_operator *op = &state->base;
+    struct join_table *right = &state->right;
+    size_t key_count = state->key_count;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, key_count + right->width);
+    for (size_t r = 0; r < right->count; r++) {
+        memcpy(row, right->keys + r * key_count, key_count * sizeof *row);
+        memcpy(row + key_count, right->values + r * right->width, right->width * sizeof *row);
+        if (!spill_parts_add(op, &state->parts, 1, key_index_hash(&right->index, row), row, key_count + right->width))
+            return false;
+    }
+    join_table_clear(right);
     return true;
 }
 
 /* Nothing of the current part has been joined yet. Afterwards it looks as if it had no rows. */
 static bool divide(struct join_state *state)
 {
-    struct row_table *right = state->right;
-    struct batch in;
-    for (size_t r = 0; r < right->count; r++)
-        if (!spill_parts_add(&state->base, &state->parts, 1, right->hashes[r], right->rows[r] + state->key_count,
-                             state->right_width))
-            return false;
-    row_table_clear(right);
+    struct arena *scratch = &state->base.scratch;
+    if (!divide_table(state)) return false;
     state->left_ended = true;
-    return pull(state, 1, BATCH_ROWS, &in) && divide_side(state, 1, in) && divide_side(state, 0, state->left);
+    for (struct batch in = {.count = 1}; in.count != 0;)
+        if (!pull_right(state, &in) || !divide_batch(state, 1, &in, in.columns)) return false;
+    for (struct batch in = state->left; in.count != 0;) {
+        arena_reset(scratch);
+        if (!eval_keys(state, 0, &in, scratch, state->left_keys) || !divide_batch(state, 0, &in, state->left_keys) ||
+            !pull_left(state, BATCH_ROWS, &in))
+            return false;
+    }
+    return true;
 }
 
 static bool fill_right(struct join_state *state)
 {
-    struct exec_operator *op = &state->base;
-    row_table_clear(state->right);
+    join_table_clear(&state->right);
     for (;;) {
         struct batch in;
-        if (!pull(state, 1, BATCH_ROWS, &in)) return false;
+        if (!pull_right(state, &in)) return false;
         if (in.count == 0) break;
-        if (!add_right_rows(state, &in)) return false;
-        arena_reset(&op->scratch);
+        if (!join_table_add(&state->right, &in, &state->base.scratch)) return false;
         const struct spill_part *part = &state->parts.current;
         bool divisible = part->depth == 0 || (part->depth < DIVISIONS_MAX && part->inputs[1].row_count > BATCH_ROWS);
-        if (divisible && row_table_is_full(state->right)) return divide(state);
+        if (divisible && join_table_is_full(&state->right)) return divide(state);
     }
-    reverse_chains(state->right);
-    state->filled = true;
-    return true;
+    state->filled = join_table_index(&state->right);
+    return state->filled;
 }
 
 static bool next_part(struct join_state *state, bool *out_found)
@@ -170,7 +171,7 @@ static bool next_part(struct join_state *state, bool *out_found)
     bool divided = state->parts.current.depth != 0 || state->parts.filling != NULL;
     if (!spill_parts_next(&state->base, &state->parts, out_found)) return false;
     if (!divided) return true;
-    row_table_clear(state->right);
+    join_table_clear(&state->right);
     state->left.count = state->left_row = state->unmatched_position = 0;
     state->filled = state->left_ended = false;
     return true;
@@ -191,18 +192,15 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     state->ask = state->ask == 0 ? wanted : MAX(wanted, exec_ask_more(plan, state->ask));
-    if (!pull(state, 0, plan->method == JOIN_LATERAL ? 1 : state->ask, &state->left)) return false;
+    if (!pull_left(state, plan->method == JOIN_LATERAL ? 1 : state->ask, &state->left)) return false;
     state->left_row = 0;
     state->candidate = NO_ROW;
     state->row_matched = false;
     state->left_ended = state->left.count == 0;
     if (state->left_ended) return state->filled || !keeps_right(plan) || fill_right(state);
     arena_reset(&state->left_arena);
-    state->left_hashes = NULL;
-    for (size_t k = 0; k < state->key_count; k++)
-        if (!expr_eval(exec_evaluator(op), plan->exprs.items[2 * k], &state->left, &state->left_arena,
-                       &state->left_keys[k]))
-            return false;
+    state->first_matches = NULL;
+    if (!eval_keys(state, 0, &state->left, &state->left_arena, state->left_keys)) return false;
     if (plan->method == JOIN_LOOKUP)
         scan_set_join_keys(op->execution, plan->inputs[1], state->left_keys, state->left.count);
     if (plan->method == JOIN_LATERAL) pass_left_row(state);
@@ -213,18 +211,15 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
 static void find_candidates(struct join_state *state, size_t limit, struct pairs *pairs)
 {
     const struct plan *plan = state->base.plan;
-    struct value *keys = ARENA_ARRAY(&state->base.scratch, struct value, state->key_count);
     bool one_is_enough = plan->join == JOIN_SEMI || plan->join == JOIN_ANTI;
     bool marks_ends = plan->join != JOIN_INNER && plan->join != JOIN_RIGHT;
-    if (state->left_hashes == NULL)
-        state->left_hashes = row_table_hash_all(state->right, state->left_keys, state->left.count, &state->left_arena);
     for (bool resumed = true; state->left_row < state->left.count; state->left_row++, resumed = false) {
-        batch_read_row(state->left_keys, state->key_count, state->left_row, keys);
-        bool searches = !has_null(keys, state->key_count) && !(one_is_enough && resumed && state->row_matched);
-        uint32_t hash = state->left_hashes[state->left_row];
+        bool searches = !(one_is_enough && resumed && state->row_matched);
         do {
             if (pairs->count == limit) return;
-            state->candidate = searches ? row_table_find(state->right, keys, hash, state->candidate) : NO_ROW;
+            if (!searches) state->candidate = NO_ROW;
+            else if (state->candidate == NO_ROW) state->candidate = state->first_matches[state->left_row];
+            else state->candidate = join_table_next(&state->right, state->candidate);
             if (state->candidate == NO_ROW && !marks_ends) break;
             pairs->left[pairs->count] = (uint32_t)state->left_row;
             pairs->right[pairs->count++] = state->candidate;
@@ -232,18 +227,22 @@ static void find_candidates(struct join_state *state, size_t limit, struct pairs
     }
 }
 
-static void gather_pairs(struct join_state *state, const struct pairs *pairs, struct batch *out)
+/* `for_filter` asks for all columns, and otherwise only those of the result are filled. */
+static void gather_right(struct join_state *state, const struct pairs *pairs, bool for_filter, struct batch *out)
 {
-    struct arena *scratch = &state->base.scratch;
-    batch_gather(scratch, state->left.columns, state->left_width, pairs->left, pairs->count, out->columns);
-    struct value *values = batch_allocate(scratch, out->columns + state->left_width, state->right_width, pairs->count);
-    for (size_t i = 0; i < pairs->count; i++) {
-        const struct value *row = pairs->right[i] != NO_ROW ? state->right->rows[pairs->right[i]] + state->key_count
-                                                            : NULL;
-        for (size_t c = 0; c < state->right_width; c++)
-            values[c * pairs->count + i] = row != NULL ? row[c] : value_null();
+    struct exec_operator *op = &state->base;
+    for (size_t c = 0; c < state->right.width; c++) {
+        size_t slot = state->left_width + state->right_slots[c];
+        if (for_filter || op->is_picked[slot])
+            out->columns[slot] = join_table_gather(&state->right, c, pairs->right, pairs->count, &op->scratch);
     }
     out->count = pairs->count;
+}
+
+static void gather_pairs(struct join_state *state, const struct pairs *pairs, struct batch *out)
+{
+    batch_gather_picked(&state->base, state->left.columns, state->left_width, pairs->left, pairs->count, out->columns);
+    gather_right(state, pairs, false, out);
 }
 
 static struct pairs new_pairs(struct arena *arena, size_t capacity)
@@ -268,7 +267,8 @@ static bool test_candidates(struct join_state *state, const struct pairs *candid
     if (real.count == 0) return true;
     uint32_t *passing;
     size_t passing_count;
-    gather_pairs(state, &real, work);
+    batch_gather(&op->scratch, state->left.columns, state->left_width, real.left, real.count, work->columns);
+    gather_right(state, &real, true, work);
     if (!expr_select(exec_evaluator(op), op->plan->filter, work, &op->scratch, &passing, &passing_count)) return false;
     struct value *passes = ARENA_ARRAY(&op->scratch, struct value, real.count);
     for (size_t i = 0; i < passing_count; i++) passes[passing[i]].i = 1;
@@ -291,7 +291,7 @@ static void decide(struct join_state *state, struct pairs *pairs, const struct v
             bool matches = passes == NULL || passes[tested++].i != 0;
             gives = matches && kind != JOIN_SEMI && kind != JOIN_ANTI;
             state->row_matched |= matches;
-            if (matches && keeps_right(state->base.plan)) state->right->rows[right][state->right->width - 1].i = 1;
+            if (matches && state->right.tracks_matches) state->right.matched[right] = true;
         }
         pairs->left[kept] = pairs->left[i];
         pairs->right[kept] = right;
@@ -300,14 +300,56 @@ static void decide(struct join_state *state, struct pairs *pairs, const struct v
     pairs->count = kept;
 }
 
+/* Joins left rows until it has looked at `limit` pairs. The result may be empty. */
+static bool join_pairs(struct join_state *state, size_t limit, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    struct pairs pairs = new_pairs(&op->scratch, limit);
+    const struct value *passes;
+    find_candidates(state, limit, &pairs);
+    if (!evaluator_work(exec_evaluator(op), pairs.count) || !test_candidates(state, &pairs, out, &passes)) return false;
+    decide(state, &pairs, passes);
+    gather_pairs(state, &pairs, out);
+    return true;
+}
+
+/* The same without a filter and without repeated right keys, as along a foreign key. Then its first match alone decides
+ * on a left row. If no left row is dropped, their columns need not be copied. */
+static bool join_single_matches(struct join_state *state, size_t limit, struct batch *out)
+{
+    struct exec_operator *op = &state->base;
+    enum join_kind kind = op->plan->join;
+    bool gives_matched = kind != JOIN_ANTI;
+    bool gives_unmatched = kind == JOIN_LEFT || kind == JOIN_FULL || kind == JOIN_ANTI;
+    size_t first = state->left_row, row = first, end = state->left.count;
+    const uint32_t *matches = state->first_matches;
+    struct pairs pairs = new_pairs(&op->scratch, limit);
+    for (; row < end && pairs.count < limit; row++) {
+        pairs.left[pairs.count] = (uint32_t)row;
+        pairs.right[pairs.count] = matches[row];
+        pairs.count += matches[row] != NO_ROW ? gives_matched : gives_unmatched;
+    }
+    state->left_row = row;
+    for (size_t i = 0; state->right.tracks_matches && i < pairs.count; i++)
+        if (pairs.right[i] != NO_ROW) state->right.matched[pairs.right[i]] = true;
+    if (pairs.count == row - first) {
+        for (size_t c = 0; c < state->left_width; c++)
+            out->columns[c] = op->is_picked[c] ? state->left.columns[c] + first : NULL;
+        gather_right(state, &pairs, false, out);
+    } else {
+        gather_pairs(state, &pairs, out);
+    }
+    return evaluator_work(exec_evaluator(op), row - first);
+}
+
 static void give_unmatched_right(struct join_state *state, size_t wanted, struct batch *out)
 {
     struct arena *scratch = &state->base.scratch;
     struct pairs pairs = new_pairs(scratch, wanted);
-    for (size_t *at = &state->unmatched_position; *at < state->right->count && pairs.count < wanted; (*at)++) {
+    for (size_t *at = &state->unmatched_position; *at < state->right.count && pairs.count < wanted; (*at)++) {
         pairs.left[pairs.count] = NO_ROW;
         pairs.right[pairs.count] = (uint32_t)*at;
-        pairs.count += state->right->rows[*at][state->right->width - 1].i == 0;
+        pairs.count += !state->right.matched[*at];
     }
     static const struct value unread = {.null = true};
     state->left.columns = ARENA_ARRAY(scratch, const struct value *, state->left_width);
@@ -328,16 +370,12 @@ static bool join_next(struct exec_operator *op, size_t wanted, struct batch *out
             if (more) continue;
             return true;
         }
-        struct pairs pairs = new_pairs(&op->scratch, limit);
-        const struct value *passes;
-        find_candidates(state, limit, &pairs);
-        if (!evaluator_work(exec_evaluator(op), pairs.count) || !test_candidates(state, &pairs, out, &passes))
-            return false;
-        decide(state, &pairs, passes);
-        if (pairs.count != 0) {
-            gather_pairs(state, &pairs, out);
-            return true;
-        }
+        if (state->first_matches == NULL)
+            state->first_matches = join_table_find_all(&state->right, state->left_keys, state->left.count,
+                                                       &state->left_arena);
+        bool single = op->plan->filter == NULL && !join_table_keys_repeat(&state->right);
+        if (!(single ? join_single_matches : join_pairs)(state, limit, out)) return false;
+        if (out->count != 0) return true;
         arena_reset(&op->scratch);
     }
 }
@@ -345,6 +383,7 @@ static bool join_next(struct exec_operator *op, size_t wanted, struct batch *out
 static void join_close(struct exec_operator *op)
 {
     struct join_state *state = (struct join_state *)op;
+    if (state->right.execution != NULL) join_table_clear(&state->right);
     arena_deinit(&state->left_arena);
     spill_parts_clear(op, &state->parts);
 }

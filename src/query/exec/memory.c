@@ -48,6 +48,15 @@ bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_
     return sql_hint(error, "The limits are cairn.statement_memory, and --query-memory for all statements of a node.");
 }
 
+bool exec_memory_count_rows(struct execution *execution, enum memory_kind kind, size_t row_count, size_t *counted,
+                            size_t bytes)
+{
+    if (row_count > NO_ROW / 2)
+        return sql_fail(execution->evaluator.context.error, "54000", "too many rows in one sort, join or group");
+    exec_memory_set(&execution->memory, kind, counted, bytes);
+    return exec_memory_check(execution, kind, bytes);
+}
+
 bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes)
 {
     if (own_bytes > memory->bytes_max / 32 &&

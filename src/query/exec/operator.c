@@ -68,6 +68,8 @@ struct exec_operator *exec_operator_of(struct execution *execution, const struct
     op->plan = plan;
     op->made.columns = ARENA_ARRAY(execution->arena, const struct value *, plan->width + plan->layout.count);
     op->picked = op->made.columns + plan->width;
+    op->is_picked = ARENA_ARRAY(execution->arena, bool, plan->width);
+    for (size_t i = 0; i < plan->layout.count; i++) op->is_picked[plan->picks[i]] = true;
     arena_init(&op->scratch, exec_scratch_limit(execution));
     return op;
 }
@@ -126,6 +128,18 @@ size_t exec_ask_more(const struct plan *plan, size_t asked)
     return plan->is_volatile ? asked : MIN(2 * asked, BATCH_ROWS);
 }
 
+struct key_index exec_key_index(struct execution *execution, size_t key_count)
+{
+    struct sql_context *context = &execution->evaluator.context;
+    /* With a secret seed, no data can be made to collide. No result depends on it. */
+    if (key_count != 0 && execution->hash_seed == 0 && context->hooks != NULL && context->hooks->random != NULL) {
+        context->hooks->random(context, &execution->hash_seed, sizeof execution->hash_seed);
+        execution->hash_seed |= 1;
+    }
+    return (struct key_index){key_count, ARENA_ARRAY(execution->arena, enum representation, key_count),
+                              execution->hash_seed};
+}
+
 struct value *batch_allocate(struct arena *arena, const struct value **columns, size_t count, size_t rows)
 {
     struct value *values = arena_alloc(arena, count * rows * sizeof *values);
@@ -145,9 +159,11 @@ void batch_gather(struct arena *arena, const struct value **from, size_t count, 
     }
 }
 
-void batch_read_row(const struct value **columns, size_t count, size_t row, struct value *out)
+void batch_gather_picked(struct exec_operator *op, const struct value **from, size_t count, const uint32_t *rows,
+                         size_t row_count, const struct value **to)
 {
-    for (size_t c = 0; c < count; c++) out[c] = columns[c][row];
+    for (size_t c = 0; c < count; c++) to[c] = op->is_picked[c] ? from[c] : NULL;
+    batch_gather(&op->scratch, to, count, rows, row_count, to);
 }
 
 bool batch_filter(struct exec_operator *op, const struct expr *condition, struct batch *batch, size_t width)

@@ -36,10 +36,15 @@ static bool keep_new_rows(struct unique_state *state, const struct batch *in, st
     struct sort_keys keys = op->plan->keys;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, MAX(keys.count, op->plan->width));
     uint32_t *kept = arena_alloc(&op->scratch, in->count * sizeof *kept);
+    uint32_t *found = arena_alloc(&op->scratch, in->count * sizeof *found);
+    const struct value **columns = ARENA_ARRAY(&op->scratch, const struct value *, keys.count);
+    for (size_t k = 0; k < keys.count; k++) columns[k] = in->columns[keys.items[k].column->slot];
+    const uint32_t *hashes = row_table_find_all(state->seen, columns, in->count, &op->scratch, found);
     for (uint32_t r = 0; r < in->count; r++) {
-        for (size_t k = 0; k < keys.count; k++) row[k] = in->columns[keys.items[k].column->slot][r];
-        uint32_t hash = row_table_hash(state->seen, row);
-        if (row_table_find(state->seen, row, hash, NO_ROW) != NO_ROW) continue;
+        if (found[r] != NO_ROW) continue;
+        batch_read_row(columns, keys.count, r, row);
+        uint32_t hash = hashes[r];
+        if (row_table_find(state->seen, row, hash) != NO_ROW) continue; /* an earlier row of this batch */
         if (state->full) {
             batch_read_row(in->columns, op->plan->width, r, row);
             if (!spill_parts_add(op, &state->parts, 0, hash, row, op->plan->width)) return false;
@@ -48,7 +53,7 @@ static bool keep_new_rows(struct unique_state *state, const struct batch *in, st
         row_table_add(state->seen, row, hash);
         kept[out->count++] = r;
     }
-    batch_gather(&op->scratch, in->columns, op->plan->width, kept, out->count, out->columns);
+    batch_gather_picked(op, in->columns, op->plan->width, kept, out->count, out->columns);
     if (!row_table_check_memory(state->seen)) return false;
     state->full |= row_table_is_full(state->seen);
     return true;
@@ -114,7 +119,7 @@ static bool passes(struct set_operator *state, const struct value *row)
         row_table_intern(state->seen, row, &added);
         return added;
     }
-    uint32_t found = row_table_find(state->seen, row, row_table_hash(state->seen, row), NO_ROW);
+    uint32_t found = row_table_find(state->seen, row, row_table_hash(state->seen, row));
     struct value *count = found != NO_ROW ? &state->seen->rows[found][plan->width] : NULL;
     bool matched = count != NULL && count->i > 0;
     if (matched) count->i = plan->all ? count->i - 1 : 0;

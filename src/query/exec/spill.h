@@ -12,6 +12,8 @@
 /* ---- row_bytes.c: rows of any types as bytes, for temporary files and for exchanges ---- */
 
 void row_bytes_put(const struct value *row, size_t width, struct buf *out);
+/* Rows of a batch from `first` on, until `out` has `bytes_wanted` bytes or the batch ends. Returns the next row. */
+size_t row_bytes_put_batch(const struct batch *batch, size_t width, size_t first, size_t bytes_wanted, struct buf *out);
 /* The values point into the input. False if it is cut short or malformed. */
 bool row_bytes_get(struct reader *in, struct value *row, size_t width);
 /* Up to `wanted` rows, into new columns of the arena. */

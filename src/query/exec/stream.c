@@ -51,8 +51,12 @@ static bool filter_next(struct exec_operator *op, size_t wanted, struct batch *o
     for (;; wanted = exec_ask_more(op->plan, wanted)) {
         if (!pass_input(op, wanted, out)) return false;
         if (out->count == 0 || op->plan->once) return true;
-        if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
-        if (out->count != 0) return true;
+        uint32_t *rows;
+        size_t count;
+        if (!expr_select(exec_evaluator(op), op->plan->filter, out, &op->scratch, &rows, &count)) return false;
+        if (count != out->count) batch_gather_picked(op, out->columns, op->plan->width, rows, count, out->columns);
+        out->count = count;
+        if (count != 0) return true;
         arena_reset(&op->scratch);
     }
 }
@@ -160,6 +164,7 @@ struct running_set {
     struct call call;
     struct value *arguments;
     struct set_state state;
+    struct bytes lasting; /* the bytes of an argument that is a column of the input, and so outlasts the results */
 };
 
 struct expand_state {
@@ -168,6 +173,7 @@ struct expand_state {
     size_t row;      /* of the input */
     int64_t ordinal; /* rows given for it so far; -1 before its sets have begun */
     struct running_set *sets;
+    struct sql_context context;
     struct arena row_arena; /* what the sets of one input row keep */
 };
 
@@ -193,14 +199,15 @@ static bool begin_sets(struct expand_state *state)
     for (size_t i = 0; i < op->plan->call_count; i++) {
         const struct plan_call *call = &op->plan->calls[i];
         struct running_set *set = &state->sets[i];
-        *set = (struct running_set){{NULL, call->resolved.function, call->resolved.argument_types, call->args.count,
-                                     call->resolved.result_type, op->execution->arena, &state->row_arena,
-                                     set->call.cache},
+        *set = (struct running_set){{&state->context, call->resolved.function, call->resolved.argument_types,
+                                     call->args.count, call->resolved.result_type, op->execution->arena,
+                                     &state->row_arena, set->call.cache},
                                     ARENA_ARRAY(&state->row_arena, struct value, call->args.count)};
         for (size_t a = 0; a < call->args.count; a++) {
             const struct value *value;
             if (!expr_eval(exec_evaluator(op), call->args.items[a], &row, &state->row_arena, &value)) return false;
             set->arguments[a] = *value;
+            if (a == 0 && call->args.items[a]->kind == EXPR_INPUT) set->lasting = value_view(*value);
             set->state.done |= value->null && (call->resolved.function->flags & FUNCTION_TAKES_NULL) == 0;
         }
     }
@@ -208,26 +215,33 @@ static bool begin_sets(struct expand_state *state)
     return true;
 }
 
-/* The next row of all sets together; those that have ended give NULL. Results are copied, since they may point into
- * what the sets keep for this input row alone. */
-static bool step_sets(struct expand_state *state, struct value *row, bool *out_has_row)
+/* A result is copied if it may point into what the set keeps for this input row alone. */
+static struct value keep_result(struct exec_operator *op, const struct running_set *set, struct value value)
+{
+    bool lasts = (uintptr_t)value.p - (uintptr_t)set->lasting.p < set->lasting.n;
+    return lasts ? value : value_copy(&op->scratch, value);
+}
+
+/* The next row of all sets together; those that have ended give NULL. Its column c goes to out[c * stride]. `row` has
+ * room for the results of any one set. */
+static bool step_sets(struct expand_state *state, struct value *row, struct value *out, size_t stride,
+                      bool *out_has_row)
 {
     struct exec_operator *op = &state->base;
-    struct sql_context context = exec_context(op, &op->scratch);
-    *out_has_row = op->plan->call_count == 0 && state->ordinal == 0;
-    for (size_t i = 0; i < op->plan->call_count; i++) {
+    const struct plan *plan = op->plan;
+    size_t scratch_bytes = op->scratch.bytes;
+    bool has_row = plan->call_count == 0 && state->ordinal == 0;
+    for (size_t i = 0; i < plan->call_count; i++) {
         struct running_set *set = &state->sets[i];
-        set->call.context = &context;
-        bool ok = set->state.done || set->call.function->next(&set->call, set->arguments, &set->state, row);
-        set->call.context = NULL;
-        if (!ok) return false;
-        *out_has_row |= !set->state.done;
-        for (size_t c = 0; c < op->plan->calls[i].result_count; c++, row++)
-            *row = set->state.done ? value_null() : value_copy(&op->scratch, *row);
+        if (!set->state.done && !set->call.function->next(&set->call, set->arguments, &set->state, row)) return false;
+        has_row |= !set->state.done;
+        for (size_t c = 0; c < plan->calls[i].result_count; c++, out += stride)
+            *out = set->state.done ? value_null() : keep_result(op, set, row[c]);
     }
     state->ordinal++;
-    if (op->plan->ordinality) *row = value_int(state->ordinal);
-    return arena_check(&op->scratch, 0, context.error);
+    if (plan->ordinality) *out = value_int(state->ordinal);
+    *out_has_row = has_row;
+    return op->scratch.bytes == scratch_bytes || arena_check(&op->scratch, 0, exec_error(op));
 }
 
 static bool expand_next(struct exec_operator *op, size_t wanted, struct batch *out)
@@ -237,6 +251,7 @@ static bool expand_next(struct exec_operator *op, size_t wanted, struct batch *o
     struct value *values = batch_allocate(&op->scratch, out->columns + input_width, width, wanted);
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
     uint32_t *sources = arena_alloc(&op->scratch, wanted * sizeof *sources);
+    state->context = exec_context(op, &op->scratch);
     while (out->count < wanted) {
         if (state->row == state->input.count) {
             if (out->count != 0) break;
@@ -245,16 +260,16 @@ static bool expand_next(struct exec_operator *op, size_t wanted, struct batch *o
             if (state->input.count == 0) return true;
         }
         bool has_row;
-        if ((state->ordinal < 0 && !begin_sets(state)) || !step_sets(state, row, &has_row)) return false;
-        if (!has_row) {
+        if (state->ordinal < 0 && !begin_sets(state)) return false;
+        if (!step_sets(state, row, values + out->count, wanted, &has_row)) return false;
+        if (has_row) {
+            sources[out->count++] = (uint32_t)state->row;
+        } else {
             state->row++;
             state->ordinal = -1;
-            continue;
         }
-        for (size_t c = 0; c < width; c++) values[c * wanted + out->count] = row[c];
-        sources[out->count++] = (uint32_t)state->row;
     }
-    batch_gather(&op->scratch, state->input.columns, input_width, sources, out->count, out->columns);
+    batch_gather_picked(op, state->input.columns, input_width, sources, out->count, out->columns);
     return true;
 }
 

@@ -148,7 +148,7 @@ static bool quantify(struct evaluator *evaluator, const struct subquery *subquer
     *out = value_bool(!any);
     if (!run->hashed || has_null(operands, subquery->operand_count)) {
         if (!compare_rows(evaluator, subquery, operands, run->rows, run->hashed, out)) return false;
-    } else if (row_table_find(run->rows, operands, row_table_hash(run->rows, operands), NO_ROW) != NO_ROW) {
+    } else if (row_table_find(run->rows, operands, row_table_hash(run->rows, operands)) != NO_ROW) {
         *out = value_bool(any);
         return true;
     }

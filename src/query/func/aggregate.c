@@ -22,6 +22,17 @@ static bool count_step(struct call *call, struct value *state, const struct valu
     return true;
 }
 
+static bool count_step_all(struct call *call, struct aggregate_batch batch)
+{
+    size_t argument_count = call->argument_count;
+    for (size_t r = 0; r < batch.count; r++) {
+        bool counts = true;
+        for (size_t a = 0; a < argument_count; a++) counts &= !batch.arguments[a][r].null;
+        if (batch.groups[r] != NULL) batch.groups[r][batch.state_slot + ROWS].i += counts;
+    }
+    return true;
+}
+
 static bool count_combine(struct call *call, struct value *state, const struct value *other)
 {
     state[ROWS].i += other[ROWS].i;
@@ -33,7 +44,7 @@ static bool count_finish(struct call *call, const struct value *state, struct va
     return give(out, state[ROWS]);
 }
 
-static const struct aggregate counter = {1, count_step, count_combine, count_finish};
+static const struct aggregate counter = {1, count_step, count_combine, count_finish, count_step_all};
 
 /* ---- aggregates that fold values with an operation, which the variant names ---- */
 
@@ -80,7 +91,7 @@ static bool fold_step(struct call *call, struct value *state, const struct value
 }
 
 /* The sum of integers and numerics, without a call while the scale stays the same and 64 bits are enough. */
-static bool exact_sum_step(struct call *call, struct value *state, const struct value *args)
+static inline bool exact_sum_step(struct call *call, struct value *state, const struct value *args)
 {
     struct value *sum = &state[RESULT];
     int64_t result;
@@ -89,6 +100,40 @@ static bool exact_sum_step(struct call *call, struct value *state, const struct 
     sum->i = result;
     state[ROWS].i++;
     return true;
+}
+
+/* The sum in double precision, without a call while it stays finite. The first value is kept as it is: it may be -0. */
+static inline bool double_sum_step(struct call *call, struct value *state, const struct value *args)
+{
+    double sum = state[RESULT].f + args[0].f;
+    if (state[ROWS].i == 0 || !isfinite(sum)) return fold_in(call, state, 1, args[0]);
+    state[RESULT].f = sum;
+    state[ROWS].i++;
+    return true;
+}
+
+/* It is always inlined, so that each caller gets a loop with its own step inside. */
+__attribute__((always_inline)) static inline bool step_rows(struct call *call, struct aggregate_batch batch,
+                                                            bool (*step)(struct call *call, struct value *state,
+                                                                         const struct value *args))
+{
+    const struct value *column = batch.arguments[0];
+    for (size_t r = 0; r < batch.count; r++)
+        if (batch.groups[r] != NULL && !column[r].null && !step(call, batch.groups[r] + batch.state_slot, &column[r]))
+            return false;
+    return true;
+}
+
+static bool fold_step_all(struct call *call, struct aggregate_batch batch)
+{
+    if (call->function->variant == FOLD_SUM && call->result_type == TYPE_FLOAT8)
+        return step_rows(call, batch, double_sum_step);
+    return step_rows(call, batch, fold_step);
+}
+
+static bool exact_sum_step_all(struct call *call, struct aggregate_batch batch)
+{
+    return step_rows(call, batch, exact_sum_step);
 }
 
 static bool fold_combine(struct call *call, struct value *state, const struct value *other)
@@ -110,10 +155,10 @@ static bool average_finish(struct call *call, const struct value *state, struct 
     return interval_scale(call->context, interval_of(state[RESULT]), (double)state[ROWS].i, true, out);
 }
 
-static const struct aggregate fold = {2, fold_step, fold_combine, fold_finish};
-static const struct aggregate exact_sum = {2, exact_sum_step, fold_combine, fold_finish};
-static const struct aggregate average = {2, fold_step, fold_combine, average_finish};
-static const struct aggregate exact_average = {2, exact_sum_step, fold_combine, average_finish};
+static const struct aggregate fold = {2, fold_step, fold_combine, fold_finish, fold_step_all};
+static const struct aggregate exact_sum = {2, exact_sum_step, fold_combine, fold_finish, exact_sum_step_all};
+static const struct aggregate average = {2, fold_step, fold_combine, average_finish, fold_step_all};
+static const struct aggregate exact_average = {2, exact_sum_step, fold_combine, average_finish, exact_sum_step_all};
 
 /* ---- aggregates that gather bytes ---- */
 

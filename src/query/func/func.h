@@ -62,6 +62,14 @@ struct call {
     void *cache;               /* the function's own: a compiled pattern */
 };
 
+/* Rows for an aggregate, each with its own state. */
+struct aggregate_batch {
+    struct value *const *groups; /* the state of row r is at groups[r] + state_slot. NULL: the row is skipped */
+    size_t state_slot;
+    const struct value *const *arguments; /* arguments[argument][row] */
+    size_t count;
+};
+
 /* An aggregate's state is `state_count` values, zeroed at first. Like all values they can be copied or sent to
  * another node, to be given to `combine` there as `other`. */
 struct aggregate {
@@ -70,6 +78,8 @@ struct aggregate {
     bool (*combine)(struct call *call, struct value *state, const struct value *other);  /* NULL if it has none */
     /* Leaves the state usable, as a window needs. The result may point into the state until the next step. */
     bool (*finish)(struct call *call, const struct value *state, struct value *out);
+    /* Optional: does what `step` would do for each row in order. It skips rows with a NULL argument itself. */
+    bool (*step_all)(struct call *call, struct aggregate_batch batch);
 };
 
 /* Zeroed before the first row of each set. */

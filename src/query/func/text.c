@@ -26,7 +26,10 @@ static struct bytes character_at(const struct call *call, struct bytes text, siz
 {
     return bytes_of(text.p + at, is_binary(call) ? 1 : utf8_width(text.p[at]));
 }
-static const uint8_t *find(struct bytes text, struct bytes part) { return memmem(text.p, text.n, part.p, part.n); }
+static const uint8_t *find(struct bytes text, struct bytes part)
+{
+    return part.n == 1 ? memchr(text.p, part.p[0], text.n) : memmem(text.p, text.n, part.p, part.n);
+}
 
 static bool join(struct call *call, const struct bytes *parts, size_t count, struct value *out)
 {
