@@ -208,6 +208,17 @@ def cached_tables_are_never_stale(sql: Sql, other: Sql) -> None:
     assert sql.one("TABLE kept") == 1
 
 
+def parquet_splits_have_row_groups(sessions: list[Sql]) -> None:
+    """Splits without rows would take turns on the nodes too, and could leave all the work to one of them."""
+    sessions[0].rows("COPY (SELECT i, repeat('x', 100000) AS pad FROM generate_series(1, 700) t (i)) "
+                     "TO '/data/groups.parquet'")
+    query = "SELECT sum(i) FROM read_parquet('/data/groups.parquet', cache => true, split_size => '64KiB')"
+    assert sessions[0].one(query) == 700 * 701 // 2
+    cached = [count for sql in sessions
+              for count, in sql.rows("SELECT rows FROM cairn.column_cache WHERE source LIKE '%groups.parquet'")]
+    assert len(cached) > 1 and min(cached) > 0, cached
+
+
 def sql_jobs(sql: Sql) -> None:
     client = Client(sql.node)
     job = json.loads(client.ok("job", "sql", "--json", "--output", "/data/report.csv", """
@@ -241,6 +252,7 @@ def main() -> None:
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
         cached_tables_are_never_stale(*sessions[:2])
+        parquet_splits_have_row_groups(sessions)
 
 
 main()

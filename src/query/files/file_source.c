@@ -2,9 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/files/column_cache.h"
 #include "query/files/split_reader.h"
+#include "query/format/parquet/parquet.h"
 #include "query/session/session_internal.h"
 
-enum { SPLITS_MAX = 1000000, LOCATED_BYTES_MIN = 1 << 20 };
+enum {
+    SPLITS_MAX = 1000000,
+    LOCATED_BYTES_MIN = 1 << 20,
+    FOOTERS_READ_MAX = 32, /* they are read one after another, and more files than this spread well enough by chance */
+};
 
 struct splitter {
     struct sql_context context;
@@ -12,19 +17,20 @@ struct splitter {
     struct blob_client client;
     struct value *path_values;
     struct split *splits;
+    uint64_t *starts; /* of each split in its file */
     size_t count;
-    size_t first; /* the first split of the current file */
+    size_t placed_count;
+    bool reads_footers;
 };
 
 /* A split goes to one of the nodes that store its first byte. The choice is the same each time, which the cache needs. */
 static void place_splits(void *ctx, const struct content_block *block)
 {
     struct splitter *splitter = ctx;
-    uint64_t size = splitter->scan.split_bytes;
-    size_t i = splitter->first + (block->offset + size - 1) / size;
-    for (;
-         block->node_count != 0 && i < splitter->count && (i - splitter->first) * size < block->offset + block->length;
-         i++) {
+    while (splitter->placed_count < splitter->count &&
+           splitter->starts[splitter->placed_count] < block->offset + block->length) {
+        size_t i = splitter->placed_count++;
+        if (block->node_count == 0) continue;
         uint64_t nodes[LAYOUT_SLOTS_MAX];
         for (size_t k = 0; k < block->node_count; k++) { /* by id, so that the splits take turns on any set of nodes */
             size_t rank = 0;
@@ -49,23 +55,58 @@ static bool may_have_rows(const struct splitter *splitter)
     return true;
 }
 
+/* A Parquet row group belongs to the split in which it begins. Splits without one must not take their turn on the nodes:
+ * if groups are three splits long, one of three nodes would get them all. */
+static bool find_splits_with_rows(struct splitter *splitter, struct input_reader *reader, bool *has_rows)
+{
+    struct arena arena = {0};
+    struct sql_context context = splitter->context;
+    struct parquet_file file;
+    uint64_t size = reader->input->size;
+    context.arena = &arena;
+    bool ok = parquet_open(&context, (struct parquet_source){input_read, reader, size}, &file) ||
+              input_blame(reader->input, 0, context.error);
+    for (size_t i = 0; ok && i < file.group_count; i++)
+        if (file.groups[i].offset < size) has_rows[file.groups[i].offset / splitter->scan.split_bytes] = true;
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* `reader` is NULL for a small file, which is not worth opening here. */
+static bool add_splits(struct splitter *splitter, const struct input *input, struct input_reader *reader)
+{
+    struct sql_context *context = &splitter->context;
+    uint64_t split_bytes = splitter->scan.split_bytes;
+    uint64_t count = input->size / split_bytes + (input->size % split_bytes != 0);
+    if (count > SPLITS_MAX - splitter->count)
+        return sql_fail(context->error, "54000", "the files make more than %d splits: give a larger split_size",
+                        SPLITS_MAX);
+    bool *has_rows = NULL;
+    if (reader != NULL && splitter->reads_footers && count > 1) {
+        has_rows = ARENA_ARRAY(context->arena, bool, count);
+        if (!find_splits_with_rows(splitter, reader, has_rows)) return false;
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        if (has_rows != NULL && !has_rows[i]) continue;
+        struct file_split split = {*input, i * split_bytes};
+        split.end = split.start + MIN(split_bytes, input->size - split.start);
+        splitter->splits = arena_grow(context->arena, splitter->splits, splitter->count, sizeof *splitter->splits);
+        splitter->starts = arena_grow(context->arena, splitter->starts, splitter->count, sizeof *splitter->starts);
+        splitter->starts[splitter->count] = split.start;
+        splitter->splits[splitter->count++].bytes = file_split_encode(&split, context->arena);
+    }
+    return true;
+}
+
 static bool split_file(struct splitter *splitter, const struct input *input)
 {
     struct sql_context *context = &splitter->context;
     if (!file_path_values(context, &splitter->scan, input, splitter->path_values)) return false;
     if (!may_have_rows(splitter)) return true;
-    splitter->first = splitter->count;
-    for (struct file_split split = {*input}; split.start < input->size; split.start = split.end) {
-        if (splitter->count == SPLITS_MAX)
-            return sql_fail(context->error, "54000", "the files make more than %d splits: give a larger split_size",
-                            SPLITS_MAX);
-        split.end = split.start + MIN(splitter->scan.split_bytes, input->size - split.start);
-        splitter->splits = arena_grow(context->arena, splitter->splits, splitter->count, sizeof *splitter->splits);
-        splitter->splits[splitter->count++].bytes = file_split_encode(&split, context->arena);
-    }
-    if (input->size < LOCATED_BYTES_MIN) return true;
+    if (input->size < LOCATED_BYTES_MIN) return add_splits(splitter, input, NULL);
     struct input_reader reader;
-    bool ok = input_open(&reader, &splitter->client, input, context->error) &&
+    splitter->placed_count = splitter->count;
+    bool ok = input_open(&reader, &splitter->client, input, context->error) && add_splits(splitter, input, &reader) &&
               files_ok(&splitter->client,
                        content_blocks(&splitter->client, reader.file.extents, 0, input->size, place_splits, splitter),
                        context->error);
@@ -84,6 +125,7 @@ static bool list_splits(struct sql_session *session, struct bytes description, s
               files_resolve(session, arena, splitter.scan.path, MAY_READ, &pattern, err) &&
               inputs_find(&splitter.client, arena, pattern, &inputs, err);
     splitter.path_values = ARENA_ARRAY(arena, struct value, splitter.scan.column_count);
+    splitter.reads_footers = ok && splitter.scan.format == FILE_PARQUET && inputs.count <= FOOTERS_READ_MAX;
     for (size_t i = 0; ok && i < inputs.count; i++)
         ok = split_file(&splitter, &inputs.items[i]) && sql_session_poll(session, err);
     blob_client_close(&splitter.client);
