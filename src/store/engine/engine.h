@@ -3,8 +3,8 @@
  *
  * Purpose:    keeps the applied state of a store's replicas. It has no log of its own: after a crash it is as of its
  * last flush, all rows of one moment together, and the store's log replays the rest. Which one:  env->simulated picks
- * the twin. Both pass engine_test.c. Blocking:   ENGINE_MEMORY reads answer ST_NOT_READY instead of reading the disk,
- * so a loop may call them. Other reads and all of "whole-range work" block: workers only. engine_write never
+ * the twin. Both pass engine_test.c. Blocking:   ENGINE_MEMORY and ENGINE_PAGE_CACHE reads answer ST_NOT_READY instead
+ * of waiting for the disk, so a loop may call them. Other reads and all of "whole-range work" block: workers only. engine_write never
  * stalls: ST_BUSY instead. Threading:  every function may be called from any thread, but one writer at a time (the
  * store's shard). The twin is simulated, where there is one thread. Errors:     ST_CORRUPT, ST_IO and ST_DISK_FULL
  * carry the engine's text. After one of them from a write the store must stop; a flush that found no space may be repeated. */
@@ -49,6 +49,9 @@ enum engine_read {
     ENGINE_MEMORY,
     ENGINE_DISK,
     ENGINE_SCAN, /* an iterator's: as ENGINE_DISK, for many rows, one after another: the disk is read ahead */
+    /* engine_get's: as ENGINE_MEMORY, but small blocks are also read from the kernel's page cache, at some microseconds each.
+     * Every failure is ST_NOT_READY, so that a worker's read reports it. */
+    ENGINE_PAGE_CACHE,
 };
 
 /* A value that the engine lends; release it soon, and before the engine is closed. */

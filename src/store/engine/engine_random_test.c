@@ -175,7 +175,7 @@ static void assert_row(struct engine *e, const struct model *m, unsigned i, enum
     struct error err = {0};
     char key[8];
     enum status st = engine_get(e, key_of(i, key), mode, &v, &err);
-    if (st == ST_NOT_READY && mode == ENGINE_MEMORY) return;
+    if (st == ST_NOT_READY && mode != ENGINE_DISK) return;
     assert_int_equal(st, m->rows[i] != 0 ? ST_OK : ST_NOT_FOUND);
     if (st == ST_OK) assert_value(v.bytes, m->rows[i]);
     engine_value_release(&v);
@@ -286,6 +286,7 @@ static void three_agree(void **state)
                 enum engine_read mode = rng_chance(&r, 2) ? ENGINE_MEMORY : ENGINE_DISK;
                 for (int i = 0; i < 2; i++) {
                     assert_row(sides[i].e, &m, s.lo, mode);
+                    assert_row(sides[i].e, &m, (s.lo + s.hi) / 2, ENGINE_PAGE_CACHE);
                     assert_scan(sides[i].e, NULL, &m, s.lo, s.hi, s.reverse, mode);
                 }
             } else if (s.kind == STEP_SNAPSHOT) {

@@ -280,10 +280,23 @@ static enum status get(struct rocks *e, rocksdb_readoptions_t *read, struct byte
     return ST_OK;
 }
 
+static enum status get_without_waiting(struct rocks *e, struct bytes key, struct engine_value *out, struct error *err)
+{
+    struct engine_value value = {0};
+    rocks_no_wait_begin();
+    enum status st = get(e, e->read_disk, key, &value, err);
+    bool complete = rocks_no_wait_end();
+    if (complete && st == ST_OK) *out = value;
+    if (complete && (st == ST_OK || st == ST_NOT_FOUND)) return st;
+    if (st == ST_OK) rocksdb_pinnableslice_destroy(value.impl);
+    return error_set(err, ST_NOT_READY, "engine read");
+}
+
 static enum status rocks_get(struct engine *base, struct bytes key, enum engine_read mode, struct engine_value *out,
                              struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
+    if (mode == ENGINE_PAGE_CACHE) return get_without_waiting(e, key, out, err);
     return get(e, mode == ENGINE_MEMORY ? e->read_memory : e->read_disk, key, out, err);
 }
 
@@ -847,6 +860,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         /* RocksDB starts them all, however few files there are. */
         rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
         rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
+        rocks_use_block_files(e->options);
         rocks_check_blocks(e->options);
         rocks_on_no_space(e->options, on_no_space, e);
         e->db = rocksdb_open(e->options, dir, &text);

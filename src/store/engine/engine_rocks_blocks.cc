@@ -78,7 +78,7 @@ class CheckedFile : public rocksdb::FSRandomAccessFileOwnerWrapper
 class CheckedFileSystem : public rocksdb::FileSystemWrapper
 {
   public:
-    CheckedFileSystem() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+    using FileSystemWrapper::FileSystemWrapper;
     const char *Name() const override { return "CairnCheckedFileSystem"; }
 
     rocksdb::IOStatus NewRandomAccessFile(const std::string &path, const rocksdb::FileOptions &options,
@@ -98,8 +98,10 @@ extern "C" bool rocks_checks_blocks(void) { return ITERATORS_LOSE_ERRORS; }
 extern "C" void rocks_check_blocks(rocksdb_options_t *options)
 {
     if (!ITERATORS_LOSE_ERRORS) return;
-    static rocksdb::Env *const env = rocksdb::NewCompositeEnv(std::make_shared<CheckedFileSystem>()).release();
-    reinterpret_cast<rocksdb::Options *>(options)->env = env; /* its only member (db/c.cc) */
+    auto *o = reinterpret_cast<rocksdb::Options *>(options); /* its only member (db/c.cc) */
+    static rocksdb::Env *const env =
+        rocksdb::NewCompositeEnv(std::make_shared<CheckedFileSystem>(o->env->GetFileSystem())).release();
+    o->env = env;
 }
 
 extern "C" void rocks_watch_blocks(void) { watching = true; }

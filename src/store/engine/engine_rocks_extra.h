@@ -23,6 +23,13 @@ uint64_t rocks_misses(void); /* while counting was on; rises only */
 void rocks_between_pieces(rocksdb_options_t *options, size_t piece_bytes, void (*between)(void *ctx, bool flush),
                           void *ctx);
 
+/* engine_rocks_files.cc. Call this before rocks_check_blocks, which wraps these files. */
+void rocks_use_block_files(rocksdb_options_t *options);
+/* Between the two calls this thread reads only small blocks, and only from the kernel's page cache. The second returns false if a
+ * read was refused; then what RocksDB answered must be discarded. */
+void rocks_no_wait_begin(void);
+bool rocks_no_wait_end(void);
+
 /* engine_rocks_blocks.cc. Does this version of RocksDB need the check? Then iterators must not set readahead_size. */
 bool rocks_checks_blocks(void);
 void rocks_check_blocks(rocksdb_options_t *options); /* before the database is opened */

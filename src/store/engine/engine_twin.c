@@ -484,7 +484,7 @@ static enum status twin_get(struct engine *base, struct bytes key, enum engine_r
                             struct error *err)
 {
     struct twin *t = (struct twin *)base;
-    if (mode == ENGINE_MEMORY)
+    if (mode == ENGINE_MEMORY || mode == ENGINE_PAGE_CACHE)
         return cold(t, key) ? error_set(err, ST_NOT_READY, "engine read") : get(t, key, UINT64_MAX, out);
     if (in_bad_block(t, key)) return error_set(err, ST_CORRUPT, "engine read: a bad block");
     enum status st = get(t, key, UINT64_MAX, out); /* before time passes: what it returns may be old by then */

@@ -152,6 +152,7 @@ struct rows {
     size_t dirty_n, dirty_cap, dirty_sorted;
     struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
+    unsigned page_reads;         /* since `task` last ran */
     unsigned fetches, waiters;   /* under way */
     struct fetch_batch *filling; /* not yet submitted, or NULL */
     uint64_t fetch_ns;           /* what a fetch has taken lately */
@@ -501,6 +502,20 @@ static const struct range *deleted(const struct rows *r, struct bytes key)
     return NULL;
 }
 
+static void queue_task(struct rows *r)
+{
+    if (!r->task_queued) env_defer(r->loop, &r->task);
+    r->task_queued = true;
+}
+
+static enum engine_read next_read_mode(struct rows *r)
+{
+    if (r->page_reads == ROWS_PAGE_READS_MAX) return ENGINE_MEMORY;
+    r->page_reads++;
+    queue_task(r);
+    return ENGINE_PAGE_CACHE;
+}
+
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
 {
     uint32_t hash = hash_of(r, key);
@@ -520,7 +535,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     r->stats.misses++;
     if (deleted(r, key) != NULL) return ST_NOT_FOUND;
     struct engine_value v = {0};
-    enum status st = engine_get(r->e, key, ENGINE_MEMORY, &v, NULL);
+    enum status st = engine_get(r->e, key, next_read_mode(r), &v, NULL);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     bool was_cut = w != NULL;
     if (was_cut) drop(r, w);
@@ -608,12 +623,6 @@ static void sweep_segment(struct rows *r)
         if (slots[i].row != NULL) slots[i].row->era = r->era;
     }
     if (r->hand == 0) end_pass(r);
-}
-
-static void queue_task(struct rows *r)
-{
-    if (!r->task_queued) env_defer(r->loop, &r->task);
-    r->task_queued = true;
 }
 
 static void sweep_soon(struct rows *r)
@@ -884,6 +893,7 @@ static void submit_fetches(struct rows *r)
 static void on_task(struct env_task *task)
 {
     struct rows *r = CONTAINER_OF(task, struct rows, task);
+    r->page_reads = 0;
     submit_fetches(r);
     struct list now; /* those that come meanwhile wait for the next turn */
     list_init(&now);

@@ -24,12 +24,14 @@ static bool all_cold;           /* reads from memory are refused */
 static bool all_busy;           /* writes are refused */
 static enum status disk_status; /* what reads from disk fail with */
 static unsigned memory_gets;
+static unsigned page_cache_gets; /* of those */
 
 static enum status wrapped_get(struct engine *e, struct bytes key, enum engine_read mode, struct engine_value *out,
                                struct error *err)
 {
-    memory_gets += mode == ENGINE_MEMORY;
-    if (mode == ENGINE_MEMORY && all_cold) return ST_NOT_READY;
+    memory_gets += mode != ENGINE_DISK;
+    page_cache_gets += mode == ENGINE_PAGE_CACHE;
+    if (mode != ENGINE_DISK && all_cold) return ST_NOT_READY;
     if (mode == ENGINE_DISK && disk_status != ST_OK) return disk_status;
     return inner->get(e, key, mode, out, err);
 }
@@ -76,7 +78,7 @@ static int set_up(void **state)
     struct fixture *f = mem_zalloc(sizeof *f);
     all_cold = all_busy = false;
     disk_status = ST_OK;
-    memory_gets = 0;
+    memory_gets = page_cache_gets = 0;
     f->t = test_env_new(11);
     open_rows(f, 1 << 20, 1 << 18);
     *state = f;
@@ -1026,6 +1028,13 @@ static void real_round(struct env_task *task)
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) { return remove(path); }
 
+/* As on a file system without RWF_NOWAIT. Otherwise no read of these small files would need a worker. */
+static enum status get_without_page_cache(struct engine *e, struct bytes key, enum engine_read mode,
+                                          struct engine_value *out, struct error *err)
+{
+    return inner->get(e, key, mode == ENGINE_PAGE_CACHE ? ENGINE_MEMORY : mode, out, err);
+}
+
 static void fetches_race_with_writes_on_real_threads(void **state)
 {
     char dir[64] = "/tmp/rows_test_XXXXXX", path[80];
@@ -1040,6 +1049,10 @@ static void fetches_race_with_writes_on_real_threads(void **state)
     rng_init(&run->rng, 1);
     for (int pass = 0; pass < 3; pass++) { /* each begins with nothing of the engine in memory */
         assert_int_equal(engine_open(run->env, path, &o, &e, NULL), ST_OK);
+        inner = e->ops;
+        wrapped = *inner;
+        wrapped.get = get_without_page_cache;
+        e->ops = &wrapped;
         run->r = rows_new(run->loop, e, 10000, 10000);
         run->rounds = 300;
         env_post(run->loop, &run->task);
@@ -1074,6 +1087,20 @@ static void a_range_without_rows_is_found_absent_at_once(void **state)
     assert_row(f, "d", "stored");
 }
 
+static void page_cache_reads_are_bounded_in_each_loop_iteration(void **state)
+{
+    struct fixture *f = *state;
+    char key[16];
+    for (unsigned i = 0; i < 2 * ROWS_PAGE_READS_MAX; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        assert_row(f, key, NULL);
+    }
+    assert_int_equal(page_cache_gets, ROWS_PAGE_READS_MAX);
+    test_run_all(f->t);
+    assert_row(f, "later", NULL);
+    assert_int_equal(page_cache_gets, ROWS_PAGE_READS_MAX + 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -1103,6 +1130,7 @@ int main(void)
         TEST(brief_rows_leave_once_they_are_written),
         TEST(random_operations_agree_with_a_model),
         TEST(entries_are_whole_after_a_crash),
+        TEST(page_cache_reads_are_bounded_in_each_loop_iteration),
         cmocka_unit_test(fetches_race_with_writes_on_real_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
