@@ -3,11 +3,13 @@
 #include "base/mem.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/mem_reuse.h"
 #include "base/status.h"
 
 /* ---- large blocks, on huge pages ----
@@ -17,29 +19,70 @@
  * the kernel leaves that to the program ("madvise"); small blocks stay as they are, as theirs would be half empty.
  *
  * The pages of a large block go back to the system when it is freed. The allocator would keep them for seconds, for the thread that
- * allocated it alone: every loop and worker would hold its own peak, which no quota counts. */
+ * allocated it alone: every loop and worker would hold its own peak, which no quota counts. mem_reuse.h has the exception. */
 #define HUGE_PAGE   ((size_t)2 << 20)
 #define LARGE_BLOCK (2 * HUGE_PAGE) /* so at most a third of a block is unused */
 
+static _Atomic(void *) kept_blocks[MEM_REUSE_BLOCKS];
+static atomic_uint reuse_ticks_left;
+
+/* A hint: where it fails, the allocator returns the pages later. */
+static void return_pages(void *p, size_t size) { madvise(p, size, MADV_DONTNEED); }
+
+static void large_release(void *p)
+{
+    size_t size = malloc_usable_size(p);
+    return_pages(p, size - size % HUGE_PAGE);
+    free(p);
+}
+
+/* Blocks that are too small are released on the way, so that the size which is in use now takes their places. */
+static void *take_kept_block(size_t size)
+{
+    for (size_t i = 0; i < MEM_REUSE_BLOCKS; i++) {
+        void *p = atomic_exchange(&kept_blocks[i], NULL);
+        if (p == NULL) continue;
+        if (malloc_usable_size(p) >= size) return p;
+        large_release(p);
+    }
+    return NULL;
+}
+
+static bool keep_block(void *p, size_t size)
+{
+    if (size > MEM_REUSE_BLOCK_BYTES || atomic_load(&reuse_ticks_left) == 0) return false;
+    for (size_t i = 0; i < MEM_REUSE_BLOCKS; i++) {
+        void *empty = NULL;
+        if (atomic_compare_exchange_strong(&kept_blocks[i], &empty, p)) return true;
+    }
+    return false;
+}
+
+void mem_reuse_request(void) { atomic_store(&reuse_ticks_left, 2); }
+
+void mem_reuse_tick(void)
+{
+    if (atomic_load(&reuse_ticks_left) != 0 && atomic_fetch_sub(&reuse_ticks_left, 1) > 1) return;
+    take_kept_block(SIZE_MAX); /* none is so large, so all are released */
+}
+
 static void *large_alloc(size_t size)
 {
-    void *p;
     size = (size + HUGE_PAGE - 1) & ~(HUGE_PAGE - 1);
+    void *p = size <= MEM_REUSE_BLOCK_BYTES ? take_kept_block(size) : NULL;
+    if (p != NULL) return p;
     if (posix_memalign(&p, HUGE_PAGE, size) != 0) return NULL;
-    madvise(p, size, MADV_HUGEPAGE); /* a hint: no error matters */
+    madvise(p, size, MADV_HUGEPAGE); /* a hint, too: no error matters */
     return p;
 }
 
 static void *plain_alloc(size_t size) { return size >= LARGE_BLOCK ? large_alloc(size) : malloc(size); }
 
-/* A hint, too: where it fails, the allocator returns the pages later. */
-static void return_pages(void *p, size_t size) { madvise(p, size, MADV_DONTNEED); }
-
 static void plain_free(void *p)
 {
     size_t size = (uintptr_t)p % HUGE_PAGE == 0 ? malloc_usable_size(p) : 0; /* small blocks pay for this test only */
-    if (size >= LARGE_BLOCK) return_pages(p, size - size % HUGE_PAGE);
-    free(p);
+    if (size < LARGE_BLOCK) free(p);
+    else if (!keep_block(p, size)) large_release(p);
 }
 
 void mem_move(void *to, void *from, size_t size)

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "base/mem_reuse.h"
 
 #define MIB ((size_t)1 << 20)
 
@@ -88,10 +89,34 @@ static void test_a_freed_block_is_not_resident(void **state)
     }
 }
 
+static size_t resident_blocks(const uintptr_t *blocks, size_t count)
+{
+    size_t resident = 0;
+    for (size_t i = 0; i < count; i++) resident += resident_bytes(blocks[i], 6 * MIB) >= 3 * MIB;
+    return resident;
+}
+
+static void test_a_few_blocks_are_reused_for_a_while(void **state)
+{
+    enum { COUNT = MEM_REUSE_BLOCKS + 2 };
+    uintptr_t blocks[COUNT];
+    mem_reuse_request();
+    for (size_t i = 0; i < COUNT; i++) blocks[i] = (uintptr_t)memset(mem_alloc(6 * MIB), 1, 6 * MIB);
+    for (size_t i = 0; i < COUNT; i++) mem_free((void *)blocks[i]);
+    mem_reuse_tick();
+    assert_int_equal(resident_blocks(blocks, COUNT), MEM_REUSE_BLOCKS);
+    void *again = mem_alloc(5 * MIB);
+    assert_int_equal((uintptr_t)again, blocks[0]);
+    mem_free(again);
+    mem_reuse_tick();
+    assert_int_equal(resident_blocks(blocks, COUNT), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_move_touches_nothing_around_its_source),
                                        cmocka_unit_test(test_growing_and_shrinking_keep_the_bytes),
-                                       cmocka_unit_test(test_a_freed_block_is_not_resident)};
+                                       cmocka_unit_test(test_a_freed_block_is_not_resident),
+                                       cmocka_unit_test(test_a_few_blocks_are_reused_for_a_while)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "backup/server.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mem_reuse.h"
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "data/data_node.h"
@@ -674,6 +675,7 @@ static void on_tick(struct env_timer *timer)
     if (s->resp != NULL) resp_door_tick(s->resp);
     if (now >= s->stats_ns) {
         s->stats_ns = now + NS_PER_S;
+        if (s->index == 0) mem_reuse_tick();
         shard_tell_stats(s);
         if (s->opened && !s->node->stopping) ask_leaders(s, now);
     }
