@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "env/real_internal.h"
+#include "env/uncached.h"
 
 struct real_file {
     struct env_file base;
@@ -311,4 +312,68 @@ enum status real_disk_free(struct env *env, const char *path, uint64_t *out_byte
     if (statvfs(path, &s) != 0) return fail(err, errno, "statvfs", path);
     *out_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     return ST_OK;
+}
+
+/* ---- direct I/O ----
+ *
+ * It needs aligned offsets, sizes and memory, so the bytes pass through a buffer. Whatever it leaves undone, for whatever reason,
+ * goes through the page cache, and errors are reported from there. */
+
+enum { DIRECT_ALIGNMENT = 4096, DIRECT_PIECE_BYTES = 2 << 20 };
+
+struct direct_io {
+    int fd, flags;
+    uint8_t *memory, *aligned;
+};
+
+static size_t align_down(size_t n) { return n - n % DIRECT_ALIGNMENT; }
+static size_t align_up(size_t n) { return align_down(n + DIRECT_ALIGNMENT - 1); }
+
+/* Returns false if these `n` bytes have to use the cache. */
+static bool direct_begin(struct env_file *f, size_t n, struct direct_io *out)
+{
+    if (n < UNCACHED_BYTES_MIN || f->env->ops->file_write != real_file_write) return false;
+    int fd = file_of(f)->fd, flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return false;
+    uint8_t *memory = mem_alloc(DIRECT_PIECE_BYTES + DIRECT_ALIGNMENT);
+    *out = (struct direct_io){fd, flags, memory, memory + (align_up((uintptr_t)memory) - (uintptr_t)memory)};
+    return true;
+}
+
+static void direct_end(struct direct_io *io)
+{
+    int rc = fcntl(io->fd, F_SETFL, io->flags);
+    ASSERT(rc == 0);
+    mem_free(io->memory);
+}
+
+enum status env_file_read_uncached(struct env_file *f, uint64_t offset, void *out, size_t n, struct error *err)
+{
+    struct direct_io io;
+    size_t at = 0;
+    if (!direct_begin(f, n, &io)) return env_file_read(f, offset, out, n, err);
+    while (at < n) {
+        size_t skipped = (offset + at) % DIRECT_ALIGNMENT, size = MIN(n - at, DIRECT_PIECE_BYTES - skipped);
+        ssize_t got = pread(io.fd, io.aligned, align_up(skipped + size), (off_t)(offset + at - skipped));
+        if (got < (ssize_t)(skipped + size)) break;
+        memcpy((uint8_t *)out + at, io.aligned + skipped, size);
+        at += size;
+    }
+    direct_end(&io);
+    return real_file_read(f, offset + at, (uint8_t *)out + at, n - at, err);
+}
+
+/* The partial pages at both ends use the cache, because they are shared with the writes before and after. */
+enum status env_file_write_uncached(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err)
+{
+    struct direct_io io;
+    size_t head = align_up(offset) - offset, at = head;
+    if (!direct_begin(f, n, &io)) return env_file_write(f, offset, p, n, err);
+    for (size_t size; (size = align_down(MIN(n - at, (size_t)DIRECT_PIECE_BYTES))) != 0; at += size) {
+        memcpy(io.aligned, (const uint8_t *)p + at, size);
+        if (pwrite(io.fd, io.aligned, size, (off_t)(offset + at)) != (ssize_t)size) break;
+    }
+    direct_end(&io);
+    enum status st = real_file_write(f, offset, p, head, err);
+    return st == ST_OK ? real_file_write(f, offset + at, (const uint8_t *)p + at, n - at, err) : st;
 }

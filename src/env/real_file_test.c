@@ -5,7 +5,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/hash.h"
+#include "base/mem.h"
 #include "env/real_test_util.h"
+#include "env/uncached.h"
 
 /* ---- files ---- */
 
@@ -91,6 +94,37 @@ static void test_file_read_write(void **state)
     uint64_t space = 0;
     assert_int_equal(env_disk_free(env, scratch, &space, &err), ST_OK);
     assert_true(space > 0);
+    env_real_free(env);
+}
+
+/* Appends of odd sizes, in turn with and without the cache. Each is read back both ways, together with the end of the one before. */
+static void test_file_uncached(void **state)
+{
+    static const size_t sizes[] = {UNCACHED_BYTES_MIN, 100, UNCACHED_BYTES_MIN + 1, 5000, (2 << 20) + 9000, 1, 300000};
+    const size_t total = 4 << 20;
+    struct env *env = env_real_new();
+    struct env_file *f = NULL;
+    struct error err = {0};
+    uint8_t *written = mem_alloc(total), *found = mem_alloc(total);
+    uint64_t end = 0, size = 0;
+    for (size_t at = 0; at < total; at += 8) put_u64(written + at, hash_u64(at));
+    assert_int_equal(env_file_open(env, in_scratch("uncached"), ENV_CREATE, &f, &err), ST_OK);
+    for (size_t i = 0; i < ARRAY_COUNT(sizes); i++) {
+        uint64_t from = end - MIN(end, 777);
+        assert_int_equal(env_file_write_uncached(f, end, written + end, sizes[i], &err), ST_OK);
+        end += sizes[i];
+        assert_int_equal(env_file_size(f, &size, &err), ST_OK);
+        assert_int_equal(size, end);
+        memset(found, 0, total);
+        assert_int_equal(env_file_read_uncached(f, from, found, end - from, &err), ST_OK);
+        assert_memory_equal(found, written + from, end - from);
+        assert_int_equal(env_file_read(f, 0, found, end, &err), ST_OK);
+        assert_memory_equal(found, written, end);
+    }
+    assert_int_equal(env_file_read_uncached(f, 1, found, end, &err), ST_CORRUPT);
+    mem_free(written);
+    mem_free(found);
+    env_file_close(f);
     env_real_free(env);
 }
 
@@ -212,8 +246,9 @@ static void test_dir_lock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_file_read_write), cmocka_unit_test(test_file_zero_fill), cmocka_unit_test(test_disk_full),
-        cmocka_unit_test(test_directories),     cmocka_unit_test(test_dir_lock),
+        cmocka_unit_test(test_file_read_write), cmocka_unit_test(test_file_zero_fill),
+        cmocka_unit_test(test_disk_full),       cmocka_unit_test(test_directories),
+        cmocka_unit_test(test_dir_lock),        cmocka_unit_test(test_file_uncached),
     };
     return cmocka_run_group_tests_name("real_file", tests, make_scratch, remove_scratch);
 }
