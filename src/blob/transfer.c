@@ -3,6 +3,7 @@
 #include "blob/transfer.h"
 
 #include "base/hash.h"
+#include "base/mem_reuse.h"
 #include "blob/chunk/chunk.h"
 #include "blob/rows.h"
 
@@ -26,6 +27,8 @@ enum status chunk_export(struct blob_client *c, struct chunk_id id, struct buf *
     struct buf piece = {0};
     uint32_t crc = 0;
     enum status st = get_row(c, id, DATA_NO_LOCK, &row);
+    mem_reuse_request();
+    if (st == ST_OK) buf_reserve(out, row.size);
     for (uint32_t offset = 0; st == ST_OK && offset < row.size; offset += (uint32_t)piece.n) {
         st = chunk_read(c->service, &row, offset, MIN(row.size - offset, chunk_read_max(&row, offset)), &piece,
                         &c->err);

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   MESH_FRAGMENT        0   8    id of the call
- *                        8   1    enum fragment_call_op
+ *                        8   1    enum fragment_call_op; a put within a node may add PUT_CACHED
  *     put                9   28   fragment id (8), blob id (16), index of the chunk (4); then the data
  *     read               9   16   fragment id (8), offset (4), size (4)
  *     probe, drop        9   8n   fragment ids
@@ -16,6 +16,7 @@
 
 #include "base/large.h"
 #include "base/mem.h"
+#include "base/mem_reuse.h"
 #include "blob/chunk/fragment_store.h"
 #include "blob/service_internal.h"
 
@@ -25,7 +26,7 @@
 #define QUEUE_BYTES_MAX ((size_t)8 << 20)  /* of a lane's queue, so that a node that does not drain costs little */
 #define PUT_BYTES_MAX   ((size_t)48 << 20) /* received and not yet synced */
 
-enum { HEAD_BYTES = 9, SMALL_BYTES = 4096 };
+enum { HEAD_BYTES = 9, SMALL_BYTES = 4096, PUT_CACHED = 0x80 };
 
 static const enum status reply_statuses[] = {ST_OK, ST_IO, ST_NOT_FOUND, ST_CORRUPT, ST_DISK_FULL, ST_OVERLOADED};
 
@@ -75,8 +76,8 @@ static uint64_t drive(struct fragment_call *call)
 }
 
 /* The caller has put the arguments behind the head's first HEAD_BYTES. */
-static void start(struct blob_service *s, struct fragment_call *call, uint64_t node, enum fragment_call_op op,
-                  size_t argument_bytes, struct bytes body)
+static void start(struct blob_service *s, struct fragment_call *call, uint64_t node, uint8_t op, size_t argument_bytes,
+                  struct bytes body)
 {
     ASSERT(call->state == CALL_IDLE && node != 0);
     if (s->last_call == 0) s->last_call = env_random_u64(s->env); /* replies to an earlier process match nothing */
@@ -88,7 +89,7 @@ static void start(struct blob_service *s, struct fragment_call *call, uint64_t n
     call->resend_after_ns = RESEND_NS;
     call->deadline_ns = service_now_ns(s) + CALL_TIMEOUT_NS;
     put_u64(call->head, call->id);
-    call->head[8] = (uint8_t)op;
+    call->head[8] = op;
     call->head_bytes = HEAD_BYTES + argument_bytes;
     call->body = body;
     map_set(&s->calls, call->id, call);
@@ -96,12 +97,14 @@ static void start(struct blob_service *s, struct fragment_call *call, uint64_t n
 }
 
 void fragment_call_put(struct blob_service *s, struct fragment_call *call, struct holder holder, struct chunk_id chunk,
-                       struct bytes data)
+                       struct bytes data, bool cached)
 {
+    ASSERT(!cached || holder.node == service_self(s));
+    mem_reuse_request();
     put_u64(call->head + HEAD_BYTES, holder.fragment);
     memcpy(call->head + HEAD_BYTES + 8, chunk.blob.bytes, sizeof chunk.blob.bytes);
     put_u32(call->head + HEAD_BYTES + 24, chunk.index);
-    start(s, call, holder.node, CALL_PUT, 28, data);
+    start(s, call, holder.node, cached ? CALL_PUT | PUT_CACHED : CALL_PUT, 28, data);
 }
 
 void fragment_call_read(struct blob_service *s, struct fragment_call *call, struct holder holder, uint32_t offset,
@@ -167,7 +170,7 @@ void fragment_calls_on_reply(struct blob_service *s, const struct mesh_frame *f)
         call->send_ns = service_now_ns(s) + 10 * ROOM_NS;
         call->resend_after_ns = RESEND_NS;
     } else {
-        if (call->head[8] == CALL_PUT) service_note_full(s, call->node, st == ST_DISK_FULL);
+        if ((call->head[8] & ~PUT_CACHED) == CALL_PUT) service_note_full(s, call->node, st == ST_DISK_FULL);
         if (st == ST_OK) large_put(&call->reply, rest, f->whole);
         finish(call, st, rest);
     }
@@ -181,7 +184,9 @@ bool fragment_call_request_decode(struct bytes frame, struct fragment_call_reque
     struct reader r = reader_of(frame);
     struct fragment_call_request q = {0};
     q.id = reader_u64(&r);
-    q.op = reader_u8(&r);
+    uint8_t op = reader_u8(&r);
+    q.cached = op == (CALL_PUT | PUT_CACHED);
+    q.op = q.cached ? CALL_PUT : op;
     if (q.op == CALL_PUT || q.op == CALL_READ) q.fragment = reader_u64(&r);
     if (q.op == CALL_PUT) {
         reader_take(&r, q.chunk.blob.bytes, sizeof q.chunk.blob.bytes);
@@ -203,7 +208,7 @@ struct served {
     uint64_t node, deadline_ns;
     uint16_t endpoint;
     struct fragment_call_request request;
-    struct buf body;
+    struct buf memory; /* in which the request's body lies */
 };
 
 static void reply_head(uint64_t id, enum status st, uint8_t out[HEAD_BYTES])
@@ -217,7 +222,7 @@ static void reply_head(uint64_t id, enum status st, uint8_t out[HEAD_BYTES])
 static enum status execute(struct fragment_store *store, const struct fragment_call_request *q, struct buf *out,
                            struct error *err)
 {
-    if (q->op == CALL_PUT) return fragment_store_put(store, q->fragment, q->chunk, q->body, err);
+    if (q->op == CALL_PUT) return fragment_store_put(store, q->fragment, q->chunk, q->body, q->cached, err);
     if (q->op == CALL_READ) return fragment_store_read(store, q->fragment, q->offset, q->size, out, err);
     enum status st = fragment_store_load(store, err);
     for (size_t at = 0; st == ST_OK && at < q->body.n; at += 8) {
@@ -244,8 +249,8 @@ static void serve(void *ctx)
     if (reads) turns_take(&s->serving);
     enum status st = s->stopping ? error_set(&err, ST_STOPPED, "it is stopping")
                                  : execute(service_store(s), &job->request, &data, &err);
-    if (job->request.op == CALL_PUT) s->put_bytes -= job->body.n;
-    buf_deinit(&job->body);
+    if (job->request.op == CALL_PUT) s->put_bytes -= job->request.body.n;
+    buf_deinit(&job->memory);
     reply_head(job->request.id, st, head);
     while (job->request.op != CALL_DROP &&
            !send_if_room(s, job->node, job->endpoint, MESH_FRAGMENT_REPLY, bytes_of(head, sizeof head),
@@ -255,6 +260,18 @@ static void serve(void *ctx)
     if (reads) turns_give(&s->serving);
     buf_deinit(&data);
     mem_free(job);
+}
+
+/* A body that makes up much of the frame's buffer stays where it is. */
+static void keep_body(struct served *job, struct buf *whole)
+{
+    if (whole != NULL && job->request.body.n > MAX(LARGE_MIN, whole->cap / 4)) {
+        job->memory = *whole;
+        *whole = (struct buf){0};
+    } else {
+        buf_put_bytes(&job->memory, job->request.body);
+        job->request.body = buf_view(&job->memory);
+    }
 }
 
 void fragment_calls_on_request(struct blob_service *s, const struct mesh_frame *f)
@@ -271,8 +288,10 @@ void fragment_calls_on_request(struct blob_service *s, const struct mesh_frame *
                      NULL);
         return;
     }
-    large_put(&job.body, job.request.body, f->whole);
-    job.request.body = buf_view(&job.body);
-    if (job.request.op == CALL_PUT) s->put_bytes += job.body.n;
+    keep_body(&job, f->whole);
+    if (job.request.op == CALL_PUT) {
+        s->put_bytes += job.request.body.n;
+        mem_reuse_request();
+    }
     data_spawn(s->options.data, serve, mem_copy(&job, sizeof job));
 }

@@ -35,8 +35,9 @@ struct fragment_call {
     struct bytes body;
 };
 
+/* `cached`: as for fragment_store_put; only if the holder is this node. */
 void fragment_call_put(struct blob_service *s, struct fragment_call *call, struct holder holder, struct chunk_id chunk,
-                       struct bytes data);
+                       struct bytes data, bool cached);
 void fragment_call_read(struct blob_service *s, struct fragment_call *call, struct holder holder, uint32_t offset,
                         uint32_t size);
 /* `ids` are fragment ids of 8 bytes each. The reply has a byte for each: 1 if the node holds it and knows of no damage. */
@@ -61,6 +62,7 @@ struct fragment_call_request {
     uint64_t fragment;
     struct chunk_id chunk;
     uint32_t offset, size;
+    bool cached;
     struct bytes body;
 };
 bool fragment_call_request_decode(struct bytes frame, struct fragment_call_request *out);

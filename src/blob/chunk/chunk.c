@@ -69,8 +69,10 @@ static bool try_next_node(struct storing *s, size_t slot, bool last_resort)
             continue;
         s->tried[i] = true;
         s->row.holders[slot] = (struct holder){node->id, env_random_u64(s->service->env)};
+        /* New content is most often read where it was written, and a replica there serves such a read alone. */
+        bool cached = node->id == service_self(s->service) && !layout_is_coded(s->row.layout);
         fragment_call_put(s->service, &s->calls[slot], s->row.holders[slot], s->id,
-                          chunk_fragment(s->row.layout, s->stripe, s->row.size, slot));
+                          chunk_fragment(s->row.layout, s->stripe, s->row.size, slot), cached);
         return true;
     }
     return false;

@@ -111,6 +111,7 @@ struct content_writer {
     size_t row_count;
     struct digest digests[DIGESTS_MAX];
     size_t digest_count;
+    struct child hasher; /* hashes one chunk at a time, while the next is being filled */
     struct bytes hashing;
 };
 
@@ -175,15 +176,16 @@ static void run_hash_others(struct child *child)
     blob_compute(w->client, w->hashing.n, hash_others, w);
 }
 
-static void hash(struct content_writer *w, struct bytes data)
+static void hash(struct content_writer *w)
 {
     struct hashing others = {.writer = w};
-    w->hashing = data;
-    if (data.n <= w->limits->inline_bytes) hash_others(w);
+    if (w->hashing.n <= w->limits->inline_bytes) hash_others(w);
     else if (w->digest_count > 1) child_start(w->client->service->options.data, &others.child, run_hash_others);
-    blob_compute(w->client, data.n, hash_md5, w);
+    blob_compute(w->client, w->hashing.n, hash_md5, w);
     child_wait(&others.child);
 }
+
+static void run_hasher(struct child *child) { hash(CONTAINER_OF(child, struct content_writer, hasher)); }
 
 static enum status commit_rows_body(struct blob_client *c, void *ctx)
 {
@@ -246,14 +248,16 @@ static enum status take_ticket(struct content_writer *w)
 static enum status launch(struct content_writer *w)
 {
     struct flight *f = &w->flights[w->launched % IN_FLIGHT_MAX];
+    ASSERT(w->filling.cap >= chunk_stripe_bytes(w->layout, w->filling.n));
+    child_wait(&w->hasher);
+    w->hashing = buf_view(&w->filling);
+    child_start(w->client->service->options.data, &w->hasher, run_hasher);
     enum status st = w->has_ticket ? land(w, f) : take_ticket(w);
     if (st != ST_OK) return st;
     struct buf spare = f->stripe;
-    buf_reserve(&w->filling, chunk_stripe_bytes(w->layout, w->filling.n) - w->filling.n);
     *f = (struct flight){.writer = w, .stripe = w->filling, .index = w->launched++};
     w->filling = spare;
     child_start(w->client->service->options.data, &f->child, fly);
-    hash(w, buf_view(&f->stripe));
     return ST_OK;
 }
 
@@ -280,13 +284,15 @@ enum status content_sink(void *writer, struct bytes data) { return content_write
 enum status content_finish(struct content_writer *w, struct extent *out)
 {
     if (w->size <= w->limits->inline_bytes) {
-        hash(w, buf_view(&w->filling));
+        w->hashing = buf_view(&w->filling);
+        hash(w);
         *out = (struct extent){.size = w->size, .data = buf_view(&w->filling)};
         return ST_OK;
     }
     enum status st = w->filling.n != 0 ? launch(w) : ST_OK;
     for (size_t i = 0; st == ST_OK && i < IN_FLIGHT_MAX; i++) st = land(w, &w->flights[i]);
     if (st == ST_OK && w->row_count != 0) st = commit_rows(w);
+    child_wait(&w->hasher);
     if (st == ST_OK) *out = (struct extent){.size = w->size, .chunk_bytes = w->limits->chunk_bytes, .blob = w->blob};
     return st;
 }
@@ -301,6 +307,7 @@ static enum status abandon_body(struct blob_client *c, void *ctx)
 void content_writer_free(struct content_writer *w, bool adopted)
 {
     if (w == NULL) return;
+    child_wait(&w->hasher);
     for (size_t i = 0; i < IN_FLIGHT_MAX; i++) {
         child_wait(&w->flights[i].child);
         buf_deinit(&w->flights[i].stripe);

@@ -33,6 +33,7 @@ struct entry {
     struct volume_record record;
     struct volume *volume;
     struct link link;
+    uint32_t uncached_bytes; /* reads use the page cache once they have asked for so much more */
     bool damaged;
 };
 
@@ -102,14 +103,16 @@ void fragment_store_drop(struct fragment_store *s, uint64_t fragment)
     mem_free(e);
 }
 
-static void index_record(struct fragment_store *s, struct volume *v, const struct volume_record *record, bool damaged)
+static struct entry *index_record(struct fragment_store *s, struct volume *v, const struct volume_record *record,
+                                  bool damaged)
 {
     struct entry *e = mem_alloc(sizeof *e);
-    *e = (struct entry){.record = *record, .volume = v, .damaged = damaged};
+    *e = (struct entry){.record = *record, .volume = v, .uncached_bytes = record->size, .damaged = damaged};
     fragment_store_drop(s, record->fragment);
     map_set(&s->entries, record->fragment, e);
     list_push_back(&v->entries, &e->link);
     v->used_bytes += volume_record_bytes(record->size);
+    return e;
 }
 
 bool fragment_store_is_good(const struct fragment_store *s, uint64_t fragment)
@@ -156,6 +159,7 @@ struct read_job {
     struct volume_record record;
     uint32_t offset, size;
     struct buf *out;
+    bool cached;
 };
 
 /* The file is opened for each read, so that a node with many volumes needs few descriptors. */
@@ -164,20 +168,19 @@ static void read_record(void *arg)
     struct read_job *r = arg;
     struct env_file *file = NULL;
     r->job.status = volume_open(r->job.store, r->volume, ENV_READ, &file, &r->job.err);
-    if (r->job.status == ST_OK) r->job.status = volume_read(file, &r->record, r->offset, r->size, r->out, &r->job.err);
+    if (r->job.status == ST_OK)
+        r->job.status = volume_read(file, &r->record, r->offset, r->size, r->cached, r->out, &r->job.err);
     env_file_close(file);
 }
 
-enum status fragment_store_read(struct fragment_store *s, uint64_t fragment, uint32_t offset, uint32_t size,
-                                struct buf *out, struct error *err)
+static enum status read_fragment(struct fragment_store *s, uint64_t fragment, uint32_t offset, uint32_t size,
+                                 bool cached, struct buf *out, struct error *err)
 {
-    enum status st = fragment_store_load(s, err);
-    if (st != ST_OK) return st;
     for (struct entry *e = map_get(&s->entries, fragment); e != NULL;) {
         if (size == 0 || offset > e->record.size || size > e->record.size - offset)
             return error_set(err, ST_INVALID, "the range lies outside fragment %016" PRIx64, fragment);
-        struct read_job r = {{.store = s}, e->volume->name, e->record, offset, size, out};
-        st = run_job(s->readers, read_record, &r.job, err);
+        struct read_job r = {{.store = s}, e->volume->name, e->record, offset, size, out, cached};
+        enum status st = run_job(s->readers, read_record, &r.job, err);
         if (st == ST_OK || st == ST_STOPPED) return st;
         e = map_get(&s->entries, fragment);
         if (e == NULL || e->volume->name.number != r.volume.number) continue; /* it was moved meanwhile */
@@ -196,12 +199,24 @@ enum status fragment_store_read(struct fragment_store *s, uint64_t fragment, uin
     return error_set(err, ST_NOT_FOUND, "fragment %016" PRIx64 " is not on this node", fragment);
 }
 
+/* Much content is read only once, so a fragment enters the page cache when it is read for the second time. */
+enum status fragment_store_read(struct fragment_store *s, uint64_t fragment, uint32_t offset, uint32_t size,
+                                struct buf *out, struct error *err)
+{
+    enum status st = fragment_store_load(s, err);
+    if (st != ST_OK) return st;
+    struct entry *e = map_get(&s->entries, fragment);
+    bool cached = e != NULL && e->uncached_bytes == 0;
+    if (e != NULL) e->uncached_bytes -= MIN(size, e->uncached_bytes);
+    return read_fragment(s, fragment, offset, size, cached, out, err);
+}
+
 enum status fragment_store_verify(struct fragment_store *s, uint64_t fragment, struct error *err)
 {
     struct entry *e = map_get(&s->entries, fragment);
     struct buf data = {0};
     if (e == NULL) return ST_OK;
-    enum status st = fragment_store_read(s, fragment, 0, e->record.size, &data, err);
+    enum status st = read_fragment(s, fragment, 0, e->record.size, false, &data, err);
     e = map_get(&s->entries, fragment);
     if (st == ST_OK && e != NULL) e->damaged = false;
     buf_deinit(&data);
@@ -302,7 +317,7 @@ struct append {
     struct bytes data;           /* empty: the record is copied from `source` */
     struct volume_name source;
     uint64_t source_offset;
-    bool done;
+    bool cached, done;
     enum status status;
     struct error err;
 };
@@ -318,7 +333,7 @@ struct batch {
 
 static enum status write_append(struct batch *b, struct append *a)
 {
-    if (a->data.n != 0) return volume_write(b->file, b->volume.salt, &a->record, a->data, &b->job.err);
+    if (a->data.n != 0) return volume_write(b->file, b->volume.salt, &a->record, a->data, a->cached, &b->job.err);
     struct env_file *source = NULL;
     struct volume_record from = a->record;
     from.offset = a->source_offset;
@@ -378,7 +393,8 @@ static void finish_append(struct fragment_store *s, struct append *a, enum statu
         a->err = *err;
     }
     if (a->status != ST_OK || (copied && (old == NULL || old->volume->name.number != a->source.number))) return;
-    index_record(s, s->head, &a->record, copied && old->damaged);
+    struct entry *e = index_record(s, s->head, &a->record, copied && old->damaged);
+    if (a->cached) e->uncached_bytes = 0;
 }
 
 /* Writes and syncs all appends that wait. The caller has the turn to write. */
@@ -415,9 +431,10 @@ static enum status append_all(struct fragment_store *s, struct append *appends, 
 }
 
 enum status fragment_store_put(struct fragment_store *s, uint64_t fragment, struct chunk_id chunk, struct bytes data,
-                               struct error *err)
+                               bool cached, struct error *err)
 {
-    struct append a = {.record = {.fragment = fragment, .chunk = chunk, .size = (uint32_t)data.n}, .data = data};
+    struct append a = {
+        .record = {.fragment = fragment, .chunk = chunk, .size = (uint32_t)data.n}, .data = data, .cached = cached};
     ASSERT(data.n > 0 && data.n <= CHUNK_BYTES_MAX);
     enum status st = fragment_store_load(s, err);
     if (st != ST_OK) return st;

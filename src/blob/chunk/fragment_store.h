@@ -19,9 +19,9 @@ void fragment_store_free(struct fragment_store *s); /* NULL is fine */
 /* Builds the index, unless that is done. The calls that do not block need it. */
 enum status fragment_store_load(struct fragment_store *s, struct error *err);
 
-/* Returns once the fragment is synced. */
+/* Returns once the fragment is synced. `cached`: it is likely to be read soon, so even a large one stays in the page cache. */
 enum status fragment_store_put(struct fragment_store *s, uint64_t fragment, struct chunk_id chunk, struct bytes data,
-                               struct error *err);
+                               bool cached, struct error *err);
 /* A failure marks the fragment as damaged. It is kept, since its other blocks may be the last good ones. */
 enum status fragment_store_read(struct fragment_store *s, uint64_t fragment, uint32_t offset, uint32_t size,
                                 struct buf *out, struct error *err);

@@ -17,6 +17,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "env/uncached.h"
 
 enum {
     HEADER_BYTES = 40,
@@ -61,7 +62,7 @@ static bool header_decode(uint64_t salt, uint64_t offset, const uint8_t *p, stru
 }
 
 enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
-                         struct error *err)
+                         bool cached, struct error *err)
 {
     uint8_t front[HEADER_BYTES + 4 * BLOCKS_MAX];
     ASSERT(data.n == record->size && data.n > 0 && data.n <= CHUNK_BYTES_MAX);
@@ -73,8 +74,10 @@ enum status volume_write(struct env_file *file, uint64_t salt, const struct volu
                 seeded_crc(record->fragment, block, data.p + at, MIN(data.n - at, VOLUME_BLOCK_BYTES)));
     }
     enum status st = env_file_write(file, record->offset, front, data_start(record->size), err);
-    if (st == ST_OK) st = env_file_write(file, record->offset + data_start(record->size), data.p, data.n, err);
-    return st;
+    if (st != ST_OK) return st;
+    uint64_t to = record->offset + data_start(record->size);
+    return cached ? env_file_write(file, to, data.p, data.n, err)
+                  : env_file_write_uncached(file, to, data.p, data.n, err);
 }
 
 enum status volume_copy(struct env_file *source, const struct volume_record *from, struct env_file *target,
@@ -82,17 +85,17 @@ enum status volume_copy(struct env_file *source, const struct volume_record *fro
 {
     size_t size = (size_t)data_start(from->size) + from->size;
     uint8_t *bytes = mem_alloc(size);
-    enum status st = env_file_read(source, from->offset, bytes, size, err);
+    enum status st = env_file_read_uncached(source, from->offset, bytes, size, err);
     if (st == ST_OK) {
         header_encode(salt, to, bytes);
-        st = env_file_write(target, to->offset, bytes, size, err);
+        st = env_file_write_uncached(target, to->offset, bytes, size, err);
     }
     mem_free(bytes);
     return st;
 }
 
 enum status volume_read(struct env_file *file, const struct volume_record *record, uint32_t offset, uint32_t size,
-                        struct buf *out, struct error *err)
+                        bool cached, struct buf *out, struct error *err)
 {
     ASSERT(size > 0 && offset <= record->size && size <= record->size - offset);
     uint32_t first = offset / VOLUME_BLOCK_BYTES, blocks = block_count(offset + size) - first;
@@ -101,7 +104,9 @@ enum status volume_read(struct env_file *file, const struct volume_record *recor
     buf_clear(out);
     uint8_t *data = buf_extend(out, span);
     enum status st = env_file_read(file, record->offset + HEADER_BYTES + 4 * first, crcs, 4 * blocks, err);
-    if (st == ST_OK) st = env_file_read(file, record->offset + data_start(record->size) + start, data, span, err);
+    uint64_t from = record->offset + data_start(record->size) + start;
+    if (st == ST_OK)
+        st = cached ? env_file_read(file, from, data, span, err) : env_file_read_uncached(file, from, data, span, err);
     for (size_t i = 0; st == ST_OK && i < blocks; i++) {
         size_t at = i * VOLUME_BLOCK_BYTES;
         if (get_u32(crcs + 4 * i) !=

@@ -22,15 +22,16 @@ struct volume_record {
 /* What a record with so much data takes of the file. */
 uint64_t volume_record_bytes(uint32_t size);
 
-/* `salt` is random for each volume and enters the checksum of each header, so that a user's bytes can't pass for one. */
+/* `salt` is random for each volume and enters the checksum of each header, so that a user's bytes can't pass for one.
+ * Unless `cached` is set, large data goes around the page cache, here and in volume_read. */
 enum status volume_write(struct env_file *file, uint64_t salt, const struct volume_record *record, struct bytes data,
-                         struct error *err);
+                         bool cached, struct error *err);
 /* Writes a record of another volume again as `to`. Its checksums are copied, not computed, so damage stays visible. */
 enum status volume_copy(struct env_file *source, const struct volume_record *from, struct env_file *target,
                         uint64_t salt, const struct volume_record *to, struct error *err);
 /* Replaces the content of `out` by a checked range of the record's data. */
 enum status volume_read(struct env_file *file, const struct volume_record *record, uint32_t offset, uint32_t size,
-                        struct buf *out, struct error *err);
+                        bool cached, struct buf *out, struct error *err);
 /* Calls `found` for each record whose header is intact and which ends within the file. */
 enum status volume_scan(struct env_file *file, uint64_t salt, void (*found)(void *ctx, const struct volume_record *r),
                         void *ctx, struct error *err);

@@ -109,8 +109,8 @@ static enum status store_pending(struct blob_client *c, struct patient *p, struc
     row.pending = (struct holder){step.node, env_random_u64(c->service->env)};
     enum status st = change_row(c, p, &row);
     if (st != ST_OK) return st;
-    fragment_call_put(c->service, &call, row.pending, p->id,
-                      chunk_fragment(row.layout, stripe->p, row.size, step.slot));
+    fragment_call_put(c->service, &call, row.pending, p->id, chunk_fragment(row.layout, stripe->p, row.size, step.slot),
+                      false);
     fragment_calls_wait(&call, 1);
     if (call.status != ST_OK) st = fragment_call_error(&call, &c->err);
     fragment_call_end(&call);
