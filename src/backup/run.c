@@ -6,6 +6,8 @@
 #include "backup/backup_internal.h"
 #include "backup/http_wait.h"
 #include "backup/protocol.h"
+#include "base/large.h"
+#include "base/mem_reuse.h"
 
 #define ANSWER_NS    (70 * NS_PER_S)      /* a little more than a node works on a request */
 #define RENEWAL_NS   (BACKUP_HOLD_NS / 5) /* so that a silent node leaves time to ask another */
@@ -71,7 +73,7 @@ enum status run_call(struct backup_run *run, const char *verb, struct buf *body,
     uint64_t began_ns = now_ns(run);
     enum status st;
     buf_put(&message, run->cluster.cluster_id, CLUSTER_ID_BYTES);
-    buf_put_bytes(&message, buf_view(body));
+    large_put(&message, buf_view(body), body);
     buf_deinit(body);
     for (uint64_t pause_ns = 20 * NS_PER_MS;; pause_ns = MIN(2 * pause_ns, PAUSE_NS_MAX)) {
         size_t node = run->node;
@@ -170,6 +172,7 @@ enum status run_parallel(struct backup_run *run, const char *stage, size_t count
                          enum status (*step)(void *ctx, size_t index, struct error *err), void *ctx)
 {
     struct parallel_work work = {run, step, ctx, .count = count, .waiter = fiber_current()};
+    mem_reuse_request(); /* for good, since only nodes call mem_reuse_tick */
     run->progress.stage = stage;
     run->progress.done = 0;
     run->progress.total = count;

@@ -5,6 +5,7 @@
 #include "backup/storage.h"
 #include "base/mem.h"
 #include "env/fiber.h"
+#include "env/uncached.h"
 
 struct directory {
     struct storage storage;
@@ -51,7 +52,7 @@ static enum status write_file(struct file_job *job)
     const char *temporary = (const char *)name.p;
     enum status st = env_exists(env, job->folder) ? ST_OK : env_dir_create(env, job->folder, job->err);
     if (st == ST_OK) st = env_file_open(env, temporary, ENV_CREATE, &file, job->err);
-    if (st == ST_OK) st = env_file_write(file, 0, job->data.p, job->data.n, job->err);
+    if (st == ST_OK) st = env_file_write_uncached(file, 0, job->data.p, job->data.n, job->err);
     if (st == ST_OK) st = env_file_sync(file, job->err);
     env_file_close(file);
     if (st == ST_OK) st = env_rename(env, temporary, job->path, job->err);
@@ -67,7 +68,7 @@ static enum status read_file(struct file_job *job)
     enum status st = env_file_open(job->directory->env, job->path, ENV_READ, &file, job->err);
     if (st == ST_OK) st = env_file_size(file, &size, job->err);
     if (st == ST_OK && size > STORAGE_OBJECT_MAX) st = error_set(job->err, ST_CORRUPT, "%s is too large", job->path);
-    if (st == ST_OK) st = env_file_read(file, 0, buf_extend(job->out, size), size, job->err);
+    if (st == ST_OK) st = env_file_read_uncached(file, 0, buf_extend(job->out, size), size, job->err);
     env_file_close(file);
     return st;
 }

@@ -8,6 +8,8 @@
 #include "node/admin/node_pages.h"
 #include "wire/http/http_guard.h"
 
+#define RESERVED_BYTES_MAX ((size_t)6 << 20) /* for a body that is only announced so far */
+
 int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
                     struct error *err)
 {
@@ -45,6 +47,7 @@ int transfer_read_body(struct http_transfer *t, const char *type, size_t bytes_m
         error_set(err, ST_INVALID, "the body must have the Content-Type %s", type);
         return 415;
     }
+    if (head->has_length) buf_reserve(out, (size_t)MIN(head->length, MIN(bytes_max, RESERVED_BYTES_MAX)));
     while (out->n <= bytes_max) {
         if (http_transfer_read(t, &piece, err) != ST_OK) return 400;
         if (piece.n == 0) return 200;

@@ -7,7 +7,10 @@
 #include "env/tls.h"
 #include "wire/http/http.h"
 
-enum { ANSWER_HEAD_MAX = 16 * 1024 };
+enum {
+    ANSWER_HEAD_MAX = 16 * 1024,
+    RESERVED_BYTES_MAX = 6 << 20, /* for a body that is only announced so far */
+};
 
 struct http_caller {
     struct env_stream *stream; /* NULL: not even tried */
@@ -48,6 +51,8 @@ static int on_headers_complete(llhttp_t *p)
         c->stopped = "the answer is larger than is allowed here";
         return -1;
     }
+    if ((p->flags & F_CONTENT_LENGTH) && !c->head_request)
+        buf_reserve(&c->body, (size_t)MIN(p->content_length, (uint64_t)RESERVED_BYTES_MAX));
     return c->head_request ? 1 : 0; /* 1: no body comes */
 }
 
