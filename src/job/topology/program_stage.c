@@ -39,7 +39,7 @@ struct program_stage {
     const struct stage_spec *spec;
     struct instance *instances;
     struct exchange *exchanges; /* for each instance */
-    uint64_t dealt;             /* records, for the shuffle grouping */
+    uint64_t shuffled;          /* records, for the shuffle grouping */
     bool has_answered;
     enum status status; /* of the worker's last call */
     struct error failure;
@@ -152,7 +152,7 @@ void program_stage_end(struct topology *topology, size_t index)
 static void deal_record(struct program_stage *stage, struct bytes record)
 {
     const struct stage_spec *spec = stage->spec;
-    uint64_t choice = spec->grouping == GROUP_SHUFFLE ? stage->dealt++ : 0;
+    uint64_t choice = spec->grouping == GROUP_SHUFFLE ? stage->shuffled++ : 0;
     for (size_t f = 0; f < spec->field_count; f++) {
         struct bytes member;
         bool found = jsonb_find(record, spec->fields[f], &member);

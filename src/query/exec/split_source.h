@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a PLAN_SOURCE names a source and describes what to read. Each run lists the splits anew, on the client's
- *            node. They are then read there, or dealt out to the nodes that take part in the query.
+ *            node. They are then read there, or divided among the nodes that take part in the query.
  * Ownership: a description and a split are self-contained bytes, so both can be sent to another node.
  * Threading: the session's fiber; every call but `close` may block it.
  * Errors:    false, with the error in err. */
