@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/status.h"
 #include "mesh/mesh_frame.h"
 
@@ -280,7 +281,7 @@ static void check_peers(int open)
                                            .from_node = 2,
                                            .shard_count = 1,
                                            .semantics_oldest = 1,
-                                           .semantics_newest = 1};
+                                           .semantics_newest = CLUSTER_VERSION_NEWEST};
     struct peer_row peers[] = {
         {"a peer of a newer protocol", "99", good},
         {"a peer of another cluster", "cluster", good},
