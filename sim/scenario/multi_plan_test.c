@@ -253,6 +253,27 @@ static void test_decommissioned(void **state)
     rig_deinit(&g);
 }
 
+/* Its replicas have nowhere to go until the operator adds a node. */
+static void test_decommissioned_without_a_spare_node(void **state)
+{
+    struct rig g;
+    rig_init(&g, 1, "lww", (struct sim_cluster_options){0});
+    expect(&g, 0, "TABLE ALTER m replicas 5", "OK");
+    run(&g, 30);
+    expect(&g, 0, "AT all SET k v", "OK");
+    struct sim_server *removed = &g.c->servers[NODES - 1];
+    set_links(&g, removed->index, net_cut_both);
+    run(&g, 10);
+    admin_remove(removed);
+    for (unsigned s = 0; s < 30 && removed->removal != REMOVAL_DONE; s++) run(&g, 1);
+    net_heal_all(g.w);
+    run(&g, 40);
+    assert_int_equal(g.c->count, NODES + 1);
+    assert_true(removed->gone);
+    expect(&g, 0, "AT all GET k", "v");
+    rig_deinit(&g);
+}
+
 /* Ids are purged when they have expired, and only then. */
 static void test_ids_expire(void **state)
 {
@@ -330,6 +351,7 @@ int main(void)
                                        cmocka_unit_test(test_bounded_waits_for_stranded),
                                        cmocka_unit_test(test_majority_waits),
                                        cmocka_unit_test(test_decommissioned),
+                                       cmocka_unit_test(test_decommissioned_without_a_spare_node),
                                        cmocka_unit_test(test_ids_expire),
                                        cmocka_unit_test(test_grows_by_size),
                                        cmocka_unit_test(test_grows_by_load),

@@ -14,11 +14,29 @@ static void again(struct sim_admin *a, uint64_t delay_ns)
     if (a->loop != NULL) env_timer_start(&a->timer, delay_ns);
 }
 
+static const struct catalog_table *find_multi(const struct catalog *x)
+{
+    for (size_t i = 0; x != NULL && i < x->table_count; i++)
+        if (x->tables[i].is.by.kind == EVERYWHERE && x->tables[i].successor_of == 0) return &x->tables[i];
+    return NULL;
+}
+
+/* A node may be removed while it is away, before there is a node that can take its replicas of a multi table. If it comes back,
+ * it goes on serving them until the operator adds one. */
+static void add_replacement(void *ctx)
+{
+    struct sim_cluster *c = ctx;
+    const struct catalog_table *multi = find_multi(cluster_catalog(c));
+    if (multi != NULL && cluster_members(c) < multi->is.replicas) cluster_add(c, NULL);
+}
+
 static void ended(struct sim_admin *a, enum sim_removal state)
 {
     struct sim_server *s = a->target;
     s->removal = state;
     a->target = NULL;
+    if (state == REMOVAL_DONE)
+        world_at(s->cluster->world, world_now_ns(s->cluster->world), add_replacement, s->cluster);
     diag(DIAG_INFO, "sim.removal node=%s %s", s->host, state == REMOVAL_DONE ? "done" : "refused");
     again(a, AGAIN_NS);
 }
@@ -218,13 +236,6 @@ bool admin_split_at(struct sim_cluster *c, uint64_t partition_id, uint32_t slot)
 bool admin_split_middle(struct sim_cluster *c, uint64_t partition_id)
 {
     return once(c, "POST", "", "/api/partitions/split?id=%" PRIu64, partition_id);
-}
-
-static const struct catalog_table *find_multi(const struct catalog *x)
-{
-    for (size_t i = 0; x != NULL && i < x->table_count; i++)
-        if (x->tables[i].is.by.kind == EVERYWHERE && x->tables[i].successor_of == 0) return &x->tables[i];
-    return NULL;
 }
 
 /* Into another number of partitions; or what is under way is given up. Of the multi table if there is one, which may get another number
