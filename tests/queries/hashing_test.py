@@ -35,8 +35,8 @@ def joins(rng):
         repeats = 1 + (i + j) % 2
         on = "l.k = r.k" + rng.choice(["", "", "", " AND l.v < r.v", " AND l.id % 2 = r.id % 2"])
         tables = (f"WITH {numbers(rng, 'a', 1)}, {numbers(rng, 'b', repeats)}, "
-                  f"l AS MATERIALIZED (SELECT id, v, {key} AS k FROM a), "
-                  f"r AS MATERIALIZED (SELECT id, v, v * 0.25 AS part, 's' || v AS s, {key} AS k FROM b) ")
+                  f"l AS (SELECT id, v, {key} AS k FROM a), "
+                  f"r AS (SELECT id, v, v * 0.25 AS part, 's' || v AS s, {key} AS k FROM b) ")
         if "EXISTS" in kind:
             yield tables + f"SELECT count(*), sum(id) FROM l WHERE {kind} (SELECT FROM r WHERE {on})"
         else:
@@ -57,7 +57,7 @@ def groups(rng):
 
 
 def check_sums_at_their_limits(cairn):
-    """With ORDER BY an aggregate takes its rows one by one, and without it a batch at a time. Both must agree exactly."""
+    """With ORDER BY an aggregate takes its rows one by one, and otherwise a batch at a time. Both must agree."""
     lists = {"float8": ["'-0'", "'-0', '-0'", "1e308, 1e308", "1e308, 'Infinity', 1e308", "'Infinity', '-Infinity', 1",
                         "'NaN', 1", "0.1, NULL, 0.2, 0.3, 1e17, -1e17", "NULL"],
              "float4": ["3e38, 3e38", "16777216, 1, 1", "0.1, 0.2, 0.3"],
@@ -81,11 +81,14 @@ def main():
         assert not ask(postgres, "SET enable_nestloop = off").sqlstate
         check_sums_at_their_limits(cairn)
         for sql in [*joins(rng), *groups(rng)]:
-            expected, got = ask(postgres, sql, False), ask(cairn, sql, False)
+            expected = ask(postgres, sql, False)
             assert expected.sqlstate is None, f"{sql}: {expected}"
-            if got != expected:
-                report(sql, expected, got)
-                differences += 1
+            for memory in ("512MB", "256kB"):  # the second spills
+                assert not ask(cairn, f"SET cairn.statement_memory = '{memory}'").sqlstate
+                got = ask(cairn, sql, False)
+                if got != expected:
+                    report(f"-- {memory}\n{sql}", expected, got)
+                    differences += 1
     sys.exit(differences != 0)
 
 

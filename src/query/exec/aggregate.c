@@ -316,7 +316,8 @@ static bool aggregate_start(struct exec_operator *op)
         while (k < plan->keys.count && !set_has_key(plan, set, k)) k++;
         if (k != plan->keys.count) continue;
         bool added;
-        batch_read_row(key_columns(state, set, &(struct batch){.count = 1}), state->groups->index.key_count, 0, row);
+        for (k = 0; k < plan->keys.count; k++) row[k] = value_null();
+        if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
         row_table_intern(state->groups, row, &added);
     }
     return run_pass(state);
