@@ -1,6 +1,7 @@
 /* txn.c - a transaction from its beginning to its end: snapshots, buffered writes, savepoints and guards.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
 
 #define RANGES_MAX      1000000u
@@ -338,7 +339,8 @@ void txn_abort(struct data_session *s)
 /* ---- validating without the log ----
  *
  * A transaction that wrote nothing reads its keys a second time. If none has changed, all had their values at once, between the
- * last first read and the first second one. */
+ * last first read and the first second one. The second reads follow the session's token, so that moment has the token's
+ * timestamp. */
 
 static bool still_holds(const struct key_checks *checks, const struct txn_value *now)
 {
@@ -353,7 +355,9 @@ static enum status recheck_batch(struct data_session *s, uint32_t table_id, stru
     struct buf results = {0};
     const struct key_state *all = ARRAY_OF(struct key_state, *states);
     size_t count = LENGTH_OF(struct key_state, *states);
-    struct fetch f = {.table = &table, .count = count, .flags = TXN_FLAG_KEYS_ONLY, .results = &results};
+    hlc_t token = s->token;
+    struct fetch f = {
+        .table = &table, .count = count, .above = token, .flags = TXN_FLAG_KEYS_ONLY, .results = &results};
     f.keys = mem_alloc(count * sizeof *f.keys);
     for (size_t i = 0; i < count; i++)
         f.keys[i] = (struct fetched){bytes_of(all[i].key.p + TXN_KEY_PREFIX, all[i].key.n - TXN_KEY_PREFIX), i};
@@ -362,6 +366,7 @@ static enum status recheck_batch(struct data_session *s, uint32_t table_id, stru
     for (size_t i = 0; i < count && st == ST_OK; i++)
         if (!still_holds(&all[f.keys[i].index].checks, &f.keys[i].value))
             st = error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read");
+    if (!MUTATION("recheck_moves_the_token")) s->token = token; /* the later times hold for one partition each */
     mem_free(f.keys);
     results_clear(&results);
     buf_clear(states);

@@ -320,7 +320,7 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
         /* Its builder finds that it has to be a program. */
         if (command->flags & COMMAND_VERSION_2 || (command->flags & COMMAND_WRITE && resp_notify_applies(c, command)))
             return resp_execute_slot(c, command, argv, argc, &at);
-        if ((command->scope == SCOPE_SLOT || (level.kind == LEVEL_STRONG && !c->readonly)) && resp_crosses_slots(c))
+        if (command->scope == SCOPE_SLOT && resp_crosses_slots(c))
             return resp_conn_quiet(c) &&
                    resp_execute_slot(c, command, argv, argc, &(struct point){.slot = SLOT_SEVERAL});
         if (command->scope == SCOPE_SLOT) {
@@ -333,7 +333,7 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
     if (!resp_conn_quiet(c)) return false;
     if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
     if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
-    else resp_job_fanout(c, command, argv, argc);
+    else resp_job_fanout(c, command, argv, argc, level.kind == LEVEL_STRONG && !c->readonly && resp_crosses_slots(c));
     return true;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -106,6 +107,7 @@ static void on_part_done(struct request *r)
     j->executed += r->status == ST_OK && r->kind == REQUEST_WRITE;
     j->result_whole = r->result_whole;
     j->moved = r->status == ST_MOVED;
+    j->no_transactions = j->across && (r->status == ST_UNSUPPORTED || r->status == ST_NOT_FOUND);
     if (r->status == ST_OK) part_executed(j, p->number, r->result);
     else if (j->missed == NULL || !j->missed(j, p->number)) resp_job_fail(j, r->status, r->err.text);
     j->result_whole = NULL;
@@ -202,6 +204,8 @@ struct fanout {
     struct buf results;  /* MERGE_BY_KEY */
     size_t *places;      /* of each key's result in it */
     int64_t sum;
+    struct command_op whole; /* job.across: the only part, whose result is all of `results` */
+    struct buf whole_body;
 };
 
 static int compare_u64(const void *a, const void *b)
@@ -225,9 +229,31 @@ static size_t group_end(const struct fanout *f, size_t start)
     return end;
 }
 
+static bool fanout_transaction(struct fanout *f, struct request *r)
+{
+    if (f->job.next != 0) return false;
+    r->kind = f->whole.flags & OP_READ ? REQUEST_READ : REQUEST_WRITE;
+    r->opcode = f->whole.opcode;
+    r->op_flags = f->whole.flags;
+    r->body = f->whole_body;
+    f->whole_body = (struct buf){0};
+    if (r->kind == REQUEST_WRITE) resp_conn_wrote_table(f->job.cmd->conn, f->job.table);
+    return true;
+}
+
+/* A repartition, or a change of replication, can begin before this node hears of it. These commands work on all tables. */
+static bool fanout_missed(struct resp_job *j, size_t number)
+{
+    if (!j->no_transactions || MUTATION("fanout_needs_transactions")) return false;
+    j->across = false;
+    j->next = 0;
+    return true;
+}
+
 static bool fanout_part(struct resp_job *j, struct request *r)
 {
     struct fanout *f = (struct fanout *)j;
+    if (j->across) return fanout_transaction(f, r);
     if (f->at == f->keys) return false;
     size_t end = group_end(f, f->at), n = 0;
     f->group[n++] = f->argv[0];
@@ -258,7 +284,9 @@ static void fanout_result(struct resp_job *j, size_t number, struct bytes encode
     struct result head;
     struct reader r = reader_of(encoded);
     bool good = result_next(&r, &head);
-    if (f->command->merge == MERGE_SUM && good && head.tag == 'i') {
+    if (j->across) {
+        buf_put_bytes(&f->results, encoded);
+    } else if (f->command->merge == MERGE_SUM && good && head.tag == 'i') {
         f->sum += head.number;
     } else if (f->command->merge == MERGE_BY_KEY && good && head.tag == 'a') {
         size_t start = f->starts[number], end = group_end(f, start), base = f->results.n;
@@ -283,9 +311,10 @@ static void fanout_result(struct resp_job *j, size_t number, struct bytes encode
 static void fanout_reply(struct resp_job *j, struct buf *out, int proto)
 {
     struct fanout *f = (struct fanout *)j;
-    if (f->command->merge == MERGE_SUM) resp_put_int(out, f->sum);
+    if (j->across) resp_put_result(out, proto, buf_view(&f->results));
+    else if (f->command->merge == MERGE_SUM) resp_put_int(out, f->sum);
     else if (f->command->merge == MERGE_OK) resp_put_ok(out);
-    if (f->command->merge != MERGE_BY_KEY) return;
+    if (j->across || f->command->merge != MERGE_BY_KEY) return;
     buf_reserve(out, f->results.n); /* a buffer that grows is there twice meanwhile */
     resp_put_array(out, f->keys);
     for (size_t i = 0; i < f->keys; i++) {
@@ -299,6 +328,7 @@ static void fanout_free(struct resp_job *j)
     struct fanout *f = (struct fanout *)j;
     buf_deinit(&f->bytes);
     buf_deinit(&f->results);
+    buf_deinit(&f->whole_body);
     mem_free(f->argv);
     mem_free(f->order);
     mem_free(f->starts);
@@ -307,19 +337,20 @@ static void fanout_free(struct resp_job *j)
     mem_free(f);
 }
 
-void resp_job_fanout(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
+void resp_job_fanout(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                     bool atomic)
 {
     size_t first, last, step, total = 0;
     struct buf body = {0}, error = {0};
     struct command_op op = resp_conn_op(c, &body, &error);
     enum status st = command->build(argv, argc, &op); /* errors are found before anything is executed */
-    buf_deinit(&body);
     if (st != ST_OK) resp_put_error(resp_conn_out(c), buf_view(&error));
     buf_deinit(&error);
-    if (st != ST_OK || !resp_command_keys(command, argv, argc, &first, &last, &step)) return;
     struct level level = resp_level(c);
-    if (op.flags & OP_READ && resp_level_refused(c, &level, resp_conn_out(c))) return;
-    struct resp_cmd *cmd = resp_conn_barrier(c, command, !(op.flags & OP_READ));
+    bool runs = st == ST_OK && resp_command_keys(command, argv, argc, &first, &last, &step) &&
+                !(op.flags & OP_READ && resp_level_refused(c, &level, resp_conn_out(c)));
+    struct resp_cmd *cmd = runs ? resp_conn_barrier(c, command, !(op.flags & OP_READ)) : NULL;
+    if (cmd == NULL || !atomic) buf_deinit(&body);
     if (cmd == NULL) return;
 
     struct fanout *f = mem_zalloc(sizeof *f);
@@ -347,6 +378,10 @@ void resp_job_fanout(struct resp_conn *c, const struct command *command, const s
     }
     qsort(f->order, f->keys, sizeof *f->order, compare_u64);
     f->job.level = level;
+    f->whole = (struct command_op){.opcode = op.opcode, .flags = op.flags};
+    f->whole_body = body;
+    f->job.across = atomic;
+    f->job.missed = fanout_missed;
     f->job.part = fanout_part;
     f->job.result = fanout_result;
     f->job.reply = fanout_reply;

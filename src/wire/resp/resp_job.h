@@ -32,6 +32,7 @@ struct resp_job {
     bool moved;                        /* during `missed`: not executed, for sure, as its key is elsewhere now */
     bool seen_before;                  /* … and request.seen_before */
     struct buf *result_whole;          /* … and request.result_whole, during `result` only */
+    bool no_transactions;              /* during `missed`: not executed, as its table now refuses transactions */
     struct buf error;                  /* an error result or message that is the reply; empty: none */
     /* Fills kind, point, opcode, op_flags, body of the next part. false: there is none (now, if others are running). */
     bool (*part)(struct resp_job *j, struct request *r);
@@ -56,8 +57,11 @@ void resp_job_keeps(struct resp_job *j, size_t bytes);
 /* As if a part had failed. */
 void resp_job_fail(struct resp_job *j, enum status st, const char *text);
 
-/* The commands of SCOPE_FANOUT whose keys are in several slots; those of SCOPE_ALL. */
-void resp_job_fanout(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
+/* The commands of SCOPE_FANOUT whose keys are in several slots. With `atomic` the command is one transaction, unless its
+ * table turns out to refuse that; otherwise each slot is a part. */
+void resp_job_fanout(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
+                     bool atomic);
+/* Those of SCOPE_ALL. */
 void resp_job_all(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 /* COMMAND_IN_PARTS: its op is repeated until it has done all; the numbers are added up. */
 void resp_job_parts(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,

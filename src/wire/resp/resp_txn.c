@@ -301,6 +301,14 @@ static bool exec_part(struct resp_job *j, struct request *r)
     return true;
 }
 
+/* If the table has just stopped taking part in transactions, the first answer stands. */
+static bool exec_missed(struct resp_job *j, size_t number)
+{
+    struct exec *e = (struct exec *)j;
+    e->aborted = number != 0 && j->no_transactions;
+    return e->aborted;
+}
+
 static void exec_result(struct resp_job *j, size_t number, struct bytes encoded)
 {
     struct exec *e = (struct exec *)j;
@@ -448,6 +456,7 @@ static struct exec *exec_new(struct resp_conn *c)
     resp_watch_drop(c);
     e->job.part = exec_part;
     e->job.result = exec_result;
+    e->job.missed = exec_missed;
     e->job.reply = exec_reply;
     e->job.free = exec_free;
     return e;
