@@ -123,6 +123,7 @@ static void test_cancelled_while_closed(void **state)
 static void test_too_slow_waits_for_a_higher_limit(void **state)
 {
     const uint64_t round_trip_ns = 30 * NS_PER_MS;
+    uint64_t least_advised_ns = UINT64_MAX;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct bed b;
         begin(&b, seed);
@@ -131,11 +132,12 @@ static void test_too_slow_waits_for_a_higher_limit(void **state)
         assert_false(was_closed(&b));
         uint64_t advised_ns = strtoull(strrchr(successor(&b)->refused, ' '), NULL, 10) * NS_PER_MS;
         assert_in_range(advised_ns, 8 * round_trip_ns, round_trip_ns * (1 + 20) * 3 * 2);
-        if (seed == 1) assert_true(advised_ns <= NS_PER_S); /* its rehearsal is a short one */
+        least_advised_ns = MIN(least_advised_ns, advised_ns);
         b.driver->node->shards[0].options.repartition_pause_ns = advised_ns;
         run_until(&b, is_done);
         assert_true(end(&b, advised_ns));
     }
+    assert_true(least_advised_ns <= NS_PER_S); /* most rehearsals are short, but the seed decides which */
 }
 
 static bool is_split(struct bed *b) { return catalog_count_of(cluster_catalog(b->g.c), table(b)->rows) > TAKERS; }
