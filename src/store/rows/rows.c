@@ -31,8 +31,9 @@ enum {
     FETCH_THREADS = 8,
     FETCH_BATCH_MAX = 32,
     FETCH_BATCH_NS = 400000, /* what one batch should take, so that reads from a slow disk still overlap */
-    EVICT_STEPS = 64,        /* second chances given before one is refused */
-    INDEX_COST = 24,         /* counted for a row's share of the index */
+    NOT_READY_SLOTS = 1024,
+    EVICT_STEPS = 64, /* second chances given before one is refused */
+    INDEX_COST = 24,  /* counted for a row's share of the index */
     CACHE_LINE = 64,
     RANGE_COST = 64, /* counted for a range deletion beside its keys */
     SHRINK_FACTOR = 4,
@@ -152,13 +153,15 @@ struct rows {
     size_t dirty_n, dirty_cap, dirty_sorted;
     struct buf spill; /* counted in bytes and dirty_bytes until the flush, also what was overwritten since */
 
-    unsigned page_reads;         /* since `task` last ran */
-    unsigned fetches, waiters;   /* under way */
-    struct fetch_batch *filling; /* not yet submitted, or NULL */
-    uint64_t fetch_ns;           /* what a fetch has taken lately */
-    struct list ready;           /* waiters whose row is here */
-    struct env_task task;        /* tells them; moves the hand in a hurry */
-    struct env_timer sweep;      /* moves it otherwise */
+    uint32_t not_ready[NOT_READY_SLOTS]; /* hashes of keys that the engine could not read just now; 0: none */
+    unsigned page_reads;                 /* since `task` last ran */
+    unsigned page_misses;                /* see next_read_mode */
+    unsigned fetches, waiters;           /* under way */
+    struct fetch_batch *filling;         /* not yet submitted, or NULL */
+    uint64_t fetch_ns;                   /* what a fetch has taken lately */
+    struct list ready;                   /* waiters whose row is here */
+    struct env_task task;                /* tells them; moves the hand in a hurry */
+    struct env_timer sweep;              /* moves it otherwise */
     bool task_queued, closed;
     bool fetches_for_absent; /* a fetch of rows_expect_absent is under way */
     struct {
@@ -508,12 +511,31 @@ static void queue_task(struct rows *r)
     r->task_queued = true;
 }
 
+/* Newer kernels start to read a block that the page cache lacks, and that blocks if the disk's queue is full. So such
+ * misses are limited, and each batch that the workers finish allows one more: a slow disk is left to the workers. */
 static enum engine_read next_read_mode(struct rows *r)
 {
-    if (r->page_reads == ROWS_PAGE_READS_MAX) return ENGINE_MEMORY;
+    if (r->page_reads == ROWS_PAGE_READS_MAX || r->page_misses == ROWS_PAGE_MISSES_MAX) return ENGINE_MEMORY;
     r->page_reads++;
     queue_task(r);
     return ENGINE_PAGE_CACHE;
+}
+
+/* A read that finds its row not ready is queued and runs once more before it fetches the row. That second look-up
+ * would be in vain, so it is skipped. A hash that is stale, or another key's, costs only a needless fetch. */
+static enum status ask_engine(struct rows *r, struct bytes key, uint32_t hash, struct engine_value *out)
+{
+    uint32_t *noted = &r->not_ready[hash % NOT_READY_SLOTS];
+    if (hash != 0 && *noted == hash) {
+        *noted = 0;
+        return ST_NOT_READY;
+    }
+    enum engine_read mode = next_read_mode(r);
+    enum status st = engine_get(r->e, key, mode, out, NULL);
+    if (st != ST_NOT_READY) return st;
+    *noted = hash;
+    if (mode == ENGINE_PAGE_CACHE) r->page_misses++;
+    return ST_NOT_READY;
 }
 
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
@@ -535,7 +557,7 @@ static enum status get(struct rows *r, struct bytes key, bool whole, struct byte
     r->stats.misses++;
     if (deleted(r, key) != NULL) return ST_NOT_FOUND;
     struct engine_value v = {0};
-    enum status st = engine_get(r->e, key, next_read_mode(r), &v, NULL);
+    enum status st = ask_engine(r, key, hash, &v);
     if (st != ST_OK && st != ST_NOT_FOUND) return st;
     bool was_cut = w != NULL;
     if (was_cut) drop(r, w);
@@ -951,6 +973,7 @@ static void fetch_done(struct env_job *job)
     struct fetch_batch *batch = CONTAINER_OF(job, struct fetch_batch, job);
     struct rows *r = batch->r;
     r->fetch_ns = (7 * r->fetch_ns + batch->took_ns / batch->count) / 8;
+    if (r->page_misses != 0) r->page_misses--;
     for (struct fetch *f = batch->fetches; f < batch->fetches + batch->count; f++) {
         if (!r->closed) install(r, f);
         run_waiters(r, &f->waiters); /* before anything may evict the row */
@@ -996,6 +1019,7 @@ enum status rows_fetch(struct rows *r, struct bytes key, void (*done)(void *ctx)
     if (r->fetches >= ROWS_FETCHES_MAX) return ST_OVERLOADED;
     r->fetches++;
     r->stats.fetches++;
+    r->not_ready[hash % NOT_READY_SLOTS] = 0;
     struct fetch *f = add_fetch(r);
     buf_put_bytes(&f->key, key);
     list_init(&f->waiters);

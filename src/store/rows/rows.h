@@ -22,13 +22,14 @@
 struct rows;
 
 /* Bounds on what is under way; beyond them ST_OVERLOADED. */
-#define ROWS_FETCHES_MAX    256  /* keys and ranges being read by workers */
-#define ROWS_WAITERS_MAX    8192 /* calls of rows_fetch whose done has not run */
+#define ROWS_FETCHES_MAX     256  /* keys and ranges being read by workers */
+#define ROWS_WAITERS_MAX     8192 /* calls of rows_fetch whose done has not run */
 /* Misses in one loop iteration that may read from the kernel's page cache (ENGINE_PAGE_CACHE). Later ones need a fetch. */
-#define ROWS_PAGE_READS_MAX 256
+#define ROWS_PAGE_READS_MAX  256
+#define ROWS_PAGE_MISSES_MAX 8 /* of those that fail, before workers have to finish a batch of fetches */
 /* What stays of a value that was cut to save memory; one of ROWS_WHOLE_BYTES or less is never cut. */
-#define ROWS_FRONT_BYTES    24
-#define ROWS_WHOLE_BYTES    96
+#define ROWS_FRONT_BYTES     24
+#define ROWS_WHOLE_BYTES     96
 
 /* Starts two worker threads for fetches. The engine must stay open until rows_free has returned. */
 struct rows *rows_new(struct env_loop *loop, struct engine *e, uint64_t bytes_max, uint64_t dirty_bytes_max);

@@ -1101,6 +1101,39 @@ static void page_cache_reads_are_bounded_in_each_loop_iteration(void **state)
     assert_int_equal(page_cache_gets, ROWS_PAGE_READS_MAX + 1);
 }
 
+static void a_slow_disk_is_left_to_the_workers(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes value;
+    char key[16];
+    unsigned done = 0;
+    all_cold = true;
+    for (unsigned i = 0; i < 2 * ROWS_PAGE_MISSES_MAX; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        assert_int_equal(rows_get(f->r, s(key), &value), ST_NOT_READY);
+        test_run_all(f->t);
+    }
+    assert_int_equal(page_cache_gets, ROWS_PAGE_MISSES_MAX);
+    fetch(f, key, &done);
+    test_run_all(f->t);
+    all_cold = false;
+    assert_row(f, "a", NULL);
+    assert_row(f, "b", NULL);
+    assert_int_equal(page_cache_gets, ROWS_PAGE_MISSES_MAX + 2);
+}
+
+static void only_the_second_look_for_a_cold_row_is_skipped(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes value;
+    all_cold = true;
+    assert_int_equal(rows_get(f->r, s("a"), &value), ST_NOT_READY);
+    assert_int_equal(rows_get(f->r, s("a"), &value), ST_NOT_READY);
+    assert_int_equal(memory_gets, 1);
+    all_cold = false;
+    assert_row(f, "a", NULL);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -1131,6 +1164,8 @@ int main(void)
         TEST(random_operations_agree_with_a_model),
         TEST(entries_are_whole_after_a_crash),
         TEST(page_cache_reads_are_bounded_in_each_loop_iteration),
+        TEST(a_slow_disk_is_left_to_the_workers),
+        TEST(only_the_second_look_for_a_cold_row_is_skipped),
         cmocka_unit_test(fetches_race_with_writes_on_real_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
