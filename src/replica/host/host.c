@@ -351,14 +351,18 @@ static void raise_limit(struct host *h)
 }
 
 /* A new leader starts above what others have used, and that is mostly above what it has been allowed by then. */
-void host_ask_limit(struct host *h)
+static void send_heartbeats_now(struct host *h, uint64_t now)
 {
-    uint64_t now = host_now(h);
-    if (now < h->hurried_ns + HURRY_NS) return;
     h->hurried_ns = now;
     liveness_hurry(&h->liveness, now, UINT64_MAX);
     h->quiet = false;
     tick_after(h, 1); /* raises the limit, and sends the beats */
+}
+
+void host_ask_limit(struct host *h)
+{
+    uint64_t now = host_now(h);
+    if (now >= h->hurried_ns + HURRY_NS) send_heartbeats_now(h, now);
 }
 
 /* ---- leases from store to store ---- */
@@ -541,7 +545,7 @@ size_t host_hand_over_all(struct host *h)
 {
     struct replica *r;
     size_t under_way = 0;
-    if (!h->leaving) host_ask_limit(h); /* its heartbeats say so at once */
+    if (!h->leaving) send_heartbeats_now(h, host_now(h)); /* so that no other store hands its partitions to this one */
     h->leaving = true;
     for (size_t i = 0; host_each_replica(h, &i, &r);) under_way += replica_hand_over(r);
     return under_way;
