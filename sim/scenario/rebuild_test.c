@@ -132,7 +132,14 @@ static void rebuilt(struct rig *g, bool leader, bool restart)
         server_restart_later(s, NS_PER_S);
     }
     uint64_t until = world_now_ns(g->w) + 90 * NS_PER_S;
-    while (world_now_ns(g->w) < until && !(stats_of(g, node, &x) && x.rebuilt != 0)) world_run(g->w, 5 * NS_PER_MS);
+    uint64_t snapshots = stats_of(g, node, &x) ? x.snapshots_installed : 0;
+    while (world_now_ns(g->w) < until && !(stats_of(g, node, &x) && x.rebuilt != 0)) {
+        /* A follower that falls behind gets a snapshot, which may remove the damage before any scrub has seen it. */
+        if (!restart && x.scrub_mismatches == 0 && x.snapshots_installed != snapshots)
+            world_call(world_loop(s->machine, 0), damage, &d);
+        snapshots = x.snapshots_installed;
+        world_run(g->w, 5 * NS_PER_MS);
+    }
     assert_int_equal(x.rebuilt, 1);
     assert_int_equal(x.scrub_mismatches, restart ? 0 : 1);
     world_run(g->w, 12 * NS_PER_S); /* scrubs after it find nothing */

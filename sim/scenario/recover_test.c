@@ -173,7 +173,8 @@ static bool goes_on(uint64_t seed, enum back back, enum left left)
     }
     lose(&g);
     if (behind) cut_lost(&g, false);
-    world_run(g.w, 5 * NS_PER_S);
+    /* Beyond the clients' timeout: one that was still connecting to a lost node would be served old data when that is back. */
+    world_run(g.w, 9 * NS_PER_S);
     assert_false(replica_leads(replica_on(g.left, PARTITION)));
     recover(&g);
     for (int i = 0; i < 100 && !replica_leads(replica_on(g.left, PARTITION)); i++) world_run(g.w, 100 * NS_PER_MS);
