@@ -158,12 +158,24 @@ static void slow_replies(struct sim_moves *m)
 
 /* ---- restarts ---- */
 
+/* Nobody votes before the timestamps that a former leader may have used have passed, which takes as long as its lease. So the
+ * clocks of the restarted nodes step beyond them: then only their silence after a start protects the lease. */
+#define RESTART_CLOCK_STEP_MS 700
+
+static void restart_others_end(void *ctx)
+{
+    struct sim_moves *m = ctx;
+    if (!m->on) return;
+    world_clock_jump(m->a->machine, RESTART_CLOCK_STEP_MS);
+    heal_and_rest(m);
+}
+
 static void restart_others_cut(void *ctx)
 {
     struct sim_moves *m = ctx;
     if (!m->on) return;
     each_other(m, m->a, cut);
-    later(m, between(m, NS_PER_S, 2 * NS_PER_S), heal_and_rest);
+    later(m, between(m, NS_PER_S, 2 * NS_PER_S), restart_others_end);
 }
 
 /* The leader is cut off soon after they were started, mostly: who starts asks all others who it is, and waits for one that does
@@ -172,8 +184,11 @@ static void restart_others(struct sim_moves *m)
 {
     if ((m->a = leader(m)) == NULL) return heal_and_rest(m);
     uint64_t down = between(m, NS_PER_MS, 10 * NS_PER_MS);
-    for (unsigned i = 0; i < count_of(m); i++)
-        if (server(m, i) != m->a) crash(server(m, i), SIM_KILL, down);
+    for (unsigned i = 0; i < count_of(m); i++) {
+        if (server(m, i) == m->a) continue;
+        crash(server(m, i), SIM_KILL, down);
+        world_clock_jump(server(m, i)->machine, RESTART_CLOCK_STEP_MS);
+    }
     if (rng_chance(&m->rng, 4)) restart_others_cut(m);
     else later(m, down + between(m, NS_PER_MS, 40 * NS_PER_MS), restart_others_cut);
 }
