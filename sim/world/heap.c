@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "base/mem.h"
+#include "base/sanitizer.h"
 
 /* What a heap is made of: behind it lies one large block, or many small ones of one size. So what a process works with lies
  * close together, and a crash need not look at each block. */
@@ -35,7 +36,7 @@ _Static_assert(sizeof(struct block) % _Alignof(max_align_t) == 0, "the block aft
  * crash or the next seed frees much of it at once, for the same uses to follow. Extents of a class are taken and given back in the
  * order of a stack, so they are still in the processor's cache. With the address sanitizer each block has its own, from malloc. */
 
-#ifdef __SANITIZE_ADDRESS__
+#ifdef WITH_ASAN
 
 static struct extent *extent_take(size_t size) { return malloc(size); }
 static void extent_give(struct extent *b) { free(b); }

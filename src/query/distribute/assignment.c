@@ -120,8 +120,8 @@ bool assignment_list(struct exec_operator *gather, struct arena *arena, struct a
 static size_t pieces_at(const struct assignment *assignment, uint64_t node_id)
 {
     size_t count = 0;
-    for (const struct share *share = assignment->shares; share < assignment->shares + assignment->share_count;
-         share++) {
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        const struct share *share = &assignment->shares[s];
         size_t in_share = 0;
         for (size_t i = 0; i < share->piece_count; i++) {
             const struct piece *piece = &share->pieces[i];
@@ -166,7 +166,8 @@ void assignment_deal(struct assignment *assignment, const struct node_offer *nod
             assignment->workers[assignment->worker_count++] = (struct worker_address){
                 node->node_id, (uint16_t)((seed % node->shard_count + i) % node->shard_count)};
     }
-    for (struct share *share = assignment->shares; share < assignment->shares + assignment->share_count; share++) {
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        struct share *share = &assignment->shares[s];
         size_t loads[WORKERS_MAX] = {0};
         for (size_t i = 0; i < share->piece_count; i++) {
             struct piece *piece = &share->pieces[i];
@@ -186,8 +187,8 @@ void assignment_put(const struct assignment *assignment, size_t worker, struct b
         buf_put_u16(out, assignment->workers[i].shard);
     }
     buf_put_varint(out, assignment->share_count);
-    for (const struct share *share = assignment->shares; share < assignment->shares + assignment->share_count;
-         share++) {
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        const struct share *share = &assignment->shares[s];
         buf_put_u8(out, share->of_source);
         buf_put_u32(out, share->id);
         for (size_t i = 0; i < share->piece_count; i++) {

@@ -58,9 +58,11 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock)) return false;
-    for (const struct plan_call *call = plan->calls; call < plan->calls + plan->call_count; call++)
+    for (size_t i = 0; i < plan->call_count; i++) {
+        const struct plan_call *call = &plan->calls[i];
         if (!call_is_shippable(call->resolved.function, call->resolved.result_type, call->args.items, call->args.count))
             return false;
+    }
     plan_each_expr(plan, judge, &verdict);
     return verdict.shippable;
 }
