@@ -163,8 +163,7 @@ static uint64_t plan_settings_hash(const struct sql_session *session)
 
 static bool plan_is_usable(struct sql_session *session, const struct plan *plan)
 {
-    if (plan == NULL || plan->view != session->catalog.view || plan->settings_hash != plan_settings_hash(session))
-        return false;
+    if (plan->view != session->catalog.view || plan->settings_hash != plan_settings_hash(session)) return false;
     const struct query_description *description = query_describe(plan->query);
     if (description->reads_files) return false;
     if (description->point) return true;
@@ -174,7 +173,7 @@ static bool plan_is_usable(struct sql_session *session, const struct plan *plan)
 
 bool statement_plan(struct sql_session *session, struct statement *statement, struct plan **out, struct sql_error *err)
 {
-    if (plan_is_usable(session, statement->plan)) {
+    if (statement->plan != NULL && plan_is_usable(session, statement->plan)) {
         *out = statement->plan;
         statement->plan->references++;
         return true;

@@ -169,8 +169,9 @@ static bool note_place(void *ctx, struct bytes key, bool read)
 {
     struct together *t = ctx;
     struct point at;
-    place_of(t->by, key, t->keys == 0 ? &t->at : &at);
-    t->apart = t->keys++ != 0 && !point_equal(&at, &t->at);
+    place_of(t->by, key, &at);
+    if (t->keys++ == 0) t->at = at;
+    t->apart = !point_equal(&at, &t->at);
     return !t->apart;
 }
 

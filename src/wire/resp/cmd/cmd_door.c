@@ -111,13 +111,13 @@ void cmd_hello(struct resp_conn *c, const struct bytes *argv, size_t argc)
 void cmd_auth(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);
+    bool verified = resp_access_locked(c->door); /* with users, only a right password gets this far */
     if (argc > 3) resp_put_errorf(out, "ERR syntax error");
-    else if (resp_access_locked(c->door)) resp_put_ok(out);
-    else if (argc == 2)
+    else if (!verified && argc == 2)
         resp_put_errorf(out,
                         "ERR AUTH <password> called without any password configured for the default user. Are you sure "
                         "your configuration is correct?");
-    else if (user_known(c, argv[1])) resp_put_ok(out);
+    else if (verified || user_known(c, argv[1])) resp_put_ok(out);
     else resp_put_errorf(out, WRONGPASS);
 }
 
