@@ -181,6 +181,35 @@ static void test_orderly_stop_raises_no_alarm(void **state)
 #endif
 }
 
+static void hurry_heartbeats(void *host) { host_ask_limit(host); }
+
+/* The node stops just after it has sent early heartbeats, as a new leader does. The next regular ones are 100 ms away. */
+static bool peers_hear_of_a_stop_at_once(uint64_t seed)
+{
+    bool good = true;
+    desk_init(&d, seed, 6);
+    desk_run(&d, 5);
+    struct host *stopping = host_of(&d.g, 0);
+    store_addr_t store = store_addr(stopping->options.node_id, stopping->options.store);
+    world_call(world_loop(server(0)->machine, 0), hurry_heartbeats, stopping);
+    world_run(d.g.w, 3 * NS_PER_MS);
+    world_call(world_loop(server(0)->machine, 0), stop_now, server(0));
+    world_run(d.g.w, 20 * NS_PER_MS);
+    for (unsigned i = 1; i < NODES; i++) good &= liveness_peer(&host_of(&d.g, i)->liveness, store)->clock_off;
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_stop_is_announced_at_once(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        assert_true(peers_hear_of_a_stop_at_once(seed));
+#ifdef CAIRN_MUTATIONS
+        assert_true(caught("stop_waits_for_a_heartbeat", peers_hear_of_a_stop_at_once, seed));
+#endif
+    }
+}
+
 /* One clock is a little ahead, so the partitions start their histories at different times. */
 static void test_first_watch_of_a_table_continues(void **state)
 {
@@ -204,6 +233,7 @@ int main(void)
                                        cmocka_unit_test(test_drop_without_room_for_a_flush),
                                        cmocka_unit_test(test_dead_replica_of_a_multi_table_is_decommissioned),
                                        cmocka_unit_test(test_orderly_stop_raises_no_alarm),
+                                       cmocka_unit_test(test_stop_is_announced_at_once),
                                        cmocka_unit_test(test_first_watch_of_a_table_continues)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -350,7 +350,6 @@ static void raise_limit(struct host *h)
     want_bound(h, liveness_want_limit(&h->liveness, limit));
 }
 
-/* A new leader starts above what others have used, and that is mostly above what it has been allowed by then. */
 static void send_heartbeats_now(struct host *h, uint64_t now)
 {
     h->hurried_ns = now;
@@ -359,6 +358,7 @@ static void send_heartbeats_now(struct host *h, uint64_t now)
     tick_after(h, 1); /* raises the limit, and sends the beats */
 }
 
+/* A new leader starts above what others have used, and that is mostly above what it has been allowed by then. */
 void host_ask_limit(struct host *h)
 {
     uint64_t now = host_now(h);
@@ -545,7 +545,8 @@ size_t host_hand_over_all(struct host *h)
 {
     struct replica *r;
     size_t under_way = 0;
-    if (!h->leaving) send_heartbeats_now(h, host_now(h)); /* so that no other store hands its partitions to this one */
+    /* At once, so that no other store hands its partitions to this one. */
+    if (!h->leaving && !MUTATION("stop_waits_for_a_heartbeat")) send_heartbeats_now(h, host_now(h));
     h->leaving = true;
     for (size_t i = 0; host_each_replica(h, &i, &r);) under_way += replica_hand_over(r);
     return under_way;
