@@ -32,6 +32,7 @@ from cluster import Cluster, free_port, wait_until  # noqa: E402
 
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 KEY, SECRET = "bench", "bench-secret"
+CACHES = "128MiB"  # of each node, while its memory is measured
 BLOCK = memoryview(os.urandom(4 * MIB))
 
 
@@ -160,7 +161,7 @@ def cairn_bucket(cluster: Cluster, name: str, redundancy: str) -> Target:
 
 
 def cairn_at_scale(binary: Path, scale: float, results: Column) -> None:
-    with Cluster(binary, nodes=3, options=[]) as cluster:
+    with Cluster(binary, nodes=3, options=["--memory", CACHES]) as cluster:
         target = cairn_bucket(cluster, "scale", "replicas 3")
         results["peak memory of a node, idle"] = peak_memory(cluster)
         load(target, "PUT", int(5 * GIB * scale), range(1), 1)
@@ -170,7 +171,7 @@ def cairn_at_scale(binary: Path, scale: float, results: Column) -> None:
             fill(target, range(stored, among))
             stored = among
             results[f"a page of a listing among {among:,}"] = page_milliseconds(target, among)
-        results[f"peak memory with {stored:,} objects, caches included"] = peak_memory(cluster)
+        results[f"peak memory with {stored:,} objects, with {CACHES} of caches"] = peak_memory(cluster)
 
 
 def takes_writes(target: Target) -> bool:
