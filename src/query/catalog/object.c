@@ -10,7 +10,7 @@
 #include "data/data.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
- * of transfer_extension, and is written only for a table that needs them. */
+ * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
 enum { OBJECT_FORMAT = 1, OBJECT_FORMAT_RESOLVED = 2, OBJECT_FORMAT_EXTENDED = 3 };
 
 struct object_memory {
@@ -234,8 +234,61 @@ static void transfer_extension(struct transfer *transfer, struct relation *table
     }
 }
 
+static bool has_text_fields(const struct relation *object)
+{
+    for (size_t i = 0; i < object->column_count; i++)
+        if (object->columns[i].collation != 0) return true;
+    for (size_t i = 0; i < object->index_count; i++) {
+        const struct index *index = &object->indexes[i];
+        for (size_t k = 0; k < index->key_count; k++)
+            if (index->method != INDEX_BTREE || index->keys[k].collation != 0 || index->keys[k].sort_key_version != 0)
+                return true;
+    }
+    return object->kind == OBJECT_COLLATION;
+}
+
+static void transfer_text_fields(struct transfer *transfer, struct relation *object)
+{
+    TEXT(object->collation.collate);
+    TEXT(object->collation.ctype);
+    TEXT(object->collation.icu_locale);
+    NUMBER(object->collation.nondeterministic);
+    for (size_t i = 0; i < object->column_count; i++) NUMBER(object->columns[i].collation);
+    for (size_t i = 0; i < object->index_count; i++) {
+        struct index *index = &object->indexes[i];
+        NUMBER(index->method);
+        NUMBER(index->inverted);
+        for (size_t k = 0; k < index->key_count; k++) {
+            NUMBER(index->keys[k].collation);
+            NUMBER(index->keys[k].sort_key_version);
+        }
+    }
+}
+
+/* A section is its tag, one byte, and its fields. An object has only those that it needs. */
+static const struct section {
+    uint8_t tag;
+    bool (*needed)(const struct relation *object);
+    void (*transfer)(struct transfer *transfer, struct relation *object);
+} sections[] = {
+    {'t', has_text_fields, transfer_text_fields},
+};
+
+static void transfer_sections(struct transfer *transfer, struct relation *object)
+{
+    for (const struct section *section = sections; section < sections + ARRAY_COUNT(sections); section++) {
+        struct reader ahead = transfer->in;
+        if (transfer->out != NULL ? !section->needed(object) : reader_u8(&ahead) != section->tag) continue;
+        if (transfer->out != NULL) buf_put_u8(transfer->out, section->tag);
+        transfer->in = ahead;
+        section->transfer(transfer, object);
+    }
+}
+
 static bool needs_extension(const struct relation *object)
 {
+    for (size_t i = 0; i < ARRAY_COUNT(sections); i++)
+        if (sections[i].needed(object)) return true;
     for (size_t i = 0; i < object->index_count; i++)
         if (object->indexes[i].buckets != 0 || object->indexes[i].local_id != 0) return true;
     return object->move.storage_id != 0 ||
@@ -331,6 +384,7 @@ void object_encode(const struct relation *object, struct buf *out)
     buf_put_u8(out, extended ? OBJECT_FORMAT_EXTENDED : object->sql_resolved ? OBJECT_FORMAT_RESOLVED : OBJECT_FORMAT);
     transfer_object(&transfer, &fields);
     if (extended) transfer_extension(&transfer, &fields);
+    if (extended) transfer_sections(&transfer, &fields);
 }
 
 void object_unmark_resolved(struct buf *encoded)
@@ -348,6 +402,7 @@ struct relation *object_decode(struct bytes stored)
     if (format >= OBJECT_FORMAT && format <= OBJECT_FORMAT_EXTENDED) transfer_object(&transfer, object);
     if (object->placement.kind != PLACED_IN_DATABASE) object->placement.home_oid = object->oid;
     if (format == OBJECT_FORMAT_EXTENDED) transfer_extension(&transfer, object);
+    if (format == OBJECT_FORMAT_EXTENDED) transfer_sections(&transfer, object);
     if (reader_done(&transfer.in) && object->name != NULL) return object;
     object_unref(object);
     return NULL;

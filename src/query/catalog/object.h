@@ -55,7 +55,7 @@ struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, o
 
 static inline bool object_is_relation(const struct relation *object)
 {
-    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM;
+    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM && object->kind != OBJECT_COLLATION;
 }
 
 #endif

@@ -40,6 +40,7 @@ enum object_kind {
     OBJECT_MATERIALIZED_VIEW = 'm', /* only from relation_shown_kind: it is stored as a table that has view_sql */
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
+    OBJECT_COLLATION = 'L',
     OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
@@ -54,6 +55,7 @@ struct column {
     const char *generated_sql; /* or NULL; storage computes it */
     const char *comment;       /* or NULL */
     struct bytes missing;      /* the stored value of rows older than the column; p == NULL: they have NULL */
+    uint32_t collation;        /* oid (collations.h); 0: the database's */
 };
 
 struct index_key {
@@ -61,8 +63,14 @@ struct index_key {
     const char *expression_sql; /* if column is -1 */
     uint32_t type;
     bool descending, nulls_first;
-    const char *operator_class; /* as the user named it, or NULL; it changes nothing, since text sorts by bytes */
+    const char *operator_class; /* as the user named it, or NULL. In a B-tree it changes nothing */
+    uint32_t collation;         /* as COLLATE named it, or 0 */
+    /* Not 0: the entries hold the sort keys that this version of ICU makes, since the collation calls different texts equal. */
+    uint32_t sort_key_version;
 };
+
+/* These numbers are stored. */
+enum index_method { INDEX_BTREE, INDEX_GIN, INDEX_GIST, INDEX_HASH, INDEX_BRIN, INDEX_SPGIST };
 
 struct index {
     uint32_t oid;
@@ -80,6 +88,8 @@ struct index {
     uint32_t buckets;         /* over which its entries are spread by a hash of their keys; 0: it is not hashed */
     uint32_t local_id;        /* not 0: its entries lie in their rows' partitions, under this id (storage/buckets.c) */
     uint32_t move_storage_id; /* while its table moves: the storage id that it will have */
+    enum index_method method; /* as the user named it */
+    bool inverted;            /* it has an entry for each term of each key (docs/internals/inverted-indexes.md) */
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */
@@ -166,6 +176,12 @@ struct continuous_options {
     int32_t zone_offset_s;
 };
 
+/* As in pg_collation. Either `icu_locale` is NULL, or the two before it are. A database's default may have all three. */
+struct collation_definition {
+    const char *collate, *ctype, *icu_locale;
+    bool nondeterministic;
+};
+
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
@@ -207,6 +223,7 @@ struct relation {
     bool followed; /* a job has read its changes, so its writers put them into the change feed */
 
     struct sequence sequence;
+    struct collation_definition collation;
 
     struct enum_label *labels; /* of an enum, in order. Its array type has the oid after its own */
     uint32_t *label_oids;

@@ -27,6 +27,7 @@ struct column_info {
     const struct relation *relation; /* if it is a stored column, at `position` */
     int position;
     double source_rows, source_distinct; /* if it is a column of a split source: estimates; 0: not known */
+    uint32_t collation;
 };
 
 struct builder {

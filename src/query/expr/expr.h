@@ -84,6 +84,9 @@ struct expr {
     const uint32_t *argument_types;
     struct subquery *subquery;
     const struct record_shape *shape;
+    /* For the binder alone: an oid, or 0 for the database's. Unless it is set, expr_make takes it from the arguments. */
+    uint32_t collation;
+    bool collation_explicit; /* it comes from a COLLATE clause */
 
     /* Derived by expr_make. */
     unsigned flags;

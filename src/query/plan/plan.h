@@ -114,6 +114,18 @@ struct scan_key {
     size_t join_key;    /* JOIN: which key of the lookup join above */
 };
 
+/* A tree of conditions that inverted indexes can answer, listed with each node before its children. */
+struct term_condition {
+    enum { TERMS_OF_OPERATOR, TERMS_OF_ANY, TERMS_AND, TERMS_OR } kind;
+    size_t child_count;
+    /* Of the first two kinds: `key function value`, or `key function ANY (value)`. */
+    const struct index *index;
+    size_t key;
+    const struct function *function;
+    bool commuted; /* the key is the right operand */
+    struct expr *value;
+};
+
 struct scan {
     const struct relation *relation;
     const char *alias;
@@ -128,13 +140,16 @@ struct scan {
     bool exact;                  /* the filter says no more than the keys do */
     bool will_lock, will_delete; /* see table_scan_options */
     const bool *wanted;
+    struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
+    size_t term_count;
 };
 
 /* Whether a finished scan goes through the column cache, which has all rows in their stored order, and no keys. */
 static inline bool scan_is_cached(const struct scan *scan)
 {
-    return scan->relation->cache_id != 0 && (scan->index == NULL || scan->index->primary) && scan->key_count == 0 &&
-           scan->low == NULL && scan->high == NULL && !scan->backward && !scan->wanted[scan->relation->column_count];
+    return scan->relation->cache_id != 0 && scan->term_count == 0 && (scan->index == NULL || scan->index->primary) &&
+           scan->key_count == 0 && scan->low == NULL && scan->high == NULL && !scan->backward &&
+           !scan->wanted[scan->relation->column_count];
 }
 
 /* See exec/split_source.h. */

@@ -49,6 +49,8 @@ struct table_scan_options {
     /* The privileges were checked for the statement as a whole, which may read a table through a view or a foreign key
      * without a grant on it. Otherwise the scan needs one. */
     bool authorized;
+    const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read, as index entries name them */
+    size_t row_key_count;
 };
 
 struct table_scan;
