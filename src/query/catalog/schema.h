@@ -89,7 +89,7 @@ struct index {
     uint32_t local_id;        /* not 0: its entries lie in their rows' partitions, under this id (storage/buckets.c) */
     uint32_t move_storage_id; /* while its table moves: the storage id that it will have */
     enum index_method method; /* as the user named it */
-    bool inverted;            /* it has an entry for each term of each key (docs/internals/inverted-indexes.md) */
+    bool inverted;            /* it has an entry for each term of each key */
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */
