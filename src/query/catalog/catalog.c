@@ -200,7 +200,8 @@ bool catalog_new_oid(struct sql_txn *txn, uint32_t *out, struct sql_error *err)
         enum status st = data_sequence(txn->side, database->table, catalog_key(&key, PREFIX_OID_COUNTER, 0), OID_BLOCK,
                                        &taken, &txn->data_error);
         if (!sql_txn_ok(txn, st, err)) return false;
-        if (taken >= INT32_MAX) return sql_fail(err, "54000", "the database has used up its object ids");
+        if (taken >= TYPE_FIRST_ROW - OID_FIRST_USER)
+            return sql_fail(err, "54000", "the database has used up its object ids");
         database->oid_end = OID_FIRST_USER + (uint32_t)taken;
         database->next_oid = database->oid_end - OID_BLOCK;
     }
@@ -311,6 +312,7 @@ static bool name_taken(const struct relation *object, const struct relation *hol
                        struct sql_error *err)
 {
     if (object->kind == OBJECT_NAMESPACE) return sql_fail(err, "42P06", "schema \"%s\" already exists", name);
+    if (object->kind == OBJECT_EXTENSION) return sql_fail(err, "42710", "extension \"%s\" already exists", name);
     if (object->kind == OBJECT_ENUM || holder->kind == OBJECT_ENUM)
         return sql_fail(err, "42710", "type \"%s\" already exists", name);
     return sql_fail(err, "42P07", "relation \"%s\" already exists", name);

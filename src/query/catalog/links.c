@@ -167,8 +167,11 @@ const struct relation *const *schema_spelling(struct sql_names *names, struct ar
 const struct relation *const *schema_dependents(struct sql_names *names, struct arena *arena,
                                                 const struct relation *object, size_t *out_count)
 {
-    if (object->kind == OBJECT_NAMESPACE)
-        return schema_linked(names, arena, link_of_id(LINK_NAMESPACE, object->oid), out_count);
+    if (object->kind == OBJECT_EXTENSION) return schema_objects(names, out_count);
+    if (object->kind == OBJECT_NAMESPACE) /* its members, and the extensions that have theirs in it */
+        return list_linked(names, arena,
+                           (uint32_t[]){link_of_id(LINK_NAMESPACE, object->oid), link_of_id(LINK_USES, object->oid)}, 2,
+                           out_count);
     uint32_t links[2] = {link_of_id(LINK_USES, object->oid)};
     return rarest_word(names, object->name, &links[1]) ? list_linked(names, arena, links, 2, out_count)
                                                        : schema_objects(names, out_count);

@@ -18,7 +18,8 @@ struct relation_cache {
     const struct table_expressions *expressions; /* bound by storage at their first use, in `arena` */
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
-    const void *cql_definition; /* what the CQL front end has read from the comment, in `arena`, if cql_read */
+    const void *type_definition; /* of a domain or a type of rows: what sql/user_types.c has bound, in `arena` */
+    const void *cql_definition;  /* what the CQL front end has read from the comment, in `arena`, if cql_read */
     bool cql_read;
     uint64_t stored_hash;     /* of the row that it was loaded from, which encoding it again may not give */
     bool view_unsaved;        /* view_sql was resolved when it was loaded, and is not the stored text */
@@ -55,7 +56,8 @@ struct relation *object_decode(struct bytes stored); /* NULL if it is corrupt, o
 
 static inline bool object_is_relation(const struct relation *object)
 {
-    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM && object->kind != OBJECT_COLLATION;
+    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM && object->kind != OBJECT_COLLATION &&
+           object->kind != OBJECT_DOMAIN && object->kind != OBJECT_EXTENSION;
 }
 
 #endif

@@ -29,6 +29,7 @@ enum {
     OID_NAMESPACE_PUBLIC = 2200,
     OID_NAMESPACE_INFORMATION = 13000, /* information_schema */
     OID_NAMESPACE_CAIRN = 13001,
+    OID_NAMESPACE_EXTENSIONS = 13900, /* no schema: it holds the names of extensions */
     OID_FIRST_USER = 16384,
 };
 
@@ -41,7 +42,10 @@ enum object_kind {
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
     OBJECT_COLLATION = 'L',
-    OBJECT_VIRTUAL = 'x', /* a relation whose rows a function computes: pg_catalog and the like */
+    OBJECT_DOMAIN = 'd',    /* has one column, `value`, with its base type, default and NOT NULL, and checks on that */
+    OBJECT_COMPOSITE = 'c', /* has columns alone */
+    OBJECT_EXTENSION = 'E', /* extensions.h */
+    OBJECT_VIRTUAL = 'x',   /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
 struct column {
@@ -105,6 +109,7 @@ enum constraint_kind {
     CONSTRAINT_PRIMARY = 'p',
     CONSTRAINT_UNIQUE = 'u',
     CONSTRAINT_CHECK = 'c',
+    CONSTRAINT_EXCLUSION = 'x',
     CONSTRAINT_FOREIGN = 'f'
 };
 enum foreign_action {
@@ -123,6 +128,8 @@ struct constraint {
     size_t column_count;
     uint32_t index_oid; /* primary, unique: its own index. Foreign: the parent's unique index */
     const char *check_sql;
+    const char **operators; /* of an exclusion constraint: one for each key of its index */
+    size_t operator_count;
     uint32_t parent_oid;
     int16_t *parent_numbers; /* column.number in the parent, for each of columns */
     enum foreign_action on_delete, on_update;
@@ -255,6 +262,8 @@ struct sql_names {
 
 /* By search_path if namespace_name is NULL. Tables, views, sequences and virtual relations; NULL if there is none. */
 const struct relation *schema_find_relation(struct sql_names *names, const char *namespace_name, const char *name);
+const struct relation *schema_find_extension(struct sql_names *names, const char *name);
+/* An enum or a domain. */
 const struct relation *schema_find_enum(struct sql_names *names, const char *namespace_name, const char *name);
 const struct index *schema_find_index(struct sql_names *names, const char *namespace_name, const char *name,
                                       const struct relation **out_table);

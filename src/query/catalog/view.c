@@ -290,6 +290,12 @@ const struct relation *schema_find_enum(struct sql_names *names, const char *nam
     return find(names, namespace_name, name, true);
 }
 
+const struct relation *schema_find_extension(struct sql_names *names, const char *name)
+{
+    names->shadowable = true; /* no guard covers it */
+    return look_up(names, OID_NAMESPACE_EXTENSIONS, name);
+}
+
 const struct index *schema_find_index(struct sql_names *names, const char *namespace_name, const char *name,
                                       const struct relation **out_table)
 {

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/extension.h"
 #include "session/gate/gate.h"
 
 typedef struct relation *object_pointer;
@@ -76,6 +77,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_MATERIALIZED_VIEW: return "materialized view";
     case OBJECT_SEQUENCE: return "sequence";
     case OBJECT_ENUM: return "type";
+    case OBJECT_EXTENSION: return "extension";
     default: return "table";
     }
 }
@@ -347,6 +349,7 @@ static const char *object_word(PgQuery__ObjectType type)
     case OBJECT_TYPE(SEQUENCE): return "SEQUENCE";
     case OBJECT_TYPE(SCHEMA): return "SCHEMA";
     case OBJECT_TYPE(TYPE): return "TYPE";
+    case OBJECT_TYPE(EXTENSION): return "EXTENSION";
     case OBJECT_TYPE(DATABASE): return "DATABASE";
     default: return NULL;
     }
@@ -373,7 +376,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT, "CREATE FUNCTION or PROCEDURE"},
         {PG_QUERY__NODE__NODE_DO_STMT, "DO"},
         {PG_QUERY__NODE__NODE_CALL_STMT, "CALL"},
-        {PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT, "CREATE EXTENSION"},
         {PG_QUERY__NODE__NODE_LISTEN_STMT, "LISTEN"},
         {PG_QUERY__NODE__NODE_NOTIFY_STMT, "NOTIFY"},
         {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
@@ -415,6 +417,8 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return "CREATE SCHEMA";
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return "CREATE TYPE";
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return "ALTER TYPE";
+    case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return "CREATE EXTENSION";
+    case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return "ALTER EXTENSION";
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return "CREATE DATABASE";
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return "DROP DATABASE";
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return "TRUNCATE TABLE";
@@ -454,6 +458,8 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return create_schema(ddl, node->create_schema_stmt);
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return create_enum(ddl, node->create_enum_stmt);
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return alter_enum(ddl, node->alter_enum_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return create_extension(ddl, node->create_extension_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return update_extension(ddl, node->alter_extension_stmt);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);

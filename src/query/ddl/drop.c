@@ -3,7 +3,7 @@
  *
  * Dependencies are not stored apart; the view finds them by links (catalog/links.h). Whoever makes an object depend on
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/extension.h"
 #include "query/sql/bind.h"
 
 static bool is_listed(const struct buf *oids, uint32_t oid)
@@ -357,6 +357,11 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
         return ddl_object(ddl, *out) != NULL ||
                sql_fail(ddl->err, "2BP01", "cannot drop schema %s because it is required by the database system",
                         string_of(target));
+    }
+    if (node->remove_type == OBJECT_TYPE(EXTENSION)) {
+        if (!ddl_find_extension(ddl, string_of(target), node->missing_ok, &object)) return false;
+        if (object != NULL) *out = object->oid;
+        return true;
     }
     if (node->remove_type == OBJECT_TYPE(TYPE)) {
         if (!ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), node->missing_ok,

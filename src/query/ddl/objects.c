@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/extension.h"
 
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
 {
@@ -217,6 +217,7 @@ static bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, co
         *out = schema_view_find(ddl->txn->names.view, 0, string_of(target));
         return *out != NULL || sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", string_of(target));
     }
+    if (node->objtype == OBJECT_TYPE(EXTENSION)) return ddl_find_extension(ddl, string_of(target), false, out);
     if (node->objtype == OBJECT_TYPE(TYPE))
         return ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), false, out);
     bool part = node->objtype == OBJECT_TYPE(COLUMN) || node->objtype == OBJECT_TYPE(TABCONSTRAINT),
@@ -239,6 +240,8 @@ bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node)
 {
     const struct relation *found;
     const char *part = "";
+    if (node->objtype == OBJECT_TYPE(EXTENSION) && strcmp(string_of(node->object), "plpgsql") == 0)
+        return true; /* dumps of old servers set the comment that it has anyway */
     if (!find_commented(ddl, node, &found, &part)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);
     if (object == NULL) return false;

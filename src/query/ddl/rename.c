@@ -1,6 +1,6 @@
 /* rename.c - RENAME and SET SCHEMA.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/extension.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {
@@ -101,6 +101,8 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
 
 bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node)
 {
+    if (node->object_type == OBJECT_TYPE(EXTENSION))
+        return move_extension(ddl, string_of(node->object), node->newschema);
     const struct relation *found, *namespace = schema_view_find(ddl->txn->names.view, 0, node->newschema);
     if (!find_target(ddl, node->object_type, node->relation, node->object, node->missing_ok, &found)) return false;
     if (found == NULL) return true;

@@ -3,7 +3,9 @@
  *
  * Stored text is resolved (docs/internals/stored-sql.md): each relation, sequence and enum in it has its schema, and each
  * constant its type. So a walk over its syntax finds exactly the places that name an object. */
-#include "query/ddl/ddl_internal.h"
+#include "query/catalog/extensions.h"
+#include "query/ddl/extension.h"
+#include "query/func/extension.h"
 #include "query/sql/bind.h"
 #include "query/sql/print.h"
 #include "query/value/array.h"
@@ -177,6 +179,10 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
                                                          string_of(type->names[1]));
         rewrite->failed = object != NULL && !catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
     }
+    const struct extension *extension;
+    for (size_t i = 0; !rewrite->failed && (extension = extension_at(i)) != NULL; i++)
+        rewrite->failed = is_member_of(member_name_in(message), extension->name) &&
+                          !ddl_lock_extension(ddl, extension->name);
     struct object_names names = object_names_in(ddl, message);
     for (size_t i = 0; !rewrite->failed && i < names.count; i++) {
         struct value oid;
@@ -365,9 +371,20 @@ static const char *renamed_constant(struct rewrite *rewrite, uint32_t type, cons
     return arena_printf(ddl->arena, "%.*s%s", (int)(strlen(to) - dot), to, name + length);
 }
 
+/* from_name is that of an extension, or NULL for any. */
+static void move_member(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    struct member_name name = member_name_in(message);
+    if (name.schema == NULL || strcmp(string_of(*name.schema), rewrite->from_schema) != 0) return;
+    if (rewrite->from_name != NULL && !is_member_of(name, rewrite->from_name)) return;
+    *name.schema = string_node(rewrite->ddl->arena, rewrite->to_schema);
+    rewrite->changed = true;
+}
+
 static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
 {
     struct ddl *ddl = rewrite->ddl;
+    if (rewrite->from_name == NULL) move_member(rewrite, message);
     if (message->descriptor == &pg_query__range_var__descriptor) {
         rename_relation(rewrite, (PgQuery__RangeVar *)message);
     } else if (message->descriptor == &pg_query__column_ref__descriptor) {
@@ -401,9 +418,13 @@ static bool may_spell(struct ddl *ddl, const char *text, const char *name)
 bool text_names_object(struct ddl *ddl, const char *text, const struct relation *object, bool *out)
 {
     *out = false;
-    if (object->kind == OBJECT_NAMESPACE || !may_spell(ddl, text, object->name)) return true;
-    const char *schema = schema_namespace_name(&ddl->txn->names, object->namespace_oid);
-    struct rewrite rewrite = {ddl, rename_reference, schema, object->name, schema, object->name};
+    bool is_extension = object->kind == OBJECT_EXTENSION;
+    if (object->kind == OBJECT_NAMESPACE || text == NULL || (!is_extension && !may_spell(ddl, text, object->name)))
+        return true;
+    const char *schema = schema_namespace_name(&ddl->txn->names,
+                                               is_extension ? extension_schema_oid(object) : object->namespace_oid);
+    struct rewrite rewrite = {ddl,         is_extension ? move_member : rename_reference, schema, object->name, schema,
+                              object->name};
     PgQuery__ParseResult *parsed;
     struct sql_error ignored; /* a query in parentheses is an expression too */
     if (!sql_parse(bytes_str(arena_printf(ddl->arena, "SELECT (%s)", text)), ddl->arena, &parsed, &ignored))
@@ -458,6 +479,16 @@ bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *f
         rewrite.visit = rename_reference;
         if (!rewrite_and_store(rewrite, object)) return false;
     }
+    return true;
+}
+
+bool texts_move_extension(struct ddl *ddl, const char *extension, const char *from_schema, const char *to_schema)
+{
+    size_t count;
+    const struct relation *const *objects = schema_spelling(&ddl->txn->names, ddl->arena, from_schema, &count);
+    for (size_t i = 0; i < count; i++)
+        if (!rewrite_and_store((struct rewrite){ddl, move_member, from_schema, extension, to_schema}, objects[i]))
+            return false;
     return true;
 }
 

@@ -1,5 +1,6 @@
 /* registry.c - the list of all tables of functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/extension.h"
 #include "query/func/func_internal.h"
 #include "query/func/time_windows.h"
 
@@ -15,10 +16,19 @@ static const struct function *const tables[] = {
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
+/* The tables of the extensions come last. NULL past the end. */
+static const struct function *table_at(size_t index)
+{
+    static const struct function none[] = {{0}};
+    if (index < TABLE_COUNT) return tables[index];
+    const struct extension *extension = extension_at(index - TABLE_COUNT);
+    return extension == NULL ? NULL : extension->functions != NULL ? extension->functions : none;
+}
+
 const struct function *function_next_named(struct function_cursor *cursor, const char *name)
 {
-    for (; cursor->table < TABLE_COUNT; cursor->table++, cursor->next = NULL) {
-        for (const struct function *f = cursor->next != NULL ? cursor->next : tables[cursor->table]; f->name != NULL;
+    for (; table_at(cursor->table) != NULL; cursor->table++, cursor->next = NULL) {
+        for (const struct function *f = cursor->next != NULL ? cursor->next : table_at(cursor->table); f->name != NULL;
              f++) {
             if (f->name[0] != name[0] || strcmp(f->name, name) != 0) continue;
             cursor->next = f + 1;
@@ -36,8 +46,8 @@ const struct function *function_named(const char *name)
 
 const struct function *function_at(size_t number)
 {
-    for (size_t table = 0; table < TABLE_COUNT; table++)
-        for (const struct function *f = tables[table]; f->name != NULL; f++)
+    for (size_t table = 0; table_at(table) != NULL; table++)
+        for (const struct function *f = table_at(table); f->name != NULL; f++)
             if (number-- == 0) return f;
     return NULL;
 }
@@ -45,8 +55,8 @@ const struct function *function_at(size_t number)
 size_t function_number(const struct function *function)
 {
     size_t number = 0;
-    for (size_t table = 0; table < TABLE_COUNT; table++)
-        for (const struct function *f = tables[table]; f->name != NULL; f++, number++)
+    for (size_t table = 0; table_at(table) != NULL; table++)
+        for (const struct function *f = table_at(table); f->name != NULL; f++, number++)
             if (f == function) return number;
     return number;
 }

@@ -1,5 +1,6 @@
 /* resolve.c - chooses among the functions of one name, as the chapter "Type Conversion" of PostgreSQL's manual says.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/extension.h"
 #include "query/func/func_internal.h"
 
 enum { CANDIDATES_MAX = 96 };
@@ -180,7 +181,7 @@ static bool matches_exactly(const struct search *search, const struct function *
     return true;
 }
 
-static void find_candidates(struct search *search, const char *name, bool is_operator)
+static void find_candidates(struct sql_context *context, struct search *search, const char *name, bool is_operator)
 {
     struct function_cursor cursor = {0};
     struct binding binding;
@@ -188,12 +189,13 @@ static void find_candidates(struct search *search, const char *name, bool is_ope
         size_t count = function_parameter_count(f);
         if ((f->kind == FUNCTION_OPERATOR) != is_operator) continue;
         if ((f->flags & FUNCTION_VARIADIC) != 0 ? search->count < count : search->count != count) continue;
-        if (matches_exactly(search, f)) {
+        if (matches_exactly(search, f) && function_exists(context, f)) {
             search->candidates[0] = f;
             search->candidate_count = 1;
             return;
         }
-        if (search->candidate_count < CANDIDATES_MAX && accepts(f, search->types, search->count, &binding))
+        if (search->candidate_count < CANDIDATES_MAX && accepts(f, search->types, search->count, &binding) &&
+            function_exists(context, f))
             search->candidates[search->candidate_count++] = f;
     }
     keep_best(search, count_exact);
@@ -237,7 +239,7 @@ bool function_resolve(struct sql_context *context, const char *name, const uint3
     if (count > FUNCTION_ARGUMENTS_MAX)
         return sql_fail(error, "54023", "cannot pass more than %d arguments to a function", FUNCTION_ARGUMENTS_MAX);
     struct search search = {.types = types, .count = count};
-    find_candidates(&search, name, false);
+    find_candidates(context, &search, name, false);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (search.candidate_count == 0 && count == 1 && resolve_cast(context, types[0], type_by_name(name), out))
         return true;
@@ -264,7 +266,7 @@ bool operator_resolve(struct sql_context *context, const char *name, uint32_t le
     uint32_t types[] = {left, right};
     bool prefix = left == TYPE_NONE;
     struct search search = {.types = types + prefix, .count = prefix ? 1 : 2};
-    find_candidates(&search, strcmp(name, "!=") == 0 ? "<>" : name, true);
+    find_candidates(context, &search, strcmp(name, "!=") == 0 ? "<>" : name, true);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (strcmp(name, "@@") == 0 || strcmp(name, "@?") == 0)
         return sql_fail(error, "0A000", "operator %s (full-text search and JSON paths) is not supported", name);

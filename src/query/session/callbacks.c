@@ -30,6 +30,11 @@ static bool hook_find_enum(struct sql_context *context, uint32_t type, struct en
     return true;
 }
 
+static bool hook_has_extension(struct sql_context *context, const char *name)
+{
+    return schema_find_extension(&context->txn->names, name) != NULL;
+}
+
 const struct sql_hooks session_hooks = {
     .keep_going = sql_txn_keep_going,
     .random = sql_txn_random,
@@ -37,6 +42,7 @@ const struct sql_hooks session_hooks = {
     .find_enum = hook_find_enum,
     .object_oid = system_object_oid,
     .object_name = system_object_name,
+    .has_extension = hook_has_extension,
 };
 
 /* ---- queries inside other statements ---- */

@@ -1,6 +1,6 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/sql/binder_internal.h"
+#include "query/sql/bind_extension.h"
 #include "query/value/array.h"
 
 static bool resolve_function(struct binder *binder, const char *name, struct expr **args, size_t count, int location,
@@ -349,7 +349,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     const char *name = node_string(syntax->funcname[syntax->n_funcname - 1]);
     const char *schema = syntax->n_funcname > 1 ? node_string(syntax->funcname[syntax->n_funcname - 2]) : "pg_catalog";
     if (strcmp(schema, "cairn") == 0) name = arena_printf(binder->arena, "cairn.%s", name);
-    else if (strcmp(schema, "pg_catalog") != 0 && strcmp(schema, "information_schema") != 0)
+    else if (strcmp(schema, "pg_catalog") != 0 && strcmp(schema, "information_schema") != 0 &&
+             !extensions_have_function(&binder->builder->txn->names, schema, name))
         return bind_fail(binder, syntax->location, "42883", "function %s.%s does not exist", schema, name);
     const size_t *references = count_references(binder);
     struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);
@@ -365,6 +366,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     call->argument_count = call->args.count;
     call->distinct = syntax->agg_distinct != 0;
     if (!resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved) ||
+        !bind_extension_call(binder, syntax, call->resolved.function) ||
         !check_call_syntax(binder, syntax, call->resolved.function))
         return NULL;
     if (syntax->agg_filter != NULL) {

@@ -1,6 +1,6 @@
 /* bind_operator.c - operators, and the forms that stand for them: IN, BETWEEN, ANY, NULLIF, comparisons of rows.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/sql/binder_internal.h"
+#include "query/sql/bind_extension.h"
 #include "query/value/row_types.h"
 
 #define REPEATED_SIZE_MAX 8 /* a small expression is repeated, so that it can still match an index */
@@ -33,6 +33,7 @@ const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, siz
 {
     const char *name = node_string(names[count - 1]);
     if (count == 1 || strcmp(node_string(names[count - 2]), "pg_catalog") == 0) return name;
+    if (extensions_have_function(&binder->builder->txn->names, node_string(names[count - 2]), name)) return name;
     return bind_fail(binder, location, "42883", "operator does not exist: %s.%s", node_string(names[count - 2]), name);
 }
 
@@ -348,7 +349,7 @@ __attribute__((noinline)) static struct expr *bind_in(struct binder *binder, con
                : bind_shared_body(binder, shared, expr_combine(builder, negated ? EXPR_AND : EXPR_OR, parts));
 }
 
-struct expr *bind_operator_expr(struct binder *binder, const PgQuery__AExpr *syntax)
+static struct expr *bind_any_form(struct binder *binder, const PgQuery__AExpr *syntax)
 {
     const char *name = bind_operator_name(binder, syntax->name, syntax->n_name, syntax->location);
     if (name == NULL) return NULL;
@@ -374,4 +375,10 @@ struct expr *bind_operator_expr(struct binder *binder, const PgQuery__AExpr *syn
     if (syntax->kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP_ALL)
         return compare_with_array(binder, name, EXPR_ALL, left, right, syntax->location);
     return bind_operator(binder, name, left, right, syntax->location);
+}
+
+struct expr *bind_operator_expr(struct binder *binder, const PgQuery__AExpr *syntax)
+{
+    if (binder->notes == NULL) return bind_any_form(binder, syntax);
+    return bind_extension_operator(binder, syntax, bind_any_form(binder, syntax));
 }

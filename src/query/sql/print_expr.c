@@ -4,7 +4,7 @@
  * With the binder's notes, literals get their types, implicit casts are written out, and IN, BETWEEN and LIKE become
  * the operators that they stand for. Writing out a cast that the binder made, or leaving it for the binder to make
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
-#include "query/sql/print_internal.h"
+#include "query/sql/bind_extension.h"
 
 #define KIND(name) PG_QUERY__A__EXPR__KIND__AEXPR_##name
 
@@ -401,7 +401,8 @@ static void print_quantified(struct printer *printer, const PgQuery__AExpr *synt
         left.use = right.use = USE_BARE;
     print_open(printer);
     print_operand(printer, left.node, left.use, IN_OTHER);
-    buf_printf(&printer->out, " %s %s (", operator_of(syntax), syntax->kind == KIND(OP_ANY) ? "ANY" : "ALL");
+    buf_printf(&printer->out, " %s %s (", printed_operator(printer, syntax),
+               syntax->kind == KIND(OP_ANY) ? "ANY" : "ALL");
     print_operand(printer, right.node, right.use, IN_OTHER);
     print_text(printer, ")");
     print_close(printer);
@@ -461,8 +462,6 @@ static void print_distinct(struct printer *printer, const PgQuery__AExpr *syntax
 static void print_operator(struct printer *printer, const PgQuery__AExpr *syntax)
 {
     struct operand left = {syntax->lexpr, USE_COMMON}, right = {syntax->rexpr, USE_COMMON};
-    if (syntax->n_name > 1 && strcmp(node_string(syntax->name[syntax->n_name - 2]), "pg_catalog") != 0)
-        print_unsupported(printer);
     switch (syntax->kind) {
     case KIND(IN): print_in(printer, syntax); break;
     case KIND(BETWEEN):
@@ -483,11 +482,11 @@ static void print_operator(struct printer *printer, const PgQuery__AExpr *syntax
         break;
     default:
         if (left.node != NULL) {
-            print_binary(printer, operator_of(syntax), left, right);
+            print_binary(printer, printed_operator(printer, syntax), left, right);
             break;
         }
         print_open(printer);
-        buf_printf(&printer->out, "%s ", operator_of(syntax));
+        buf_printf(&printer->out, "%s ", printed_operator(printer, syntax));
         size_t start = printer->out.n;
         print_operand(printer, printer->options.for_reader && !printer->in_key ? without_label(right.node) : right.node,
                       right.use, IN_OTHER);
@@ -704,7 +703,8 @@ static void print_call(struct printer *printer, const PgQuery__FuncCall *call)
 {
     if (print_call_form(printer, node_string(call->funcname[call->n_funcname - 1]), call)) return;
     size_t skipped = call->n_funcname == 2 && strcmp(node_string(call->funcname[0]), "pg_catalog") == 0;
-    print_names(printer, call->funcname + skipped, call->n_funcname - skipped, ".");
+    if (!print_extension_call(printer, call))
+        print_names(printer, call->funcname + skipped, call->n_funcname - skipped, ".");
     print_text(printer, call->agg_star ? "(*" : call->agg_distinct ? "(DISTINCT " : "(");
     for (size_t i = 0; i < call->n_args; i++) {
         if (i > 0) print_text(printer, ", ");

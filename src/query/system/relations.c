@@ -329,6 +329,15 @@ static struct column pg_extension_columns[] = {REQUIRED(1, oid, OID),
                                                NULLABLE(7, extconfig, OID_ARRAY),
                                                NULLABLE(8, extcondition, TEXT_ARRAY)};
 
+static struct column pg_available_extensions_columns[] = {NULLABLE(1, name, NAME), NULLABLE(2, default_version, TEXT),
+                                                          NULLABLE(3, installed_version, TEXT),
+                                                          NULLABLE(4, comment, TEXT)};
+
+static struct column pg_available_extension_versions_columns[] = {
+    NULLABLE(1, name, NAME),      NULLABLE(2, version, TEXT),        NULLABLE(3, installed, BOOL),
+    NULLABLE(4, superuser, BOOL), NULLABLE(5, trusted, BOOL),        NULLABLE(6, relocatable, BOOL),
+    NULLABLE(7, schema, NAME),    NULLABLE(8, requires, NAME_ARRAY), NULLABLE(9, comment, TEXT)};
+
 static struct column pg_foreign_data_wrapper_columns[] = {REQUIRED(1, oid, OID),
                                                           REQUIRED(2, fdwname, NAME),
                                                           REQUIRED(3, fdwowner, OID),

@@ -397,6 +397,7 @@ static void add_rule_dependencies(struct system_scan *scan, const struct relatio
 bool pg_depend_rows(struct system_scan *scan)
 {
     uint32_t next_default = OID_FIRST_DEFAULT;
+    add_extension_dependencies(scan);
     struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
     add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
     for (const struct function *f = system_functions; f->name != NULL; f++)
@@ -407,7 +408,11 @@ bool pg_depend_rows(struct system_scan *scan)
         const struct relation *object = scan->objects[o];
         if (object->namespace_oid == OID_NAMESPACE_CAIRN)
             add_dependency(scan, (struct address){OID_PG_CLASS, object->oid, 0}, extension, 'e');
-        if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE) continue;
+        if (object->kind == OBJECT_EXTENSION)
+            add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
+                           (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
+        if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
+            continue;
         struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
         const struct sequence *sequence = &object->sequence;
         add_dependency(scan, own, (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0}, 'n');
@@ -449,9 +454,10 @@ bool pg_description_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
-        uint32_t catalog = object->kind == OBJECT_NAMESPACE ? OID_PG_NAMESPACE
-                           : object->kind == OBJECT_ENUM    ? OID_PG_TYPE
-                                                            : OID_PG_CLASS;
+        uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE
+                           : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
+                           : object->kind == OBJECT_ENUM      ? OID_PG_TYPE
+                                                              : OID_PG_CLASS;
         add_description(scan, (struct address){catalog, object->oid, 0}, object_comment(object));
         for (size_t i = 0; i < object->column_count; i++)
             add_description(scan, (struct address){catalog, object->oid, object->columns[i].number},

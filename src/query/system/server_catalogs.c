@@ -3,6 +3,7 @@
 #include "query/catalog/catalog.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
+#include "query/func/extension.h"
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
 
@@ -50,11 +51,19 @@ bool pg_type_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+/* 0 if the database does not have its extension. */
+static uint32_t function_namespace(struct system_scan *scan, const struct function *function)
+{
+    const struct extension *extension = function_extension(function);
+    return member_namespace(scan->txn, extension != NULL ? extension->name : NULL);
+}
+
 bool pg_proc_rows(struct system_scan *scan)
 {
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
-        if (function->kind == FUNCTION_OPERATOR || function->name[0] == '\0') continue;
+        if (function->kind == FUNCTION_OPERATOR || function->name[0] == '\0' || function_namespace(scan, function) == 0)
+            continue;
         size_t count = function_parameter_count(function);
         unsigned flags = function->flags;
         struct value parameters[FUNCTION_PARAMETERS_MAX];
@@ -63,7 +72,7 @@ bool pg_proc_rows(struct system_scan *scan)
         row_int(scan, "oid", OID_FIRST_FUNCTION + (int64_t)number);
         const char *dot = strchr(function->name, '.'); /* only the names in the schema cairn are qualified */
         row_text(scan, "proname", dot != NULL ? dot + 1 : function->name);
-        row_int(scan, "pronamespace", dot != NULL ? OID_NAMESPACE_CAIRN : OID_NAMESPACE_CATALOG);
+        row_int(scan, "pronamespace", dot != NULL ? OID_NAMESPACE_CAIRN : function_namespace(scan, function));
         row_int(scan, "proowner", owner_oid(scan->txn, NULL));
         row_int(scan, "provariadic", (flags & FUNCTION_VARIADIC) != 0 ? function->parameters[count - 1] : 0);
         row_char(scan, "prokind",
@@ -89,12 +98,12 @@ bool pg_operator_rows(struct system_scan *scan)
 {
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
-        if (function->kind != FUNCTION_OPERATOR) continue;
+        if (function->kind != FUNCTION_OPERATOR || function_namespace(scan, function) == 0) continue;
         bool binary = function_parameter_count(function) == 2;
         row_begin(scan);
         row_int(scan, "oid", OID_FIRST_FUNCTION + (int64_t)number);
         row_text(scan, "oprname", function->name);
-        row_int(scan, "oprnamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "oprnamespace", function_namespace(scan, function));
         row_int(scan, "oprowner", owner_oid(scan->txn, NULL));
         row_char(scan, "oprkind", binary ? 'b' : 'l');
         row_int(scan, "oprcanmerge", function->comparison == COMPARE_EQ);
@@ -191,18 +200,6 @@ bool pg_tablespace_rows(struct system_scan *scan)
     row_int(scan, "oid", OID_DEFAULT_TABLESPACE);
     row_text(scan, "spcname", "pg_default");
     row_int(scan, "spcowner", owner_oid(scan->txn, NULL));
-    row_end(scan);
-    return !scan->failed;
-}
-
-bool pg_extension_rows(struct system_scan *scan)
-{
-    row_begin(scan);
-    row_int(scan, "oid", OID_CAIRN_EXTENSION);
-    row_text(scan, "extname", "cairn");
-    row_int(scan, "extowner", owner_oid(scan->txn, NULL));
-    row_int(scan, "extnamespace", OID_NAMESPACE_CATALOG);
-    row_text(scan, "extversion", CAIRN_VERSION);
     row_end(scan);
     return !scan->failed;
 }

@@ -4,7 +4,7 @@
 #define CAIRN_QUERY_SYSTEM_SYSTEM_INTERNAL_H
 
 #include "base/map.h"
-#include "query/catalog/schema.h"
+#include "query/catalog/object.h"
 #include "query/system/system.h"
 #include "query/value/array.h"
 #include "query/value/scalar.h"
@@ -60,10 +60,7 @@ void row_text(struct system_scan *scan, const char *column, const char *text); /
 void row_char(struct system_scan *scan, const char *column, int letter);
 void row_array(struct system_scan *scan, const char *column, const struct value *elements, size_t count);
 
-static inline bool object_has_columns(const struct relation *object)
-{
-    return object->kind != OBJECT_NAMESPACE && object->kind != OBJECT_ENUM;
-}
+static inline bool object_has_columns(const struct relation *object) { return object_is_relation(object); }
 
 /* ---- names and definitions, in the context's arena (names.c, definitions.c) ---- */
 
@@ -110,6 +107,11 @@ void find_relation_grants(struct system_scan *scan, struct map *out);
 void row_relation_grants(struct system_scan *scan, const struct map *grants,
                          const struct relation *relation); /* sets relacl */
 
+/* Extensions (extension_catalogs.c). */
+void add_extension_dependencies(struct system_scan *scan);
+/* The schema of a built-in function or type that belongs to this extension, which may be NULL; 0 if it does not exist. */
+uint32_t member_namespace(struct sql_txn *txn, const char *extension);
+
 /* cairn.entries (entries.c) */
 bool entries_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column entry_columns[];
@@ -128,7 +130,7 @@ extern const struct function_column late_row_columns[];
 
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
-    X(3079, pg_extension) \
+    X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \
     X(2615, pg_namespace) X(1259, pg_class) X(1249, pg_attribute) X(2604, pg_attrdef) X(2610, pg_index) \
     X(2606, pg_constraint) X(2224, pg_sequence) X(3501, pg_enum) X(2608, pg_depend) X(2609, pg_description) \
     X(1247, pg_type) X(1255, pg_proc) X(2617, pg_operator) X(2605, pg_cast) X(2601, pg_am) X(3456, pg_collation) \

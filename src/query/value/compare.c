@@ -57,6 +57,7 @@ int value_compare_as(enum representation representation, struct value a, struct 
     case REPR_JSONB: return jsonb_compare(value_view(a), value_view(b));
     case REPR_ARRAY: return compare_arrays(a, b);
     case REPR_RECORD: return compare_records(a, b);
+    default: break;
     }
     return 0;
 }
@@ -102,6 +103,7 @@ uint64_t value_hash_as(enum representation representation, struct value value, u
         for (size_t i = 0; i < record_count(value); i++)
             seed = value_hash(record_type_at(value, i), record_at(value, i), seed);
         break;
+    default: break;
     }
     return hash_u64(seed);
 }

@@ -33,6 +33,19 @@ struct enum_type {
     size_t label_count;
 };
 
+struct row_field {
+    const char *name;
+    uint32_t type;
+    int32_t modifier;
+};
+
+/* A composite type, or the type of a relation's rows. */
+struct row_type {
+    const struct row_field *fields;
+    size_t count;
+};
+
+struct value;
 struct heavy_pool;
 struct sql_context;
 struct sql_txn;
@@ -48,6 +61,12 @@ struct sql_hooks {
     /* Text input and output of regclass, regtype and their kin, which `type` names. system.h implements both. */
     bool (*object_oid)(struct sql_context *context, uint32_t type, struct bytes name, uint32_t *out);
     const char *(*object_name)(struct sql_context *context, uint32_t type, uint32_t oid); /* NULL if there is none */
+    /* As format_type prints a user's type, a domain or an extension's type, but no array. NULL if there is none. */
+    const char *(*type_name)(struct sql_context *context, uint32_t type);
+    bool (*find_row_type)(struct sql_context *context, uint32_t type, struct row_type *out); /* as find_enum */
+    /* Makes a value of the base type, which may be NULL, one of the domain, or fails if a constraint forbids it. */
+    bool (*to_domain)(struct sql_context *context, uint32_t domain, bool is_explicit, struct value *value);
+    bool (*has_extension)(struct sql_context *context, const char *name);
 };
 
 struct sql_context {

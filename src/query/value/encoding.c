@@ -127,6 +127,7 @@ void value_encode_key(uint32_t type, struct value value, unsigned flags, struct 
             value_encode_key(record_type_at(value, i), record_at(value, i), 0, out);
         buf_put_u8(out, KEY_END);
         break;
+    default: break;
     }
     if ((flags & KEY_DESCENDING) != 0) invert_from(out, start);
 }
@@ -235,7 +236,7 @@ static struct value take_key(struct key_reader key, struct arena *arena, uint32_
     case REPR_INTERVAL: reader_bytes(key.in, 17); break;
     case REPR_JSONB: skip_key_jsonb(key, 0); break;
     case REPR_ARRAY: skip_key_array(key, type_element(type)); break;
-    case REPR_RECORD: key.in->failed = true; break; /* no column is a record */
+    default: key.in->failed = true; break; /* no column is a record */
     }
     return value_null();
 }

@@ -4,6 +4,7 @@
 
 #include "query/value/datetime.h"
 #include "query/value/numeric.h"
+#include "query/value/type_io.h"
 
 /* The most used types come first, because the table is searched in order. */
 static const struct type_info types[] = {
@@ -71,12 +72,22 @@ const struct type_info *type_info(uint32_t type)
 
 const struct type_info *type_info_at(size_t index) { return index < TYPE_COUNT ? &types[index] : NULL; }
 
-uint32_t type_by_name(const char *name)
+static uint32_t find_by_name(const char *name, bool of_extension)
 {
     bool array = name[0] == '_';
     for (size_t i = 0; i < TYPE_COUNT; i++)
-        if (strcmp(types[i].name, name + array) == 0) return array ? types[i].array_oid : types[i].oid;
+        if ((types[i].extension != NULL) == of_extension && strcmp(types[i].name, name + array) == 0)
+            return array ? types[i].array_oid : types[i].oid;
     return TYPE_NONE;
+}
+
+uint32_t type_by_name(const char *name) { return find_by_name(name, false); }
+uint32_t extension_type_by_name(const char *name) { return find_by_name(name, true); }
+
+const char *type_extension(uint32_t type)
+{
+    const struct type_info *info = type >= TYPE_CITEXT ? type_info(type & ~1u) : NULL;
+    return info != NULL ? info->extension : NULL;
 }
 
 bool type_name_is_unsupported(const char *name)
@@ -142,7 +153,8 @@ int16_t type_length(uint32_t type)
 bool type_is_ordered(uint32_t type)
 {
     if (type_is_array(type)) type = type_element(type);
-    return type != TYPE_JSON && type != TYPE_VOID;
+    const struct type_io *io = type_io_of(type);
+    return type != TYPE_JSON && type != TYPE_VOID && (io == NULL || !io->unordered);
 }
 
 bool type_is_collatable(uint32_t type)

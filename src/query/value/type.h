@@ -4,8 +4,9 @@
  * Purpose:    a type is its PostgreSQL oid (uint32_t). A modifier such as the 10 of varchar(10) travels beside it as
  *             an int32_t in PostgreSQL's encoding, -1 for none.
  * Threading:  pure.
- * Invariants: user types are enums. An enum has an even oid of at least TYPE_FIRST_USER, and its array type has the
- *             next oid, so that values are compared, hashed and stored without a look at the schema. */
+ * Invariants: the oid of a user's type tells its kind, so that values are compared, hashed and stored without a look at
+ *             the schema. It is even, and its array type has the next oid. Enums begin at TYPE_FIRST_USER, and the
+ *             types of rows at TYPE_FIRST_ROW. A domain is its base type with a modifier below -1. */
 #ifndef CAIRN_QUERY_VALUE_TYPE_H
 #define CAIRN_QUERY_VALUE_TYPE_H
 
@@ -62,6 +63,41 @@ enum {
     TYPE_JSONB = 3802,
     TYPE_REGNAMESPACE = 4089,
     TYPE_REGROLE = 4096,
+    TYPE_POINT = 600,
+    TYPE_MACADDR8 = 774,
+    TYPE_MONEY = 790,
+    TYPE_MACADDR = 829,
+    TYPE_BIT = 1560,
+    TYPE_VARBIT = 1562,
+    TYPE_REFCURSOR = 1790,
+    TYPE_TRIGGER = 2279,
+    TYPE_PG_LSN = 3220,
+    TYPE_TSVECTOR = 3614,
+    TYPE_TSQUERY = 3615,
+    TYPE_REGCONFIG = 3734,
+    TYPE_REGDICTIONARY = 3769,
+    TYPE_JSONPATH = 4072,
+    TYPE_REGCOLLATION = 4191,
+    TYPE_XID8 = 5069,
+    TYPE_INT4RANGE = 3904,
+    TYPE_NUMRANGE = 3906,
+    TYPE_TSRANGE = 3908,
+    TYPE_TSTZRANGE = 3910,
+    TYPE_DATERANGE = 3912,
+    TYPE_INT8RANGE = 3926,
+    TYPE_INT4MULTIRANGE = 4451,
+    TYPE_NUMMULTIRANGE = 4532,
+    TYPE_TSMULTIRANGE = 4533,
+    TYPE_TSTZMULTIRANGE = 4534,
+    TYPE_DATEMULTIRANGE = 4535,
+    TYPE_INT8MULTIRANGE = 4536,
+
+    /* The types of extensions have no fixed oids in PostgreSQL. Here they have, and the next is that of the array. */
+    TYPE_CITEXT = 16000,
+    TYPE_HSTORE = 16002,
+    TYPE_VECTOR = 16004,
+    TYPE_LTREE = 16006,
+    TYPE_LQUERY = 16008,
 
     /* Only in the signatures of functions. */
     TYPE_ANY = 2276,
@@ -69,6 +105,8 @@ enum {
     TYPE_ANYELEMENT = 2283,
     TYPE_ANYNONARRAY = 2776,
     TYPE_ANYENUM = 3500,
+    TYPE_ANYRANGE = 3831,
+    TYPE_ANYMULTIRANGE = 4537,
     TYPE_ANYCOMPATIBLE = 5077,
     TYPE_ANYCOMPATIBLEARRAY = 5078,
 
@@ -87,6 +125,7 @@ enum {
     TYPE_RECORD_ARRAY = 2287,
 
     TYPE_FIRST_USER = 16384,
+    TYPE_FIRST_ROW = 1 << 30, /* plus twice the oid of the table, view or composite type; objects have lower oids */
 };
 
 /* How a type's values lie in struct value, and so how they compare. */
@@ -100,7 +139,12 @@ enum representation {
     REPR_JSONB,    /* jsonb.h */
     REPR_ARRAY,    /* array.h; also int2vector and oidvector */
     REPR_RECORD,   /* array.h */
+    REPR_CASELESS, /* text that is ordered as its lower case is: citext */
+    REPR_RANGE,    /* range.h; also multiranges */
+    REPR_VECTOR,   /* .p and .n: 4-byte floats */
 };
+
+struct type_io; /* type_io.h */
 
 /* A built-in type that is not an array type. */
 struct type_info {
@@ -112,6 +156,8 @@ struct type_info {
     char category;        /* pg_type.typcategory */
     bool preferred;       /* within its category */
     enum representation representation;
+    const struct type_io *io; /* NULL if value_io.c has its formats */
+    const char *extension;    /* that must have been created for the type to exist, or NULL */
 };
 
 const struct type_info *type_info(uint32_t type);   /* NULL for array types, enums and unknown oids */
@@ -122,7 +168,37 @@ uint32_t type_by_name(const char *name);
 /* True for a type that PostgreSQL has and Cairn lacks ("tsvector"): the caller reports 0A000 instead of 42704. */
 bool type_name_is_unsupported(const char *name);
 
-static inline bool type_is_enum(uint32_t type) { return type >= TYPE_FIRST_USER && type % 2 == 0; }
+static inline bool type_is_enum(uint32_t type)
+{
+    return type >= TYPE_FIRST_USER && type < TYPE_FIRST_ROW && type % 2 == 0;
+}
+static inline bool type_is_composite(uint32_t type) { return type >= TYPE_FIRST_ROW && type % 2 == 0; }
+static inline bool type_is_row(uint32_t type) { return type == TYPE_RECORD || type_is_composite(type); }
+static inline uint32_t type_of_rows(uint32_t relation_oid) { return TYPE_FIRST_ROW + 2 * relation_oid; }
+/* The oid of the object that defines a user's type or its elements; 0 for a built-in type. */
+static inline uint32_t type_object(uint32_t type)
+{
+    return type >= TYPE_FIRST_ROW ? (type - TYPE_FIRST_ROW) / 2 : type >= TYPE_FIRST_USER ? type & ~1u : 0;
+}
+
+/* A value of a domain has the base type, and minus the domain's oid as its modifier. An array of them has minus the oid of
+ * the domain's array type. So what ignores modifiers treats a domain as its base type. */
+static inline bool modifier_is_domain(int32_t modifier) { return modifier < -1; }
+/* The type as users and catalogs see it. */
+static inline uint32_t type_declared(uint32_t type, int32_t modifier)
+{
+    return modifier_is_domain(modifier) ? 0u - (uint32_t)modifier : type;
+}
+static inline int32_t modifier_declared(int32_t modifier) { return modifier_is_domain(modifier) ? -1 : modifier; }
+static inline int32_t modifier_of_element(int32_t array_modifier)
+{
+    return !modifier_is_domain(array_modifier) ? array_modifier : array_modifier % 2 != 0 ? array_modifier + 1 : -1;
+}
+static inline int32_t modifier_of_array(int32_t element_modifier)
+{
+    return modifier_is_domain(element_modifier) && element_modifier % 2 == 0 ? element_modifier - 1 : element_modifier;
+}
+
 bool type_exists(uint32_t type);       /* built in, or in the range of user types */
 uint32_t type_element(uint32_t type);  /* TYPE_NONE unless it is an array type, int2vector or oidvector */
 uint32_t type_array_of(uint32_t type); /* TYPE_NONE if it has no array type */

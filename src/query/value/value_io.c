@@ -5,7 +5,7 @@
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
-#include "query/value/scalar.h"
+#include "query/value/type_io.h"
 #include "query/value/value_internal.h"
 
 enum { WIRE_FAMILY_IPV4 = 2, WIRE_FAMILY_IPV6 = 3, WIRE_JSONB_VERSION = 1 };
@@ -88,6 +88,8 @@ static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, 
     case TYPE_RECORD: return sql_fail(context->error, "0A000", "input of anonymous composite types is not implemented");
     default: break;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL) return io->parse(context, type, text, out);
     if (type_is_enum(type)) return enum_parse(context, type, text, out);
     if (type_is_object_name(type)) return object_parse(context, type, text, out);
     if (type_is_array(type)) return array_parse(context, type, modifier, text, out);
@@ -127,6 +129,8 @@ bool value_to_text(struct sql_context *context, uint32_t type, struct value valu
     case TYPE_TIMESTAMPTZ: datetime_format(context, type, value, false, out); return true;
     default: break;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL && io->format != NULL) return io->format(context, type, value, out);
     switch (type_representation(type)) {
     case REPR_INTEGER:
         if (type_is_object_name(type)) object_format(context, type, (uint32_t)value.i, out);
@@ -134,12 +138,11 @@ bool value_to_text(struct sql_context *context, uint32_t type, struct value valu
         break;
     case REPR_NUMERIC: numeric_format(value, out); break;
     case REPR_INTERVAL: interval_format(interval_of(value), out); break;
-    case REPR_BYTES:
-    case REPR_PADDED: buf_put(out, value.p, value.n); break;
     case REPR_FLOAT: return enum_format(context, type, value, out);
     case REPR_JSONB: return jsonb_format(context, value_view(value), out);
     case REPR_ARRAY: return array_format(context, type, value, out);
     case REPR_RECORD: return record_format(context, value, out);
+    default: buf_put(out, value.p, value.n); break;
     }
     return true;
 }
@@ -235,6 +238,9 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
     }
     default: break;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL && io->receive != NULL) return io->receive(context, type, in, out);
+    if (io != NULL) return value_from_text(context, type, -1, reader_bytes(in, reader_left(in)), out);
     if (type_is_array(type)) return array_receive(context, type, in, out);
     if (type_representation(type) == REPR_INTEGER) {
         *out = value_int(reader_be32(in));
@@ -293,6 +299,8 @@ bool value_to_binary(struct sql_context *context, uint32_t type, struct value va
     case TYPE_CHAR: buf_put_u8(out, value_view(value).p[0]); return true;
     default: break;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL) return (io->send != NULL ? io->send : value_to_text)(context, type, value, out);
     switch (type_representation(type)) {
     case REPR_INTEGER: buf_put_be32(out, (uint32_t)value.i); return true;
     case REPR_NUMERIC: numeric_send(value, out); return true;

@@ -1,0 +1,45 @@
+/* extension.c - the list of extensions.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/extension.h"
+
+#include "base/status.h"
+
+extern const struct function uuid_ossp_functions[];
+
+static const struct extension extensions[] = {
+    {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
+};
+
+const struct extension *extension_at(size_t index)
+{
+    return index < ARRAY_COUNT(extensions) ? &extensions[index] : NULL;
+}
+
+const struct extension *extension_named(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(extensions); i++)
+        if (strcmp(extensions[i].name, name) == 0) return &extensions[i];
+    return NULL;
+}
+
+const struct extension *function_extension(const struct function *function)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(extensions); i++)
+        for (const struct function *f = extensions[i].functions; f != NULL && f->name != NULL; f++)
+            if (f == function) return &extensions[i];
+    return NULL;
+}
+
+bool extension_has_function(const struct extension *extension, const char *name)
+{
+    for (const struct function *f = extension->functions; f != NULL && f->name != NULL; f++)
+        if (strcmp(f->name, name) == 0) return true;
+    return false;
+}
+
+bool function_exists(struct sql_context *context, const struct function *function)
+{
+    const struct extension *extension = function_extension(function);
+    return extension == NULL || (context->hooks != NULL && context->hooks->has_extension != NULL &&
+                                 context->hooks->has_extension(context, extension->name));
+}

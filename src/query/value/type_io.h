@@ -1,0 +1,30 @@
+/* type_io.h - the formats of a built-in type that has a file of its own.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_VALUE_TYPE_IO_H
+#define CAIRN_QUERY_VALUE_TYPE_IO_H
+
+#include "query/value/scalar.h"
+
+/* None takes NULL. The text that `parse` gets is valid UTF-8. */
+struct type_io {
+    bool (*parse)(struct sql_context *context, uint32_t type, struct bytes text, struct value *out);
+    /* NULL: the value's bytes are its text. */
+    bool (*format)(struct sql_context *context, uint32_t type, struct value value, struct buf *out);
+    /* Both NULL: the binary format is the text. The caller of `receive` reports too few bytes, and too many. */
+    bool (*receive)(struct sql_context *context, uint32_t type, struct reader *in, struct value *out);
+    bool (*send)(struct sql_context *context, uint32_t type, struct value value, struct buf *out);
+    bool unordered; /* it has no = and < */
+};
+
+static inline const struct type_io *type_io_of(uint32_t type)
+{
+    const struct type_info *info = type_info(type);
+    return info != NULL ? info->io : NULL;
+}
+
+/* The extension that has this type, or its elements; else NULL. */
+const char *type_extension(uint32_t type);
+/* As type_by_name, for the types of extensions. */
+uint32_t extension_type_by_name(const char *name);
+
+#endif
