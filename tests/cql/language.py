@@ -130,7 +130,7 @@ def check_conditions_and_counters(session: Any) -> None:
 
 
 def check_order_in_a_batch(session: Any) -> None:
-    """The last statement wins, with a warning where Cassandra could let another win."""
+    """A deletion or the greater value wins, with a warning where that may not be the last statement."""
     session.execute("CREATE TABLE twice (p int, c int, v int, m map<int, int>, s int STATIC, PRIMARY KEY (p, c))")
     row = "WHERE p = 1 AND c = 1"
 
@@ -143,7 +143,17 @@ def check_order_in_a_batch(session: Any) -> None:
     for earlier in (f"DELETE FROM twice {row}", "DELETE FROM twice WHERE p = 1", f"DELETE v FROM twice {row}",
                     update("v = 9")):
         same((earlier, warns(earlier, update("v = 2"))), (earlier, True))
-        same(rows(session, "SELECT v FROM twice"), [(2,)])
+        same([v for v, in rows(session, "SELECT v FROM twice") if v], [9] if "9" in earlier else [])
+    session.execute("ALTER TABLE twice ADD l list<int>")
+    for first, second, column, wanted in (("v = 2", "v = -1", "v", -1), ("m[1] = 2", "m[1] = 3", "m", {0: 0, 1: 3}),
+                                          ("m = m - {1}", "m[1] = 1", "m", {0: 0}), ("m = null", "m[1] = 1", "m", {1: 1}),
+                                          ("m = {1: 5, 2: 1}", "m = {1: 4}", "m", {1: 5, 2: 1}),
+                                          ("l[0] = 7", "l[0] = 8", "l", [8, 2]), ("l = l - [1]", "l[1] = 1", "l", [1]),
+                                          ("l = l + [1]", "l = l - [1]", "l", [2, 1])):
+        for pair in ((first, second), (second, first)):
+            session.execute(update("m = {0: 0}, l = [1, 2]"))
+            warns(*map(update, pair))
+            same((pair, rows(session, f"SELECT {column} FROM twice")), (pair, [(wanted,)]))
     for earlier, later, warned in (("m[1] = 2", "m[1] = 1", True), ("m = m - {1}", "m = m + {1: 1}", True),
                                    ("m[1] = 2", "m = {2: 2}", True), ("m[1] = 2", "m[2] = 1", False),
                                    ("m = m + {1: 1}", "m = m + {2: 2}", False), ("v = 1", "v = null", False),

@@ -107,10 +107,11 @@ bool cql_open_scan(struct cql_request *request, const struct cql_table *table, s
 struct evaluated_change {
     const struct change *change;
     struct bytes key, value;
+    int64_t expiry;
 };
-/* Applies one statement's changes of the static columns, or of the others. Does not block. */
+/* Applies all changes that a statement or a batch makes to the static columns, or to the others. Does not block. */
 bool cql_apply_changes(struct sql_context *context, const struct cql_table *table,
-                       const struct evaluated_change *changes, size_t count, bool to_static, int64_t expiry,
+                       const struct evaluated_change *changes, size_t count, bool to_static,
                        struct cql_row *row);
 
 /* ---- cql_system.c; none blocks but cql_system_rows ---- */

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * All rows that the statements name are locked and read at once, in the order of their keys. Then the conditions are
- * checked, the statements change the rows in memory one after the other, and the rows are written. */
+ * checked, the rows are changed in memory, and written. The statements of a batch share a timestamp, as in Cassandra: the deletion
+ * of a row wins over all its writes, and cql_change.c decides between writes. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -21,6 +22,10 @@ struct named_row {
     bool changed;
     bool deleted;                                 /* by one of the statements */
     const struct evaluated_change **last_changes; /* in a batch, for each column; NULL before the first */
+    struct evaluated_change *changes;             /* in a batch: those of all statements, applied together */
+    size_t change_count;
+    bool inserted;
+    int64_t inserted_expiry;
 };
 
 /* A statement whose terms are evaluated. */
@@ -397,8 +402,7 @@ static bool replaces(const struct evaluated_change *later, const struct evaluate
     return same_part && (removes(earlier) || !bytes_equal(later->value, earlier->value));
 }
 
-/* In Cassandra the statements of a batch share a timestamp, so a deletion or the greater value wins. Here the last statement
- * wins. Finds the writes for which that can matter, so that the client is warned. */
+/* Finds the writes that may lose to an earlier statement of their batch, so that the client is warned. */
 static void note_overwrites(struct writing *writing, const struct mutation *mutation, struct named_row *named,
                             bool is_static)
 {
@@ -427,10 +431,32 @@ static bool change_row(struct writing *writing, struct mutation *mutation, struc
     if (!(is_static ? statement->changes_static : statement->changes_regular)) return true;
     named->changed = true;
     if (writing->batch && !named->table->has_counters) note_overwrites(writing, mutation, named, is_static);
-    if (statement->kind == STATEMENT_INSERT && !is_static)
-        named->row = (struct cql_row){named->row.cells, true, mutation->expiry};
+    if (statement->kind == STATEMENT_INSERT && !is_static) {
+        int64_t expiry = named->inserted ? MAX(named->inserted_expiry, mutation->expiry) : mutation->expiry;
+        named->row = (struct cql_row){named->row.cells, true, expiry};
+        named->inserted = true;
+        named->inserted_expiry = expiry;
+    }
+    for (size_t i = 0; i < statement->change_count; i++) {
+        mutation->changes[i].expiry = mutation->expiry;
+        if (writing->batch)
+            *CQL_APPEND(&writing->request->arena, named->changes, named->change_count) = mutation->changes[i];
+    }
+    if (writing->batch) return arena_check(&writing->request->arena, 0, writing->err);
     return cql_apply_changes(&writing->request->context, named->table, mutation->changes, statement->change_count,
-                             is_static, mutation->expiry, &named->row);
+                             is_static, &named->row);
+}
+
+static bool apply_batched_changes(struct writing *writing)
+{
+    for (struct named_row *named = writing->rows; named < writing->rows + writing->row_count; named++) {
+        if (named->deleted) clear_row(named);
+        else if (!cql_apply_changes(&writing->request->context, named->table, named->changes, named->change_count,
+                                    is_static_row(named->table, named->span.low), &named->row))
+            return false;
+        fiber_yield();
+    }
+    return true;
 }
 
 /* A span may hold more than its predicates allow, where they bound columns that are ordered in different directions. */
@@ -534,6 +560,7 @@ static bool apply(struct writing *writing)
                 return false;
         if (writing->batch) fiber_yield();
     }
+    if (writing->batch && !apply_batched_changes(writing)) return false;
     for (size_t first = 0, count; first < writing->row_count; first += count) {
         count = rows_of_one_table(writing, first);
         if (!store_rows(writing, &writing->rows[first], count)) return false;
@@ -566,8 +593,8 @@ bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_
     if (applied && !apply(&writing)) return false;
     if (writing.overwrites)
         cql_warn(request,
-                 "The batch writes what an earlier statement of it deleted or set. The later statement wins; in "
-                 "Cassandra the deletion or the greater value would");
+                 "The batch writes what an earlier statement of it deleted or set. The statements share a "
+                 "timestamp, so the deletion or the greater value wins");
     if (conditional) put_outcome(&writing, applied);
     else buf_put_be32(&request->output, RESULT_VOID);
     return true;
