@@ -215,7 +215,9 @@ class WebHdfs(Case):
                          [(len(data), sorted(node.address for node in cluster.nodes))])
         for key in ("a", "a/b", "a.txt"):
             self.put(key, b"12")
-        self.assertEqual(self.names(""), ["a/", "a.txt", "d/"])
+        listing = self.call("GET", "", "LISTSTATUS", omitinvalid="true")[1]["FileStatuses"]["FileStatus"]
+        self.assertEqual([(entry["pathSuffix"], entry["type"]) for entry in listing],
+                         [("a", "DIRECTORY"), ("a.txt", "FILE"), ("d", "DIRECTORY")])
         summary = self.call("GET", "", "GETCONTENTSUMMARY")[1]["ContentSummary"]
         self.assertEqual((summary["directoryCount"], summary["fileCount"], summary["length"]), (3, 4, len(data) + 6))
 
@@ -225,7 +227,9 @@ class WebHdfs(Case):
         for marker in ("fine/", "fine/a"):
             self.put(marker, b"")
         for name, omitted in (("hidden", 1), ("doubled", 1), ("dots", 1), ("fine", None)):
-            listing = self.call("GET", f"/{name}", "LISTSTATUS")[1]["FileStatuses"]
+            for operation in ("LISTSTATUS", "LISTSTATUS_BATCH"):
+                self.assertEqual("not valid paths" in str(self.call("GET", f"/{name}", operation)[1]), bool(omitted))
+            listing = self.call("GET", f"/{name}", "LISTSTATUS", omitinvalid="true")[1]["FileStatuses"]
             self.assertEqual(listing.get("omittedEntries"), omitted)
             said = cairn(self.node, "fs", "cp", "-r", f"cairn:/{self.bucket}/{name}", cluster.directory / name,
                          code=1 if omitted else 0)

@@ -119,7 +119,7 @@ enum status remote_is_directory(struct remote *r, const char *path, bool *out)
 enum status remote_list(struct remote *r, const char *path, json_t **out, bool *out_complete)
 {
     json_t *statuses;
-    enum status st = remote_hdfs_json(r, "GET", path, "LISTSTATUS", "FileStatuses", &statuses);
+    enum status st = remote_hdfs_json(r, "GET", path, "LISTSTATUS&omitinvalid=true", "FileStatuses", &statuses);
     *out = json_incref(json_object_get(statuses, "FileStatus"));
     *out_complete = remote_number(statuses, "omittedEntries") == 0;
     json_decref(statuses);

@@ -224,6 +224,14 @@ static enum status put_statuses(struct hdfs_request *r, const char *after)
     if (entry.is_directory) st = put_children(r, entry.layout, after != NULL ? after : "", &omitted);
     else put_status(r, NULL, BYTES_LIT(""), &entry);
     json_end_array(&r->json);
+    /* Hadoop's client would take the listing for complete. */
+    bool may_omit = false;
+    if (st == ST_OK) st = hdfs_flag_param(r, "omitinvalid", &may_omit);
+    if (st == ST_OK && omitted != 0 && !may_omit)
+        st = error_set(&r->client.err, ST_UNSUPPORTED,
+                       "%zu entries of the directory are S3 keys that are not valid paths; rename or delete them "
+                       "through S3, or list the others with omitinvalid=true",
+                       omitted);
     if (omitted != 0) json_put_u64(&r->json, "omittedEntries", omitted);
     json_end_object(&r->json);
     file_deinit(&entry.file);
