@@ -146,6 +146,15 @@ class ThreeNodes(unittest.TestCase):
             self.assertEqual(seen, sorted(seen, reverse=True))
         writer.result()
 
+    def test_xreadgroup_without_a_transaction_returns_all_entries(self):
+        self.at[0].eval("for i = 1, 4200 do redis.call('xadd', KEYS[1], i, 'f', 'v') end", 1, "x")
+        self.at[0].xgroup_create("x", "g", 0)
+        for start in (">", "0"):
+            reply = self.at[1].execute_command("IF", "{x}y", "ABSENT", "THEN", "XREADGROUP", "GROUP", "g", "c",
+                                               "STREAMS", "x", start)
+            self.assertEqual(len(reply[0][1]), 4200)
+        self.assertEqual(self.at[2].xpending("x", "g")["pending"], 4200)
+
     def test_a_pause_of_writes_holds_messages_back(self):
         self.at[0].client_pause(PATIENCE_SECONDS * 1000, all=False)
         self.addCleanup(self.at[0].client_unpause)

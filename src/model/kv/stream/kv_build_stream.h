@@ -84,7 +84,10 @@ enum kv_xadd_flags {
 };
 enum kv_trim_mode { KV_TRIM_NONE = 0, KV_TRIM_MAXLEN = 1, KV_TRIM_MINID = 2, KV_TRIM_ABOUT = 4 };
 enum kv_setid_flags { KV_SETID_ADDED = 1, KV_SETID_DELETED = 2 };
-enum kv_read_flags { KV_READ_NOACK = 1 };
+enum kv_read_flags {
+    KV_READ_NOACK = 1,
+    KV_READ_ALL = 2, /* XREADGROUP is bounded only by its count and the size of a reply; from cluster version 3 */
+};
 enum kv_read_from {
     KV_FROM_ID = 0,
     KV_FROM_LAST = 1, /* '$' */

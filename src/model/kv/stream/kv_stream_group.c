@@ -306,6 +306,7 @@ static enum status read_one(struct kv_run *run, const struct kv_read *read, cons
     if (st != ST_OK) return st;
     struct stream_answer a = {
         .run = run, .out = kv_temp(run), .count_max = read->count, .bytes_max = STREAM_GIVES_BYTES};
+    if (read->flags & KV_READ_ALL) a.bytes_max = MAX(a.bytes_max, run->made->answer_max);
     st = fresh ? deliver_new(run, &k, &g, &c, read->flags & KV_READ_NOACK, &a)
                : deliver_again(run, &k, &g, &c, one->id, &a);
     if (st == ST_OK) st = a.status;
@@ -321,6 +322,17 @@ static enum status read_one(struct kv_run *run, const struct kv_read *read, cons
     return ST_OK;
 }
 
+/* Tells kv_through_rows of a KV_READ_ALL that may deliver more entries than a bounded read does. */
+static enum status announce_read(const struct kv_run *run, const struct kv_read *read, const struct kv_read_key *one,
+                                 const struct kv_head *h, const struct stream_group *g)
+{
+    uint64_t rows = one->from == KV_FROM_NEW ? h->count : g->pending;
+    if (one->from == KV_FROM_NEW && g->read >= 0 && (uint64_t)g->read <= h->stream.added)
+        rows = MIN(rows, h->stream.added - (uint64_t)g->read);
+    rows = MIN(rows, read->count);
+    return read->flags & KV_READ_ALL && rows > KV_STREAM_ROWS_MAX ? kv_through_rows(run, rows) : ST_OK;
+}
+
 /* All keys are looked at before any changes. False: *out_st is the op's end. */
 static bool groups_there(struct kv_run *run, const struct kv_read *read, enum status *out_st)
 {
@@ -332,6 +344,7 @@ static bool groups_there(struct kv_run *run, const struct kv_read *read, enum st
         kv_take_read_key(&r, &one);
         if (!stream_open(run, &k, one.key, out_st)) return false;
         *out_st = stream_group_get(run, &k, read->group, &g);
+        if (*out_st == ST_OK) *out_st = announce_read(run, read, &one, &k.head, &g);
         if (*out_st == ST_OK) continue;
         if (*out_st != ST_NOT_FOUND) return false;
         result_error(run->out, NO_GROUP_READ, PART(one.key), PART(read->group));
@@ -348,7 +361,7 @@ enum status kv_op_xreadgroup(struct kv_run *run)
     if (!kv_take_read(run, &read)) return kv_malformed(run);
     if (!groups_there(run, &read, &st)) return st;
     if ((st = kv_may_give(run)) != ST_OK) return st;
-    read.count = MIN(read.count, KV_STREAM_ROWS_MAX); /* the rest comes with the next one */
+    if (!(read.flags & KV_READ_ALL)) read.count = MIN(read.count, KV_STREAM_ROWS_MAX); /* the rest comes with the next one */
     struct buf *found = kv_temp(run);
     uint64_t streams = 0;
     for (uint64_t i = 0; i < read.keys && kv_may_give(run) == ST_OK; i++) {

@@ -364,6 +364,8 @@ static enum status build_read(const struct bytes *argv, size_t argc, struct comm
         out->wait.asked = false; /* a read of pending entries always answers */
         return command_program(out, "XREADGROUP", command_xreadgroup_program, true);
     }
+    if (st == ST_OK && groups && out->third_version && !is_dealt(out->by) && needs_pages(&read, keys, out->wait.asked))
+        read.flags |= KV_READ_ALL;
     if (st == ST_OK && out->wait.asked) set_wait(out, &read, keys, groups);
     if (st == ST_OK)
         kv_build_xread(out->body, read.flags, read.count > 0 ? (uint64_t)read.count : 0,
