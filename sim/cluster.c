@@ -335,6 +335,7 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     c->options = *options;
     c->watch = raft_watch_new();
     node_options_default(&c->base);
+    c->base.ordered_pipelines = options->ordered_pipelines;
     c->base.partitions = options->partitions;
     if (options->small_limits) shrink_limits(c);
     c->base.split_keys = c->base.split_load = c->base.merge_after_ns = 0;

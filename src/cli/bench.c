@@ -40,7 +40,7 @@
 static struct {
     const char *address, *prefix, *route, *table, *log;
     uint64_t wait, clients, threads, pipeline, duration_ns, requests, rate, value_size, keys, read_percent, seed;
-    bool fill, streams, json, quiet;
+    bool fill, ordered, streams, json, quiet;
 } options;
 static const struct cli_option option_table[] = {
     {"address", CLI_TEXT, &options.address, "HOST:PORT,…",
@@ -63,6 +63,8 @@ static const struct cli_option option_table[] = {
     {"wait", CLI_NUMBER, &options.wait, "N", "sends WAIT N after writes; they are answered when N replicas have them",
      1, 64},
     {"fill", CLI_FLAG, &options.fill, NULL, "first writes every key once", 0, 0},
+    {"ordered", CLI_FLAG, &options.ordered, NULL, "keeps the order of pipelined requests, as Redis clients have it", 0,
+     0},
     {"streams", CLI_FLAG, &options.streams, NULL, "the keys are streams: writes are XADD, reads XLEN", 0, 0},
     {"table", CLI_TEXT, &options.table, "NAME", "table of the keys [default]", 0, 0},
     {"prefix", CLI_TEXT, &options.prefix, "TEXT", "prefix of the keys [bench:]", 0, 0},
@@ -459,6 +461,7 @@ static void open_conn(struct pass *p, struct thread *t, size_t i)
     if (options.wait != 0) c->held = mem_zalloc(t->pipeline * sizeof *c->held);
     c->client = (struct resp_client){.reply = on_reply, .turn = on_turn, .failed = on_failed, .ctx = c};
     resp_client_open(&c->client, t->loop, address);
+    if (!options.ordered) resp_client_allow_any_order(&c->client);
     command_begin(&c->client.out, options.table != NULL ? 3 : 1);
     command_word(&c->client.out, options.table != NULL ? BYTES_LIT("TABLE") : BYTES_LIT("PING"));
     if (options.table != NULL) {

@@ -190,6 +190,7 @@ static struct connection *connection_of(struct loader *l, const struct write *w)
     if (c->client.stream != NULL) return c;
     c->client = (struct resp_client){.reply = on_reply, .turn = on_replies_done, .failed = on_failed, .ctx = l};
     resp_client_open(&c->client, l->loop, l->options->address);
+    resp_client_allow_any_order(&c->client);
     c->choosing_table = l->options->table != NULL;
     if (c->choosing_table) {
         put_command_start(&c->client.out, 3);

@@ -97,6 +97,15 @@ void resp_client_open(struct resp_client *c, struct env_loop *loop, const char *
     buf_deinit(&login);
 }
 
+void resp_client_allow_any_order(struct resp_client *c)
+{
+    static const char *const words[] = {"CLIENT", "REPLY", "SKIP", "CLIENT", "CAPA", "unordered"};
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        if (i % 3 == 0) command_begin(&c->out, 3);
+        command_word(&c->out, bytes_str(words[i]));
+    }
+}
+
 void resp_client_flush(struct resp_client *c)
 {
     if (c->out.n == 0) return;

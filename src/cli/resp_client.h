@@ -27,6 +27,8 @@ struct resp_client {
 void resp_client_open(struct resp_client *c, struct env_loop *loop, const char *address);
 void resp_client_close(struct resp_client *c);
 void resp_client_flush(struct resp_client *c);
+/* Lets its commands on different slots overtake each other. It gets no reply, also from a server that lacks the capability. */
+void resp_client_allow_any_order(struct resp_client *c);
 
 /* Appends a command to a buffer: the number of words, then each. */
 void command_begin(struct buf *out, size_t words);

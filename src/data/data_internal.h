@@ -35,7 +35,8 @@ struct data {
         bool committing;
         uint64_t alone_until_ns;
     } msets;
-    bool resolves_large; /* see resolution_start_large */
+    struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
+    bool resolves_large;               /* see resolution_start_large */
     bool stopping;
     struct data_stats stats;
 };

@@ -3,14 +3,16 @@
  *
  * MSET depends on nothing that is stored, so it reads nothing. Its cost is two log entries in each partition that it touches, so the
  * MSETs that reach a shard during one commit share the next. That delays only a few of them if a partition is down: a batch waits
- * briefly for the one before it, and after a failure or a long wait every MSET commits alone for a while. */
+ * for the one before it only while all partitions have leaders, and after a failure or a wait in vain every MSET commits alone for a
+ * while. Mere load must not bring that about, as it takes three times the CPU time. */
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/result.h"
 
 #define BATCH_BYTES_MAX (256u << 10)
-#define PATIENCE_NS     (250 * NS_PER_MS) /* of a batch, for the one before it and for locks */
+#define PATIENCE_NS     (250 * NS_PER_MS) /* of a batch, for locks, and for the one before it if a leader is missing */
+#define WAIT_MAX_NS     (3 * NS_PER_S)    /* for the one before it otherwise */
 #define ALONE_FOR_NS    (5 * NS_PER_S)
 
 struct mset_batch {
@@ -110,13 +112,22 @@ static void run_alone(void *batch)
     free_batch(batch);
 }
 
+static bool has_all_leaders(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    return map.leaderless == 0;
+}
+
 static void run_shared(void *batch)
 {
     struct mset_batch *b = batch;
     struct data *d = b->data;
-    uint64_t now = env_now_ns(d->env), until = now + PATIENCE_NS;
+    uint64_t began = env_now_ns(d->env);
     b->fiber = fiber_current();
-    for (; d->msets.committing && now < until; now = env_now_ns(d->env)) fiber_suspend_for(until - now);
+    while (d->msets.committing &&
+           env_now_ns(d->env) - began < (has_all_leaders(d, b->table) ? WAIT_MAX_NS : PATIENCE_NS))
+        fiber_suspend_for(PATIENCE_NS);
     d->msets.gathering = NULL;
     bool settled = false;
     if (!d->msets.committing) {

@@ -30,6 +30,7 @@ void node_options_default(struct node_options *o)
                                .salt_grace_ns = 200 * NS_PER_MS,
                                .merge_after_ns = 600 * NS_PER_S,
                                .compare_ns = 10 * NS_PER_S,
+                               .ordered_pipelines = true,
                                .clients_max = 10000,
                                .client_bytes_max = 512 << 20,
                                .value_bytes_max = 16 << 20,

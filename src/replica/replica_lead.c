@@ -865,7 +865,9 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
         applied_view(r, ts, &counters, &view);
         hold_watch(r, &view);
         view.budget = &budget;
-        if (q->first_ts == 0) q->first_ts = ignores_intents(q) ? 1 : q->near ? UINT64_MAX : ts;
+        /* A reader that keeps count of time relies on its receipt, which could cover a commit that the read had passed over. */
+        bool heeds_all = q->near || (q->consistency.after != 0 && (op.opcode & 0xff00) == OPCODE_KV);
+        if (q->first_ts == 0) q->first_ts = ignores_intents(q) ? 1 : heeds_all ? UINT64_MAX : ts;
         view.intents_up_to = q->first_ts;
         st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         if (scan_moves_on(r, q, &op, ts, st)) {

@@ -129,22 +129,49 @@ class ThreeNodes(unittest.TestCase):
         for writer in writers:
             writer.result()
 
-    def test_ordered_pipelines(self):
-        def write():
-            for n in range(1, 16):
+    def test_pipelines_run_in_order(self):
+        def write(kinds):
+            for n in range(1, 6):
                 pipeline = self.at[0].pipeline(transaction=False)
-                for key in keys:
-                    pipeline.set(key, n)
+                for i, key in enumerate(keys):
+                    pipeline.execute_command(*{"s": ("SET", key, n), "i": ("INCR", key),
+                                               "x": ("SET", key, n, "GET")}[kinds[i % len(kinds)]])
                 pipeline.execute()
 
-        keys = [f"key{i}" for i in range(8)]
-        self.at[0].config_set("redis-ordered-pipelines", "yes")
-        self.addCleanup(self.at[0].config_set, "redis-ordered-pipelines", "no")
-        writer = self.threads.submit(write)
-        while not writer.done():
-            seen = [int(value or 0) for value in self.at[1].mget(keys)]
-            self.assertEqual(seen, sorted(seen, reverse=True))
-        writer.result()
+        keys = [f"key{i}" for i in range(36)]
+        for kinds in ("s", "i", "six"):  # one MSET, one transaction, and one by one
+            self.at[0].delete(*keys)
+            writer = self.threads.submit(write, kinds)
+            while not writer.done():
+                seen = [int(value or 0) for value in self.at[1].mget(keys)]
+                self.assertEqual(seen, sorted(seen, reverse=True))
+                pipeline = self.at[2].pipeline(transaction=False)
+                for key in reversed(keys):
+                    pipeline.get(key)
+                seen = [int(value or 0) for value in pipeline.execute()]
+                self.assertEqual(seen, sorted(seen))
+            writer.result()
+            self.assertEqual(self.at[1].mget(keys), ["5"] * len(keys))
+
+    def test_pipelined_commands_do_not_fail_for_each_other(self):
+        self.at[0].set("text", "a")
+        self.at[0].execute_command("LOCK", "held", 60000)
+        for odd in (("INCR", "text"), ("DEL", "held")):
+            pipeline = self.at[1].pipeline(transaction=False)
+            for i in range(40):
+                pipeline.execute_command(*(odd if i == 20 else ("INCR", f"{odd[0]}{i % 20}")))
+            replies = pipeline.execute(raise_on_error=False)
+            self.assertEqual(replies[:20] + replies[21:], [1] * 20 + [2] * 19)
+
+    def test_pipelined_reads_of_any_size(self):
+        values = {f"key{i}": str(i) * (400_000 if i % 3 == 0 else 1) for i in range(12)}
+        self.at[0].mset(values)
+        pipeline = self.at[1].pipeline(transaction=False)
+        for key in values:
+            pipeline.get(key).hget(key, "field").get(key + "absent")
+        replies = pipeline.execute(raise_on_error=False)
+        self.assertEqual((replies[0::3], replies[2::3]), (list(values.values()), [None] * len(values)))
+        self.assertTrue(all("WRONGTYPE" in str(reply) for reply in replies[1::3]))
 
     def test_xreadgroup_without_a_transaction_returns_all_entries(self):
         self.at[0].eval("for i = 1, 4200 do redis.call('xadd', KEYS[1], i, 'f', 'v') end", 1, "x")

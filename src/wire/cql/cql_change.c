@@ -52,7 +52,7 @@ static int compare_entries(const void *left, const void *right)
 static void write_cell(struct bytes *value, int64_t *expiry, bool *written, struct entry new)
 {
     if (*written && (value->p == NULL ||
-                     (new.value.p != NULL && compare_entries(&new, &(struct entry){.value = *value, *expiry}) <= 0)))
+                     (new.value.p != NULL &&compare_entries(&new, &(struct entry){.value = *value, *expiry}) <= 0)))
         return;
     *value = new.value;
     *expiry = new.expiry;
@@ -91,8 +91,8 @@ static void add(struct arena *arena, struct parts *parts, struct cql_items items
             if (items.at[i].p != NULL) write_part(parts, i, items.at[i], expiry);
     } else {
         for (size_t i = 0; i < items.count; i += stride)
-            *CQL_APPEND(arena, parts->added, parts->added_count) =
-                (struct entry){items.at[i], stride == 2 ? items.at[i + 1] : BYTES_LIT(""), expiry};
+            *CQL_APPEND(arena, parts->added, parts->added_count) = (struct entry){
+                items.at[i], stride == 2 ? items.at[i + 1] : BYTES_LIT(""), expiry};
     }
 }
 
@@ -198,7 +198,8 @@ static bool count(struct sql_context *context, struct evaluated_change change, s
 }
 
 static bool apply_changes(struct sql_context *context, const struct cql_table *table,
-                          const struct evaluated_change *changes, size_t change_count, bool to_static, struct cql_row *row)
+                          const struct evaluated_change *changes, size_t change_count, bool to_static,
+                          struct cql_row *row)
 {
     struct arena *arena = context->arena;
     struct parts *open = NULL; /* for each column */
@@ -244,8 +245,7 @@ static bool change_row(struct sql_context *context, void *ctx)
 }
 
 bool cql_apply_changes(struct sql_context *context, const struct cql_table *table,
-                       const struct evaluated_change *changes, size_t change_count, bool to_static,
-                       struct cql_row *row)
+                       const struct evaluated_change *changes, size_t change_count, bool to_static, struct cql_row *row)
 {
     size_t bytes = 0; /* each change of a collection passes over it */
     for (size_t i = 0; i < change_count; i++) {

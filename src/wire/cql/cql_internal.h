@@ -111,8 +111,7 @@ struct evaluated_change {
 };
 /* Applies all changes that a statement or a batch makes to the static columns, or to the others. Does not block. */
 bool cql_apply_changes(struct sql_context *context, const struct cql_table *table,
-                       const struct evaluated_change *changes, size_t count, bool to_static,
-                       struct cql_row *row);
+                       const struct evaluated_change *changes, size_t count, bool to_static, struct cql_row *row);
 
 /* ---- cql_system.c; none blocks but cql_system_rows ---- */
 

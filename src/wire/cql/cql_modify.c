@@ -592,9 +592,8 @@ bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_
         if (!conditions_hold(&writing, &writing.mutations[i], &applied)) return false;
     if (applied && !apply(&writing)) return false;
     if (writing.overwrites)
-        cql_warn(request,
-                 "The batch writes what an earlier statement of it deleted or set. The statements share a "
-                 "timestamp, so the deletion or the greater value wins");
+        cql_warn(request, "The batch writes what an earlier statement of it deleted or set. The statements share a "
+                          "timestamp, so the deletion or the greater value wins");
     if (conditional) put_outcome(&writing, applied);
     else buf_put_be32(&request->output, RESULT_VOID);
     return true;

@@ -82,8 +82,7 @@ static bool may_execute(const struct resp_conn *c)
            c->pending_bytes < cfg->pending_bytes_max;
 }
 
-/* Executes what can be of `in`; returns how much of it is done with. */
-static size_t run_input(struct resp_conn *c, struct bytes in)
+static size_t run_commands(struct resp_conn *c, struct bytes in)
 {
     size_t done = 0;
     c->stalled = c->stuffed = false;
@@ -112,6 +111,7 @@ static size_t run_input(struct resp_conn *c, struct bytes in)
             c->kill = true; /* somebody makes a browser talk to us */
             return in.n;
         }
+        c->more_input = done + used < in.n;
         if (!resp_stats_execute(c, c->parser.argv, c->parser.argc)) {
             c->stalled = true;
             break;
@@ -126,6 +126,15 @@ static size_t run_input(struct resp_conn *c, struct bytes in)
         c->reply_skip = c->reply_skip_next;
         c->reply_skip_next = false;
     }
+    return done;
+}
+
+/* Executes what can be of `in`; returns how much of it is done with. */
+static size_t run_input(struct resp_conn *c, struct bytes in)
+{
+    size_t done = run_commands(c, in);
+    c->more_input = false;
+    resp_pending_start(c);
     return done;
 }
 

@@ -53,6 +53,7 @@ struct resp_cmd {
     struct resp_conn *conn; /* NULL: the connection is gone */
     struct resp_door *door;
     struct steps *steps; /* not NULL: it is a step of this EXEC, and not pending */
+    struct wave *wave;   /* of a read that runs in one (resp_order.c) */
     const struct command *command;
     struct buf reply; /* RESP, when DONE */
     size_t bytes;     /* counted in conn->pending_bytes */
@@ -63,6 +64,7 @@ struct resp_cmd {
     bool exclusive;         /* it runs alone in its bucket */
     bool trimming;          /* an XADD that has been applied: `reply` has its result, and the request is an XTRIM */
     bool alone;             /* it is not to be sent with others */
+    bool by_itself;         /* it is not to run together with commands on other slots (resp_order.c) */
     bool on_parts;          /* of a salted key */
     struct demands demands; /* of the first of a group: its own, while its request has those of all */
     struct resp_receipt receipt;
@@ -169,6 +171,8 @@ struct resp_conn {
     bool turn_queued;
     bool reply_off, reply_skip, reply_skip_next;
     bool readonly, capa_redirect;
+    bool more_input;     /* another command has arrived behind the one that is being executed */
+    bool capa_unordered; /* its commands on different slots may overtake each other */
     struct resp_parser parser;
     struct buf room; /* for the op of a large command, prepared while that arrives (base/large.h) */
     struct buf in;   /* bytes not yet executed, from in_at */
@@ -267,6 +271,8 @@ void resp_pending_grow(struct resp_conn *c, struct resp_cmd *cmd);
 void resp_pending_advance(struct resp_conn *c);
 /* Submits the read whose turn it is, if there was no room for its reply and now there is. */
 void resp_pending_read_again(struct resp_conn *c);
+/* Starts the commands that were held back because of more_input. */
+void resp_pending_start(struct resp_conn *c);
 void resp_cmd_give(struct resp_cmd *cmd);
 
 /* ---- resp_execute.c ---- */

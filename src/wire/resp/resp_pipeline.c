@@ -12,6 +12,7 @@
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
+#include "wire/resp/resp_order.h"
 #include "wire/resp/resp_program.h"
 #include "wire/resp/resp_stats.h"
 #include "wire/resp/resp_txn.h"
@@ -45,7 +46,7 @@ static struct resp_cmd *cmd_take(struct resp_conn *c, const struct command *comm
     cmd->command = command;
     cmd->bytes = 0;
     cmd->proto = c->proto;
-    cmd->write = cmd->in_slot = cmd->alone = cmd->trimming = false;
+    cmd->write = cmd->in_slot = cmd->alone = cmd->by_itself = cmd->trimming = false;
     cmd->on_parts = c->salt.table != 0;
     cmd->receipt.number = 0;
     cmd->trace.began_ns = c->active_ns;
@@ -188,6 +189,13 @@ static bool slot_free(const struct resp_conn *c, const struct point *at, bool wr
     return b->head == NULL && b->writes == 0 && (!write || b->reads == 0);
 }
 
+/* The parts of a round-robin or salted key have no order, and a level that is weaker than linearizable asks for none. */
+static bool wants_order(const struct resp_conn *c, const struct command *command)
+{
+    if (!c->door->config.ordered_pipelines || c->capa_unordered || is_dealt(c->by)) return false;
+    return command->flags & COMMAND_WRITE ? resp_level(c).kind != LEVEL_WEAK : resp_level(c).kind <= LEVEL_NEAR;
+}
+
 static void slot_enter(struct resp_conn *c, struct resp_cmd *cmd)
 {
     struct resp_door *d = c->door;
@@ -197,13 +205,13 @@ static void slot_enter(struct resp_conn *c, struct resp_cmd *cmd)
         c->slots = d->slot_tables;
         d->slot_tables = c->slots->next;
         c->slots->next = NULL;
-        c->slots->ordered = d->config.ordered_pipelines; /* it must not change while commands are pending */
+        c->slots->ordered = wants_order(c, cmd->command); /* it must not change while commands are pending */
     }
     cmd->in_slot = true;
     cmd->bucket = (uint8_t)bucket_of(c->slots, &cmd->request.at);
     cmd->exclusive = cmd->write || c->slots->ordered;
     struct slot_bucket *b = &c->slots->buckets[cmd->bucket];
-    if (!may_start) {
+    if (!may_start || (c->slots->ordered && c->more_input)) { /* it may go together with what follows */
         cmd->state = CMD_WAITING;
         if (b->tail != NULL) b->tail->next = cmd;
         else b->head = cmd;
@@ -214,7 +222,7 @@ static void slot_enter(struct resp_conn *c, struct resp_cmd *cmd)
     submit(cmd);
 }
 
-static struct resp_cmd *bucket_pop(struct slot_bucket *b)
+struct resp_cmd *resp_bucket_pop(struct slot_bucket *b)
 {
     struct resp_cmd *cmd = b->head;
     b->head = cmd->next;
@@ -223,7 +231,7 @@ static struct resp_cmd *bucket_pop(struct slot_bucket *b)
     return cmd;
 }
 
-static bool may_group(const struct resp_cmd *cmd)
+bool resp_cmd_may_group(const struct resp_cmd *cmd)
 {
     const struct request *r = &cmd->request;
     return cmd->write && !cmd->alone && !(r->op_flags & OP_EVALUATE) && kv_may_share(r->opcode, buf_view(&r->body));
@@ -236,15 +244,15 @@ static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
 {
     struct resp_cmd **end = &first->group;
     size_t count = 1, bytes = first->request.body.n;
-    if (!may_group(first)) return;
+    if (!resp_cmd_may_group(first)) return;
     uint8_t placed = first->request.op_flags & OP_PLACED; /* all, or none */
-    for (struct resp_cmd *c; (c = b->head) != NULL && may_group(c) && point_equal(&c->request.at, &first->request.at);
-         count++) {
+    for (struct resp_cmd *c;
+         (c = b->head) != NULL && resp_cmd_may_group(c) && point_equal(&c->request.at, &first->request.at); count++) {
         if ((c->request.op_flags & OP_PLACED) != placed || c->request.table != first->request.table) break;
         if (c->request.consistency.level.kind != first->request.consistency.level.kind) break;
         bytes += c->request.body.n;
         if (count >= GROUP_MAX || bytes > GROUP_BYTES_MAX) break;
-        *end = bucket_pop(b);
+        *end = resp_bucket_pop(b);
         end = &c->group;
         c->state = CMD_RUNNING;
     }
@@ -265,6 +273,23 @@ static void group_gather(struct slot_bucket *b, struct resp_cmd *first)
     first->request.op_flags = placed;
 }
 
+static void start_waiting(struct resp_conn *c, struct slot_bucket *b)
+{
+    while (b->head != NULL && b->writes == 0 && (!b->head->exclusive || b->reads == 0)) {
+        struct resp_cmd *next = resp_bucket_pop(b);
+        *(next->exclusive ? &b->writes : &b->reads) += 1;
+        if (c->slots->ordered && resp_order_start(c, next)) return;
+        if (next->write) group_gather(b, next);
+        resp_level_expose(c, &next->request);
+        submit(next);
+    }
+}
+
+void resp_pending_start(struct resp_conn *c)
+{
+    if (c->slots != NULL && c->slots->ordered) start_waiting(c, &c->slots->buckets[0]);
+}
+
 /* The command has ended: those that waited for it start. */
 static void slot_leave(struct resp_conn *c, struct resp_cmd *cmd)
 {
@@ -273,13 +298,29 @@ static void slot_leave(struct resp_conn *c, struct resp_cmd *cmd)
     ASSERT(cmd->in_slot && *count > 0);
     *count -= 1;
     cmd->in_slot = false;
-    while (b->head != NULL && b->writes == 0 && (!b->head->exclusive || b->reads == 0)) {
-        struct resp_cmd *next = bucket_pop(b);
-        *(next->exclusive ? &b->writes : &b->reads) += 1;
-        if (next->write) group_gather(b, next);
-        resp_level_expose(c, &next->request);
-        submit(next);
+    start_waiting(c, b);
+}
+
+void resp_slot_give_back(struct resp_conn *c, struct resp_cmd *undone)
+{
+    struct slot_bucket *b = &c->slots->buckets[0];
+    struct resp_cmd *waiting = b->head, **end = &b->head;
+    ASSERT(c->slots->ordered && b->writes == 1 && b->reads == 0);
+    for (struct resp_cmd *cmd = undone, *next; cmd != NULL; cmd = next) {
+        next = cmd->group;
+        cmd->group = NULL;
+        cmd->by_itself = true;
+        cmd->state = CMD_WAITING;
+        cmd->request.done = on_done;
+        *end = cmd;
+        end = &cmd->next;
+        if (waiting == NULL) b->tail = cmd;
     }
+    *end = waiting;
+    b->writes = 0;
+    if (!c->evicted) start_waiting(c, b);
+    resp_pending_advance(c);
+    resp_conn_wake(c);
 }
 
 /* ---- ends ---- */
@@ -306,8 +347,7 @@ static void put_result(struct buf *out, int proto, const struct request *r)
     else resp_put_result(out, proto, r->result);
 }
 
-/* The reply of a command, or of one of its group: `results` then stands at it, else it is NULL. */
-static void cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
+void resp_cmd_end(struct resp_conn *c, struct resp_cmd *cmd, const struct request *r, struct reader *results)
 {
     if (r->op_flags & OP_PLACED) resp_dealt_added(c, results != NULL ? *results : reader_of(r->result));
     struct buf *out = resp_cmd_out(cmd);
@@ -455,9 +495,11 @@ static void on_done(struct request *r)
     for (struct resp_cmd *member = cmd; member != NULL; member = next) {
         next = member->group;
         member->group = NULL;
-        cmd_end(c, member, r, each ? &results : NULL);
+        resp_cmd_end(c, member, r, each ? &results : NULL);
     }
     buf_deinit(&added);
+    bool timed_out = r->status == ST_UNAVAILABLE || r->status == ST_TIMEOUT || r->status == ST_OUTCOME_UNKNOWN;
+    if (timed_out && c->slots->ordered) resp_order_refuse_waiting(c, r);
     slot_leave(c, cmd); /* after the result has been used: it is only borrowed */
     resp_pending_advance(c);
     resp_conn_wake(c);
@@ -532,6 +574,7 @@ bool resp_execute_slot(struct resp_conn *c, const struct command *command, const
                        const struct point *at)
 {
     struct resp_door *d = c->door;
+    if (c->slots != NULL && !c->slots->ordered && wants_order(c, command)) return false;
     struct resp_cmd *cmd = cmd_take(c, command);
     if (cmd == NULL) {
         resp_put_status(resp_conn_out(c), true, ST_OVERLOADED, "too many commands under way");

@@ -361,7 +361,8 @@ enum status kv_op_xreadgroup(struct kv_run *run)
     if (!kv_take_read(run, &read)) return kv_malformed(run);
     if (!groups_there(run, &read, &st)) return st;
     if ((st = kv_may_give(run)) != ST_OK) return st;
-    if (!(read.flags & KV_READ_ALL)) read.count = MIN(read.count, KV_STREAM_ROWS_MAX); /* the rest comes with the next one */
+    if (!(read.flags & KV_READ_ALL))
+        read.count = MIN(read.count, KV_STREAM_ROWS_MAX); /* the rest comes with the next one */
     struct buf *found = kv_temp(run);
     uint64_t streams = 0;
     for (uint64_t i = 0; i < read.keys && kv_may_give(run) == ST_OK; i++) {

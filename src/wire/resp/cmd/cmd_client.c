@@ -355,6 +355,7 @@ void cmd_client_on_off(struct resp_conn *c, const struct bytes *argv, size_t arg
 void cmd_client_capa(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     for (size_t i = 2; i < argc; i++) {
+        if (bytes_equal_nocase(argv[i], "unordered")) c->capa_unordered = true;
         if (!bytes_equal_nocase(argv[i], "redirect")) continue;
         if (c->table != c->door->config.table) {
             resp_put_errorf(resp_conn_out(c), "ERR redirects are for database 0 only: SELECT 0 first");

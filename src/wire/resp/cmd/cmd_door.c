@@ -136,7 +136,7 @@ void cmd_reset(struct resp_conn *c, const struct bytes *argv, size_t argc)
     resp_conn_use_default(c);
     resp_access_reset(c);
     c->session = (struct resp_session){0};
-    c->reply_off = c->reply_skip = c->reply_skip_next = c->readonly = c->capa_redirect = false;
+    c->reply_off = c->reply_skip = c->reply_skip_next = c->readonly = c->capa_redirect = c->capa_unordered = false;
     c->proto = 2;
     resp_put_simple(resp_conn_out(c), "RESET");
 }
