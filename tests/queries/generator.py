@@ -181,6 +181,38 @@ class Generator:
             query += f" ORDER BY {', '.join(order)} OFFSET {offset} LIMIT {limit}"
         return query
 
+    def first_rows(self) -> str:
+        """A query whose plan can stop early, if the indexes allow it. It is ordered by all its results."""
+        source, scope = self.table(small=self.chance(0.2))
+        if self.chance(0.4):
+            right, columns = self.item(1, True, [])
+            on = self.link(columns, scope, 1)
+            on += f" OR {self.link(columns, scope, 0)}" if self.chance(0.2) else ""
+            source, scope = f"{source} {self.pick('', 'LEFT ')}JOIN {right} ON {on}", scope + columns[:2]
+        conditions = [self.condition(scope, 0), self.subquery_condition("int", scope, 1),
+                      f"{self.column('int', scope)} = {self.literal('int')} AND {scope[0][0]} > 3"]
+        source += f" WHERE {self.pick(*conditions)}" if self.chance(0.6) else ""
+        first, second, third = (name for name, _ in self.random.sample(scope, 3))
+        number, direction = self.column("int", scope), self.pick("", " DESC")
+        frame = self.pick("", "GROUPS 1 PRECEDING", "RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW EXCLUDE GROUP")
+        window = f"OVER ({self.pick('', '', f'PARTITION BY {second}')} ORDER BY {first}{direction} {frame})"
+        other, others = self.table(small=False)
+        query = self.pick(
+            f"SELECT {first}, {self.pick(second, scope[0][0])}, {third} FROM {source}",
+            f"SELECT DISTINCT {first}, {second}, 0 FROM {source}",
+            f"SELECT {first}, {self.aggregate('int', scope)}, count(*) FROM {source} "
+            f"GROUP BY {self.pick(first, f'{second}, {first}')} {self.pick('', 'HAVING count(*) > 1')}",
+            f"SELECT {first}, rank() {window}, sum({number}) {window} FROM {source}",
+            f"SELECT * FROM (SELECT {first} AS f, row_number() OVER (ORDER BY {first}{direction}) n, 0 "
+            f"FROM {source}) v WHERE n {self.pick('<', '<=', '=')} {self.literal('int')}",
+            f"SELECT min({first}), max({self.pick(first, second)}), min({number}) FROM {source}",
+            f"SELECT * FROM (SELECT {first} AS f, {second} AS g, (SELECT min({others[1][0]}) FROM {other} "
+            f"WHERE {others[0][0]} = {number}) FROM {source}) v",
+            f"SELECT {number}, {scope[0][0]}, 0 FROM {source} "
+            f"UNION ALL SELECT {self.column('int', others)}, {others[0][0]}, 1 FROM {other}")
+        return (f"{query} ORDER BY 1{direction}{self.pick('', '', '', ' NULLS FIRST', ' NULLS LAST')}, "
+                f"2{self.pick(direction, direction, ' DESC')}, 3 LIMIT {self.pick('1', '2', '3', '20', '150')}")
+
     def change(self) -> str:
         target, scope = self.table(small=self.chance(0.7))
         where = self.condition(scope, 2)
@@ -193,4 +225,6 @@ class Generator:
         self.aliases = 0
         if self.chance(0.08):
             return self.change()
+        if self.chance(0.3):
+            return self.first_rows()
         return self.query([self.pick("int", "int", "text") for _ in range(self.random.randint(1, 3))], 2, [])

@@ -3,7 +3,9 @@
  *
  * A group is a row of a table: its keys, with grouping sets the number of its set, and the states of its aggregates.
  * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
- * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass. */
+ * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
+ * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
+#include "query/exec/segments.h"
 #include "query/exec/spill.h"
 #include "query/expr/heavy.h"
 
@@ -21,6 +23,7 @@ struct aggregate_state {
     struct sql_context context;
     size_t position;
     struct spill_parts parts;
+    struct segment_reader segments;
     bool full;
 };
 
@@ -290,7 +293,9 @@ static bool run_pass(struct aggregate_state *state)
     for (;;) {
         struct batch in;
         arena_reset(&op->scratch);
-        if (!spill_parts_input(op, &state->parts, 0, op->plan->inputs[0]->layout.count + 1, BATCH_ROWS, &in))
+        if (!(op->plan->presorted.count != 0 && state->parts.current.depth == 0
+                  ? segments_input(op, &state->segments, &in)
+                  : spill_parts_input(op, &state->parts, 0, op->plan->inputs[0]->layout.count + 1, BATCH_ROWS, &in)))
             return false;
         if (in.count == 0) break;
         if (!consume(state, &in)) return false;
@@ -334,7 +339,9 @@ static bool aggregate_start(struct exec_operator *op)
         if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
         row_table_intern(state->groups, row, &added);
     }
-    return run_pass(state);
+    if (plan->presorted.count == 0) return run_pass(state);
+    segments_rewind(op, &state->segments);
+    return true;
 }
 
 static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch *out)
@@ -345,6 +352,10 @@ static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch
     for (bool more; state->position == state->groups->count;) {
         forget_groups(state);
         if (!spill_parts_next(op, &state->parts, &more)) return false;
+        if (!more && plan->presorted.count != 0) {
+            spill_parts_clear(op, &state->parts);
+            if (!segments_next(op, &state->segments, wanted, &more)) return false;
+        }
         if (!more) return true;
         if (!run_pass(state)) return false;
     }

@@ -66,7 +66,7 @@ struct exec_operator {
 extern const struct operator_class scan_operator, values_operator, filter_operator, map_operator, expand_operator,
     limit_operator, append_operator, unique_operator, compare_sets_operator, join_operator, aggregate_operator,
     window_operator, sort_operator, recurse_operator, work_scan_operator, cte_scan_operator, lock_operator,
-    change_operator, insert_operator, source_operator;
+    change_operator, insert_operator, source_operator, merge_operator;
 
 /* ---- operator.c ---- */
 

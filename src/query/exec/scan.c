@@ -133,7 +133,7 @@ static bool open_scan(struct scan_state *state, size_t wanted)
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));
     }
-    if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL) {
+    if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null) {
         size_t count;
         if ((scan->low != NULL && !expr_eval_once(exec_evaluator(op), scan->low, &op->scratch, &low)) ||
             (scan->high != NULL && !expr_eval_once(exec_evaluator(op), scan->high, &op->scratch, &high)) ||
@@ -143,9 +143,13 @@ static bool open_scan(struct scan_state *state, size_t wanted)
         struct table_range *ranges = arena_alloc(&op->scratch, count * sizeof *ranges);
         for (size_t i = 0; i < count; i++) {
             if (!evaluator_work(exec_evaluator(op), 1)) return false;
-            ranges[i] = (struct table_range){
-                tuples + i * scan->key_count,      scan->key_count,     scan->low != NULL ? &low : NULL,
-                scan->high != NULL ? &high : NULL, scan->low_inclusive, scan->high_inclusive};
+            ranges[i] = (struct table_range){tuples + i * scan->key_count,
+                                             scan->key_count,
+                                             scan->low != NULL ? &low : NULL,
+                                             scan->high != NULL ? &high : NULL,
+                                             scan->low_inclusive,
+                                             scan->high_inclusive,
+                                             scan->not_null};
         }
         if (count > 1 && !order_ranges(op, ranges, &count)) return false;
         options.ranges = ranges;
@@ -197,7 +201,10 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
     struct scan_state *state = (struct scan_state *)op;
     if (!state->opened && !open_scan(state, wanted)) return false;
     for (; state->scan != NULL || state->cached != NULL; wanted = exec_ask_more(op->plan, wanted)) {
-        if (state->row_count == 0 && !read_rows(state)) return false;
+        if (state->row_count == 0) {
+            if (!read_rows(state)) return false;
+            if (op->execution->counts != NULL) op->execution->counts[op->plan->number].rows_read += state->row_count;
+        }
         if (state->row_count == 0) {
             scan_close(op);
             break;

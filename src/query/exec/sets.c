@@ -1,5 +1,6 @@
 /* sets.c - DISTINCT, INTERSECT and EXCEPT, by hashing.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/segments.h"
 #include "query/exec/spill.h"
 
 struct set_operator {
@@ -12,6 +13,7 @@ struct unique_state {
     struct exec_operator base;
     struct row_table *seen;
     struct spill_parts parts;
+    struct segment_reader segments;
     bool full;
 };
 
@@ -24,7 +26,8 @@ static bool unique_start(struct exec_operator *op)
     if (state->seen == NULL) state->seen = row_table_new(op->execution, keys.count, keys.count);
     for (size_t k = 0; k < keys.count; k++) row_table_set_key(state->seen, k, keys.items[k].column->type);
     row_table_clear(state->seen);
-    state->seen->memory_kind = op->plan->in_order ? MEMORY_PINNED : MEMORY_SPILLABLE;
+    state->seen->memory_kind = op->plan->in_order && op->plan->presorted.count == 0 ? MEMORY_PINNED : MEMORY_SPILLABLE;
+    if (op->plan->presorted.count != 0) segments_rewind(op, &state->segments);
     state->full = false;
     unique_close(op);
     return true;
@@ -62,14 +65,21 @@ static bool keep_new_rows(struct unique_state *state, const struct batch *in, st
 static bool unique_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct unique_state *state = (struct unique_state *)op;
+    bool by_segments = op->plan->presorted.count != 0;
     for (bool more = true; more && out->count == 0; wanted = exec_ask_more(op->plan, wanted)) {
         struct batch in;
         arena_reset(&op->scratch);
-        if (!spill_parts_input(op, &state->parts, 0, op->plan->width, wanted, &in)) return false;
+        if (!(by_segments && state->parts.current.depth == 0
+                  ? segments_input(op, &state->segments, &in)
+                  : spill_parts_input(op, &state->parts, 0, op->plan->width, wanted, &in)))
+            return false;
         if (in.count != 0 ? !keep_new_rows(state, &in, out) : !spill_parts_next(op, &state->parts, &more)) return false;
         if (in.count != 0) continue;
         row_table_clear(state->seen);
         state->full = false;
+        if (more || !by_segments) continue;
+        unique_close(op);
+        if (!segments_next(op, &state->segments, wanted, &more)) return false;
     }
     return true;
 }

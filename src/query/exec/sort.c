@@ -1,5 +1,6 @@
 /* sort.c - ORDER BY, which with a LIMIT keeps only the rows that can still matter.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/exec/segments.h"
 #include "query/exec/spill.h"
 
 struct sort_state {
@@ -7,6 +8,8 @@ struct sort_state {
     struct row_sorter sorter;
     struct row_table *spare;
     size_t position;
+    size_t needed; /* rows; 0: all */
+    struct segment_reader segments;
 };
 
 /* Keeps the first `needed` rows, and frees the others. */
@@ -40,6 +43,30 @@ static bool add_better_rows(struct sort_state *state, const struct batch *batch,
 
 static void sort_close(struct exec_operator *op) { row_sorter_clear(&((struct sort_state *)op)->sorter); }
 
+/* Sorts the input, or its current segment. */
+static bool sort_rows(struct sort_state *state)
+{
+    struct exec_operator *op = &state->base;
+    struct row_sorter *sorter = &state->sorter;
+    size_t needed = state->needed;
+    for (bool was_cut = false;;) {
+        struct batch in;
+        if (!(op->plan->presorted.count != 0 ? segments_input(op, &state->segments, &in)
+                                             : exec_input(op, 0, BATCH_ROWS, &in)))
+            return false;
+        bool cuts = needed != 0 && sorter->run_count == 0;
+        if (in.count == 0)
+            return cuts && sorter->table->count > needed ? cut(state, needed) : row_sorter_finish(sorter);
+        if (!(cuts && was_cut ? add_better_rows(state, &in, needed) : row_table_add_batch(sorter->table, &in, NULL)))
+            return false;
+        if (cuts && sorter->table->count >= 2 * needed + BATCH_ROWS / 2) {
+            if (!cut(state, needed)) return false;
+            was_cut = true;
+        }
+        if (!row_sorter_make_room(sorter)) return false;
+    }
+}
+
 static bool sort_start(struct exec_operator *op)
 {
     struct sort_state *state = (struct sort_state *)op;
@@ -54,31 +81,27 @@ static bool sort_start(struct exec_operator *op)
     state->position = 0;
     int64_t limit = -1, offset = 0;
     if (op->plan->exprs.count != 0 && !exec_limit_values(op, &limit, &offset)) return false;
-    size_t needed = limit > 0 && limit < INT32_MAX && offset < INT32_MAX ? (size_t)(limit + offset) : 0;
-    for (bool was_cut = false;;) {
-        struct batch in;
-        if (!exec_input(op, 0, BATCH_ROWS, &in)) return false;
-        bool cuts = needed != 0 && sorter->run_count == 0;
-        if (in.count == 0)
-            return cuts && sorter->table->count > needed ? cut(state, needed) : row_sorter_finish(sorter);
-        if (!(cuts && was_cut ? add_better_rows(state, &in, needed) : row_table_add_batch(sorter->table, &in, NULL)))
-            return false;
-        if (cuts && sorter->table->count >= 2 * needed + BATCH_ROWS / 2) {
-            if (!cut(state, needed)) return false;
-            was_cut = true;
-        }
-        if (!row_sorter_make_room(sorter)) return false;
-    }
+    state->needed = limit > 0 && limit < INT32_MAX && offset < INT32_MAX ? (size_t)(limit + offset) : 0;
+    if (op->plan->presorted.count == 0) return sort_rows(state);
+    segments_rewind(op, &state->segments);
+    return true;
 }
 
 static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct sort_state *state = (struct sort_state *)op;
-    if (state->sorter.run_count == 0)
-        row_table_give(state->sorter.table, op->plan->width, &state->position, wanted, &op->scratch, out);
-    else if (!row_merger_give(&state->sorter.merger, wanted, &op->scratch, out)) return false;
-    if (out->count == 0) sort_close(op);
-    return true;
+    for (;;) {
+        if (state->sorter.run_count == 0)
+            row_table_give(state->sorter.table, op->plan->width, &state->position, wanted, &op->scratch, out);
+        else if (!row_merger_give(&state->sorter.merger, wanted, &op->scratch, out)) return false;
+        if (out->count != 0) return true;
+        sort_close(op);
+        state->position = 0;
+        bool more = false;
+        if (op->plan->presorted.count != 0 && !segments_next(op, &state->segments, wanted, &more)) return false;
+        if (!more) return true;
+        if (!sort_rows(state)) return false;
+    }
 }
 
 const struct operator_class sort_operator = {sizeof(struct sort_state), sort_start, sort_next, sort_close};

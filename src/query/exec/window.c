@@ -1,5 +1,7 @@
 /* window.c - window functions, computed one partition of the sorted input at a time.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * If no function looks far ahead, a partition is read in growing steps, so that a LIMIT can stop it early. */
 #include "query/exec/operator.h"
 #include "query/expr/heavy.h"
 
@@ -28,7 +30,8 @@ struct window_state {
     struct row_table *partition; /* the input's columns, then the number of the row's peer group */
     size_t *group_starts;        /* of each peer group, and then the number of rows */
     size_t group_count;
-    size_t position;
+    bool partition_ended;
+    size_t position, ready; /* the rows before `ready` can be computed from those that have been read */
 };
 
 struct span {
@@ -64,22 +67,30 @@ static bool window_start(struct exec_operator *op)
         }
     }
     row_table_clear(state->partition);
-    state->input.count = state->input_row = state->position = 0;
+    state->input.count = state->input_row = state->position = state->ready = 0;
     state->input_ended = false;
+    state->partition_ended = true;
     return true;
 }
 
-static bool read_partition(struct window_state *state)
+/* Begins the next partition, or reads at least twice as much of the current one. */
+static bool read_partition(struct window_state *state, size_t wanted)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     struct row_table *rows = state->partition;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, rows->width);
-    row_table_clear(rows);
-    state->position = state->group_count = 0;
-    for (; !state->input_ended; state->input_row++) {
+    if (state->partition_ended) {
+        row_table_clear(rows);
+        state->position = state->group_count = 0;
+        for (size_t i = 0; i < plan->call_count; i++) state->calls[i].state = NULL;
+    }
+    enum window_reach reach = window_reach(plan);
+    size_t enough = reach == REACH_PARTITION ? SIZE_MAX : 2 * rows->count + wanted + 1;
+    for (; !state->input_ended && rows->count < enough; state->input_row++) {
         if (state->input_row == state->input.count) {
-            if (!row_table_check_memory(rows) || !exec_input(op, 0, BATCH_ROWS, &state->input)) return false;
+            size_t ask = MIN(2 * rows->count + wanted + 1, BATCH_ROWS);
+            if (!row_table_check_memory(rows) || !exec_input(op, 0, ask, &state->input)) return false;
             state->input_row = 0;
             state->input_ended = state->input.count == 0;
             if (state->input_ended) break;
@@ -96,10 +107,11 @@ static bool read_partition(struct window_state *state)
     state->group_starts = ARENA_ARRAY(&rows->arena, size_t, state->group_count + 1);
     for (size_t r = rows->count; r-- > 0;) state->group_starts[group_of(state, r)] = r;
     state->group_starts[state->group_count] = rows->count;
-    for (size_t i = 0; i < plan->call_count; i++) {
-        state->calls[i].state = NULL;
+    for (size_t i = 0; i < plan->call_count; i++)
         state->calls[i].blocks = ARENA_ARRAY(&rows->arena, struct value *, rows->count / BLOCK_ROWS);
-    }
+    state->partition_ended = rows->count < enough;
+    if (state->partition_ended) state->ready = rows->count;
+    else state->ready = reach == REACH_PEERS ? state->group_starts[state->group_count - 1] : rows->count - 1;
     return row_table_check_memory(rows);
 }
 
@@ -301,9 +313,13 @@ static bool window_next(struct exec_operator *op, size_t wanted, struct batch *o
     struct window_state *state = (struct window_state *)op;
     size_t input_width = state->partition->width - 1;
     state->context = exec_context(op, &op->scratch);
-    if (state->position == state->partition->count && !read_partition(state)) return false;
+    while (state->position == state->ready) {
+        if (state->partition_ended && state->input_ended) return true;
+        if (!read_partition(state, wanted)) return false;
+    }
     size_t first = state->position;
-    row_table_give(state->partition, input_width, &state->position, wanted, &op->scratch, out);
+    row_table_give(state->partition, input_width, &state->position, MIN(wanted, state->ready - first), &op->scratch,
+                   out);
     struct value *results = batch_allocate(&op->scratch, out->columns + input_width, op->plan->call_count, out->count);
     for (size_t i = 0; i < op->plan->call_count; i++)
         for (size_t r = 0; r < out->count; r++)

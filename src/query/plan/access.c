@@ -22,8 +22,9 @@ struct path {
     struct scan_key keys[INDEX_KEYS_MAX];
     struct expr_list used; /* the conditions that narrow the scan */
     bool single_values;    /* each key has one value, which is not NULL */
-    bool uses_join, ordered;
-    double rows_read, cost;
+    bool uses_join;
+    size_t ordered; /* as in struct plan */
+    double rows_read, skipped, cost;
 };
 
 static bool is_fixed(const struct request *request, const struct expr *expr)
@@ -141,34 +142,79 @@ static void match_range(const struct request *request, struct expr *key, struct 
     }
 }
 
+static bool may_be_null(const struct request *request, const struct index_key *key)
+{
+    return key->column < 0 || !request->logical->scan->relation->columns[key->column].not_null;
+}
+
+static void match_not_null(const struct request *request, struct expr *key, struct path *path)
+{
+    for (size_t i = 0; i < request->conditions.count && !path->scan.not_null; i++) {
+        struct expr *condition = request->conditions.items[i];
+        path->scan.not_null = condition->kind == EXPR_NOT && condition->args[0]->kind == EXPR_IS_NULL &&
+                              is_key(request, condition->args[0]->args[0], key);
+        if (path->scan.not_null) expr_list_add(request->planner->builder, &path->used, condition);
+    }
+}
+
+/* An entry of a secondary index ends with its row's key. In a hashed table that begins with a hash, and has no order. */
+static const struct index *index_of_row_key(const struct relation *relation, const struct index *index)
+{
+    return index->primary || relation->placement.kind == PLACED_BY_HASH ? NULL : relation_primary(relation);
+}
+
+/* The k-th key by which the entries are sorted, or NULL. */
+static const struct index_key *entry_key(const struct scan *scan, size_t k, struct expr **out_expr)
+{
+    const struct index *index = scan->index;
+    if (k >= index->key_count) {
+        k -= index->key_count;
+        index = index_of_row_key(scan->relation, index);
+    }
+    if (index == NULL || k >= index->key_count) return NULL;
+    *out_expr = scan->index_exprs[index - scan->relation->indexes].keys[k];
+    return &index->keys[k];
+}
+
 static bool is_constant_key(const struct path *path, size_t k)
 {
     return k < path->scan.key_count && (path->keys[k].kind == SCAN_KEY_EQUAL || path->keys[k].kind == SCAN_KEY_NULL);
 }
 
-static bool gives_order(const struct request *request, struct expr **keys, struct path *path)
+static bool is_constant(const struct request *request, const struct path *path, struct expr *expr)
 {
-    const struct index *index = path->scan.index;
-    size_t k = 0;
-    bool has_direction = false;
-    for (size_t g = 0; g < request->goal.order.count; g++) {
-        struct sort_key wanted = request->goal.order.items[g];
-        bool constant = false;
-        for (size_t c = 0; c < path->scan.key_count; c++)
-            constant |= is_constant_key(path, c) && is_key(request, wanted.column, keys[c]);
-        if (constant) continue;
+    const struct scan *scan = &path->scan;
+    for (size_t k = 0; k < scan->key_count; k++)
+        if (is_constant_key(path, k) &&
+            is_key(request, expr, scan->index_exprs[scan->index - scan->relation->indexes].keys[k]))
+            return true;
+    return false;
+}
+
+/* How many leading keys of the goal's order the entries have. Sets the direction of the scan. */
+static size_t count_ordered_keys(const struct request *request, struct path *path)
+{
+    struct sort_keys order = request->goal.order;
+    const struct scan *scan = &path->scan;
+    bool has_direction = false, is_bounded = scan->not_null || scan->low != NULL || scan->high != NULL;
+    for (size_t g = 0, k = 0; g < order.count; g++) {
+        struct sort_key wanted = order.items[g];
+        if (is_constant(request, path, wanted.column)) continue;
         while (is_constant_key(path, k)) k++;
-        if (k == index->key_count) return index->primary;
-        const struct index_key *key = &index->keys[k];
+        struct expr *expr;
+        const struct index_key *key = entry_key(scan, k, &expr);
+        if (key == NULL) /* no two entries have the same primary key */
+            return scan->index->primary || index_of_row_key(scan->relation, scan->index) != NULL ? order.count : g;
         bool backward = wanted.descending != key->descending;
-        bool may_be_null = key->column < 0 || !path->scan.relation->columns[key->column].not_null;
-        if (!is_key(request, wanted.column, keys[k++]) || (has_direction && backward != path->scan.backward) ||
-            (may_be_null && (wanted.nulls_first != key->nulls_first) != backward))
-            return false;
+        bool has_nulls = may_be_null(request, key) && !(k == scan->key_count && is_bounded);
+        if (!is_key(request, wanted.column, expr) || (has_direction && backward != scan->backward) ||
+            (has_nulls && (wanted.nulls_first != key->nulls_first) != backward))
+            return g;
         path->scan.backward = backward;
         has_direction = true;
+        k++;
     }
-    return true;
+    return order.count;
 }
 
 /* A partial index can be used if the conditions repeat its predicate, or exclude the NULLs that it excludes. */
@@ -201,10 +247,19 @@ static bool match_index(const struct request *request, size_t position, struct p
         path->scan.key_count++;
     if (path->scan.key_count < placement_leading_keys(logical->relation, index)) return false;
     if (path->scan.key_count < index->key_count) match_range(request, exprs->keys[path->scan.key_count], path);
-    path->ordered = request->goal.order.count != 0 && gives_order(request, exprs->keys, path);
-    path->scan.backward &= path->ordered;
+    size_t next = path->scan.key_count;
+    if (next < index->key_count && path->scan.low == NULL && path->scan.high == NULL &&
+        may_be_null(request, &index->keys[next]))
+        match_not_null(request, exprs->keys[next], path);
+    path->ordered = count_ordered_keys(request, path);
+    if (path->ordered < request->goal.order.count && request->goal.rows == 0) path->ordered = 0;
+    path->scan.backward &= path->ordered != 0;
+    struct expr *row_key; /* a later page of `WHERE a = 1 AND id > 100 ORDER BY id` */
+    if (path->ordered != 0 && next == index->key_count && !index->unique &&
+        entry_key(&path->scan, next, &row_key) != NULL)
+        match_range(request, row_key, path);
     expr_split(request->planner->builder, EXPR_AND, exprs->predicate, &path->used);
-    return request->join_keys.count != 0 ? path->uses_join : path->used.count != 0 || path->ordered;
+    return request->join_keys.count != 0 ? path->uses_join : path->used.count != 0 || path->ordered != 0;
 }
 
 /* A hashed table without a primary key is still read in one place if its whole partition key is given. */
@@ -230,6 +285,18 @@ static bool reads_one_row(const struct path *path)
            path->scan.key_count == path->scan.index->key_count && path->single_values;
 }
 
+/* How many of its rows must be read to find the goal's. A sort of the remaining keys needs all ties of the last one. */
+static double rows_for_goal(const struct request *request, const struct path *path, double result_rows)
+{
+    struct goal goal = request->goal;
+    if (goal.rows == 0 || path->ordered == goal.order.count) return goal.rows != 0 ? goal.rows : result_rows;
+    double ties = result_rows;
+    for (size_t g = 0; g < path->ordered; g++)
+        if (!is_constant(request, path, goal.order.items[g].column))
+            ties /= estimate_distinct(request->planner, goal.order.items[g].column, INFINITY);
+    return goal.rows + ties;
+}
+
 static void estimate_path(const struct request *request, struct path *path, double result_rows)
 {
     struct planner *planner = request->planner;
@@ -250,9 +317,12 @@ static void estimate_path(const struct request *request, struct path *path, doub
     if (index == NULL) path->cost += 4 * COST_ROUND_TRIP;
     if (index == NULL ? planner->settings->table_scan_disabled : planner->settings->index_scan_disabled)
         path->cost += COST_DISABLED;
-    if (request->goal.order.count != 0 && !path->ordered) path->cost += result_rows * COST_KEPT_ROW * 2;
-    else if (request->goal.rows != 0 && request->goal.rows < result_rows)
-        path->cost -= path->rows_read * row_cost * (1 - request->goal.rows / result_rows);
+    double taken = fmin(result_rows, rows_for_goal(request, path, result_rows));
+    path->skipped = 1 - taken / result_rows;
+    path->cost -= path->rows_read * row_cost * path->skipped;
+    if (path->ordered == request->goal.order.count) return;
+    path->cost += taken * COST_KEPT_ROW * 2;
+    if (path->skipped == 0) path->ordered = 0;
 }
 
 static struct plan *plan_of_path(const struct request *request, const struct path *path, double rows)
@@ -267,6 +337,7 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
         plan->scan->exact = expr_list_has(builder, path->used, request->conditions.items[i]);
     plan->filter = join_conditions(builder, request->conditions);
     plan->ordered = path->ordered;
+    plan->skipped = path->skipped;
     plan->rows = rows;
     plan->cost = path->cost;
     plan_derive(builder, plan);
@@ -284,7 +355,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
          i++) {
         if (!relation->indexes[i].unique || !match_index(&request, i, &path) || !reads_one_row(&path)) continue;
         path.cost = COST_ROUND_TRIP;
-        path.ordered = true;
+        path.ordered = goal.order.count;
         return plan_of_path(&request, &path, 1);
     }
     double selectivity = estimate_selectivity(planner, conditions, logical->outputs);

@@ -63,7 +63,8 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
                                 const struct expr *value, const char *end)
 {
     const struct scan *scan = plan->scan;
-    add_item(printer, " AND ", scan->index_exprs[scan->index - scan->relation->indexes].keys[key]);
+    const struct index *index = key < scan->index->key_count ? scan->index : relation_primary(scan->relation);
+    add_item(printer, " AND ", scan->index_exprs[index - scan->relation->indexes].keys[index == scan->index ? key : 0]);
     buf_printf(&printer->text, " %s", relation);
     if (value != NULL) expr_print(printer->builder, value, &printer->text);
     buf_printf(&printer->text, "%s", end);
@@ -85,6 +86,7 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
         add_index_condition(printer, plan, scan->key_count, scan->low_inclusive ? ">= " : "> ", scan->low, "");
     if (scan->high != NULL)
         add_index_condition(printer, plan, scan->key_count, scan->high_inclusive ? "<= " : "< ", scan->high, "");
+    if (scan->not_null) add_index_condition(printer, plan, scan->key_count, "IS NOT NULL", NULL, "");
     end_property(printer, "Index Cond");
 }
 
@@ -126,9 +128,11 @@ static void print_properties(struct printer *printer, const struct plan *plan)
     for (size_t i = 0; plan->kind == PLAN_EXCHANGE && i < plan->exprs.count; i++)
         add_item(printer, ", ", plan->exprs.items[i]);
     end_property(printer, "Hash Key");
-    if (plan->kind == PLAN_SORT) print_keys(printer, "Sort Key", plan->keys.items, plan->keys.count);
+    if (plan->kind == PLAN_SORT || plan->kind == PLAN_APPEND)
+        print_keys(printer, "Sort Key", plan->keys.items, plan->keys.count);
     if (plan->kind == PLAN_AGGREGATE || plan->kind == PLAN_UNIQUE)
         print_keys(printer, "Group Key", plan->keys.items, plan->keys.count);
+    print_keys(printer, "Presorted Key", plan->presorted.items, plan->presorted.count);
     if (plan->kind == PLAN_WINDOW) print_keys(printer, "Partition Key", plan->keys.items, plan->partition_count);
     print_calls(printer, plan);
     bool implied = plan->kind == PLAN_SCAN && plan->scan->exact && plan->scan->index != NULL;
@@ -140,21 +144,13 @@ static void print_properties(struct printer *printer, const struct plan *plan)
 static const char *operator_name(struct printer *printer, const struct plan *plan)
 {
     static const char *const names[] = {
-        [PLAN_FILTER] = "Filter",
-        [PLAN_MAP] = "Project",
-        [PLAN_EXPAND] = "ProjectSet",
-        [PLAN_WINDOW] = "WindowAgg",
-        [PLAN_UNIQUE] = "Unique",
-        [PLAN_LIMIT] = "Limit",
-        [PLAN_APPEND] = "Append",
-        [PLAN_INTERSECT] = "Intersect",
-        [PLAN_EXCEPT] = "Except",
-        [PLAN_RECURSE] = "Recursive Union",
-        [PLAN_WORK_SCAN] = "WorkTable Scan",
-        [PLAN_CTE_SCAN] = "CTE Scan",
-        [PLAN_LOCK] = "LockRows",
-        [PLAN_UPDATE] = "Update",
-        [PLAN_DELETE] = "Delete",
+        [PLAN_FILTER] = "Filter",           [PLAN_MAP] = "Project",
+        [PLAN_EXPAND] = "ProjectSet",       [PLAN_WINDOW] = "WindowAgg",
+        [PLAN_UNIQUE] = "Unique",           [PLAN_LIMIT] = "Limit",
+        [PLAN_INTERSECT] = "Intersect",     [PLAN_EXCEPT] = "Except",
+        [PLAN_RECURSE] = "Recursive Union", [PLAN_WORK_SCAN] = "WorkTable Scan",
+        [PLAN_CTE_SCAN] = "CTE Scan",       [PLAN_LOCK] = "LockRows",
+        [PLAN_UPDATE] = "Update",           [PLAN_DELETE] = "Delete",
         [PLAN_INSERT] = "Insert",
     };
     static const char *const joins[] = {[JOIN_INNER] = "",     [JOIN_LEFT] = " Left", [JOIN_RIGHT] = " Right",
@@ -176,9 +172,13 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";
     case PLAN_AGGREGATE:
         return arena_printf(printer->builder->arena, "%s%sAggregate", phases[plan->phase],
-                            plan->keys.count == 0 ? "" : "Hash");
+                            plan->keys.count == 0        ? ""
+                            : plan->presorted.count != 0 ? "Group"
+                                                         : "Hash");
     case PLAN_EXCHANGE: return plan->keys.count != 0 ? "Gather Merge" : exchanges[plan->exchange];
-    case PLAN_SORT: return plan->exprs.count == 0 ? "Sort" : "Top-N Sort";
+    case PLAN_APPEND: return plan->keys.count != 0 ? "Merge Append" : "Append";
+    case PLAN_SORT:
+        return plan->presorted.count != 0 ? "Incremental Sort" : plan->exprs.count == 0 ? "Sort" : "Top-N Sort";
     case PLAN_JOIN: break;
     default: return names[plan->kind];
     }
@@ -256,6 +256,7 @@ static void print_traffic(struct printer *printer, const struct plan *plan)
         print_number(printer, "Workers", counts->workers);
     if (plan->kind == PLAN_EXCHANGE || counts->sent_bytes != 0)
         print_number(printer, "Bytes Between Nodes", counts->sent_bytes);
+    if (counts->rows_read > counts->rows) print_number(printer, "Rows Read", counts->rows_read);
     if (counts->spilled_bytes != 0) print_number(printer, "Bytes Spilled", counts->spilled_bytes);
 }
 

@@ -183,6 +183,8 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
 {
     struct builder *builder = finisher->builder;
     if (!builder_step(builder)) return plan;
+    if (plan->kind == PLAN_APPEND)
+        required = column_set_union(builder->arena, required, key_columns(builder, plan->keys, plan->keys.count));
     if (plan->kind == PLAN_MAP || plan->kind == PLAN_APPEND) drop_unused_columns(builder, plan, required);
     if (plan->kind == PLAN_MAP && plan->exprs.count == 0) return finish(finisher, plan->inputs[0], required);
     if (plan->kind == PLAN_CTE_SCAN) finish_cte(finisher, plan->cte);

@@ -4,6 +4,8 @@
 
 #include "query/plan/planner_internal.h"
 
+#define UNMATCHED_FRACTION_MIN 0.001
+
 /* Which argument of a condition is a key of the right side, equal to something of the left; or -1. */
 static int right_key_of(const struct expr *condition, struct column_set left, struct column_set right)
 {
@@ -57,6 +59,16 @@ static double rows_of_kind(enum join_kind kind, double pairs, double left_rows, 
     }
 }
 
+/* The fraction of left rows without a partner, if every right key is among the left ones. */
+static double unmatched_fraction(struct planner *planner, struct expr_list keys, double pairs, double left_rows)
+{
+    double matched = fmin(1, pairs / left_rows);
+    for (size_t i = 0; i < keys.count; i += 2)
+        matched = fmin(matched, estimate_distinct(planner, keys.items[i + 1], INFINITY) /
+                                    estimate_distinct(planner, keys.items[i], INFINITY));
+    return fmax(1 - matched, UNMATCHED_FRACTION_MIN);
+}
+
 static void consider_lookup(struct planner *planner, double left_rows, const struct join_side *right,
                             struct join_choice *choice)
 {
@@ -103,6 +115,8 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
                                        planner, choice.rest,
                                        column_set_union(builder->arena, left_columns, right->logical->outputs));
     choice.rows = estimate_clamp(rows_of_kind(kind, passing, left_rows, right_rows));
+    choice.fanout = kind == JOIN_ANTI ? unmatched_fraction(planner, choice.keys, passing, left_rows)
+                                      : fmax(1e-9, rows_of_kind(kind, passing, left_rows, right_rows) / left_rows);
     if (lateral) {
         choice.method = JOIN_LATERAL;
         choice.cost = left_rows * right->physical->cost;
@@ -113,6 +127,15 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
         if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
     }
     choice.cost += pairs * COST_OPERATOR;
+    return choice;
+}
+
+struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,
+                                     struct column_set left_columns, const struct join_side *right,
+                                     struct expr_list conditions)
+{
+    struct join_choice choice = choose_join(planner, kind, rows_taken(left), left_columns, right, conditions);
+    if (left->skipped != 0) choice.rows = estimate_clamp(left->rows * choice.fanout);
     return choice;
 }
 
@@ -133,7 +156,8 @@ struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan
                          .filter = join_conditions(planner->builder, choice.rest),
                          .rows = choice.rows,
                          .cost = left->cost + choice.cost,
-                         .ordered = keep_order && left->ordered && kind != JOIN_FULL};
+                         .skipped = keep_order ? left->skipped : 0,
+                         .ordered = keep_order && kind != JOIN_FULL ? left->ordered : 0};
     if (keep_order || choice.method != JOIN_HASH || kind == JOIN_SEMI || kind == JOIN_ANTI ||
         !should_swap(left, choice.right))
         return plan_make(planner->builder, &model, left, choice.right);
@@ -170,16 +194,19 @@ struct plan *optimize_outer_join(struct planner *planner, const struct plan *log
         on = take_conditions_without(builder, on, left->outputs, &right.conditions);
         conditions = take_conditions_without(builder, conditions, right.logical->outputs, &on_left);
     }
-    bool passes_goal = kind == JOIN_LEFT && conditions.count == 0;
-    for (size_t i = 0; i < goal.order.count; i++)
-        passes_goal &= !column_set_overlaps(goal.order.items[i].column->columns, right.logical->outputs);
-    struct plan *outer = optimize(planner, left, on_left, passes_goal ? goal : (struct goal){0});
+    size_t left_keys = 0;
+    while (left_keys < goal.order.count &&
+           !column_set_overlaps(goal.order.items[left_keys].column->columns, right.logical->outputs))
+        left_keys++;
+    goal = kind == JOIN_LEFT && conditions.count == 0 ? goal_prefix(goal, left_keys) : (struct goal){0};
+    struct plan *outer = optimize(planner, left, on_left, goal);
     right.physical = optimize(planner, right.logical, right.conditions, (struct goal){0});
-
-    bool keep_order = passes_goal && goal.order.count != 0 && outer->ordered;
-    bool stops_early = passes_goal && goal.rows != 0 && (keep_order || goal.order.count == 0);
-    struct join_choice choice = choose_join(planner, kind, stops_early ? fmin(outer->rows, goal.rows) : outer->rows,
-                                            left->outputs, &right, on);
-    if (stops_early) choice.rows = fmax(choice.rows, outer->rows);
+    struct join_choice choice = choose_join_after(planner, kind, outer, left->outputs, &right, on);
+    if (goal.rows > 1 && choice.fanout > 2 && may_plan_again(planner)) {
+        goal.rows = estimate_clamp(goal.rows / choice.fanout);
+        outer = optimize(planner, left, on_left, goal);
+        choice = choose_join_after(planner, kind, outer, left->outputs, &right, on);
+    }
+    bool keep_order = (goal.order.count != 0 && outer->ordered != 0) || outer->skipped != 0;
     return apply_conditions(planner, make_join(planner, kind, outer, choice, keep_order), conditions);
 }

@@ -8,7 +8,8 @@
 
 #include "query/plan/planner_internal.h"
 
-#define SEARCH_BUDGET 2000 /* about how many joins are estimated, beyond those of the first order */
+#define SEARCH_BUDGET    2000 /* about how many joins are estimated, beyond those of the first order */
+#define EARLY_FIRSTS_MAX 4    /* tables that are tried as the first below a LIMIT without an order */
 
 struct member {
     struct join_side side;
@@ -273,16 +274,13 @@ static struct outcome try_order(struct region *region, size_t first, struct outc
     return start;
 }
 
-/* `planned_rows` is how many rows of the first member are expected to be read. */
-static struct plan *build_order(struct region *region, size_t first, struct plan *plan, double planned_rows,
-                                bool keep_order)
+static struct plan *build_order(struct region *region, size_t first, struct plan *plan, bool keep_order)
 {
-    double scale = plan->rows / planned_rows;
     start_from(region, first);
     for (size_t step = 1; step < region->member_count && builder_step(region->planner->builder); step++) {
         struct join_choice choice = {0};
-        region->members[next_member(region, estimate_clamp(plan->rows / scale), &choice)].joined = true;
-        choice.rows *= scale;
+        region->members[next_member(region, rows_taken(plan), &choice)].joined = true;
+        if (plan->skipped != 0) choice.rows = estimate_clamp(plan->rows * choice.fanout);
         plan = make_join(region->planner, JOIN_INNER, plan, choice, keep_order);
     }
     return plan;
@@ -296,23 +294,38 @@ static int compare_sizes(const void *a, const void *b, void *region)
     return difference < 0 ? -1 : difference > 0 ? 1 : x - y;
 }
 
-/* With ORDER BY and LIMIT it may be cheaper to read one table in order, and to stop early. NULL if it is not. */
-static struct plan *order_from_goal(struct region *region, struct goal goal, struct outcome best)
+/* The order that begins with the first rows of this member, in the goal's order. NULL unless it costs less than `best`. */
+static struct plan *order_from(struct region *region, size_t first, struct goal goal, struct outcome best)
 {
-    if (goal.rows == 0 || goal.order.count == 0 || goal.rows >= best.rows) return NULL;
-    struct column_set columns = {0};
-    for (size_t i = 0; i < goal.order.count; i++)
-        columns = column_set_union(region->planner->builder->arena, columns, goal.order.items[i].column->columns);
-    struct column_list members = members_naming(region, columns);
-    if (members.count != 1) return NULL;
-    size_t first = (size_t)members.ids[0];
-    const struct join_side *side = &region->members[first].side;
-    if (side->logical->kind != PLAN_SCAN || region->members[first].needs.count != 0) return NULL;
-    goal.rows = estimate_clamp(side->physical->rows * goal.rows / best.rows);
-    struct plan *scan = optimize(region->planner, side->logical, side->conditions, goal);
-    if (!scan->ordered || try_order(region, first, (struct outcome){goal.rows, scan->cost}).cost >= best.cost)
+    const struct member *member = &region->members[first];
+    size_t own_keys = 0;
+    while (own_keys < goal.order.count && goal.order.items[own_keys].column->columns.count != 0 &&
+           !column_set_overlaps(goal.order.items[own_keys].column->columns, member->others))
+        own_keys++;
+    goal = goal_prefix(goal, own_keys);
+    if (goal.rows == 0 || (member->side.logical->kind != PLAN_SCAN && !may_plan_again(region->planner))) return NULL;
+    goal.rows = estimate_clamp(member->side.physical->rows * goal.rows / best.rows);
+    struct plan *start = optimize(region->planner, member->side.logical, member->side.conditions, goal);
+    if ((own_keys != 0 ? start->ordered == 0 : start->skipped == 0) ||
+        try_order(region, first, (struct outcome){rows_taken(start), start->cost}).cost >= best.cost)
         return NULL;
-    return build_order(region, first, scan, goal.rows, true);
+    return build_order(region, first, start, true);
+}
+
+/* Below a LIMIT it may be cheaper to read one table's first rows, and to stop early. NULL if it is not. */
+static struct plan *order_from_goal(struct region *region, struct column_list firsts, struct goal goal,
+                                    struct outcome best)
+{
+    if (goal.rows == 0 || goal.rows >= best.rows) return NULL;
+    struct plan *cheapest = NULL;
+    if (goal.order.count == 0) best.cost /= 2; /* the rows that pass may not be spread evenly */
+    for (size_t i = 0; i < (goal.order.count != 0 ? firsts.count : MIN(firsts.count, EARLY_FIRSTS_MAX)); i++) {
+        struct plan *plan = order_from(region, (size_t)firsts.ids[i], goal, best);
+        if (plan == NULL) continue;
+        cheapest = plan;
+        best.cost = plan->cost;
+    }
+    return cheapest;
 }
 
 static struct plan *order_members(struct region *region, struct goal goal)
@@ -339,8 +352,8 @@ static struct plan *order_members(struct region *region, struct goal goal)
         best = outcome;
         first = (size_t)firsts.ids[i];
     }
-    struct plan *ordered = order_from_goal(region, goal, best), *start = region->members[first].side.physical;
-    return ordered != NULL ? ordered : build_order(region, first, start, start->rows, false);
+    struct plan *ordered = order_from_goal(region, firsts, goal, best), *start = region->members[first].side.physical;
+    return ordered != NULL ? ordered : build_order(region, first, start, false);
 }
 
 static struct plan *apply_existence(struct planner *planner, struct plan *plan, const struct existence *existence)
@@ -354,7 +367,23 @@ static struct plan *apply_existence(struct planner *planner, struct plan *plan, 
                       conditions.items[i]);
     inner.physical = optimize(planner, inner.logical, inner.conditions, (struct goal){0});
     return make_join(planner, existence->kind, plan,
-                     choose_join(planner, existence->kind, plan->rows, plan->outputs, &inner, on), true);
+                     choose_join_after(planner, existence->kind, plan, plan->outputs, &inner, on), true);
+}
+
+static struct plan *join_members(struct region *region, struct goal goal)
+{
+    const struct join_side *only = &region->members[0].side;
+    if (region->member_count > 1) return order_members(region, goal);
+    if (only->logical->kind == PLAN_JOIN)
+        return optimize_outer_join(region->planner, only->logical, only->conditions, goal);
+    return optimize(region->planner, only->logical, only->conditions, goal);
+}
+
+static struct plan *apply_existences(struct region *region, struct plan *plan)
+{
+    for (size_t i = 0; i < region->existence_count; i++)
+        plan = apply_existence(region->planner, plan, &region->existences[i]);
+    return plan;
 }
 
 struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
@@ -364,12 +393,10 @@ struct plan *optimize_inner_joins(struct planner *planner, const struct plan *lo
     gather(&region, logical, true);
     distribute_conditions(&region);
     if (planner->builder->failed) return plan_one_row(planner->builder);
-    const struct join_side *only = &region.members[0].side;
-    struct plan *plan;
-    if (region.member_count > 1) plan = order_members(&region, goal);
-    else if (only->logical->kind == PLAN_JOIN)
-        plan = optimize_outer_join(planner, only->logical, only->conditions, goal);
-    else plan = optimize(planner, only->logical, only->conditions, goal);
-    for (size_t i = 0; i < region.existence_count; i++) plan = apply_existence(planner, plan, &region.existences[i]);
+    struct plan *joined = join_members(&region, goal), *plan = apply_existences(&region, joined);
+    if (joined->skipped != 0 && plan->rows < joined->rows / 2 && may_plan_again(planner)) {
+        goal.rows = estimate_clamp(goal.rows * joined->rows / plan->rows); /* the subqueries reject most rows */
+        plan = apply_existences(&region, join_members(&region, goal));
+    }
     return apply_conditions(planner, plan, region.last);
 }

@@ -8,12 +8,15 @@
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
 #define ALTERNATIVES_MAX     8      /* of an OR that is read through several indexes */
+#define ATTEMPTS_MAX         64
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
 #define ROWS_OF_A_ROUND      10.0
 
 static const struct expr_list no_conditions;
 static const struct goal no_goal;
+
+bool may_plan_again(struct planner *planner) { return planner->attempts++ < ATTEMPTS_MAX; }
 
 static struct plan *add_filter(struct planner *planner, struct plan *input, struct expr_list conditions, bool once)
 {
@@ -23,9 +26,10 @@ static struct plan *add_filter(struct planner *planner, struct plan *input, stru
         .filter = join_conditions(planner->builder, conditions),
         .once = once,
         .ordered = input->ordered,
+        .skipped = input->skipped,
         .rows = once ? input->rows
                      : estimate_clamp(input->rows * estimate_selectivity(planner, conditions, input->outputs)),
-        .cost = input->cost + input->rows * COST_OPERATOR};
+        .cost = input->cost + rows_taken(input) * COST_OPERATOR};
     return plan_make(planner->builder, &model, input, NULL);
 }
 
@@ -166,12 +170,13 @@ static struct expr *substitute(struct builder *builder, struct expr *expr, struc
     return substitution.refused || (result->size > expr->size && result->size > SUBSTITUTED_SIZE_MAX) ? NULL : result;
 }
 
-static struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
+struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
 {
     struct plan *plan = plan_copy(planner->builder, logical);
     plan->inputs[0] = input;
     plan->rows = input->rows;
-    plan->cost = input->cost + input->rows * COST_OPERATOR;
+    plan->skipped = input->skipped;
+    plan->cost = input->cost + rows_taken(input) * COST_OPERATOR;
     plan_derive(planner->builder, plan);
     return plan;
 }
@@ -186,22 +191,21 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
         if (moved == NULL) expr_list_add(builder, &above, conditions.items[i]);
         else split_condition(builder, moved, &below);
     }
-    struct goal wish = {{ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count), goal.order.count},
-                        above.count == 0 ? goal.rows : 0};
+    struct goal wish = goal_before(planner, goal, above, logical->outputs);
+    wish.order.items = ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count);
     for (size_t i = 0; i < wish.order.count; i++) {
         wish.order.items[i] = goal.order.items[i];
         wish.order.items[i].column = substitute(builder, goal.order.items[i].column, logical->produces,
                                                 logical->exprs.items);
-        if (wish.order.items[i].column == NULL) wish = no_goal;
+        if (wish.order.items[i].column == NULL) wish = goal_prefix(wish, i);
     }
     struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
-    plan->ordered = wish.order.count != 0 && plan->inputs[0]->ordered;
+    plan->ordered = plan->inputs[0]->ordered;
     return apply_conditions(planner, plan, above);
 }
 
-/* Plans an operator with one input, below which those conditions move that name only the `passing` columns. */
-static struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
-                                     struct column_set passing, struct goal goal)
+struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                              struct column_set passing, struct goal goal)
 {
     struct builder *builder = planner->builder;
     struct column_set stopped = column_set_minus(builder->arena, logical->outputs, passing);
@@ -216,72 +220,11 @@ static struct plan *optimize_through(struct planner *planner, const struct plan 
     return with_input(planner, logical, optimize(planner, logical->inputs[0], below, goal));
 }
 
-static struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count)
+struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count)
 {
     struct column_list columns = {0};
     for (size_t i = 0; i < count; i++) column_list_add(builder->arena, &columns, keys.items[i].column->number);
     return column_set_of(builder->arena, columns);
-}
-
-static double group_count(struct planner *planner, const struct plan *plan)
-{
-    double groups = 1, rows = plan->inputs[0]->rows;
-    for (size_t i = 0; i < plan->keys.count; i++)
-        groups = fmin(rows, groups * estimate_distinct(planner, plan->keys.items[i].column, rows));
-    return estimate_clamp(groups);
-}
-
-/* min(x) or max(x) alone needs only the first row of an index on x. */
-static struct plan *optimize_extreme(struct planner *planner, const struct plan *logical)
-{
-    struct builder *builder = planner->builder;
-    const struct plan_call *call = &logical->calls[0];
-    bool is_max = strcmp(call->resolved.function->name, "max") == 0;
-    if ((!is_max && strcmp(call->resolved.function->name, "min") != 0) || call->filter != NULL || call->args.count != 1)
-        return NULL;
-    struct sort_key key = {expr_strip_casts(call->args.items[0]), is_max, is_max};
-    const struct plan *source = logical->inputs[0]->kind == PLAN_FILTER ? logical->inputs[0]->inputs[0]
-                                                                        : logical->inputs[0];
-    if (key.column->kind != EXPR_COLUMN || source->kind != PLAN_SCAN || source->scan->relation->index_count == 0 ||
-        (logical->inputs[0]->kind == PLAN_FILTER &&
-         (logical->inputs[0]->filter->flags & (EXPR_HAS_SUBQUERY | EXPR_VOLATILE)) != 0))
-        return NULL;
-    struct expr *not_null = expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, key.column));
-    struct plan *input = optimize(planner, plan_filter(builder, logical->inputs[0], not_null), no_conditions,
-                                  (struct goal){{&key, 1}, 1});
-    if (!input->ordered) return NULL;
-    input->in_order = true;
-    struct plan limit = {.kind = PLAN_LIMIT, .rows = 1, .cost = input->cost};
-    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_int(1)));
-    expr_list_add(builder, &limit.exprs, expr_constant(builder, TYPE_INT8, value_null()));
-    return with_input(planner, logical, plan_make(builder, &limit, input, NULL));
-}
-
-static struct plan *optimize_groups(struct planner *planner, const struct plan *logical, struct expr_list *conditions)
-{
-    struct plan *plan = logical->keys.count == 0 && logical->call_count == 1 ? optimize_extreme(planner, logical)
-                                                                             : NULL;
-    if (plan != NULL) return plan;
-    size_t passing = logical->grouping_sets == NULL ? logical->keys.count : 0;
-    plan = optimize_through(planner, logical, conditions, key_columns(planner->builder, logical->keys, passing),
-                            no_goal);
-    plan->rows = group_count(planner, plan);
-    plan->in_order = logical->kind == PLAN_UNIQUE && logical->inputs[0]->kind == PLAN_SORT;
-    plan->cost += plan->rows * COST_KEPT_ROW;
-    return phases_group_kept_rows(planner, plan);
-}
-
-static struct plan *optimize_sort(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
-                                  struct goal goal)
-{
-    struct plan *plan = optimize_through(planner, logical, conditions, logical->outputs,
-                                         (struct goal){logical->keys, goal.order.count == 0 ? goal.rows : 0});
-    for (struct plan *below = plan; below->input_count != 0 && below->inputs[0]->ordered; below = below->inputs[0])
-        below->inputs[0]->in_order = true;
-    if (plan->inputs[0]->ordered) plan = plan->inputs[0];
-    else plan->cost += plan->rows * COST_KEPT_ROW * 2;
-    plan->ordered = false;
-    return plan;
 }
 
 static struct plan *optimize_limit(struct planner *planner, const struct plan *logical)
@@ -295,6 +238,7 @@ static struct plan *optimize_limit(struct planner *planner, const struct plan *l
         planner, logical,
         optimize(planner, logical->inputs[0], no_conditions, (struct goal){.rows = limited ? wanted + skipped : 0}));
     if (limited) plan->rows = fmin(plan->rows, wanted);
+    plan->skipped = 0;
     struct plan *below = plan->inputs[0];
     while (below->kind == PLAN_MAP) below = below->inputs[0];
     if (below->kind == PLAN_SORT && limited && logical->keys.count == 0 &&
@@ -306,7 +250,7 @@ static struct plan *optimize_limit(struct planner *planner, const struct plan *l
 }
 
 static struct plan *optimize_set_operation(struct planner *planner, const struct plan *logical,
-                                           struct expr_list *conditions)
+                                           struct expr_list *conditions, struct goal goal)
 {
     struct builder *builder = planner->builder;
     struct plan *plan = plan_copy(builder, logical);
@@ -317,13 +261,17 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
         expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
     }
     *conditions = above;
-    for (size_t i = 0; i < logical->input_count; i++) {
-        struct expr_list below = {0};
+    struct expr_list *below = ARENA_ARRAY(builder->arena, struct expr_list, logical->input_count);
+    for (size_t i = 0; i < logical->input_count; i++)
         for (size_t c = 0; c < moving.count; c++)
-            expr_list_add(builder, &below,
+            expr_list_add(builder, &below[i],
                           substitute(builder, moving.items[c], logical->produces,
                                      logical->exprs.items + i * logical->produces.count));
-        plan->inputs[i] = optimize(planner, logical->inputs[i], below, no_goal);
+    goal = logical->kind == PLAN_APPEND ? goal_before(planner, goal, above, logical->outputs) : no_goal;
+    struct plan *merged = merge_inputs(planner, logical, below, goal);
+    if (merged != NULL) return merged;
+    for (size_t i = 0; i < logical->input_count; i++) {
+        plan->inputs[i] = optimize(planner, logical->inputs[i], below[i], goal_prefix(goal, 0));
         double rounds = logical->kind == PLAN_RECURSE && i == 1 ? ROWS_OF_A_ROUND : 1;
         if (i == 0 || logical->kind == PLAN_APPEND || logical->kind == PLAN_RECURSE)
             plan->rows += rounds * plan->inputs[i]->rows;
@@ -399,17 +347,14 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
         break;
     case PLAN_AGGREGATE:
-    case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions); break;
-    case PLAN_WINDOW:
-        plan = optimize_through(planner, logical, &conditions,
-                                key_columns(builder, logical->keys, logical->partition_count), no_goal);
-        break;
+    case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions, goal); break;
+    case PLAN_WINDOW: plan = optimize_window(planner, logical, &conditions, goal); break;
     case PLAN_SORT: plan = optimize_sort(planner, logical, &conditions, goal); break;
     case PLAN_LIMIT: plan = optimize_limit(planner, logical); break;
     case PLAN_APPEND:
     case PLAN_INTERSECT:
     case PLAN_EXCEPT:
-    case PLAN_RECURSE: plan = optimize_set_operation(planner, logical, &conditions); break;
+    case PLAN_RECURSE: plan = optimize_set_operation(planner, logical, &conditions, goal); break;
     case PLAN_LOCK:
     case PLAN_UPDATE:
     case PLAN_DELETE:

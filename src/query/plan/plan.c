@@ -14,10 +14,40 @@ bool plan_passes_columns(const struct plan *plan)
     }
 }
 
+static enum window_reach reach_of_call(const struct plan_call *call)
+{
+    if (call->resolved.function->kind != FUNCTION_AGGREGATE) {
+        switch ((enum window_function)call->resolved.function->variant) {
+        case WINDOW_ROW_NUMBER:
+        case WINDOW_RANK:
+        case WINDOW_DENSE_RANK: return REACH_NEXT_ROW;
+        case WINDOW_LAG:
+        case WINDOW_LEAD: return call->args.count == 1 ? REACH_NEXT_ROW : REACH_PARTITION;
+        case WINDOW_FIRST_VALUE:
+        case WINDOW_LAST_VALUE:
+        case WINDOW_NTH_VALUE: break;
+        default: return REACH_PARTITION;
+        }
+    }
+    if (call->frame.end != FRAME_PRECEDING && call->frame.end != FRAME_CURRENT) return REACH_PARTITION;
+    return call->frame.unit == FRAME_ROWS ? REACH_NEXT_ROW : REACH_PEERS;
+}
+
+enum window_reach window_reach(const struct plan *window)
+{
+    enum window_reach reach = REACH_NEXT_ROW;
+    for (size_t i = 0; i < window->call_count; i++) {
+        enum window_reach own = reach_of_call(&window->calls[i]);
+        if (own > reach) reach = own;
+    }
+    return reach == REACH_PEERS && window->keys.count == window->partition_count ? REACH_PARTITION : reach;
+}
+
 void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr **place), void *context)
 {
     for (size_t i = 0; i < plan->exprs.count; i++) visit(context, &plan->exprs.items[i]);
     for (size_t i = 0; i < plan->keys.count; i++) visit(context, &plan->keys.items[i].column);
+    for (size_t i = 0; i < plan->presorted.count; i++) visit(context, &plan->presorted.items[i].column);
     if (plan->filter != NULL) visit(context, &plan->filter);
     for (size_t c = 0; c < plan->call_count; c++) {
         struct plan_call *call = &plan->calls[c];
@@ -103,6 +133,8 @@ struct plan *plan_copy(struct builder *builder, const struct plan *plan)
     copy->inputs = copy_items(builder, plan->inputs, plan->input_count, sizeof *plan->inputs);
     copy->exprs = copy_exprs(builder, plan->exprs);
     copy->keys.items = copy_items(builder, plan->keys.items, plan->keys.count, sizeof *plan->keys.items);
+    copy->presorted.items = copy_items(builder, plan->presorted.items, plan->presorted.count,
+                                       sizeof *plan->presorted.items);
     copy->calls = copy_items(builder, plan->calls, plan->call_count, sizeof *plan->calls);
     for (size_t i = 0; i < plan->call_count; i++) copy->calls[i].args = copy_exprs(builder, plan->calls[i].args);
     copy->targets = copy_items(builder, plan->targets, plan->target_count, sizeof *plan->targets);

@@ -24,7 +24,7 @@ enum plan_kind {
     PLAN_SORT,      /* exprs: none, or LIMIT and OFFSET, beyond which no row is needed */
     PLAN_UNIQUE,    /* the first row of those with equal keys, in the order of the input */
     PLAN_LIMIT,     /* exprs: LIMIT and OFFSET; keys: of WITH TIES */
-    PLAN_APPEND,    /* UNION ALL: exprs are the columns of each input, one input after another */
+    PLAN_APPEND,    /* UNION ALL: exprs are the columns of each input, one input after another. With keys it merges */
     PLAN_INTERSECT, /* exprs as for PLAN_APPEND */
     PLAN_EXCEPT,
     PLAN_RECURSE,   /* exprs as for PLAN_APPEND; the second input runs again on each round's new rows */
@@ -135,6 +135,7 @@ struct scan {
     size_t key_count;
     struct expr *low, *high; /* of the key after those */
     bool low_inclusive, high_inclusive;
+    bool not_null; /* without those bounds: that key's NULLs are left out */
     bool backward;
     bool point;                  /* it reads one whole primary key */
     bool exact;                  /* the filter says no more than the keys do */
@@ -143,6 +144,13 @@ struct scan {
     struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
     size_t term_count;
 };
+
+/* Whether the bounds are those of the primary key's first column, which follows the keys of a secondary index. */
+static inline bool scan_bounds_row_key(const struct scan *scan)
+{
+    return scan->index != NULL && scan->key_count == scan->index->key_count &&
+           (scan->low != NULL || scan->high != NULL);
+}
 
 /* Whether a finished scan goes through the column cache, which has all rows in their stored order, and no keys. */
 static inline bool scan_is_cached(const struct scan *scan)
@@ -191,6 +199,7 @@ struct plan {
     struct expr_list exprs;
     struct expr *filter;
     struct sort_keys keys;
+    struct sort_keys presorted; /* of a sort or a grouping: some of its keys, by which its input is sorted already */
     struct plan_call *calls;
     size_t call_count;
 
@@ -216,9 +225,10 @@ struct plan {
 
     /* Set by the planner. */
     double rows, cost;
-    bool ordered;  /* it has the order that its parent asked for */
-    bool in_order; /* and a sort was left out for that, or it is a DISTINCT ON: it may not spill or be spread */
-    bool shared;   /* a scan or a source of which each worker reads its share */
+    double skipped; /* the fraction of its rows that it will not be asked for, which `cost` leaves out */
+    size_t ordered; /* how many leading keys it has of the order that its parent asked for */
+    bool in_order;  /* and a sort was left out for that, or it is a DISTINCT ON: it may not spill or be spread */
+    bool shared;    /* a scan or a source of which each worker reads its share */
     enum exchange_kind exchange;
     uint32_t group_oid; /* a shuffle sends rows to where this colocation group has their hash; 0: evenly */
     enum join_site site;
@@ -238,6 +248,15 @@ struct plan *plan_make(struct builder *builder, const struct plan *model, struct
 struct plan *plan_copy(struct builder *builder, const struct plan *plan);
 void plan_derive(struct builder *builder, struct plan *plan);
 bool plan_passes_columns(const struct plan *plan);
+
+/* How far beyond a row a window operator must have read to compute that row's results. */
+enum window_reach { REACH_NEXT_ROW, REACH_PEERS, REACH_PARTITION };
+enum window_reach window_reach(const struct plan *window);
+static inline bool is_window_function(const struct plan_call *call, enum window_function function)
+{
+    return call->resolved.function->kind != FUNCTION_AGGREGATE &&
+           (enum window_function)call->resolved.function->variant == function;
+}
 
 /* Calls `visit` with the place of each expression of this one operator. */
 void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr **place), void *context);

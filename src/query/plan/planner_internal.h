@@ -25,6 +25,7 @@ struct planner {
     const struct query_settings *settings;
     struct known_table *tables;
     size_t table_count;
+    size_t attempts; /* how often a part of the statement was planned in a further way */
 };
 
 /* What a parent would like of its input. */
@@ -39,6 +40,32 @@ struct goal {
 struct plan *optimize(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                       struct goal goal);
 struct plan *apply_conditions(struct planner *planner, struct plan *physical, struct expr_list conditions);
+/* A copy of an operator with one input, which it passes row by row. */
+struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input);
+/* Plans such an operator. The conditions that name only the `passing` columns move below it, and the others are left. */
+struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                              struct column_set passing, struct goal goal);
+struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count);
+/* Ask before planning a subtree in a further way: nested subtrees would otherwise take exponential time. */
+bool may_plan_again(struct planner *planner);
+
+/* ---- early.c ---- */
+
+/* The goal for an input that can serve only so many leading keys of the order. */
+struct goal goal_prefix(struct goal goal, size_t key_count);
+/* The goal for an input whose rows must still pass these conditions. */
+struct goal goal_before(struct planner *planner, struct goal goal, struct expr_list conditions, struct column_set own);
+struct plan *limit_rows(struct planner *planner, struct plan *input, int64_t count);
+/* These leave in *conditions the ones that must be checked above the result. */
+struct plan *optimize_sort(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                           struct goal goal);
+struct plan *optimize_groups(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                             struct goal goal);
+struct plan *optimize_window(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                             struct goal goal);
+/* A UNION ALL that merges its inputs in the goal's order, or NULL. There is a list of conditions for each input. */
+struct plan *merge_inputs(struct planner *planner, const struct plan *logical, const struct expr_list *conditions,
+                          struct goal goal);
 
 /* ---- condition.c ---- */
 
@@ -59,6 +86,7 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
 double estimate_clamp(double rows);
+static inline double rows_taken(const struct plan *plan) { return estimate_clamp(plan->rows * (1 - plan->skipped)); }
 
 /* ---- access.c ---- */
 
@@ -81,12 +109,17 @@ struct join_choice {
     struct expr_list keys, rest;
     struct plan *right;
     double rows, cost; /* the cost does not include that of the left side */
+    double fanout;     /* rows for each left row; rather too few, since it tells how soon a LIMIT is reached */
 };
 
 /* `left_columns` may include columns of tables that are joined later. */
 struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
                                struct column_set left_columns, const struct join_side *right,
                                struct expr_list conditions);
+/* The same for a left side of which only the first rows may be taken. */
+struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,
+                                     struct column_set left_columns, const struct join_side *right,
+                                     struct expr_list conditions);
 /* With `keep_order` the rows come in the order of the left side. */
 struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
                        bool keep_order);

@@ -58,6 +58,10 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock)) return false;
+    /* The message that carries a plan has no room for these. */
+    if (plan->presorted.count != 0 ||
+        (plan->kind == PLAN_SCAN && (plan->scan->not_null || scan_bounds_row_key(plan->scan))))
+        return false;
     for (size_t i = 0; i < plan->call_count; i++) {
         const struct plan_call *call = &plan->calls[i];
         if (!call_is_shippable(call->resolved.function, call->resolved.result_type, call->args.items, call->args.count))

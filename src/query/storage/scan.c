@@ -89,12 +89,13 @@ static struct span span_of(struct table_scan *scan, const struct index *index, c
     if (index == NULL && range->equal_count != 0) placed_put_hash(scan->relation, NULL, range->equal, key);
     if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
         return (struct span){.range.lo = arena_bytes(arena, buf_view(key)), .single = true};
-    if (index == NULL || (range->low == NULL && range->high == NULL))
+    if (index == NULL || (range->low == NULL && range->high == NULL && !range->not_null))
         return (struct span){
             .range = {bound_key(arena, key, NULL, NULL, false), bound_key(arena, key, NULL, NULL, true)}};
     if ((range->low != NULL && range->low->null) || (range->high != NULL && range->high->null)) return (struct span){0};
 
-    const struct index_key *part = &index->keys[range->equal_count];
+    const struct index_key *part = range->equal_count < index->key_count ? &index->keys[range->equal_count]
+                                                                         : &relation_primary(scan->relation)->keys[0];
     const struct value *first = part->descending ? range->high : range->low,
                        *last = part->descending ? range->low : range->high;
     bool first_inclusive = part->descending ? range->high_inclusive : range->low_inclusive;

@@ -25,12 +25,14 @@ struct table_share {
 
 /* The entries of an index whose first equal_count keys equal `equal` (a NULL there matches NULL), and whose next key
  * lies between the bounds. Bounds are by value (low <= high) for a descending key too; if one is given, NULLs do not
- * match. Each value has exactly the type of its index key. */
+ * match. Each value has exactly the type of its index key. After all keys of a secondary index comes the first of the
+ * primary key, unless the table is hashed. */
 struct table_range {
     const struct value *equal;
     size_t equal_count;
     const struct value *low, *high; /* NULL: none */
     bool low_inclusive, high_inclusive;
+    bool not_null; /* NULLs do not match, even without a bound */
 };
 
 struct table_scan_options {
