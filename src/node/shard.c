@@ -760,6 +760,7 @@ void shard_open_doors(struct shard *s)
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .start_view = standing_start_view,
+                                     .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});

@@ -53,6 +53,7 @@ struct sql_engine_options {
     struct mesh *mesh;
     struct query_budget *budget; /* may be NULL */
     uint16_t shard, shard_count;
+    size_t clients_max; /* of the node, for the setting max_connections */
     /* Adds the job of a continuous view to the open transaction. */
     enum status (*start_view)(struct data_session *session, const char *database, uint32_t oid, const char *name,
                               uint64_t *out_job, struct error *err);

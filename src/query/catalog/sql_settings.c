@@ -42,7 +42,10 @@ struct definition {
 static const struct definition definitions[] = {
     {"application_name", KIND_TEXT, "", .reported = true},
     {"array_nulls", KIND_BOOL, "on", "on"},
-    {"bytea_output", KIND_TEXT, "hex", "hex"},
+    {"autovacuum", KIND_FIXED, "off"},
+    {"backslash_quote", KIND_TEXT, "safe_encoding", "safe_encoding|on"},
+    {"block_size", KIND_FIXED, "8192"},
+    {"bytea_output", KIND_CHOICE, "hex", "escape|hex"},
     {"cairn.as_of", KIND_TEXT, ""},
     {"cairn.bulk_threshold", KIND_MEMORY, "4MB", .min = -1, .max = 65536},
     {"cairn.consistency", KIND_LEVEL, "strong"},
@@ -53,8 +56,15 @@ static const struct definition definitions[] = {
     {"client_encoding", KIND_TEXT, "UTF8", "UTF8|SQL_ASCII", .reported = true},
     {"client_min_messages", KIND_CHOICE, "notice",
      "debug5|debug4|debug3|debug2|debug1|debug|log|info|notice|warning|error"},
+    {"cluster_name", KIND_FIXED, ""},
     {"constraint_exclusion", KIND_CHOICE, "partition", "partition|on|off"},
+    {"cpu_index_tuple_cost", KIND_TEXT, "0.005"},
+    {"cpu_operator_cost", KIND_TEXT, "0.0025"},
+    {"cpu_tuple_cost", KIND_TEXT, "0.01"},
+    {"cursor_tuple_fraction", KIND_TEXT, "0.1"},
     {"DateStyle", KIND_DATE_STYLE, "ISO, MDY", .reported = true},
+    {"deadlock_timeout", KIND_DURATION, "1s", .min = 1, .max = INT32_MAX},
+    {"default_statistics_target", KIND_INTEGER, "100", .min = 1, .max = 10000},
     {"default_table_access_method", KIND_TEXT, "heap", "heap"},
     {"default_tablespace", KIND_TEXT, "", "|pg_default"},
     {"default_toast_compression", KIND_CHOICE, "pglz", "pglz|lz4"},
@@ -62,24 +72,40 @@ static const struct definition definitions[] = {
     {"default_transaction_isolation", KIND_CHOICE, "read committed", ISOLATION_LEVELS},
     {"default_transaction_read_only", KIND_BOOL, "off", .reported = true},
     {"default_with_oids", KIND_BOOL, "off", "off"},
+    {"effective_cache_size", KIND_MEMORY, "4GB", .min = 8, .max = INT32_MAX},
+    {"effective_io_concurrency", KIND_INTEGER, "1", .max = 1000},
     {"enable_bitmapscan", KIND_BOOL, "on"},
     {"enable_hashagg", KIND_BOOL, "on"},
     {"enable_hashjoin", KIND_BOOL, "on"},
+    {"enable_incremental_sort", KIND_BOOL, "on"},
     {"enable_indexonlyscan", KIND_BOOL, "on"},
     {"enable_indexscan", KIND_BOOL, "on"},
+    {"enable_material", KIND_BOOL, "on"},
+    {"enable_memoize", KIND_BOOL, "on"},
     {"enable_mergejoin", KIND_BOOL, "on"},
     {"enable_nestloop", KIND_BOOL, "on"},
+    {"enable_partition_pruning", KIND_BOOL, "on"},
+    {"enable_partitionwise_aggregate", KIND_BOOL, "off"},
+    {"enable_partitionwise_join", KIND_BOOL, "off"},
     {"enable_seqscan", KIND_BOOL, "on"},
     {"enable_sort", KIND_BOOL, "on"},
+    {"enable_tidscan", KIND_BOOL, "on"},
     {"escape_string_warning", KIND_BOOL, "on"},
     {"extra_float_digits", KIND_INTEGER, "1", .min = -15, .max = 3},
+    {"from_collapse_limit", KIND_INTEGER, "8", .min = 1, .max = INT32_MAX},
+    {"fsync", KIND_FIXED, "on"},
+    {"geqo", KIND_BOOL, "on"},
+    {"geqo_threshold", KIND_INTEGER, "12", .min = 2, .max = INT32_MAX},
+    {"hash_mem_multiplier", KIND_TEXT, "2"},
     {"idle_in_transaction_session_timeout", KIND_DURATION, "0", .max = INT32_MAX},
     {"idle_session_timeout", KIND_DURATION, "0", .max = INT32_MAX},
     {"in_hot_standby", KIND_FIXED, "off", .reported = true},
     {"integer_datetimes", KIND_FIXED, "on", .reported = true},
-    {"IntervalStyle", KIND_TEXT, "postgres", "postgres", .reported = true},
+    {"IntervalStyle", KIND_CHOICE, "postgres", "postgres|postgres_verbose|sql_standard|iso_8601", .reported = true},
     {"is_superuser", KIND_FIXED, "on", .reported = true},
     {"jit", KIND_BOOL, "off"},
+    {"jit_above_cost", KIND_TEXT, "100000"},
+    {"join_collapse_limit", KIND_INTEGER, "8", .min = 1, .max = INT32_MAX},
     {"lc_collate", KIND_FIXED, "C"},
     {"lc_ctype", KIND_FIXED, "C"},
     {"lc_messages", KIND_TEXT, "C"},
@@ -87,30 +113,53 @@ static const struct definition definitions[] = {
     {"lc_numeric", KIND_TEXT, "C", "C|POSIX"},
     {"lc_time", KIND_TEXT, "C", "C|POSIX"},
     {"lock_timeout", KIND_DURATION, "0", .max = INT32_MAX},
+    {"log_min_duration_statement", KIND_TEXT, "-1", "-1"},
+    {"log_statement", KIND_TEXT, "none", "none"},
     {"maintenance_work_mem", KIND_MEMORY, "64MB", .min = 1024, .max = INT32_MAX},
+    {"max_connections", KIND_FIXED, "100"},
+    {"max_function_args", KIND_FIXED, "100"},
     {"max_identifier_length", KIND_FIXED, "63"},
     {"max_index_keys", KIND_FIXED, "32"},
+    {"max_parallel_maintenance_workers", KIND_INTEGER, "0", .max = 1024},
+    {"max_parallel_workers", KIND_INTEGER, "0", .max = 1024},
     {"max_parallel_workers_per_gather", KIND_INTEGER, "0", .max = 1024},
     {"max_prepared_transactions", KIND_FIXED, "0"},
+    {"max_replication_slots", KIND_FIXED, "0"},
+    {"max_wal_senders", KIND_FIXED, "0"},
+    {"min_parallel_table_scan_size", KIND_MEMORY, "8MB", .max = INT32_MAX},
+    {"parallel_setup_cost", KIND_TEXT, "1000"},
+    {"parallel_tuple_cost", KIND_TEXT, "0.1"},
+    {"password_encryption", KIND_TEXT, "scram-sha-256", "scram-sha-256"},
     {"plan_cache_mode", KIND_CHOICE, "auto", "auto|force_generic_plan|force_custom_plan"},
+    {"quote_all_identifiers", KIND_BOOL, "off", "off"},
     {"random_page_cost", KIND_TEXT, "4"},
     {"restrict_nonsystem_relation_kind", KIND_TEXT, ""},
+    {"role", KIND_TEXT, "none", "none"},
     {"row_security", KIND_BOOL, "on"},
     {"search_path", KIND_TEXT, "\"$user\", public"},
+    {"seq_page_cost", KIND_TEXT, "1"},
     {"server_encoding", KIND_FIXED, "UTF8", .reported = true},
     {"server_version", KIND_FIXED, "15.0 (Cairn " CAIRN_VERSION ")", .reported = true},
     {"server_version_num", KIND_FIXED, "150000"},
     {"session_authorization", KIND_FIXED, "", .reported = true},
     {"session_replication_role", KIND_TEXT, "origin", "origin|local"},
+    {"shared_preload_libraries", KIND_FIXED, ""},
     {"standard_conforming_strings", KIND_BOOL, "on", "on", .reported = true},
     {"statement_timeout", KIND_DURATION, "0", .max = INT32_MAX},
+    {"superuser_reserved_connections", KIND_FIXED, "0"},
     {"synchronize_seqscans", KIND_BOOL, "on"},
     {"synchronous_commit", KIND_CHOICE, "on", "local|remote_write|remote_apply|on|off"},
+    {"temp_buffers", KIND_MEMORY, "8MB", .min = 800, .max = INT32_MAX},
+    {"temp_tablespaces", KIND_TEXT, "", "|pg_default"},
     {"TimeZone", KIND_ZONE, "UTC", .reported = true},
+    {"timezone_abbreviations", KIND_TEXT, "Default", "Default"},
     {"transaction_deferrable", KIND_BOOL, NULL}, /* NULL: as the setting default_NAME */
     {"transaction_isolation", KIND_CHOICE, NULL, ISOLATION_LEVELS},
     {"transaction_read_only", KIND_BOOL, NULL},
+    {"transform_null_equals", KIND_BOOL, "off", "off"},
+    {"wal_level", KIND_FIXED, "minimal"},
     {"work_mem", KIND_MEMORY, "4MB", .min = 64, .max = INT32_MAX},
+    {"xmlbinary", KIND_CHOICE, "base64", "base64|hex"},
     {"xmloption", KIND_CHOICE, "content", "content|document"},
 };
 
@@ -195,6 +244,22 @@ static bool has_value(const struct sql_settings *settings, const char *name, con
     return strcmp(sql_settings_get(settings, name, NULL), value) == 0;
 }
 
+/* In the order of their enums. */
+static const char *const date_styles[] = {"ISO", "SQL", "Postgres", "German"};
+static const char *const date_orders[] = {"MDY", "DMY", "YMD"};
+static const char *const interval_styles[] = {"postgres", "postgres_verbose", "sql_standard", "iso_8601"};
+
+static struct text_style style_of(const struct sql_settings *settings)
+{
+    struct text_style style = {.escapes_bytea = has_value(settings, "bytea_output", "escape")};
+    const char *dates = sql_settings_get(settings, "DateStyle", NULL),
+               *intervals = sql_settings_get(settings, "IntervalStyle", NULL);
+    while (strstr(dates, date_styles[style.dates]) == NULL) style.dates++;
+    while (strstr(dates, date_orders[style.date_order]) == NULL) style.date_order++;
+    while (strcmp(intervals, interval_styles[style.intervals]) != 0) style.intervals++;
+    return style;
+}
+
 static void derive(struct sql_settings *settings)
 {
     const char *zone = sql_settings_get(settings, "TimeZone", NULL);
@@ -202,6 +267,7 @@ static void derive(struct sql_settings *settings)
     settings->search_path = sql_settings_get(settings, "search_path", NULL);
     settings->as_of = sql_settings_get(settings, "cairn.as_of", NULL);
     settings->extra_float_digits = (int)quantity_of(settings, "extra_float_digits", no_units);
+    settings->style = style_of(settings);
     settings->statement_timeout_ns = duration_ns(settings, "statement_timeout");
     settings->lock_timeout_ns = duration_ns(settings, "lock_timeout");
     settings->idle_in_transaction_timeout_ns = duration_ns(settings, "idle_in_transaction_session_timeout");
@@ -226,10 +292,17 @@ static void derive(struct sql_settings *settings)
     query->distributed_joins = has_value(settings, "cairn.distributed_joins", "broadcast") ? JOINS_BROADCAST
                                : has_value(settings, "cairn.distributed_joins", "shuffle") ? JOINS_SHUFFLE
                                                                                            : JOINS_AUTO;
-    uint8_t switches[] = {
-        (uint8_t)query->distribute,           (uint8_t)query->distributed_joins, query->hash_join_disabled,
-        query->nested_loop_disabled,          query->table_scan_disabled,        query->index_scan_disabled,
-        (uint8_t)settings->extra_float_digits};
+    uint8_t switches[] = {(uint8_t)query->distribute,
+                          (uint8_t)query->distributed_joins,
+                          query->hash_join_disabled,
+                          query->nested_loop_disabled,
+                          query->table_scan_disabled,
+                          query->index_scan_disabled,
+                          (uint8_t)settings->extra_float_digits,
+                          settings->style.dates,
+                          settings->style.date_order,
+                          settings->style.intervals,
+                          settings->style.escapes_bytea};
     settings->plan_hash = hash64(bytes_str(settings->search_path),
                                  hash64(bytes_str(zone), hash64(bytes_of(switches, sizeof switches), 0)));
     settings->reports_due = true;
@@ -292,24 +365,36 @@ static bool normalise_quantity(const struct definition *definition, const char *
     return true;
 }
 
-static bool normalise_date_style(const struct definition *definition, const char *value, char *out,
-                                 struct sql_error *err)
+/* A value may name only the style or only the order, and the other then stays as it is in `style`. */
+static bool normalise_date_style(const struct definition *definition, struct text_style style, const char *value,
+                                 char *out, struct sql_error *err)
 {
+    int dates = -1, order = -1;
     for (const char *at = value + strspn(value, ", "); *at != 0; at += strspn(at, ", ")) {
         char word[NORMAL_BYTES];
         size_t length = strcspn(at, ", ");
         snprintf(word, sizeof word, "%.*s", (int)length, at);
-        if (choose("sql|postgres|german|dmy|ymd|euro|european", word, out))
-            return unsupported_value(definition, value, err);
-        if (!choose("iso|mdy|us|noneuro|noneuropean|default", word, out)) return invalid_value(definition, value, err);
         at += length;
+        int named_dates = -1;
+        int named_order = choose("mdy|us|noneuro|noneuropean", word, out) ? ORDER_MDY
+                          : choose("dmy|euro|european", word, out)        ? ORDER_DMY
+                          : choose("ymd", word, out)                      ? ORDER_YMD
+                                                                          : -1;
+        for (size_t i = 0; i < ARRAY_COUNT(date_styles); i++)
+            if (strcasecmp(word, date_styles[i]) == 0) named_dates = (int)i;
+        int *field = named_dates >= 0 ? &dates : &order, named = MAX(named_dates, named_order);
+        if (strcasecmp(word, "default") == 0) style = (struct text_style){0};
+        else if (named < 0 || (*field >= 0 && *field != named)) return invalid_value(definition, value, err);
+        else *field = named;
     }
-    snprintf(out, NORMAL_BYTES, "%s", definition->initial);
+    if (order < 0) order = dates == DATES_GERMAN ? ORDER_DMY : style.date_order;
+    snprintf(out, NORMAL_BYTES, "%s, %s", date_styles[dates >= 0 ? dates : style.dates], date_orders[order]);
     return true;
 }
 
 /* Points *value at its usual spelling, which may lie in `buffer`. */
-static bool normalise(const struct definition *definition, const char **value, char *buffer, struct sql_error *err)
+static bool normalise(const struct sql_settings *settings, const struct definition *definition, const char **value,
+                      char *buffer, struct sql_error *err)
 {
     const char *given = *value;
     struct time_zone zone;
@@ -320,7 +405,7 @@ static bool normalise(const struct definition *definition, const char **value, c
     case KIND_INTEGER:
     case KIND_DURATION:
     case KIND_MEMORY: return normalise_quantity(definition, given, buffer, err);
-    case KIND_DATE_STYLE: return normalise_date_style(definition, given, buffer, err);
+    case KIND_DATE_STYLE: return normalise_date_style(definition, settings->style, given, buffer, err);
     case KIND_CHOICE: return choose(definition->choices, given, buffer) || invalid_value(definition, given, err);
     case KIND_ZONE:
         if (!time_zone_find(bytes_str(given), &zone)) return invalid_value(definition, given, err);
@@ -402,11 +487,11 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
             return sql_fail(err, "54000", "a session can have at most %d settings", USER_SETTINGS_MAX);
     } else {
         name = definition->name;
-        bool names_user = scope == SETTING_STARTUP &&
-                          (strcmp(name, "session_authorization") == 0 || strcmp(name, "is_superuser") == 0);
-        if (definition->kind == KIND_FIXED && !names_user)
+        bool set_at_login = scope == SETTING_STARTUP &&
+                            choose("session_authorization|is_superuser|max_connections", name, buffer);
+        if (definition->kind == KIND_FIXED && !set_at_login)
             return sql_fail(err, "55P02", "parameter \"%s\" cannot be changed", name);
-        if (value != NULL && !normalise(definition, &value, buffer, err)) return false;
+        if (value != NULL && !normalise(settings, definition, &value, buffer, err)) return false;
         if (!check_timing(settings, name, value, err)) return false;
         if (definition->initial == NULL) scope = SETTING_LOCAL;
     }
@@ -488,5 +573,14 @@ bool sql_settings_at(const struct sql_settings *settings, size_t index, struct s
                 : kind == KIND_CHOICE                                                  ? "enum"
                 : kind == KIND_INTEGER || kind == KIND_DURATION || kind == KIND_MEMORY ? "integer"
                                                                                        : "string";
+    out->choices = kind == KIND_CHOICE ? definition->choices : NULL;
+    out->unit = kind == KIND_DURATION ? "ms" : kind == KIND_MEMORY ? "kB" : NULL;
+    out->amount = 0;
+    if (out->unit != NULL)
+        out->amount = quantity_of(settings, definition->name, kind == KIND_DURATION ? time_units : memory_units);
+    out->min = definition->min;
+    out->max = definition->max;
+    out->fixed = kind == KIND_FIXED;
+    out->changed = !out->fixed && strcmp(out->value, out->default_value) != 0;
     return true;
 }

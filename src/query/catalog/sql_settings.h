@@ -38,6 +38,7 @@ struct sql_settings {
     struct time_zone time_zone;
     const char *search_path, *as_of;
     int extra_float_digits;
+    struct text_style style;
     uint64_t statement_timeout_ns, lock_timeout_ns, idle_in_transaction_timeout_ns, idle_session_timeout_ns;
     enum sql_isolation isolation;
     bool read_only;
@@ -76,7 +77,11 @@ bool sql_settings_next_report(struct sql_settings *settings, const char **out_na
 
 struct setting_description {
     const char *name, *value, *default_value;
-    const char *type; /* as pg_settings.vartype */
+    const char *type;         /* as pg_settings.vartype */
+    const char *choices;      /* of an enum, separated by '|'; else NULL */
+    const char *unit;         /* of an integer that has one, which `amount` counts; else NULL */
+    int64_t amount, min, max; /* of an integer */
+    bool fixed, changed;      /* by this session */
 };
 /* Lists the built-in settings by name; false past the end. */
 bool sql_settings_at(const struct sql_settings *settings, size_t index, struct setting_description *out);

@@ -116,6 +116,7 @@ static bool resolve_object(struct sql_txn *txn, struct relation *object, struct 
     resolver.context = sql_txn_local_context(txn, &arena, &resolver.error);
     resolver.context.time_zone = &zone;
     resolver.context.extra_float_digits = 1;
+    resolver.context.style = (struct text_style){0};
     resolver.context.transaction_time_us = (int64_t)(hlc_ms(object->version) * 1000) - SQL_EPOCH_UNIX_US;
 
     txn->names.settings = settings;

@@ -138,6 +138,10 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
     buf_put_u32(out, (uint32_t)setup->extra_float_digits);
     buf_put_u64(out, setup->memory_bytes_max);
     buf_put_lp(out, setup->time_zone);
+    buf_put_u8(out, setup->style.dates);
+    buf_put_u8(out, setup->style.date_order);
+    buf_put_u8(out, setup->style.intervals);
+    buf_put_u8(out, setup->style.escapes_bytea);
 }
 
 static bool start_workers(struct gather *gather, const struct session_setup *setup)

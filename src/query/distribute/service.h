@@ -6,6 +6,7 @@
 #define CAIRN_QUERY_DISTRIBUTE_SERVICE_H
 
 #include "query/catalog/schema.h"
+#include "query/value/context.h"
 
 struct buf;
 struct data;
@@ -31,6 +32,7 @@ struct session_setup {
     int32_t extra_float_digits;
     uint64_t memory_bytes_max;
     struct bytes time_zone;
+    struct text_style style;
 };
 
 struct query_service *sql_txn_service(struct sql_txn *txn);

@@ -41,6 +41,10 @@ static void get_setup(struct reader *in, struct session_setup *out)
     out->extra_float_digits = (int32_t)reader_u32(in);
     out->memory_bytes_max = reader_u64(in);
     out->time_zone = reader_lp(in);
+    out->style.dates = reader_u8(in);
+    out->style.date_order = reader_u8(in);
+    out->style.intervals = reader_u8(in);
+    out->style.escapes_bytea = reader_u8(in) != 0;
 }
 
 static void add_outboxes(struct task *task, const struct plan *plan)

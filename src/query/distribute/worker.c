@@ -43,7 +43,8 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                                   txn->context.statement_time_us,
                                   txn->context.extra_float_digits,
                                   txn->settings->query.memory_bytes_max,
-                                  bytes_str(sql_settings_get(txn->settings, "TimeZone", NULL))};
+                                  bytes_str(sql_settings_get(txn->settings, "TimeZone", NULL)),
+                                  txn->context.style};
     return true;
 }
 
@@ -94,6 +95,7 @@ struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_s
     txn->context.transaction_time_us = setup->transaction_time_us;
     txn->context.statement_time_us = setup->statement_time_us;
     txn->context.extra_float_digits = setup->extra_float_digits;
+    txn->context.style = setup->style;
     txn->settings->query.memory_bytes_max = setup->memory_bytes_max;
     time_zone_find(setup->time_zone, &txn->settings->time_zone);
     data_see(txn->data, setup->snapshot);

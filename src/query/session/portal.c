@@ -113,8 +113,11 @@ bool portal_plan(struct sql_session *session, struct portal *portal, bool curren
         if (!plan_fits_view(session, portal->plan) && !replan(session, portal, err)) return false;
     }
     const struct query_description *description = query_describe(portal->plan->query);
-    if (portal->shape_hash != 0 && portal->shape_hash != result_shape_hash(description))
-        return sql_fail(err, "0A000", "cached plan must not change result type");
+    if (portal->shape_hash != 0 && portal->shape_hash != result_shape_hash(description)) {
+        sql_error_set(err, "0A000", "cached plan must not change result type");
+        snprintf(err->routine, sizeof err->routine, "RevalidateCachedQuery"); /* drivers then prepare again */
+        return false;
+    }
     portal->shape = (struct sql_result_shape){description->returns_rows, description->columns,
                                               description->column_count, NULL};
     return set_formats(portal, err);

@@ -145,6 +145,9 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
     snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
     snprintf(session->txn->names.database_name, sizeof session->txn->names.database_name, "%s", database);
     if (!sql_session_configure(session, "session_authorization", session->txn->names.user, err)) return false;
+    char clients_max[24];
+    snprintf(clients_max, sizeof clients_max, "%zu", session->engine->options.clients_max);
+    if (!sql_session_configure(session, "max_connections", clients_max, err)) return false;
     session_begin_message(session, err);
     data_set_deadline(session->txn->side, 0); /* statement_timeout is not meant for this */
     struct sql_error ignored;
@@ -159,6 +162,7 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
 void session_apply_settings(struct sql_session *session)
 {
     session->txn->context.extra_float_digits = session->settings.extra_float_digits;
+    session->txn->context.style = session->settings.style;
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
     data_set_level(session->txn->data, session->settings.level);
 }

@@ -172,6 +172,7 @@ static const char *evaluated(struct printer *printer, const char *text, uint32_t
         hooks.hooks.object_name = full_object_name;
         context.hooks = &hooks.hooks;
         context.time_zone = NULL;
+        context.style = (struct text_style){0};
     }
     context.extra_float_digits = 1;
     return value_describe(&context, type, value);

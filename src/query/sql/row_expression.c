@@ -56,6 +56,8 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
 {
     struct evaluator evaluator = {.txn = txn, .context = *sql_txn_context(txn)};
     evaluator.context.error = err;
+    /* The cast of bytea to text counts as immutable, so an index entry must not depend on the writer's bytea_output. */
+    if (expression->description.immutable) evaluator.context.style = (struct text_style){0};
     struct batch batch = {arena_alloc(scratch, expression->column_count * sizeof *batch.columns), 1};
     for (size_t i = 0; i < expression->columns.count; i++)
         batch.columns[expression->columns.ids[i]] = &row[expression->columns.ids[i]];

@@ -1,5 +1,7 @@
 /* server_catalogs.c - the catalogs that describe the server: its types, functions, databases and settings.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
 #include "query/catalog/catalog.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
@@ -204,13 +206,34 @@ bool pg_tablespace_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+static void set_choices(struct system_scan *scan, const char *choices)
+{
+    struct value *words = NULL;
+    size_t count = 0;
+    for (char *rest = arena_strdup(scan->context.arena, choices); rest != NULL;) {
+        words = arena_grow(scan->context.arena, words, count, sizeof *words);
+        words[count++] = value_string(strsep(&rest, "|"));
+    }
+    row_array(scan, "enumvals", words, count);
+}
+
 bool pg_settings_rows(struct system_scan *scan)
 {
     struct setting_description setting;
     for (size_t i = 0; sql_settings_at(sql_txn_settings(scan->txn), i, &setting); i++) {
         row_begin(scan);
         row_text(scan, "name", setting.name);
-        row_text(scan, "setting", setting.value);
+        struct arena *arena = scan->context.arena;
+        row_text(scan, "setting",
+                 setting.unit != NULL ? arena_printf(arena, "%" PRId64, setting.amount) : setting.value);
+        row_text(scan, "unit", setting.unit);
+        row_text(scan, "context", setting.fixed ? "internal" : "user");
+        row_text(scan, "source", setting.changed ? "session" : "default");
+        if (setting.choices != NULL) set_choices(scan, setting.choices);
+        if (setting.max != 0) {
+            row_text(scan, "min_val", arena_printf(arena, "%" PRId64, setting.min));
+            row_text(scan, "max_val", arena_printf(arena, "%" PRId64, setting.max));
+        }
         row_text(scan, "vartype", setting.type);
         row_text(scan, "boot_val", setting.default_value);
         row_text(scan, "reset_val", setting.default_value);

@@ -22,6 +22,16 @@ struct time_zone {
 /* Accepts what SET TIME ZONE does: "Europe/Paris" in any case, "UTC", hours ("-7"), or POSIX style ("UTC+3"). */
 bool time_zone_find(struct bytes name, struct time_zone *out);
 
+enum date_style { DATES_ISO, DATES_SQL, DATES_POSTGRES, DATES_GERMAN };
+enum date_order { ORDER_MDY, ORDER_DMY, ORDER_YMD };
+enum interval_style { INTERVALS_POSTGRES, INTERVALS_VERBOSE, INTERVALS_SQL_STANDARD, INTERVALS_ISO_8601 };
+
+/* The settings DateStyle, IntervalStyle and bytea_output. Zero-initialised is PostgreSQL's default. */
+struct text_style {
+    uint8_t dates, date_order, intervals; /* of the three enums above */
+    bool escapes_bytea;
+};
+
 struct enum_label {
     const char *name;
     double order; /* the stored value: it never changes; ADD VALUE BEFORE takes a number between its neighbours' */
@@ -84,6 +94,7 @@ struct sql_context {
      * gets large, and the computation then starts again on a worker. */
     bool *too_heavy;
     size_t work; /* since sql_work last polled */
+    struct text_style style;
 };
 
 static inline bool sql_keep_going(struct sql_context *context)

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose: the calendar is the proleptic Gregorian one, with a year 0 for 1 BC. A date counts days, and a timestamp
- *          microseconds, from 2000-01-01; a timestamp with time zone does so in UTC. Output is in the ISO style, and
- *          an ambiguous date is read as month, day, year. */
+ *          microseconds, from 2000-01-01; a timestamp with time zone does so in UTC. Output is in the ISO style
+ *          (text_style.h has the others), and an ambiguous date is read in the order of the context's style. */
 #ifndef CAIRN_QUERY_VALUE_DATETIME_H
 #define CAIRN_QUERY_VALUE_DATETIME_H
 

@@ -22,7 +22,8 @@ struct parser {
     bool wants_time;          /* the type is time or timetz */
     struct number numbers[3]; /* of the date, in the order written */
     int number_count;
-    int named_month; /* 0 if there is none */
+    enum date_order order; /* of `numbers`, where their digits leave it open */
+    int named_month;       /* 0 if there is none */
     bool has_time, has_zone, before_christ;
     int64_t hour, minute, second_us;
     enum meridiem meridiem;
@@ -73,6 +74,7 @@ static enum outcome set_date(struct parser *parser, struct number year, int64_t 
     parser->numbers[1] = (struct number){day, 2};
     parser->numbers[2] = year;
     parser->number_count = 3;
+    parser->order = ORDER_MDY;
     return PARSED;
 }
 
@@ -205,12 +207,14 @@ static enum outcome resolve_date(const struct parser *parser, int64_t *out)
 {
     if (!has_date(parser)) return BAD_SYNTAX;
     const struct number *numbers = parser->numbers;
-    bool year_first = numbers[0].digits > 2;
+    bool year_first = numbers[0].digits > 2 ||
+                      (parser->order == ORDER_YMD && (parser->named_month == 0 || numbers[1].digits <= 2));
+    bool day_first = parser->named_month != 0 || (!year_first && parser->order == ORDER_DMY);
     struct number written_year = numbers[year_first ? 0 : parser->number_count - 1];
     const struct number *rest = numbers + year_first;
     int64_t year = written_year.value;
-    int64_t month = parser->named_month != 0 ? parser->named_month : rest[0].value;
-    int64_t day = rest[parser->named_month != 0 ? 0 : 1].value;
+    int64_t month = parser->named_month != 0 ? parser->named_month : rest[day_first].value;
+    int64_t day = rest[!day_first].value;
     if (written_year.digits <= 2 && !parser->before_christ) year += year < 70 ? 2000 : 1900;
     if (year == 0 || month < 1 || month > 12) return BAD_FIELD;
     if (parser->before_christ) year = 1 - year;
@@ -260,7 +264,8 @@ bool datetime_parse(struct sql_context *context, uint32_t type, struct bytes tex
 {
     struct bytes trimmed = text_trim(text);
     char copy[TEXT_BYTES_MAX + 1] = {0};
-    struct parser parser = {.at = copy, .wants_time = type == TYPE_TIME || type == TYPE_TIMETZ};
+    struct parser parser = {
+        .at = copy, .order = context->style.date_order, .wants_time = type == TYPE_TIME || type == TYPE_TIMETZ};
     if (trimmed.n == 0 || trimmed.n > TEXT_BYTES_MAX) return fail(context, BAD_SYNTAX, type, text);
     if (!parser.wants_time && parse_constant(type, trimmed, out)) return true;
     if (bytes_equal_nocase(trimmed, "now"))

@@ -24,6 +24,7 @@ struct sql_error {
     char table[SQL_NAME_MAX + 1];
     char column[SQL_NAME_MAX + 1];
     char constraint[SQL_NAME_MAX + 1];
+    char routine[24]; /* the function of PostgreSQL that raises this error, where drivers tell errors apart by it */
 };
 
 /* Sets the SQLSTATE and message, and clears every other field. Long text is cut between characters. */

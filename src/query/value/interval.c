@@ -207,9 +207,15 @@ bool interval_parse(struct sql_context *context, struct bytes text, int32_t modi
     struct parser parser = {.at = arena_string(context->arena, text_trim(text))};
     bool iso = *parser.at == 'P';
     parser.at += iso;
+    /* In the standard, a sign before the first field is that of all fields, unless another has its own. */
+    bool one_sign = context->style.intervals == INTERVALS_SQL_STANDARD && !iso && *parser.at == '-' &&
+                    strstr(parser.at, " -") == NULL && strchr(parser.at, '+') == NULL;
+    int sign = one_sign ? -1 : 1;
+    parser.at += one_sign;
     if (!(iso ? read_designators(&parser) : read_fields(&parser, modifier < 0 ? INTERVAL_ALL_FIELDS : modifier >> 16)))
         return sql_fail(context->error, "22007", "invalid input syntax for type interval: \"%.*s\"", SHOWN(text));
-    if (parser.out_of_range || !interval_result(context, parser.months, parser.days, parser.time_us, out))
+    if (parser.out_of_range ||
+        !interval_result(context, parser.months * sign, parser.days * sign, parser.time_us * sign, out))
         return sql_fail(context->error, "22015", "interval field value out of range: \"%.*s\"", SHOWN(text));
     return true;
 }

@@ -5,6 +5,7 @@
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
+#include "query/value/text_style.h"
 #include "query/value/type_io.h"
 #include "query/value/value_internal.h"
 
@@ -112,6 +113,7 @@ bool value_to_text(struct sql_context *context, uint32_t type, struct value valu
     case TYPE_FLOAT4:
     case TYPE_FLOAT8: float_format(type, value.f, context->extra_float_digits, out); return true;
     case TYPE_BYTEA:
+        if (text_style_format(context, type, value, out)) return true;
         buf_put_text(out, "\\x");
         hex_encode(value_view(value), out);
         return true;
@@ -126,7 +128,9 @@ bool value_to_text(struct sql_context *context, uint32_t type, struct value valu
     case TYPE_TIME:
     case TYPE_TIMETZ:
     case TYPE_TIMESTAMP:
-    case TYPE_TIMESTAMPTZ: datetime_format(context, type, value, false, out); return true;
+    case TYPE_TIMESTAMPTZ:
+        if (!text_style_format(context, type, value, out)) datetime_format(context, type, value, false, out);
+        return true;
     default: break;
     }
     const struct type_io *io = type_io_of(type);
@@ -137,7 +141,9 @@ bool value_to_text(struct sql_context *context, uint32_t type, struct value valu
         else integer_format(value.i, out);
         break;
     case REPR_NUMERIC: numeric_format(value, out); break;
-    case REPR_INTERVAL: interval_format(interval_of(value), out); break;
+    case REPR_INTERVAL:
+        if (!text_style_format(context, TYPE_INTERVAL, value, out)) interval_format(interval_of(value), out);
+        break;
     case REPR_FLOAT: return enum_format(context, type, value, out);
     case REPR_JSONB: return jsonb_format(context, value_view(value), out);
     case REPR_ARRAY: return array_format(context, type, value, out);

@@ -25,7 +25,8 @@ void pg_put_error(struct pg_connection *connection, char type, const char *sever
         const char *value;
     } fields[] = {{'S', severity},      {'V', severity},     {'C', error->sqlstate}, {'M', error->message},
                   {'D', error->detail}, {'H', error->hint},  {'P', position},        {'W', error->context},
-                  {'s', error->schema}, {'t', error->table}, {'c', error->column},   {'n', error->constraint}};
+                  {'s', error->schema}, {'t', error->table}, {'c', error->column},   {'n', error->constraint},
+                  {'R', error->routine}};
     struct buf *out = &connection->output;
     size_t begun = pg_message_begin(out, type);
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {

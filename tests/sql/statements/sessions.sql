@@ -85,6 +85,5 @@ SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(1), pg_advisory_unlock(1), 
 DISCARD ALL;
 SHOW search_path;
 -- refused
-SET DateStyle = German;
 SET client_encoding = LATIN1;
 PREPARE TRANSACTION 'x';
