@@ -21,11 +21,12 @@ struct pg_client {
     void (*error)(struct pg_client *client, const char *sqlstate, const char *message);
     void (*succeeded)(struct pg_client *client);
     char request[1600];
+    void (*notified)(struct pg_client *client, struct bytes payload); /* needed only after LISTEN */
 
     struct env_loop *loop;
     struct env_stream *stream;
     struct env_timer timer; /* for the next request, or for the answer to this one */
-    uint8_t input[4096];
+    uint8_t input[1 << 17];
     size_t input_bytes;
     bool waiting, asked, failed;
 };
@@ -59,6 +60,10 @@ static inline void pg_client_disconnect(struct pg_client *client)
 static inline bool pg_client_take(struct pg_client *client, const struct pg_message *message)
 {
     if (message->type == 'D') client->row(client, bytes_of(message->body.p + 6, message->body.n - 6));
+    if (message->type == 'A') { /* a process id, the channel and the payload */
+        const char *channel = (const char *)message->body.p + 4;
+        client->notified(client, bytes_str(channel + strlen(channel) + 1));
+    }
     if (message->type == 'E') {
         client->failed = true;
         client->error(client, pg_error_field(message->body, 'C'), pg_error_field(message->body, 'M'));

@@ -98,7 +98,7 @@ def the_information_schema_follows_grants(root):
     assert (root.psql(asked), clerk.psql(asked)) == ("t|t|t|t|t|t\n", "t|t|f|f|f|f\n")
     asked = "SELECT pg_has_role(current_user, 'member'), pg_has_role(current_user, 'member with admin option')"
     assert (root.psql(asked), clerk.psql(asked)) == ("t|t\n", "t|f\n")
-    assert "not supported" in clerk.psql("SELECT pg_has_role('admin', 'member')")
+    assert clerk.psql("SELECT pg_has_role('admin', 'member')") == "f\n"
 
     root.psql("CREATE ROLE office", "GRANT office TO clerk")
     roles = "SELECT rolname, rolsuper, rolcanlogin FROM pg_roles WHERE rolname ~ '^(root|clerk|office)$' ORDER BY 1"

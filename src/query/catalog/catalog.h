@@ -17,18 +17,20 @@
 
 /* Every key of a database's table begins with four bytes, big-endian: one of these, or a storage id. */
 enum key_prefix {
-    PREFIX_VERSION = 1, /* one key, written by every transaction with DDL: see schema_log.c */
-    PREFIX_OBJECT,      /* + oid: object_encode */
-    PREFIX_NAME,        /* + namespace oid, name: empty; makes two creators of one name conflict */
-    PREFIX_OID_COUNTER, /* one key */
-    PREFIX_SEQUENCE,    /* + storage id: a counter */
-    PREFIX_STATISTICS,  /* + storage id: see statistics.c */
-    PREFIX_GARBAGE,     /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
-    PREFIX_ADVISORY,    /* + lock number: only locked, never written */
-    PREFIX_DATABASE,    /* + name: its oid; in the table of the default database alone */
-    PREFIX_KEY_CHANGED, /* + storage id: empty; written by every transaction that changes the key of a row */
-    PREFIX_SCHEMA_LOG,  /* + slot: see schema_log.c */
-    PREFIX_PROGRESS,    /* + a random number: see storage/progress.c */
+    PREFIX_VERSION = 1,  /* one key, written by every transaction with DDL: see schema_log.c */
+    PREFIX_OBJECT,       /* + oid: object_encode */
+    PREFIX_NAME,         /* + namespace oid, name: empty; makes two creators of one name conflict */
+    PREFIX_OID_COUNTER,  /* one key */
+    PREFIX_SEQUENCE,     /* + storage id: a counter */
+    PREFIX_STATISTICS,   /* + storage id: see statistics.c */
+    PREFIX_GARBAGE,      /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
+    PREFIX_ADVISORY,     /* + lock number: only locked, never written */
+    PREFIX_DATABASE,     /* + name: its oid; in the table of the default database alone */
+    PREFIX_KEY_CHANGED,  /* + storage id: empty; written by every transaction that changes the key of a row */
+    PREFIX_SCHEMA_LOG,   /* + slot: see schema_log.c */
+    PREFIX_PROGRESS,     /* + a random number: see storage/progress.c */
+    PREFIX_NOTIFICATION, /* see notification_log.c */
+    PREFIX_DEFAULTS,     /* + enum default_kind: see defaults.c */
 };
 
 struct catalog_key {

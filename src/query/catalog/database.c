@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/clock.h"
 #include "data/erase.h"
 #include "data/sweeper.h"
 #include "query/catalog/database_registry.h"
+#include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/txn.h"
 
@@ -194,6 +196,8 @@ static void sweep_database(struct data_session *data, uint32_t oid)
     struct database_table_name name;
     struct collection_pass pass = {.freed = true};
     enum status st = data_internal_table_find(data_of(data), database_table_name(&name, oid), &database.table);
+    for (bool more = st == ST_OK; more;)
+        more = notification_log_sweep(data, database.table, data_wall_ms(data_of(data)));
     while (st == ST_OK && pass.freed) st = collect_once(data, &database, &pass);
 }
 

@@ -265,6 +265,22 @@ static void transfer_text_fields(struct transfer *transfer, struct relation *obj
     }
 }
 
+static bool has_grants(const struct relation *object)
+{
+    return object->grant_count > 0 || object->foreign_keys_disabled;
+}
+
+static void transfer_grants(struct transfer *transfer, struct relation *object)
+{
+    NUMBER(object->foreign_keys_disabled);
+    ARRAY(object->grants, object->grant_count);
+    for (size_t i = 0; i < object->grant_count; i++) {
+        NUMBER(object->grants[i].role_id);
+        TEXT(object->grants[i].role_name);
+        NUMBER(object->grants[i].privileges);
+    }
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -272,6 +288,7 @@ static const struct section {
     void (*transfer)(struct transfer *transfer, struct relation *object);
 } sections[] = {
     {'t', has_text_fields, transfer_text_fields},
+    {'g', has_grants, transfer_grants},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

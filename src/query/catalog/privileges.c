@@ -20,10 +20,125 @@ bool privileges_connect(struct sql_txn *txn, struct sql_error *err)
     return allowed(st == ST_OK ? data_authorize(txn->side, database, MAY_CONNECT, &refusal) : st, &refusal, err);
 }
 
+/* ---- roles ---- */
+
+static const struct role *role_named(const struct sql_txn *txn, const char *name)
+{
+    return access_of(txn) != NULL ? policy_role_named(access_policy(access_of(txn)), bytes_str(name)) : NULL;
+}
+
+uint64_t privileges_role_id(const struct sql_txn *txn, const char *name)
+{
+    const struct role *role = role_named(txn, name);
+    return role != NULL ? role->id : 0;
+}
+
+bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant *grant)
+{
+    return grant->role_id == 0 || privileges_role_id(txn, grant->role_name) == grant->role_id;
+}
+
+/* A role is a member of itself. */
+static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role)
+{
+    uint64_t reached[ROLE_REACH_MAX + 1] = {member};
+    for (size_t i = 0, count = member != 0; i < count; i++) {
+        if (reached[i] == role) return true;
+        size_t grant_count;
+        const struct grant *grants = policy_grants_of(access_policy(access_of(txn)), reached[i], &grant_count);
+        for (size_t g = 0; g < grant_count && count < ARRAY_COUNT(reached); g++) {
+            size_t known = 0;
+            while (known < count && reached[known] != grants[g].object_id) known++;
+            if (grants[g].type == ON_ROLE && known == count) reached[count++] = grants[g].object_id;
+        }
+    }
+    return false;
+}
+
+bool privileges_user_is_member(const struct sql_txn *txn, const char *user, const char *role)
+{
+    return strcmp(user, role) == 0 || is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role));
+}
+
+static const char *session_user(const struct sql_txn *txn)
+{
+    return sql_settings_get(txn->settings, "session_authorization", NULL);
+}
+
+/* SET ROLE only takes privileges away: the data layer still sees the user that logged in. */
+static bool acts_as_role(const struct sql_txn *txn)
+{
+    const char *role = txn->settings->role;
+    return role != NULL && strcmp(role, txn->names.user) == 0 && strcmp(role, session_user(txn)) != 0;
+}
+
+bool privileges_are_enforced(const struct sql_txn *txn)
+{
+    return access_is_locked(access_of(txn)) || acts_as_role(txn);
+}
+
+static bool may_become(const struct sql_txn *txn, const char *role)
+{
+    return (access_privileges(access_of(txn), data_principal(txn->data), (struct access_object){ON_CLUSTER}) &
+            MAY_ADMINISTER) != 0 ||
+           privileges_user_is_member(txn, session_user(txn), role);
+}
+
+bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err)
+{
+    if (strcmp(role, "none") == 0 || strcmp(role, session_user(txn)) == 0) return true;
+    if (!may_become(txn, role)) return sql_fail(err, "42501", "permission denied to set role \"%s\"", role);
+    return role_named(txn, role) != NULL || sql_fail(err, "22023", "role \"%s\" does not exist", role);
+}
+
+/* ---- what is held ---- */
+
+static unsigned stored_for(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id)
+{
+    unsigned privileges = 0;
+    for (size_t i = 0; relation != NULL && i < relation->grant_count; i++) {
+        const struct stored_grant *grant = &relation->grants[i];
+        if (grant->role_id == 0 || (privileges_role_exists(txn, grant) && is_member(txn, role_id, grant->role_id)))
+            privileges |= grant->privileges;
+    }
+    return privileges;
+}
+
+static unsigned held_by_role(const struct sql_txn *txn, uint64_t role_id, struct access_object object,
+                             const struct relation *relation)
+{
+    return (role_id != 0 ? policy_privileges(access_policy(access_of(txn)), role_id, object) : 0) |
+           stored_for(txn, relation, role_id);
+}
+
+/* `relation` is NULL for other objects. */
+static unsigned held_on(const struct sql_txn *txn, struct access_object object, const struct relation *relation)
+{
+    struct principal principal = data_principal(txn->data);
+    unsigned privileges = access_privileges(access_of(txn), principal, object) |
+                          stored_for(txn, relation, principal.role_id);
+    if (!acts_as_role(txn)) return privileges;
+    uint64_t role_id = may_become(txn, txn->names.user) ? privileges_role_id(txn, txn->names.user) : 0;
+    return privileges & (held_by_role(txn, role_id, object, relation) | MAY_CONNECT);
+}
+
+unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access_object object)
+{
+    const struct relation *relation = object.type == ON_RELATION ? schema_object(&txn->names, (uint32_t)object.id)
+                                                                 : NULL;
+    if (strcmp(user, txn->names.user) == 0) return held_on(txn, object, relation);
+    if (access_is_locked(access_of(txn))) return held_by_role(txn, privileges_role_id(txn, user), object, relation);
+    return strcmp(user, session_user(txn)) == 0
+               ? MAY_ALL
+               : held_by_role(txn, privileges_role_id(txn, user), object, relation) | MAY_CONNECT;
+}
+
 bool privileges_check(struct sql_txn *txn, struct access_object object, unsigned privileges, struct sql_error *err)
 {
     struct error refusal;
-    return allowed(data_authorize(txn->data, object, privileges, &refusal), &refusal, err);
+    if (!allowed(data_authorize(txn->data, object, privileges, &refusal), &refusal, err)) return false;
+    return !acts_as_role(txn) || (held_on(txn, object, NULL) & privileges) == privileges ||
+           sql_fail(err, "42501", "permission denied to role \"%s\"", txn->names.user);
 }
 
 bool privileges_check_database(struct sql_txn *txn, unsigned privileges, struct sql_error *err)
@@ -44,7 +159,7 @@ struct access_object privileges_object(const struct sql_txn *txn, const struct r
 
 static unsigned held(const struct sql_txn *txn, const struct relation *relation)
 {
-    return access_privileges(access_of(txn), data_principal(txn->data), privileges_object(txn, relation));
+    return held_on(txn, privileges_object(txn, relation), relation);
 }
 
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation)
@@ -71,7 +186,7 @@ static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err)
 {
-    if (!access_is_locked(access_of(txn))) return true;
+    if (!privileges_are_enforced(txn)) return true;
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(txn, relation, err);
     if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && holds_cql_rows(txn, relation))
         return privileges_check_database(txn, MAY_ADMINISTER, err);
@@ -96,6 +211,8 @@ bool privileges_check_open(struct sql_txn *txn, const struct relation *relation,
 {
     if (!access_is_locked(access_of(txn))) return true;
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
+    if ((stored_for(txn, relation, data_principal(txn->data).role_id) & any) != 0)
+        return privileges_check_database(txn, MAY_CONNECT, err);
     struct error refusal;
     return allowed(
         data_authorize_any(txn->data, privileges_object(txn, granted_relation(txn, relation)), any, &refusal), &refusal,

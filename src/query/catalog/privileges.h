@@ -23,6 +23,15 @@ bool privileges_check_query(struct sql_txn *txn, const struct query_description 
 bool privileges_check_nextval(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err);
 /* May the user read or write it in any way? Everybody may read the system's relations. */
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation);
+/* Whether grants matter: the cluster has users, or the session has used SET ROLE. */
+bool privileges_are_enforced(const struct sql_txn *txn);
+/* What a user, or "public", may do. Without users in the cluster, the session's user may do everything. */
+unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access_object object);
+bool privileges_user_is_member(const struct sql_txn *txn, const char *user, const char *role);
+bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err);
+/* The id of the role that has this name, or 0. */
+uint64_t privileges_role_id(const struct sql_txn *txn, const char *name);
+bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant *grant);
 struct access_object privileges_object(const struct sql_txn *txn, const struct relation *relation);
 
 #endif

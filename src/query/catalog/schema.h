@@ -189,6 +189,14 @@ struct collation_definition {
     bool nondeterministic;
 };
 
+/* A grant that is part of a relation's definition: one to PUBLIC, or one that came from default privileges. A role must have
+ * both the id and the name, as either may have been used again since, in this cluster or in one restored from it. */
+struct stored_grant {
+    uint64_t role_id; /* 0: PUBLIC */
+    const char *role_name;
+    unsigned privileges; /* enum privilege */
+};
+
 /* Where a virtual relation puts its rows. The values are copied. */
 struct virtual_rows;
 void virtual_rows_add(struct virtual_rows *rows, const struct value *values);
@@ -226,6 +234,12 @@ struct relation {
     size_t depends_on_count;
     bool unpopulated; /* of a materialized view: WITH NO DATA */
 
+    struct stored_grant *grants;
+    size_t grant_count;
+    bool foreign_keys_disabled; /* DISABLE TRIGGER ALL: changes of its rows are not checked, and do not cascade */
+    struct row_security *row_security; /* or NULL */
+    struct partitioning *partitioning; /* or NULL: it is neither PARTITION BY nor PARTITION OF */
+
     struct continuous_options continuous;
     bool followed; /* a job has read its changes, so its writers put them into the change feed */
 
@@ -236,7 +250,8 @@ struct relation {
     uint32_t *label_oids;
     size_t label_count;
 
-    /* Of a virtual relation: adds all its rows. The arena lives until the scan ends. */
+    /* Of a virtual relation: adds all its rows. The arena lives until the scan ends.
+     * NULL if it has view_sql, or can't be read. */
     bool (*produce)(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err);
 
     struct relation_cache *cache; /* catalog's and storage's own */
@@ -287,6 +302,6 @@ const struct index *relation_primary(const struct relation *relation);          
 /* ---- virtual relations: query/system defines this ---- */
 
 /* Static objects of kind OBJECT_VIRTUAL (or OBJECT_VIEW) in the three system namespaces. */
-const struct relation *const *system_relations(size_t *out_count);
+const struct relation *system_relation_at(size_t index); /* NULL past the end */
 
 #endif

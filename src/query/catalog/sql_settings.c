@@ -51,6 +51,7 @@ static const struct definition definitions[] = {
     {"cairn.consistency", KIND_LEVEL, "strong"},
     {"cairn.distribute", KIND_CHOICE, "auto", "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", "auto|broadcast|shuffle"},
+    {"cairn.show_own_schema", KIND_BOOL, "off"},
     {"cairn.statement_memory", KIND_MEMORY, "512MB", .min = 64, .max = INT32_MAX},
     {"check_function_bodies", KIND_BOOL, "on"},
     {"client_encoding", KIND_TEXT, "UTF8", "UTF8|SQL_ASCII", .reported = true},
@@ -134,7 +135,7 @@ static const struct definition definitions[] = {
     {"quote_all_identifiers", KIND_BOOL, "off", "off"},
     {"random_page_cost", KIND_TEXT, "4"},
     {"restrict_nonsystem_relation_kind", KIND_TEXT, ""},
-    {"role", KIND_TEXT, "none", "none"},
+    {"role", KIND_TEXT, "none"},
     {"row_security", KIND_BOOL, "on"},
     {"search_path", KIND_TEXT, "\"$user\", public"},
     {"seq_page_cost", KIND_TEXT, "1"},
@@ -267,6 +268,7 @@ static void derive(struct sql_settings *settings)
     settings->search_path = sql_settings_get(settings, "search_path", NULL);
     settings->as_of = sql_settings_get(settings, "cairn.as_of", NULL);
     settings->extra_float_digits = (int)quantity_of(settings, "extra_float_digits", no_units);
+    settings->role = has_value(settings, "role", "none") ? NULL : sql_settings_get(settings, "role", NULL);
     settings->style = style_of(settings);
     settings->statement_timeout_ns = duration_ns(settings, "statement_timeout");
     settings->lock_timeout_ns = duration_ns(settings, "lock_timeout");
@@ -508,7 +510,7 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
 void sql_settings_reset_all(struct sql_settings *settings)
 {
     for (size_t i = 0; i < settings->value_count; i++)
-        if (strncmp(settings->values[i].name, "transaction_", 12) != 0)
+        if (strncmp(settings->values[i].name, "transaction_", 12) != 0 && strcmp(settings->values[i].name, "role") != 0)
             store(settings, settings->values[i].name, NULL, SETTING_SESSION);
     derive(settings);
 }
@@ -583,4 +585,10 @@ bool sql_settings_at(const struct sql_settings *settings, size_t index, struct s
     out->fixed = kind == KIND_FIXED;
     out->changed = !out->fixed && strcmp(out->value, out->default_value) != 0;
     return true;
+}
+
+bool sql_settings_has_startup_value(const struct sql_settings *settings, const char *name)
+{
+    const struct setting_value *value = find_value(settings, name);
+    return value != NULL && value->texts[SETTING_STARTUP] != NULL;
 }

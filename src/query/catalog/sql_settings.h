@@ -37,6 +37,7 @@ struct setting_undo;
 struct sql_settings {
     struct time_zone time_zone;
     const char *search_path, *as_of;
+    const char *role; /* of SET ROLE, or NULL */
     int extra_float_digits;
     struct text_style style;
     uint64_t statement_timeout_ns, lock_timeout_ns, idle_in_transaction_timeout_ns, idle_session_timeout_ns;
@@ -74,6 +75,8 @@ void sql_settings_roll_back(struct sql_settings *settings, size_t undo_count);
 void sql_settings_end_transaction(struct sql_settings *settings);
 
 bool sql_settings_next_report(struct sql_settings *settings, const char **out_name, const char **out_value);
+
+bool sql_settings_has_startup_value(const struct sql_settings *settings, const char *name);
 
 struct setting_description {
     const char *name, *value, *default_value;

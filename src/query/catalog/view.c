@@ -257,10 +257,9 @@ static const struct relation *find_in(struct sql_names *names, uint32_t namespac
 {
     if (!is_system_namespace(namespace_oid)) return look_up(names, namespace_oid, name);
     if (namespace_oid == OID_NAMESPACE_CATALOG && strncmp(name, "pg_", 3) != 0) return NULL;
-    size_t count;
-    const struct relation *const *relations = system_relations(&count);
-    for (size_t i = 0; i < count; i++)
-        if (relations[i]->namespace_oid == namespace_oid && strcmp(relations[i]->name, name) == 0) return relations[i];
+    const struct relation *relation;
+    for (size_t i = 0; (relation = system_relation_at(i)) != NULL; i++)
+        if (relation->namespace_oid == namespace_oid && strcmp(relation->name, name) == 0) return relation;
     return NULL;
 }
 
@@ -308,10 +307,8 @@ const struct relation *schema_object(struct sql_names *names, uint32_t oid)
 {
     const struct relation *object = look_up(names, oid, NULL);
     if (object != NULL || oid >= OID_FIRST_USER) return object != NULL && object->oid == oid ? object : NULL;
-    size_t count;
-    const struct relation *const *relations = system_relations(&count);
-    for (size_t i = 0; i < count; i++)
-        if (relations[i]->oid == oid) return relations[i];
+    for (size_t i = 0; (object = system_relation_at(i)) != NULL; i++)
+        if (object->oid == oid) return object;
     return NULL;
 }
 

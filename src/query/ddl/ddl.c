@@ -5,6 +5,7 @@
 
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/grants.h"
 #include "session/gate/gate.h"
 
 typedef struct relation *object_pointer;
@@ -56,7 +57,7 @@ struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namesp
     struct relation *object = hold(ddl, object_new(kind, oid, namespace_oid, name));
     object->temporary = namespace_oid != 0 && namespace_oid == ddl->txn->names.temporary_namespace;
     if (kind == OBJECT_TABLE || kind == OBJECT_SEQUENCE) object->storage_id = oid;
-    return object;
+    return grants_take_defaults(ddl, object) ? object : NULL;
 }
 
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
@@ -376,8 +377,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT, "CREATE FUNCTION or PROCEDURE"},
         {PG_QUERY__NODE__NODE_DO_STMT, "DO"},
         {PG_QUERY__NODE__NODE_CALL_STMT, "CALL"},
-        {PG_QUERY__NODE__NODE_LISTEN_STMT, "LISTEN"},
-        {PG_QUERY__NODE__NODE_NOTIFY_STMT, "NOTIFY"},
         {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
         {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},

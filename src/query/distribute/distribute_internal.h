@@ -38,6 +38,7 @@ enum message_kind {
     MESSAGE_LAST_ROWS,
     MESSAGE_BUSY,
     MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp */
+    MESSAGE_SURVEY, /* a request to any shard: see survey.c */
     MESSAGE_KINDS
 };
 
@@ -70,6 +71,7 @@ struct query_service {
     uint16_t shard_count;
     uint64_t version; /* plan_bytes_version */
     struct map tasks, listeners;
+    void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to a survey */
 };
 
 uint64_t service_clock_ns(const struct query_service *service);
@@ -82,6 +84,7 @@ void service_answer_failure(struct query_service *service, const struct message 
                             const struct sql_error *error);
 void service_listen(struct query_service *service, struct listener *listener);
 void service_stop_listening(struct query_service *service, const struct listener *listener);
+void survey_deliver(struct query_service *service, const struct message *request);
 /* Fills the error from a MESSAGE_FAILED. */
 void failure_of(const struct message *message, struct sql_error *out);
 bool fail_node_lost(uint64_t node_id, struct sql_error *err);

@@ -129,6 +129,8 @@ void query_service_deliver(struct query_service *service, const struct mesh_fram
         put_u64(offer, service->version);
         put_u16(offer + 8, service->shard_count);
         service_answer(service, &message, MESSAGE_DONE, bytes_of(offer, sizeof offer));
+    } else if (message.kind == MESSAGE_SURVEY) {
+        survey_deliver(service, &message);
     } else if (message.kind < MESSAGE_DONE) {
         task_deliver(service, &message);
     } else {

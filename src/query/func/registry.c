@@ -4,6 +4,8 @@
 #include "query/func/func_internal.h"
 #include "query/func/time_windows.h"
 
+extern const struct function privilege_functions[];
+
 static const struct function *const tables[] = {
     comparison_functions,    arithmetic_functions,     aggregate_functions,
     statistics_functions,    math_functions,           numeric_math_functions,
@@ -12,7 +14,7 @@ static const struct function *const tables[] = {
     json_read_functions,     json_build_functions,     datetime_format_functions,
     number_format_functions, misc_functions,           cast_functions,
     system_functions,        session_functions,        cql_functions,
-    time_window_functions,
+    time_window_functions,   privilege_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 

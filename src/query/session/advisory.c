@@ -15,6 +15,7 @@ struct advisory_lock {
     struct data_session *holder;            /* NULL: the session's transaction */
     uint32_t shared_count, exclusive_count; /* for the session */
     bool for_transaction;
+    bool asked_exclusive;
 };
 
 static struct advisory_lock *find_lock(struct sql_session *session, struct advisory_request request)
@@ -23,6 +24,15 @@ static struct advisory_lock *find_lock(struct sql_session *session, struct advis
     for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
         if (locks[i].number == request.number && locks[i].pair == request.pair) return &locks[i];
     return NULL;
+}
+
+bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out)
+{
+    if (index >= BUF_COUNT(session->advisory_locks, struct advisory_lock)) return false;
+    const struct advisory_lock *lock = &BUF_ITEMS(session->advisory_locks, struct advisory_lock)[index];
+    bool granted = lock->for_transaction || lock->shared_count + lock->exclusive_count > 0;
+    *out = (struct advisory_request){lock->number, lock->pair, !lock->asked_exclusive, lock->for_transaction, !granted};
+    return true;
 }
 
 static void release_unused(struct sql_session *session)
@@ -44,8 +54,7 @@ static void on_lock_lost(void *ctx)
     session->frontend->terminate(session->frontend_ctx, &cause);
 }
 
-static enum status acquire(struct sql_session *session, const struct advisory_lock *lock,
-                           struct advisory_request request)
+static enum status acquire(struct sql_session *session, struct advisory_lock *lock, struct advisory_request request)
 {
     uint8_t bytes[13];
     put_be32(bytes, PREFIX_ADVISORY);
@@ -56,6 +65,7 @@ static enum status acquire(struct sql_session *session, const struct advisory_lo
         data_set_deadline(lock->holder, session->settings.statement_timeout_ns);
         data_set_lock_timeout(lock->holder, session->settings.lock_timeout_ns);
     }
+    lock->asked_exclusive |= !request.shared;
     session->txn->waiting = lock->holder;
     enum status st = data_lock_advisory(
         lock->holder != NULL ? lock->holder : session->txn->data, session->txn->database->table, key,

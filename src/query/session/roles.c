@@ -4,6 +4,7 @@
 
 #include "query/catalog/privileges.h"
 #include "query/ddl/ddl.h"
+#include "query/ddl/grants.h"
 #include "query/session/session_internal.h"
 
 #define OBJECT_TYPE(kind) PG_QUERY__OBJECT_TYPE__OBJECT_##kind
@@ -38,12 +39,17 @@ static bool failed(struct role_statement *statement, enum status st, const struc
     return sql_fail(statement->err, sqlstate, "%s%s", st == ST_DENIED ? "permission denied: " : "", cause->text);
 }
 
+static bool is_public(const PgQuery__RoleSpec *role)
+{
+    return role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
+}
+
 /* NULL, with an error, for PUBLIC. */
 static const char *role_name(struct role_statement *statement, const PgQuery__RoleSpec *role)
 {
     if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING) return role->rolename;
     if (role->roletype != PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) return statement->session->txn->names.user;
-    sql_unsupported(statement->err, "a grant to PUBLIC");
+    sql_error_set(statement->err, "42704", "role \"public\" does not exist");
     return NULL;
 }
 
@@ -153,6 +159,7 @@ static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRo
 
 /* ---- privileges ---- */
 
+/* MAY_ADMINISTER stands for a privilege that only the administrators of the database have. */
 static bool read_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node, unsigned *out)
 {
     static const struct {
@@ -165,13 +172,21 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         {"insert", OBJECT_TYPE(TABLE), MAY_INSERT},
         {"update", OBJECT_TYPE(TABLE), MAY_UPDATE},
         {"delete", OBJECT_TYPE(TABLE), MAY_DELETE},
+        {"truncate", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
+        {"references", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
+        {"trigger", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
         {"", OBJECT_TYPE(SEQUENCE), MAY_WRITE},
         {"select", OBJECT_TYPE(SEQUENCE), MAY_READ},
         {"usage", OBJECT_TYPE(SEQUENCE), MAY_INSERT},
         {"update", OBJECT_TYPE(SEQUENCE), MAY_UPDATE},
         {"", OBJECT_TYPE(DATABASE), MAY_ALL},
         {"connect", OBJECT_TYPE(DATABASE), MAY_CONNECT},
+        {"create", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
+        {"temp", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
+        {"temporary", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
+        {"", OBJECT_TYPE(SCHEMA), MAY_CONNECT | MAY_ADMINISTER},
         {"usage", OBJECT_TYPE(SCHEMA), MAY_CONNECT},
+        {"create", OBJECT_TYPE(SCHEMA), MAY_ADMINISTER},
     };
     *out = 0;
     for (size_t i = 0; i < MAX(node->n_privileges, (size_t)1); i++) {
@@ -180,25 +195,73 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         size_t row = 0;
         if (named != NULL && named->n_cols != 0) return sql_unsupported(statement->err, "a privilege on columns");
         while (row < ARRAY_COUNT(rows) && (rows[row].type != node->objtype || strcmp(rows[row].name, name) != 0)) row++;
-        if (row == ARRAY_COUNT(rows) || (node->objtype == OBJECT_TYPE(SCHEMA) && !node->is_grant)) {
-            sql_error_set(statement->err, "0A000", "%s of the privilege %s on this kind of object is not supported",
-                          statement->tag, name[0] != 0 ? name : "all");
-            return sql_hint(statement->err, "Tables have SELECT, INSERT, UPDATE and DELETE. ALL ON DATABASE allows "
-                                            "everything in a database, including DDL.");
-        }
+        if (row == ARRAY_COUNT(rows))
+            return sql_fail(statement->err, "0A000", "%s of the privilege %s on this kind of object is not supported",
+                            statement->tag, name[0] != 0 ? name : "all");
         *out |= rows[row].privileges;
     }
     return true;
 }
 
-static bool add_for_grantees(struct role_statement *statement, const PgQuery__GrantStmt *node,
-                             struct policy_change change)
+/* Whoever may connect may use all types and call all functions. */
+static bool is_held_by_all(const PgQuery__GrantStmt *node)
 {
+    PgQuery__ObjectType type = node->objtype;
+    return type == OBJECT_TYPE(FUNCTION) || type == OBJECT_TYPE(PROCEDURE) || type == OBJECT_TYPE(ROUTINE) ||
+           type == OBJECT_TYPE(TYPE) || type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(LANGUAGE);
+}
+
+/* Takes MAY_ADMINISTER out of a grant or revocation, with a warning where the grantee is then left without what was asked
+ * for. Only ALL ON DATABASE makes an administrator. */
+static unsigned grantable(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *role,
+                          unsigned privileges)
+{
+    struct sql_txn *txn = statement->session->txn;
+    if (privileges == MAY_ALL || (privileges & MAY_ADMINISTER) == 0) return privileges;
+    if (node->is_grant && (privileges_of_user(txn, role, (struct access_object){ON_DATABASE, sql_txn_database(txn)}) &
+                           MAY_ADMINISTER) == 0)
+        sql_txn_notice(
+            txn, "WARNING", "01007",
+            "not all privileges were granted to \"%s\": CREATE, TEMPORARY, TRUNCATE, REFERENCES and TRIGGER need ALL ON DATABASE",
+            role);
+    return privileges & ~(unsigned)MAY_ADMINISTER;
+}
+
+/* In a cluster without users, the session's user may do everything, and is no role that could be given more. */
+static bool is_unlisted_user(struct role_statement *statement, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    return !access_is_locked(statement->access) && privileges_role_id(txn, role) == 0 &&
+           strcmp(role, sql_txn_user(txn)) == 0;
+}
+
+/* `relation` is NULL for a database or a schema. */
+static bool add_for_grantees(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                             const struct relation *relation, struct policy_change change)
+{
+    struct sql_txn *txn = statement->session->txn;
+    unsigned asked = change.privileges;
+    uint32_t oid = relation != NULL ? relation->oid : 0;
     for (size_t i = 0; i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
-        if (!node->is_grant && grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) continue; /* has none */
-        change.role = role_name(statement, grantee);
-        if (change.role == NULL || !add(statement, change)) return false;
+        change.role = is_public(grantee) ? "public" : role_name(statement, grantee);
+        change.privileges = grantable(statement, node, change.role, asked);
+        struct stored_grant stored = {privileges_role_id(txn, change.role), change.role, change.privileges};
+        if (is_public(grantee)) stored = (struct stored_grant){0, "", change.privileges};
+        if (oid != 0 && (is_public(grantee) || !node->is_grant) &&
+            !grants_change_stored(txn, oid, stored, node->is_grant, statement->err))
+            return false;
+        if (is_public(grantee) && node->is_grant && node->objtype == OBJECT_TYPE(DATABASE) &&
+            access_is_locked(statement->access))
+            return sql_unsupported(statement->err, "a grant on a database to PUBLIC");
+        if (is_public(grantee) || change.privileges == 0 || is_unlisted_user(statement, change.role)) continue;
+        if (node->objtype == OBJECT_TYPE(SCHEMA) && !node->is_grant) {
+            sql_txn_notice(txn, "WARNING", "01006",
+                           "no privileges could be revoked from \"%s\": whoever may connect may use all schemas",
+                           change.role);
+            continue;
+        }
+        if (!add(statement, change)) return false;
     }
     return true;
 }
@@ -211,7 +274,7 @@ static bool add_for_relation(struct role_statement *statement, const PgQuery__Gr
     change.object = privileges_object(session->txn, relation);
     change.label = arena_printf(&session->txn->arena, "%s.%s",
                                 schema_namespace_name(&session->txn->names, relation->namespace_oid), relation->name);
-    return add_for_grantees(statement, node, change);
+    return add_for_grantees(statement, node, relation, change);
 }
 
 static bool add_for_object(struct role_statement *statement, const PgQuery__GrantStmt *node,
@@ -229,7 +292,7 @@ static bool add_for_object(struct role_statement *statement, const PgQuery__Gran
     if (node->targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_OBJECT) { /* who may connect may use all schemas */
         change.object = (struct access_object){ON_DATABASE,
                                                is_database ? object->string->sval : session->txn->names.database_name};
-        return add_for_grantees(statement, node, change);
+        return add_for_grantees(statement, node, NULL, change);
     }
     size_t count;
     const struct relation *const *all = schema_objects(&session->txn->names, &count);
@@ -248,11 +311,69 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
     struct policy_change change = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE};
     statement->tag = node->is_grant ? "GRANT" : "REVOKE";
     if (node->grant_option) return sql_unsupported(statement->err, "GRANT OPTION");
+    if (is_held_by_all(node))
+        return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
+               (node->is_grant || sql_unsupported(statement->err, "REVOKE on a function, a type or a language"));
     bool ok = privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
               read_privileges(statement, node, &change.privileges) &&
               catalog_refresh(statement->session->txn, statement->err);
     for (size_t i = 0; ok && i < node->n_objects; i++) ok = add_for_object(statement, node, node->objects[i], change);
     return ok;
+}
+
+/* ---- default privileges ---- */
+
+static bool change_defaults(struct role_statement *statement, const PgQuery__GrantStmt *node,
+                            struct default_entry target, struct default_list *list)
+{
+    struct sql_txn *txn = statement->session->txn;
+    unsigned asked;
+    if (!read_privileges(statement, node, &asked)) return false;
+    for (size_t i = 0; i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
+        if (is_unlisted_user(statement, role)) continue;
+        target.grant = (struct stored_grant){privileges_role_id(txn, role), role};
+        if (*role != 0 && target.grant.role_id == 0)
+            return sql_fail(statement->err, "42704", "role \"%s\" does not exist", role);
+        unsigned privileges = grantable(statement, node, *role != 0 ? role : "public", asked);
+        unsigned *held = &defaults_entry(txn, list, target)->grant.privileges;
+        *held = node->is_grant ? *held | privileges : *held & ~privileges;
+    }
+    return true;
+}
+
+static bool alter_default_privileges(struct role_statement *statement, const PgQuery__AlterDefaultPrivilegesStmt *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    const PgQuery__GrantStmt *action = node->action;
+    const PgQuery__List *schemas = NULL, *creators = NULL;
+    struct default_list list;
+    statement->tag = "ALTER DEFAULT PRIVILEGES";
+    if (!privileges_check_cluster(txn, MAY_ADMINISTER, statement->err) ||
+        !sql_txn_check_writable(txn, statement->tag, statement->err))
+        return false;
+    if (is_held_by_all(action) && action->is_grant) return true;
+    if (action->grant_option || (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE)))
+        return sql_unsupported(statement->err, "this kind of default privilege");
+    for (size_t i = 0; i < node->n_options; i++)
+        *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
+              ? &schemas
+              : &creators) = node->options[i]->def_elem->arg->list;
+    if (!catalog_refresh(txn, statement->err) || !defaults_read(txn, DEFAULT_PRIVILEGES, true, &list, statement->err))
+        return false;
+    struct default_entry target = {.object_kind = action->objtype == OBJECT_TYPE(TABLE) ? OBJECT_TABLE
+                                                                                        : OBJECT_SEQUENCE};
+    for (size_t s = 0; s < (schemas != NULL ? schemas->n_items : 1); s++) {
+        if (schemas != NULL &&
+            (target.scope = schema_find_namespace(&txn->names, schemas->items[s]->string->sval)) == 0)
+            return sql_fail(statement->err, "3F000", "schema \"%s\" does not exist", schemas->items[s]->string->sval);
+        for (size_t c = 0; c < (creators != NULL ? creators->n_items : 1); c++) {
+            target.name = creators != NULL ? role_name(statement, creators->items[c]->role_spec) : sql_txn_user(txn);
+            if (target.name == NULL || !change_defaults(statement, action, target, &list)) return false;
+        }
+    }
+    return defaults_write(txn, DEFAULT_PRIVILEGES, list, statement->err);
 }
 
 /* ---- dispatch ---- */
@@ -263,6 +384,7 @@ bool roles_handles(const PgQuery__Node *node)
            node->node_case == PG_QUERY__NODE__NODE_ALTER_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT;
 }
 
@@ -273,6 +395,8 @@ static bool read_statement(struct role_statement *statement, const PgQuery__Node
     case PG_QUERY__NODE__NODE_DROP_ROLE_STMT: return drop_roles(statement, node->drop_role_stmt);
     case PG_QUERY__NODE__NODE_GRANT_ROLE_STMT: return grant_roles(statement, node->grant_role_stmt);
     case PG_QUERY__NODE__NODE_GRANT_STMT: return grant_privileges(statement, node->grant_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT:
+        return alter_default_privileges(statement, node->alter_default_privileges_stmt);
     default:
         statement->tag = "ALTER ROLE";
         return add_options(statement, role_name(statement, node->alter_role_stmt->role), node->alter_role_stmt->options,
@@ -285,6 +409,7 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
     struct error cause;
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
+    if (session->settings.role != NULL && !privileges_check_cluster(session->txn, MAY_ADMINISTER, err)) return false;
     bool ok = read_statement(&statement, portal->statement->node) &&
               sql_txn_check_writable(session->txn, statement.tag, err);
     size_t count = BUF_COUNT(statement.changes, struct policy_change);
@@ -294,7 +419,7 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
                                        BUF_ITEMS(statement.changes, struct policy_change), count, &cause);
         ok = st == ST_OK || failed(&statement, st, &cause);
     }
-    if (ok && session->transaction.block != BLOCK_NONE)
+    if (ok && count != 0 && session->transaction.block != BLOCK_NONE)
         sql_txn_notice(session->txn, "WARNING", "01000", "%s takes effect at once, and ROLLBACK does not undo it",
                        statement.tag);
     if (ok) snprintf(portal->tag, sizeof portal->tag, "%s", statement.tag);
@@ -313,7 +438,11 @@ bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *
     case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
     case PG_QUERY__NODE__NODE_DISCARD_STMT:
     case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
+    case PG_QUERY__NODE__NODE_LISTEN_STMT:
+    case PG_QUERY__NODE__NODE_NOTIFY_STMT:
     case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
+    case PG_QUERY__NODE__NODE_ALTER_DATABASE_SET_STMT: /* these two check for themselves */
+    case PG_QUERY__NODE__NODE_ALTER_ROLE_SET_STMT:
     case PG_QUERY__NODE__NODE_PREPARE_STMT: /* from here on, the relations are checked when they are used */
     case PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT:
     case PG_QUERY__NODE__NODE_LOCK_STMT:

@@ -7,7 +7,10 @@
 #include "query/distribute/service.h"
 #include "query/expr/heavy.h"
 #include "query/files/column_cache.h"
+#include "query/session/activity.h"
+#include "query/session/listen.h"
 #include "query/session/session_internal.h"
+#include "query/session/stored_settings.h"
 
 #define CLEAN_UP_TIMEOUT_NS (10 * NS_PER_S)
 
@@ -23,6 +26,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->column_cache = column_cache_new(options->column_cache_bytes);
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
+    survey_set_responder(engine->service, activity_respond);
     return engine;
 }
 
@@ -44,6 +48,7 @@ void sql_engine_free(struct sql_engine *engine)
     heavy_pool_free(engine->heavy);
     column_cache_free(engine->column_cache);
     map_deinit(&engine->registry->sessions);
+    map_deinit(&engine->registry->followers);
     mem_free(engine->registry);
     mem_free(engine);
 }
@@ -124,6 +129,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
     session->txn->session = session;
     session->txn->process_id = session->key.process_id;
     session->txn->notice = pass_notice;
+    session->started_us = sql_txn_clock_us(session->txn);
     session->txn->storage = storage_session_new();
     list_init(&session->portals);
     env_timer_init(engine->options.loop, &session->idle_timer, on_idle_timeout);
@@ -156,13 +162,25 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
                                  privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored) ? "on" : "off",
                                  err) &&
            database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
+           stored_settings_apply(session, err) &&
+           (session->settings.role == NULL || privileges_check_set_role(session->txn, session->settings.role, err)) &&
            catalog_begin_statement(session->txn, err);
+}
+
+static void session_apply_role(struct sql_session *session)
+{
+    const char *role = session->settings.role != NULL ? session->settings.role : "";
+    if (strcmp(role, session->applied_role) == 0) return;
+    snprintf(session->applied_role, sizeof session->applied_role, "%s", role);
+    snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s",
+             *role != 0 ? role : sql_settings_get(&session->settings, "session_authorization", NULL));
 }
 
 void session_apply_settings(struct sql_session *session)
 {
     session->txn->context.extra_float_digits = session->settings.extra_float_digits;
     session->txn->context.style = session->settings.style;
+    session_apply_role(session);
     data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
     data_set_level(session->txn->data, session->settings.level);
 }
@@ -214,10 +232,12 @@ void sql_session_end(struct sql_session *session)
 {
     transaction_abort(session);
     advisory_unlock_all(session);
+    listen_stop(session);
     if (session->txn->names.temporary_namespace == 0) return;
     struct sql_error err;
     session->txn->abandoned = false;
     sql_settings_reset_all(&session->settings);
+    if (!sql_settings_set(&session->settings, "role", "none", SETTING_SESSION, &err)) return;
     session_begin_message(session, &err);
     session->active = false;
     data_set_deadline(session->txn->data, CLEAN_UP_TIMEOUT_NS);
@@ -234,6 +254,7 @@ void sql_session_free(struct sql_session *session)
     while (!list_empty(&session->portals))
         portal_free(session, CONTAINER_OF(list_first(&session->portals), struct portal, link));
     advisory_unlock_all(session);
+    listen_stop(session);
     prepared_remove_all(session);
     sql_session_close_statement(session, "");
     source_blame(session, NULL);

@@ -33,6 +33,11 @@ struct sql_result_shape {
     const bool *binary; /* for each column; NULL: all as text */
 };
 
+struct sql_notification {
+    uint32_t process_id; /* of the session that sent it */
+    struct bytes channel, payload;
+};
+
 /* Where results go. The calls that return bool may block, and fail if the client is gone. */
 struct sql_frontend {
     void (*describe)(void *ctx, const struct sql_result_shape *shape);
@@ -45,6 +50,7 @@ struct sql_frontend {
     bool (*copy_write)(void *ctx, struct bytes data, struct sql_error *err);
     void (*copy_end)(void *ctx);                                 /* of the data to the client */
     void (*terminate)(void *ctx, const struct sql_error *cause); /* the front end must end the session soon */
+    void (*notified)(void *ctx); /* sql_session_next_notification may have more; NULL: LISTEN is refused */
 };
 
 struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_frontend *frontend, void *ctx);
@@ -61,6 +67,9 @@ struct sql_signal sql_session_cancel_key(const struct sql_session *session);
 void sql_session_abandon(struct sql_session *session); /* the client is gone: what runs fails soon */
 /* Gives the next setting that the client should be told of, once for each change. */
 bool sql_session_next_report(struct sql_session *session, const char **out_name, const char **out_value);
+
+/* Gives nothing unless the session waits for its client outside a transaction. Valid until the next call or wait. */
+bool sql_session_next_notification(struct sql_session *session, struct sql_notification *out);
 
 /* For the folders below this one, which take a transaction. It lives as long as the session. */
 struct sql_txn *sql_session_txn(struct sql_session *session);

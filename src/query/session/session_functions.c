@@ -1,6 +1,10 @@
 /* session_functions.c - the SQL functions that need a session: sequences, settings, advisory locks.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <strings.h>
+
 #include "query/func/func.h"
+#include "query/session/activity.h"
+#include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/value/array.h"
 
@@ -80,6 +84,9 @@ static bool set_config(struct call *call, const struct value *arguments, struct 
     if (arguments[0].null) return sql_fail(call->context->error, "22004", "SET requires parameter name");
     const char *name = text_argument(call, arguments[0]),
                *value = arguments[1].null ? NULL : text_argument(call, arguments[1]);
+    if (value != NULL && strcasecmp(name, "role") == 0 &&
+        !privileges_check_set_role(session->txn, value, call->context->error))
+        return false;
     if (!sql_settings_set(&session->settings, name, value,
                           value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION, call->context->error))
         return false;
@@ -97,6 +104,12 @@ static bool current_database(struct call *call, const struct value *arguments, s
 static bool current_user(struct call *call, const struct value *arguments, struct value *out)
 {
     *out = text_result(call, sql_txn_user(call->context->txn));
+    return true;
+}
+
+static bool session_user(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = text_result(call, sql_settings_get(call->context->txn->settings, "session_authorization", NULL));
     return true;
 }
 
@@ -128,10 +141,12 @@ static bool signal_backend(struct call *call, const struct value *arguments, str
     struct sql_signal signal = {
         .process_id = (uint32_t)arguments[0].i, .trusted = true, .terminate = call->function->variant != 0};
     if (!privileges_check_cluster(session->txn, MAY_ADMINISTER, call->context->error)) return false;
-    if (signal.process_id >> 24 != session->key.process_id >> 24)
-        return sql_unsupported(call->context->error, "signalling a session of another node");
-    sql_engine_broadcast(session->engine, &signal);
-    *out = value_bool(true);
+    bool found;
+    if (!activity_signal(session, &signal, &found, call->context->error)) return false;
+    if (!found)
+        sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process",
+                       (int)arguments[0].i);
+    *out = value_bool(found);
     return true;
 }
 
@@ -217,12 +232,23 @@ const struct function session_functions[] = {
                  .flags = VOLATILE | FUNCTION_TAKES_NULL),
     SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
-    SQL_FUNCTION("session_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("session_user", session_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), .flags = STABLE),
     SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
     SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
+    SQL_FUNCTION("pg_notify", listen_pg_notify, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = VOLATILE | FUNCTION_TAKES_NULL),
+    SQL_SET("pg_listening_channels", listen_channels, TYPE_TEXT, (TYPE_NONE), .flags = STABLE),
+    SQL_SET("pg_stat_get_activity", activity_sessions, TYPE_RECORD, (TYPE_INT4),
+            .flags = VOLATILE | FUNCTION_TAKES_NULL, .columns = activity_session_columns),
+    SQL_SET("pg_lock_status", activity_locks, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = activity_lock_columns),
+    SQL_SET("pg_prepared_statement", activity_prepared, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = activity_prepared_columns),
+    SQL_SET("pg_cursor", activity_cursors, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = activity_cursor_columns),
     SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), .flags = VOLATILE),
     SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),
     ADVISORY("pg_advisory_lock", lock, TYPE_VOID, 0),

@@ -51,6 +51,7 @@ struct cache_slot {
 struct session_registry {
     struct map sessions; /* by process id */
     uint32_t sessions_opened;
+    struct map followers; /* by their database's table; see listen.c */
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
 };
 
@@ -104,7 +105,7 @@ struct savepoint {
     char name[NAME_BYTES_MAX + 1];
     uint64_t data;
     struct catalog_mark catalog;
-    size_t deferred_bytes, settings_undo;
+    size_t deferred_bytes, settings_undo, listen_bytes;
 };
 
 enum block_state { BLOCK_NONE, BLOCK_OPEN, BLOCK_FAILED };
@@ -129,7 +130,12 @@ struct sql_session {
     struct sql_settings settings;
     struct sql_txn *txn;
     struct sql_transaction transaction;
-    struct buf advisory_locks; /* see advisory.c */
+    struct buf advisory_locks;       /* see advisory.c */
+    struct buf listen_requests;      /* of the open transaction; see listen.c */
+    struct listener_state *listener; /* NULL if it listens on no channel */
+    int64_t started_us;
+    char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
+    char last_query[256];                  /* its beginning, for pg_stat_activity */
 
     struct map prepared; /* by a hash of the name */
     struct list portals;
@@ -216,6 +222,9 @@ void portals_leave_savepoint(struct sql_session *session, size_t depth, bool rol
 
 /* Sets the portal's shape without running it. */
 bool utility_describe(struct sql_session *session, struct portal *portal, struct sql_error *err);
+/* The value that a SET gives, in the statement's arena; NULL for the default. */
+bool utility_setting_text(struct sql_session *session, const PgQuery__VariableSetStmt *node, const char **out,
+                          struct sql_error *err);
 bool utility_must_run_alone(const PgQuery__Node *node);
 bool utility_needs_data(const PgQuery__Node *node);
 PgQuery__Node *utility_inner_query(const PgQuery__Node *node); /* of DECLARE or CREATE TABLE AS; else NULL */
@@ -248,6 +257,8 @@ bool advisory_lock(struct sql_session *session, struct advisory_request request,
                    struct sql_error *err);
 bool advisory_unlock(struct sql_session *session, struct advisory_request request, bool *out_held,
                      struct sql_error *err);
+/* Lists the session's locks; `wait` says that one is not granted yet. False past the end. */
+bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out);
 void advisory_before_commit(struct sql_session *session);
 void advisory_unlock_all(struct sql_session *session);
 void advisory_end_transaction(struct sql_session *session);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "query/session/session_internal.h"
 #include "query/sql/qualified.h"
+#include "query/value/scalar.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
 #define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
@@ -76,6 +77,10 @@ void source_blame(struct sql_session *session, struct source *source)
     if (source != NULL) source->references++;
     source_unref(session->error_source);
     session->error_source = source;
+    if (source == NULL || session->txn->run != &session->txn->bottom) return;
+    struct bytes shown = utf8_clip(source->text, sizeof session->last_query - 1);
+    if (shown.n > 0) memcpy(session->last_query, shown.p, shown.n);
+    session->last_query[shown.n] = 0;
 }
 
 struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,

@@ -2,8 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/mutation.h"
 #include "data/snapshot.h"
 #include "query/ddl/ddl.h"
+#include "query/session/listen.h"
 #include "query/session/session_internal.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
@@ -65,7 +67,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     bool ok = true, changed_schema = false;
     if (txn_active(session->txn->data)) {
         ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
-             catalog_prepare_commit(session->txn, err);
+             listen_before_commit(session, err) && catalog_prepare_commit(session->txn, err);
         changed_schema = session->txn->catalog.changes.n > 0;
         advisory_before_commit(session);
         ok = ok && sql_txn_ok(session->txn, txn_commit(session->txn->data, &session->txn->data_error), err);
@@ -73,6 +75,7 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     }
     storage_end_transaction(session->txn, ok);
     catalog_end_transaction(session->txn);
+    listen_end_transaction(session, ok);
     if (ok && changed_schema) {
         struct sql_error ignored; /* the guards of the next statement ask for the refresh again */
         catalog_refresh(session->txn, &ignored);
@@ -109,6 +112,7 @@ static void abort_data(struct sql_session *session)
     if (session->txn->catalog.changes.n > 0)
         database_collect_garbage(session->txn->database); /* a placed table that it made */
     storage_end_transaction(session->txn, false);
+    listen_end_transaction(session, false);
     catalog_end_transaction(session->txn);
 }
 
@@ -132,6 +136,7 @@ struct savepoint transaction_mark(struct sql_session *session)
     return (struct savepoint){.data = txn_active(session->txn->data) ? txn_savepoint(session->txn->data) : 0,
                               .catalog = catalog_mark(session->txn),
                               .deferred_bytes = session->txn->storage->deferred.n,
+                              .listen_bytes = session->listen_requests.n,
                               .settings_undo = session->settings.undo_count};
 }
 
@@ -140,6 +145,8 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
     if (txn_active(session->txn->data)) txn_rollback_to(session->txn->data, mark->data);
     storage_discard_statement(session->txn);
     session->txn->storage->deferred.n = MIN(session->txn->storage->deferred.n, mark->deferred_bytes);
+    if (!MUTATION("notification_outlives_savepoint"))
+        session->listen_requests.n = MIN(session->listen_requests.n, mark->listen_bytes);
     catalog_roll_back(session->txn, mark->catalog);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }

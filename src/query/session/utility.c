@@ -5,7 +5,9 @@
 #include <strings.h>
 
 #include "query/ddl/ddl.h"
+#include "query/session/listen.h"
 #include "query/session/session_internal.h"
+#include "query/session/stored_settings.h"
 
 /* As the parser numbers them. */
 enum { CURSOR_BINARY = 0x01, CURSOR_SCROLL = 0x02, CURSOR_HOLD = 0x20 };
@@ -47,8 +49,8 @@ static bool put_setting_argument(const PgQuery__VariableSetStmt *node, const PgQ
     return true;
 }
 
-static bool set_value(struct sql_session *session, const PgQuery__VariableSetStmt *node, enum setting_scope scope,
-                      struct sql_error *err)
+bool utility_setting_text(struct sql_session *session, const PgQuery__VariableSetStmt *node, const char **out,
+                          struct sql_error *err)
 {
     if (node->n_args > 1 && !sql_settings_takes_names(node->name) && strcasecmp(node->name, "datestyle") != 0)
         return sql_fail(err, "22023", "SET %s takes only one argument", node->name);
@@ -58,11 +60,24 @@ static bool set_value(struct sql_session *session, const PgQuery__VariableSetStm
         if (i > 0) buf_printf(&text, ", ");
         ok = put_setting_argument(node, node->args[i], &text, err);
     }
-    buf_put_u8(&text, 0);
-    ok = ok &&
-         sql_settings_set(&session->settings, node->name, node->n_args > 0 ? (const char *)text.p : NULL, scope, err);
+    *out = node->n_args > 0 ? arena_string(&session->txn->arena, buf_view(&text)) : NULL;
     buf_deinit(&text);
     return ok;
+}
+
+static bool set_value(struct sql_session *session, const PgQuery__VariableSetStmt *node, enum setting_scope scope,
+                      struct sql_error *err)
+{
+    const char *value;
+    if (!utility_setting_text(session, node, &value, err)) return false;
+    if (strcmp(node->name, "session_authorization") == 0) {
+        if (value != NULL && strcmp(value, sql_settings_get(&session->settings, node->name, NULL)) != 0)
+            return sql_unsupported(err, "SET SESSION AUTHORIZATION to another user");
+        return sql_settings_set(&session->settings, "role", "none", scope, err);
+    }
+    return (value == NULL || strcasecmp(node->name, "role") != 0 ||
+            privileges_check_set_role(session->txn, value, err)) &&
+           sql_settings_set(&session->settings, node->name, value, scope, err);
 }
 
 static void warn_outside_block(struct sql_session *session, const char *command)
@@ -88,8 +103,6 @@ static bool run_set(struct sql_session *session, struct portal *portal, const Pg
         return transaction_set_modes(session, node->args, node->n_args, as_default, err);
     }
     if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT) return sql_unsupported(err, "SET FROM CURRENT");
-    if (strcmp(node->name, "role") == 0 || strcmp(node->name, "session_authorization") == 0)
-        return node->n_args == 0 || sql_unsupported(err, "SET ROLE or SET SESSION AUTHORIZATION");
     if (node->is_local) warn_outside_block(session, "SET LOCAL");
     return set_value(session, node, node->is_local ? SETTING_LOCAL : SETTING_SESSION, err);
 }
@@ -328,7 +341,9 @@ static bool run_discard(struct sql_session *session, struct portal *portal, PgQu
         close_all_cursors(session);
         prepared_remove_all(session);
         advisory_unlock_all(session);
+        listen_stop(session);
         sql_settings_reset_all(&session->settings);
+        if (!sql_settings_set(&session->settings, "role", NULL, SETTING_SESSION, err)) return false;
     }
     return set_tag(portal, all         ? "DISCARD ALL"
                            : temporary ? "DISCARD TEMP"
@@ -516,8 +531,25 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
     case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
         return run_set_constraints(session, portal, node->constraints_set_stmt, err);
     case PG_QUERY__NODE__NODE_COPY_STMT: return copy_run(session, portal, err);
+    case PG_QUERY__NODE__NODE_LISTEN_STMT:
+        return listen_request(session, VERB_LISTEN, bytes_str(node->listen_stmt->conditionname), BYTES_LIT(""), err) &&
+               set_tag(portal, "LISTEN");
     case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
-        return set_tag(portal, "UNLISTEN"); /* pools send it; nothing can be listened to */
+        return listen_request(session, VERB_UNLISTEN, bytes_str(node->unlisten_stmt->conditionname), BYTES_LIT(""),
+                              err) &&
+               set_tag(portal, "UNLISTEN");
+    case PG_QUERY__NODE__NODE_NOTIFY_STMT:
+        return listen_request(session, VERB_NOTIFY, bytes_str(node->notify_stmt->conditionname),
+                              bytes_str(node->notify_stmt->payload), err) &&
+               set_tag(portal, "NOTIFY");
+    case PG_QUERY__NODE__NODE_ALTER_DATABASE_SET_STMT:
+        return stored_settings_alter(session, node->alter_database_set_stmt->dbname, NULL,
+                                     node->alter_database_set_stmt->setstmt, err) &&
+               set_tag(portal, "ALTER DATABASE");
+    case PG_QUERY__NODE__NODE_ALTER_ROLE_SET_STMT:
+        return stored_settings_alter(session, node->alter_role_set_stmt->database, node->alter_role_set_stmt->role,
+                                     node->alter_role_set_stmt->setstmt, err) &&
+               set_tag(portal, "ALTER ROLE");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
     default: return run_ddl(session, portal, err);

@@ -125,6 +125,25 @@ static bool add_item(struct binder *binder, struct from_item *item, const PgQuer
     return true;
 }
 
+/* The query of a system view gives some of the view's columns, by name. */
+static bool fit_system_view(struct binder *binder, const struct relation *view, struct bound_query *query)
+{
+    struct plan_mapper mapper = {binder->builder, query->plan};
+    struct named_columns given = query->results;
+    query->results = (struct named_columns){0};
+    for (const struct column *column = view->columns; column < view->columns + view->column_count; column++) {
+        struct expr *value = expr_constant(binder->builder, column->type, value_null());
+        for (size_t i = 0; i < given.count; i++)
+            if (strcmp(given.items[i].name, column->name) == 0)
+                value = bind_cast(binder, given.items[i].value, column->type, -1, -1);
+        if (value == NULL) return false;
+        value = expr_column(binder->builder, plan_mapper_add(&mapper, value, column->name));
+        named_columns_add(binder, &query->results, (struct named_column){column->name, value});
+    }
+    query->plan = plan_mapper_finish(&mapper);
+    return true;
+}
+
 static struct plan *bind_view(struct binder *binder, struct from_item *item, const PgQuery__LockingClause *lock)
 {
     const struct relation *view = item->relation;
@@ -135,7 +154,8 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     binder->scope = NULL;
     binder->view_depth++;
     bool ok = sql_parse(bytes_str(view->view_sql), binder->arena, &parsed, binder->builder->error) &&
-              bind_query(binder, parsed->stmts[0]->stmt, (struct select_options){lock}, &query);
+              bind_query(binder, parsed->stmts[0]->stmt, (struct select_options){lock}, &query) &&
+              (view->kind != OBJECT_VIRTUAL || fit_system_view(binder, view, &query));
     binder->view_depth--;
     binder->scope = enclosing;
     if (!ok) {

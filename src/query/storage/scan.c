@@ -256,6 +256,8 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
     const struct relation *relation = scan->relation;
     scan->is_computed = true;
     scan->computed = (struct virtual_rows){.arena = &scan->arena, .column_count = relation->column_count};
+    if (relation->kind == OBJECT_VIRTUAL && relation->produce == NULL)
+        return sql_fail(err, "0A000", "reading %s is not supported", relation->name);
     if (relation->kind == OBJECT_VIRTUAL) return relation->produce(scan->txn, &scan->arena, &scan->computed, err);
     ASSERT(relation->kind == OBJECT_SEQUENCE && relation->column_count == 3);
     struct sequence_position at;

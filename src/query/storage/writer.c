@@ -41,6 +41,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     writer->foreign_keys = relation->child_count > 0;
     for (size_t i = 0; i < relation->constraint_count; i++)
         if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
+    if (relation->foreign_keys_disabled) writer->foreign_keys = false;
     *out = writer;
     return true;
 }

@@ -27,7 +27,7 @@ static void add_extension(struct system_scan *scan, uint32_t oid, const char *na
 
 bool pg_extension_rows(struct system_scan *scan)
 {
-    add_extension(scan, OID_CAIRN_EXTENSION, "cairn", OID_NAMESPACE_CATALOG, CAIRN_VERSION);
+    if (shows_own_schema(scan)) add_extension(scan, OID_CAIRN_EXTENSION, "cairn", OID_NAMESPACE_CATALOG, CAIRN_VERSION);
     const struct extension *extension;
     for (size_t i = 0; (extension = extension_at(i)) != NULL; i++) {
         const struct relation *object = schema_find_extension(&scan->txn->names, extension->name);

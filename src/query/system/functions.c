@@ -1,7 +1,5 @@
 /* functions.c - the functions of pg_catalog that look at the schema.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <strings.h>
-
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
@@ -211,171 +209,10 @@ static bool database_encoding(struct call *call, const struct value *args, struc
     return give_text(out, "UTF8");
 }
 
-/* What an object's owner may do by default. */
-static bool default_privileges(struct call *call, const struct value *args, struct value *out)
-{
-    int kind = value_view(args[0]).p[0];
-    const char *letters = kind == 'r'   ? "arwdDxt"
-                          : kind == 's' ? "rwU"
-                          : kind == 'n' ? "UC"
-                          : kind == 'd' ? "CTc"
-                          : kind == 'f' ? "X"
-                                        : "U";
-    const char *owner = role_name(call->context, oid_of(args[1]));
-    if (owner != NULL) owner = role_name_in_acl(call->context->arena, owner);
-    bool none = kind == 'c' || owner == NULL;
-    struct value item = value_string(none ? "" : arena_printf(call->context->arena, "%s=%s/%s", owner, letters, owner));
-    return array_make(call->context, TYPE_ACLITEM, &item, !none, out);
-}
-
-/* The variant is the answer. Types have no grants, every operator is visible, and no node is in recovery. */
+/* The variant is the answer. Every operator is visible, and no node is in recovery. */
 static bool constant_answer(struct call *call, const struct value *args, struct value *out)
 {
     return give(out, value_int(call->function->variant));
-}
-
-/* has_type_privilege and its kin, for an object that is given by name. The variant is the type that reads the name. */
-static bool named_privilege(struct call *call, const struct value *args, struct value *out)
-{
-    struct bytes name = value_view(args[call->argument_types[0] == TYPE_NAME]); /* which follows a user's name */
-    uint32_t oid;
-    if (!system_object_oid(call->context, (uint32_t)call->function->variant, name, &oid) &&
-        failed_for_other_database(call))
-        return false;
-    return give(out, value_bool(true));
-}
-
-static bool holds_privilege(struct sql_txn *txn, const struct relation *relation, const char *word)
-{
-    static const struct {
-        const char *word;
-        unsigned privilege;
-    } granted[] = {{"select", MAY_READ}, {"insert", MAY_INSERT}, {"update", MAY_UPDATE}, {"delete", MAY_DELETE}};
-    struct sql_error ignored;
-    for (size_t i = 0; i < ARRAY_COUNT(granted); i++)
-        if (strcasecmp(word, granted[i].word) == 0)
-            return privileges_check_relation(txn, relation, granted[i].privilege, &ignored);
-    if (strcasecmp(word, "usage") == 0) return privileges_check_relation(txn, relation, MAY_INSERT, &ignored);
-    if (strchr(word, ' ') != NULL)
-        return privileges_check_cluster(txn, MAY_ADMINISTER, &ignored); /* … WITH GRANT OPTION */
-    return privileges_check_database(txn, MAY_ADMINISTER, &ignored);    /* TRUNCATE, REFERENCES, TRIGGER */
-}
-
-/* Takes the next word off a list such as "SELECT, INSERT". NULL at its end. */
-static char *next_privilege(char **list)
-{
-    char *word = strsep(list, ",");
-    if (word == NULL) return NULL;
-    word += strspn(word, " ");
-    for (size_t end = strlen(word); end > 0 && word[end - 1] == ' '; end--) word[end - 1] = 0;
-    return word;
-}
-
-static bool check_asks_for_itself(struct call *call, const struct value *args)
-{
-    struct sql_txn *txn = call->context->txn;
-    return call->argument_types[0] != TYPE_NAME || !access_is_locked(data_access(txn->engine->options.data)) ||
-           bytes_equal(value_view(args[0]), bytes_str(sql_txn_user(txn))) ||
-           sql_fail(call->context->error, "0A000", "asking for the privileges of another user is not supported");
-}
-
-/* Whoever may connect to a database may use its schemas. Only its administrators create anything, temporary or not. */
-static bool answer_for_database(struct call *call, const struct value *args, const char *database, bool of_schema,
-                                struct value *out)
-{
-    static const struct {
-        const char *word;
-        bool of_schema;
-        unsigned privilege;
-    } known[] = {{"connect", false, MAY_CONNECT}, {"create", false, MAY_ADMINISTER},
-                 {"temp", false, MAY_ADMINISTER}, {"temporary", false, MAY_ADMINISTER},
-                 {"usage", true, MAY_CONNECT},    {"create", true, MAY_ADMINISTER}};
-    struct sql_txn *txn = call->context->txn;
-    if (!check_asks_for_itself(call, args)) return false;
-    char *list = arena_string(call->context->arena, value_view(args[call->argument_count - 1]));
-    bool holds = false;
-    for (char *word; (word = next_privilege(&list)) != NULL;) {
-        char *option = strchr(word, ' ');
-        bool to_grant = option != NULL && strcasecmp(option, " with grant option") == 0;
-        if (to_grant) *option = 0;
-        size_t i = 0;
-        while (i < ARRAY_COUNT(known) && (known[i].of_schema != of_schema || strcasecmp(word, known[i].word) != 0)) i++;
-        if (i == ARRAY_COUNT(known))
-            return sql_fail(call->context->error, "22023", "unrecognized privilege type: \"%s\"", word);
-        struct sql_error ignored;
-        holds |= to_grant ? privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)
-                          : privileges_check(txn, (struct access_object){ON_DATABASE, database}, known[i].privilege,
-                                             &ignored);
-    }
-    return give(out, value_bool(holds));
-}
-
-static bool database_privilege(struct call *call, const struct value *args, struct value *out)
-{
-    struct sql_context *context = call->context;
-    struct value asked = args[call->argument_count - 2];
-    bool by_oid = call->argument_types[call->argument_count - 2] == TYPE_OID;
-    struct database_entry *databases;
-    size_t count;
-    if (!database_list(context->txn, context->arena, &databases, &count, context->error)) return false;
-    for (size_t i = 0; i < count; i++)
-        if (by_oid ? databases[i].oid == oid_of(asked) : bytes_equal(value_view(asked), bytes_str(databases[i].name)))
-            return answer_for_database(call, args, databases[i].name, false, out);
-    if (by_oid) return give(out, value_null());
-    return sql_fail(context->error, "3D000", "database \"%s\" does not exist",
-                    arena_string(context->arena, value_view(asked)));
-}
-
-static bool schema_privilege(struct call *call, const struct value *args, struct value *out)
-{
-    struct sql_txn *txn = call->context->txn;
-    struct value asked = args[call->argument_count - 2];
-    if (call->argument_types[call->argument_count - 2] == TYPE_OID) {
-        if (schema_namespace_name(&txn->names, oid_of(asked)) == NULL) return give(out, value_null());
-    } else {
-        const char *name = arena_string(call->context->arena, value_view(asked));
-        if (schema_find_namespace(&txn->names, name) == 0)
-            return sql_fail(call->context->error, "3F000", "schema \"%s\" does not exist", name);
-    }
-    return answer_for_database(call, args, sql_txn_database(txn), true, out);
-}
-
-/* pg_has_role. An administrator has every role, as a superuser does, and a user has its own. */
-static bool role_privilege(struct call *call, const struct value *args, struct value *out)
-{
-    struct sql_txn *txn = call->context->txn;
-    struct value role = args[call->argument_count - 2], asked = args[call->argument_count - 1];
-    struct sql_error ignored;
-    if (call->argument_count == 3 && !check_asks_for_itself(call, args)) return false;
-    if (privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)) return give(out, value_bool(true));
-    bool is_own = call->argument_types[call->argument_count - 2] == TYPE_OID
-                      ? oid_of(role) == OID_USER
-                      : bytes_equal(value_view(role), bytes_str(sql_txn_user(txn)));
-    if (!is_own) return sql_unsupported(call->context->error, "asking for the membership in another role");
-    char *list = arena_string(call->context->arena, value_view(asked));
-    for (char *word; (word = next_privilege(&list)) != NULL;)
-        if (strchr(word, ' ') == NULL) return give(out, value_bool(true)); /* not WITH ADMIN OPTION */
-    return give(out, value_bool(false));
-}
-
-/* has_table_privilege, and its kin for sequences and columns: does the session's user hold any of the listed ones? */
-static bool relation_privilege(struct call *call, const struct value *args, struct value *out)
-{
-    struct sql_context *context = call->context;
-    struct sql_txn *txn = context->txn;
-    bool names_user = call->argument_types[0] == TYPE_NAME;
-    uint32_t oid = 0;
-    if (call->argument_types[names_user] == TYPE_OID) oid = oid_of(args[names_user]);
-    else if (!system_object_oid(context, TYPE_REGCLASS, value_view(args[names_user]), &oid)) return false;
-    if (!access_is_locked(data_access(txn->engine->options.data))) return give(out, value_bool(true));
-    if (!check_asks_for_itself(call, args)) return false;
-    const struct relation *relation = schema_object(&txn->names, oid);
-    if (relation == NULL) schema_index(&txn->names, oid, &relation);
-    if (relation == NULL) return give(out, value_null());
-    char *list = arena_string(context->arena, value_view(args[call->argument_count - 1]));
-    for (char *word; (word = next_privilege(&list)) != NULL;)
-        if (holds_privilege(txn, relation, word)) return give(out, value_bool(true));
-    return give(out, value_bool(false));
 }
 
 /* Looks up a kind of object that Cairn does not have, such as a trigger; PostgreSQL too gives NULL for an unknown oid. */
@@ -442,6 +279,13 @@ static bool relation_size(struct call *call, const struct value *args, struct va
         out, value_int(estimated_size(txn, table, index != NULL ? SIZE_OF_INDEXES : call->function->variant, index)));
 }
 
+static bool estimated_rows(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
+    bool is_table = table != NULL && table->kind == OBJECT_TABLE;
+    return give(out, value_int(is_table ? (int64_t)table_statistics(call->context->txn, table).rows : 0));
+}
+
 /* A session sees the schema of its own database only, so the size of another is NULL. */
 static bool database_size(struct call *call, const struct value *args, struct value *out)
 {
@@ -470,28 +314,6 @@ static bool is_other_temporary_schema(struct call *call, const struct value *arg
 static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
 static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
 static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
-
-#define PRIVILEGE_CHECK(name, ...) \
-    SQL_FUNCTION(name, constant_answer, TYPE_BOOL, (__VA_ARGS__), .flags = FUNCTION_STABLE, .variant = true)
-#define NAMED_CHECK(name, reader, ...)                                                                         \
-    SQL_FUNCTION(name, named_privilege, TYPE_BOOL, (__VA_ARGS__), .flags = FUNCTION_STABLE | FUNCTION_SESSION, \
-                 .variant = (reader))
-#define RELATION_CHECK(name, ...) \
-    SQL_FUNCTION(name, relation_privilege, TYPE_BOOL, (__VA_ARGS__), .flags = FUNCTION_STABLE | FUNCTION_SESSION)
-#define RELATION_PRIVILEGE(name)                                                           \
-    RELATION_CHECK(name, TYPE_TEXT, TYPE_TEXT), RELATION_CHECK(name, TYPE_OID, TYPE_TEXT), \
-        RELATION_CHECK(name, TYPE_NAME, TYPE_TEXT, TYPE_TEXT), RELATION_CHECK(name, TYPE_NAME, TYPE_OID, TYPE_TEXT)
-#define GRANT_CHECK(name, body, ...) \
-    SQL_FUNCTION(name, body, TYPE_BOOL, (__VA_ARGS__), .flags = FUNCTION_STABLE | FUNCTION_SESSION)
-#define GRANTED_PRIVILEGE(name, body)                                                            \
-    GRANT_CHECK(name, body, TYPE_TEXT, TYPE_TEXT), GRANT_CHECK(name, body, TYPE_OID, TYPE_TEXT), \
-        GRANT_CHECK(name, body, TYPE_NAME, TYPE_TEXT, TYPE_TEXT),                                \
-        GRANT_CHECK(name, body, TYPE_NAME, TYPE_OID, TYPE_TEXT)
-/* On objects whose names can have a database. */
-#define QUALIFIED_PRIVILEGE(name, reader)                                                        \
-    NAMED_CHECK(name, reader, TYPE_TEXT, TYPE_TEXT), PRIVILEGE_CHECK(name, TYPE_OID, TYPE_TEXT), \
-        NAMED_CHECK(name, reader, TYPE_NAME, TYPE_TEXT, TYPE_TEXT),                              \
-        PRIVILEGE_CHECK(name, TYPE_NAME, TYPE_OID, TYPE_TEXT)
 
 const struct function system_functions[] = {
     SQL_FUNCTION("format_type", format_type, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
@@ -559,8 +381,6 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("getdatabaseencoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("acldefault", default_privileges, TYPE_ACLITEM_ARRAY, (TYPE_CHAR, TYPE_OID),
-                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
                  .variant = false),
     SQL_FUNCTION("pg_relation_is_publishable", constant_answer, TYPE_BOOL, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
@@ -573,6 +393,8 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_INDEXES),
     SQL_FUNCTION("pg_total_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS | SIZE_OF_INDEXES),
+    SQL_FUNCTION("pg_stat_get_live_tuples", estimated_rows, TYPE_INT8, (TYPE_OID),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_database_size", database_size, TYPE_INT8, (TYPE_NAME),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_my_temp_schema", own_temporary_schema, TYPE_OID, (TYPE_NONE),
@@ -581,16 +403,6 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_sqlbody", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_ts_config_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
-    RELATION_PRIVILEGE("has_table_privilege"),
-    GRANTED_PRIVILEGE("has_schema_privilege", schema_privilege),
-    GRANTED_PRIVILEGE("has_database_privilege", database_privilege),
-    RELATION_PRIVILEGE("has_sequence_privilege"),
-    RELATION_PRIVILEGE("has_any_column_privilege"),
-    QUALIFIED_PRIVILEGE("has_type_privilege", TYPE_REGTYPE),
-    QUALIFIED_PRIVILEGE("has_function_privilege", TYPE_REGPROC),
-    GRANTED_PRIVILEGE("pg_has_role", role_privilege),
-    RELATION_CHECK("has_column_privilege", TYPE_OID, TYPE_INT2, TYPE_TEXT),
-    RELATION_CHECK("has_column_privilege", TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),

@@ -40,7 +40,7 @@ bool standard_schemata_rows(struct system_scan *scan)
 {
     add_schema(scan, OID_NAMESPACE_CATALOG);
     add_schema(scan, OID_NAMESPACE_INFORMATION);
-    add_schema(scan, OID_NAMESPACE_CAIRN);
+    if (shows_own_schema(scan)) add_schema(scan, OID_NAMESPACE_CAIRN);
     for (size_t o = 0; o < scan->object_count; o++)
         if (scan->objects[o]->kind == OBJECT_NAMESPACE) add_schema(scan, scan->objects[o]->oid);
     return !scan->failed;

@@ -840,7 +840,7 @@ FILLED_CATALOGS(CATALOG_PRODUCER)
 STANDARD_VIEWS(STANDARD_PRODUCER)
 CLUSTER_VIEWS(CLUSTER_PRODUCER)
 
-static bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err)
+bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err)
 {
     return true;
 }
@@ -866,8 +866,11 @@ static bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct vir
 static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY) STANDARD_VIEWS(
     STANDARD) EMPTY_STANDARD_VIEWS(EMPTY_STANDARD) CLUSTER_VIEWS(CLUSTER)};
 
-const struct relation *const *system_relations(size_t *out_count)
+const struct relation *system_relation_at(size_t index)
 {
-    *out_count = COUNT(relations);
-    return relations;
+    if (index < COUNT(relations)) return relations[index];
+    index -= COUNT(relations);
+    if (index < catalog_view_count) return catalog_views[index];
+    index -= catalog_view_count;
+    return index < standard_view_count ? standard_views[index] : NULL;
 }

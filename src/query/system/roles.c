@@ -4,11 +4,13 @@
  * An administrator sees all of them. Any other user sees itself and the roles that it belongs to, as it may not list users.
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
+#include "query/catalog/defaults.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/system/system_internal.h"
 
-#define OID_FIRST_ROLE 0xe0000000u /* plus the role's id: far above the oids of a database's objects */
+#define OID_FIRST_DEFAULT_ACL 0xdf000000u
+#define OID_FIRST_ROLE        0xe0000000u /* plus the role's id: far above the oids of a database's objects */
 
 struct shown_role {
     uint32_t oid;
@@ -121,12 +123,88 @@ const char *role_name_in_acl(struct arena *arena, const char *name)
     return strpbrk(name, "-.@$+") != NULL ? arena_printf(arena, "\"%s\"", name) : name;
 }
 
+static struct value acl_item(struct arena *arena, const char *role, unsigned may, bool sequence, const char *grantor)
+{
+    return value_string(arena_printf(arena, "%s=%s%s%s%s%s/%s", role_name_in_acl(arena, role),
+                                     may & MAY_INSERT && !sequence ? "a" : "", may & MAY_READ ? "r" : "",
+                                     may & MAY_UPDATE ? "w" : "", may & MAY_DELETE && !sequence ? "d" : "",
+                                     may & MAY_INSERT && sequence ? "U" : "", grantor));
+}
+
+static bool is_shown(struct system_scan *scan, const struct stored_grant *grant)
+{
+    return privileges_role_exists(scan->txn, grant) &&
+           (*grant->role_name == 0 || role_oid(&scan->context, grant->role_name) != 0);
+}
+
+/* Entries that belong to one row of pg_default_acl or pg_db_role_setting. */
+static bool share_row(const struct default_entry *a, const struct default_entry *b)
+{
+    if (a->scope != b->scope || a->object_kind != b->object_kind) return false;
+    return a->object_kind != 0 ? strcmp(a->name, b->name) == 0 : strcmp(a->grant.role_name, b->grant.role_name) == 0;
+}
+
+static void add_defaults(struct system_scan *scan, const struct default_entry *first, size_t number,
+                         struct value *items, size_t count)
+{
+    bool is_setting = first->object_kind == 0;
+    uint32_t role = role_oid(&scan->context, is_setting ? first->grant.role_name : first->name);
+    if (!is_setting &&
+        (role == 0 || (first->scope != 0 && schema_namespace_name(&scan->txn->names, first->scope) == NULL)))
+        return;
+    row_begin(scan);
+    row_int(scan, is_setting ? "setdatabase" : "defaclnamespace", first->scope);
+    row_int(scan, is_setting ? "setrole" : "defaclrole", role);
+    if (!is_setting) row_int(scan, "oid", OID_FIRST_DEFAULT_ACL + (int64_t)number);
+    if (!is_setting) row_char(scan, "defaclobjtype", first->object_kind);
+    row_array(scan, is_setting ? "setconfig" : "defaclacl", items, count);
+    row_end(scan);
+}
+
+static bool default_rows(struct system_scan *scan, enum default_kind kind)
+{
+    struct arena *arena = scan->context.arena;
+    struct default_list list;
+    if (!defaults_read(scan->txn, kind, false, &list, scan->context.error)) return false;
+    bool *done = ARENA_ARRAY(arena, bool, list.count);
+    struct value *items = ARENA_ARRAY(arena, struct value, list.count + 1);
+    for (size_t i = 0; i < list.count && sql_keep_going(&scan->context); i++) {
+        const struct default_entry *first = &list.entries[i];
+        const char *creator = role_name_in_acl(arena, first->name);
+        bool sequence = first->object_kind == OBJECT_SEQUENCE;
+        size_t count = 0;
+        if (done[i] || !is_shown(scan, &first->grant)) continue;
+        if (kind == DEFAULT_PRIVILEGES && first->scope == 0) /* a list for all schemas replaces the built-in one */
+            items[count++] = value_string(
+                arena_printf(arena, "%s=%s/%s", creator, sequence ? "rwU" : "arwdDxt", creator));
+        for (size_t k = i; k < list.count; k++) {
+            const struct default_entry *entry = &list.entries[k];
+            if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
+            done[k] = true;
+            items[count++] = kind == DEFAULT_SETTINGS
+                                 ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
+                                 : acl_item(arena, entry->grant.role_name, entry->grant.privileges, sequence, creator);
+        }
+        add_defaults(scan, first, i, items, count);
+    }
+    return !scan->failed && sql_keep_going(&scan->context);
+}
+
+bool pg_default_acl_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_PRIVILEGES); }
+bool pg_db_role_setting_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_SETTINGS); }
+
 /* As in PostgreSQL, it is NULL without grants, and otherwise begins with the owner's rights. */
 void row_relation_grants(struct system_scan *scan, const struct map *grants, const struct relation *relation)
 {
     const struct shown_grant *first = map_get(grants, relation->oid);
-    if (first == NULL) return;
     struct arena *arena = scan->context.arena;
+    for (size_t i = 0; i < relation->grant_count; i++) {
+        const struct stored_grant *stored = &relation->grants[i];
+        if (!is_shown(scan, stored)) continue;
+        struct shown_grant shown = {first, stored->role_name, stored->privileges};
+        first = arena_copy(arena, &shown, sizeof shown);
+    }
+    if (first == NULL) return;
     bool sequence = relation->kind == OBJECT_SEQUENCE;
     const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)),
                *grantor = role_name_in_acl(arena, owner);
@@ -137,11 +215,7 @@ void row_relation_grants(struct system_scan *scan, const struct map *grants, con
     count = 1;
     for (const struct shown_grant *grant = first; grant != NULL; grant = grant->next) {
         if (strcmp(grant->role, owner) == 0) continue;
-        unsigned may = grant->privileges;
-        items[count++] = value_string(arena_printf(
-            arena, "%s=%s%s%s%s%s/%s", role_name_in_acl(arena, grant->role), may & MAY_INSERT && !sequence ? "a" : "",
-            may & MAY_READ ? "r" : "", may & MAY_UPDATE ? "w" : "", may & MAY_DELETE && !sequence ? "d" : "",
-            may & MAY_INSERT && sequence ? "U" : "", grantor));
+        items[count++] = acl_item(arena, grant->role, grant->privileges, sequence, grantor);
     }
     row_array(scan, "relacl", items, count);
 }

@@ -4,16 +4,24 @@
 #include "query/catalog/txn.h"
 #include "query/system/system_internal.h"
 
+bool shows_own_schema(const struct system_scan *scan)
+{
+    return strcmp(sql_settings_get(scan->txn->settings, "cairn.show_own_schema", NULL), "on") == 0;
+}
+
 void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct sql_error *err)
 {
     *scan = (struct system_scan){.context = *sql_txn_context(txn), .txn = txn};
     scan->context.arena = arena;
     scan->context.error = err;
-    size_t system_count, stored_count;
-    const struct relation *const *system = system_relations(&system_count);
+    size_t system_count = 0, stored_count;
+    while (system_relation_at(system_count) != NULL) system_count++;
     const struct relation *const *stored = schema_objects(&txn->names, &stored_count);
     scan->objects = ARENA_ARRAY(arena, const struct relation *, system_count + stored_count);
-    for (size_t i = 0; i < system_count; i++) scan->objects[scan->object_count++] = system[i];
+    bool own_too = shows_own_schema(scan);
+    for (size_t i = 0; i < system_count; i++)
+        if (own_too || system_relation_at(i)->namespace_oid != OID_NAMESPACE_CAIRN)
+            scan->objects[scan->object_count++] = system_relation_at(i);
     for (size_t i = 0; i < stored_count; i++) scan->objects[scan->object_count++] = stored[i];
 }
 

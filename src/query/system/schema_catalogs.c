@@ -27,7 +27,7 @@ bool pg_namespace_rows(struct system_scan *scan)
 {
     add_namespace(scan, OID_NAMESPACE_CATALOG);
     add_namespace(scan, OID_NAMESPACE_INFORMATION);
-    add_namespace(scan, OID_NAMESPACE_CAIRN);
+    if (shows_own_schema(scan)) add_namespace(scan, OID_NAMESPACE_CAIRN);
     for (size_t o = 0; o < scan->object_count; o++)
         if (scan->objects[o]->kind == OBJECT_NAMESPACE) add_namespace(scan, scan->objects[o]->oid);
     return !scan->failed;
@@ -399,9 +399,10 @@ bool pg_depend_rows(struct system_scan *scan)
     uint32_t next_default = OID_FIRST_DEFAULT;
     add_extension_dependencies(scan);
     struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
-    add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
+    if (shows_own_schema(scan))
+        add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
     for (const struct function *f = system_functions; f->name != NULL; f++)
-        if (strncmp(f->name, "cairn.", strlen("cairn.")) == 0)
+        if (strncmp(f->name, "cairn.", strlen("cairn.")) == 0 && shows_own_schema(scan))
             add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
                            extension, 'e');
     for (size_t o = 0; o < scan->object_count; o++) {

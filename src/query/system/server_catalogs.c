@@ -66,6 +66,7 @@ bool pg_proc_rows(struct system_scan *scan)
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
         if (function->kind == FUNCTION_OPERATOR || function->name[0] == '\0' || function_namespace(scan, function) == 0)
             continue;
+        if (strncmp(function->name, "cairn.", strlen("cairn.")) == 0 && !shows_own_schema(scan)) continue;
         size_t count = function_parameter_count(function);
         unsigned flags = function->flags;
         struct value parameters[FUNCTION_PARAMETERS_MAX];

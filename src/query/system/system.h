@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   read-only relations whose rows are computed from the session's view of the schema at each scan. They are
- *            listed by system_relations, which catalog/schema.h declares.
+ *            listed by system_relation_at, which catalog/schema.h declares.
  * Threading: the session's fiber. */
 #ifndef CAIRN_QUERY_SYSTEM_SYSTEM_H
 #define CAIRN_QUERY_SYSTEM_SYSTEM_H

@@ -50,6 +50,8 @@ struct system_scan {
 };
 
 void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct sql_error *err);
+/* Tools take every schema but PostgreSQL's own for the user's, so the catalogs list `cairn` only on request. */
+bool shows_own_schema(const struct system_scan *scan);
 struct data_session *system_data(struct system_scan *scan);
 /* Columns that are not set are NULL, or zero, false or empty where they cannot be NULL. */
 void row_begin(struct system_scan *scan);
@@ -126,10 +128,16 @@ extern const struct function_column finding_columns[], collection_columns[];
 bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column late_row_columns[];
 
+/* catalog_views.c and standard_views.c */
+extern const struct relation *const catalog_views[], *const standard_views[];
+extern const size_t catalog_view_count, standard_view_count;
+bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err);
+
 /* ---- the relations, each as X(oid, name), and the functions that make their rows ---- */
 
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
+    X(826, pg_default_acl) X(2964, pg_db_role_setting) \
     X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \
     X(2615, pg_namespace) X(1259, pg_class) X(1249, pg_attribute) X(2604, pg_attrdef) X(2610, pg_index) \
     X(2606, pg_constraint) X(2224, pg_sequence) X(3501, pg_enum) X(2608, pg_depend) X(2609, pg_description) \
@@ -140,8 +148,8 @@ extern const struct function_column late_row_columns[];
     X(12040, pg_stat_progress_copy) X(12041, pg_stat_progress_create_index)
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
-    X(2602, pg_amop) X(2603, pg_amproc) X(2607, pg_conversion) X(2964, pg_db_role_setting) \
-    X(826, pg_default_acl) X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
+    X(2602, pg_amop) X(2603, pg_amproc) X(2607, pg_conversion) \
+    X(3466, pg_event_trigger) X(2328, pg_foreign_data_wrapper) \
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(2611, pg_inherits) X(3394, pg_init_privs) \
     X(2612, pg_language) X(2995, pg_largeobject_metadata) X(2616, pg_opclass) \
     X(2753, pg_opfamily) X(3350, pg_partitioned_table) X(3256, pg_policy) X(6104, pg_publication) \

@@ -44,6 +44,7 @@ bool pg_peek_message(const struct pg_connection *connection, struct pg_message *
 /* These two block, and fail if the client is gone or the statement is cancelled. */
 bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *out, struct sql_error *err);
 bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err);
+void pg_wake(struct pg_connection *connection); /* there is work for its fiber */
 void pg_flush(struct pg_connection *connection);
 /* Sends a FATAL error, if there is a cause, and closes the stream. The connection is freed later. */
 void pg_close(struct pg_connection *connection, const struct sql_error *cause);
@@ -58,6 +59,7 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
 extern const struct sql_frontend pg_frontend;
 void pg_put_error(struct pg_connection *connection, char type, const char *severity, const struct sql_error *error);
 void pg_put_description(struct pg_connection *connection, const struct sql_result_shape *shape);
+bool pg_put_notifications(struct pg_connection *connection); /* some; true if there may be more */
 void pg_put_ready(struct pg_connection *connection);
 
 #endif

@@ -61,6 +61,24 @@ void pg_put_description(struct pg_connection *connection, const struct sql_resul
     pg_message_end(out, begun);
 }
 
+bool pg_put_notifications(struct pg_connection *connection)
+{
+    struct buf *out = &connection->output;
+    struct sql_notification notification;
+    for (size_t start = out->n; out->n - start < (64 << 10);) {
+        if (connection->session == NULL || !sql_session_next_notification(connection->session, &notification))
+            return false;
+        size_t begun = pg_message_begin(out, 'A');
+        buf_put_be32(out, notification.process_id);
+        buf_put_bytes(out, notification.channel);
+        buf_put_u8(out, 0);
+        buf_put_bytes(out, notification.payload);
+        buf_put_u8(out, 0);
+        pg_message_end(out, begun);
+    }
+    return true;
+}
+
 void pg_put_ready(struct pg_connection *connection)
 {
     struct buf *out = &connection->output;
@@ -71,6 +89,7 @@ void pg_put_ready(struct pg_connection *connection)
         pg_message_end(out, begun);
     }
     char status = sql_session_ready(connection->session);
+    pg_put_notifications(connection);
     pg_message_put(out, 'Z', bytes_of(&status, 1));
 }
 
@@ -203,6 +222,8 @@ static void on_copy_end(void *ctx) { pg_message_put(&((struct pg_connection *)ct
 
 static void on_terminate(void *ctx, const struct sql_error *cause) { pg_close(ctx, cause); }
 
+static void on_notified(void *ctx) { pg_wake(ctx); }
+
 const struct sql_frontend pg_frontend = {
     .describe = on_describe,
     .row = on_row,
@@ -214,4 +235,5 @@ const struct sql_frontend pg_frontend = {
     .copy_write = on_copy_write,
     .copy_end = on_copy_end,
     .terminate = on_terminate,
+    .notified = on_notified,
 };

@@ -189,6 +189,8 @@ static void work(void *ctx)
         else handle_and_time(connection, &message);
         if (connection->output.n >= SEND_AT_BYTES) pg_flush(connection);
     }
+    while (connection->stream != NULL && !is_backed_up(connection) && pg_put_notifications(connection))
+        pg_flush(connection);
     pg_flush(connection);
     shrink_buffers(connection);
     if (connection->stream != NULL) {
@@ -199,7 +201,7 @@ static void work(void *ctx)
     connection_free(connection);
 }
 
-static void wake(struct pg_connection *connection)
+void pg_wake(struct pg_connection *connection)
 {
     struct data *data = data_of_server(connection->server);
     if (connection->fiber != NULL) fiber_wake(connection->fiber);
@@ -219,7 +221,7 @@ void pg_close(struct pg_connection *connection, const struct sql_error *cause)
     budget_hold(connection->server->options.budget, &connection->holder, 0);
     connection->server->options.left(connection->server->options.engine.ctx);
     if (connection->session != NULL) sql_session_abandon(connection->session);
-    wake(connection);
+    pg_wake(connection);
 }
 
 /* ---- events ---- */
@@ -232,10 +234,10 @@ static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
         env_stream_pause(stream);
         connection->paused = true;
     }
-    wake(connection);
+    pg_wake(connection);
 }
 
-static void on_drained(struct env_stream *stream, void *ctx) { wake(ctx); }
+static void on_drained(struct env_stream *stream, void *ctx) { pg_wake(ctx); }
 
 static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text) { pg_close(ctx, NULL); }
 

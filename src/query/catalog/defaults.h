@@ -1,0 +1,35 @@
+/* defaults.h - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET and ALTER ROLE SET have stored.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   two short lists, each the value of one key. Every database has default privileges of its own. The settings of
+ *            all databases and roles are in the default database.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_QUERY_CATALOG_DEFAULTS_H
+#define CAIRN_QUERY_CATALOG_DEFAULTS_H
+
+#include "query/catalog/schema.h"
+
+/* These numbers are stored. */
+enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS };
+
+struct default_entry {
+    uint32_t scope;            /* the oid of a schema for privileges, of a database for a setting; 0: all */
+    struct stored_grant grant; /* its role is the grantee, or the role whose setting it is; role_name "": all roles */
+    char object_kind;          /* of privileges: OBJECT_TABLE or OBJECT_SEQUENCE */
+    const char *name;          /* of the role that creates the objects, or of the setting */
+    const char *value;         /* of the setting; "" for privileges */
+};
+
+struct default_list {
+    struct default_entry *entries; /* in the statement's arena */
+    size_t count;
+};
+
+/* With `to_change`, it is locked until the transaction ends. */
+bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, struct default_list *out,
+                   struct sql_error *err);
+bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_list list, struct sql_error *err);
+/* Finds the entry that differs at most in its privileges and value, or adds one without either. */
+struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like);
+
+#endif

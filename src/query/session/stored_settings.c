@@ -1,0 +1,84 @@
+/* stored_settings.c - ALTER DATABASE SET and ALTER ROLE SET: settings that new sessions start with.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/session/stored_settings.h"
+
+#include "query/catalog/defaults.h"
+
+/* Tries the value on fresh settings, and gives the setting's usual spelling. */
+static bool check_value(struct arena *arena, const char **name, const char *value, struct sql_error *err)
+{
+    struct sql_settings trial;
+    const char *usual = *name;
+    sql_settings_init(&trial);
+    bool ok = sql_settings_set(&trial, *name, value, SETTING_SESSION, err);
+    if (ok) sql_settings_get(&trial, *name, &usual);
+    *name = arena_strdup(arena, usual);
+    sql_settings_deinit(&trial);
+    return ok && ((strncmp(*name, "transaction_", 12) != 0 && strcmp(*name, "role") != 0) ||
+                  sql_unsupported(err, "storing this setting"));
+}
+
+static bool read_target(struct sql_txn *txn, const char *database, const PgQuery__RoleSpec *role,
+                        struct default_entry *out, struct sql_error *err)
+{
+    struct sql_database *found = NULL;
+    const char *name = role == NULL                                                   ? ""
+                       : role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING ? role->rolename
+                                                                                      : sql_txn_user(txn);
+    bool own = strcmp(name, sql_txn_user(txn)) == 0;
+    struct access_object object = {role == NULL && *database != 0 ? ON_DATABASE : ON_CLUSTER,
+                                   *database != 0 && role == NULL ? database : NULL};
+    if (!own && !privileges_check(txn, object, MAY_ADMINISTER, err)) return false;
+    if (*database != 0 && !database_open(txn, database, &found, err)) return false;
+    *out = (struct default_entry){found != NULL ? found->oid : 0, {privileges_role_id(txn, name), name}};
+    return role == NULL || own || out->grant.role_id != 0 || sql_fail(err, "42704", "role \"%s\" does not exist", name);
+}
+
+bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
+                           const PgQuery__VariableSetStmt *set, struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    struct default_entry target;
+    struct default_list list;
+    const char *value;
+    if (!sql_txn_check_writable(txn, "ALTER", err) || !read_target(txn, database, role, &target, err) ||
+        !utility_setting_text(session, set, &value, err) || !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
+        return false;
+    if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) {
+        for (size_t i = 0; i < list.count; i++)
+            if (list.entries[i].scope == target.scope &&
+                strcmp(list.entries[i].grant.role_name, target.grant.role_name) == 0)
+                list.entries[i].grant.privileges = 0;
+        return defaults_write(txn, DEFAULT_SETTINGS, list, err);
+    }
+    if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT)
+        value = sql_settings_get(txn->settings, set->name, NULL);
+    target.name = set->name;
+    if (!check_value(&txn->arena, &target.name, value, err)) return false;
+    struct default_entry *entry = defaults_entry(txn, &list, target);
+    entry->grant.privileges = value != NULL;
+    entry->value = value != NULL ? value : "";
+    return defaults_write(txn, DEFAULT_SETTINGS, list, err);
+}
+
+/* As in PostgreSQL, the first of these counts: the role in the database, the role, the database, everybody. */
+bool stored_settings_apply(struct sql_session *session, struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    struct default_list list;
+    if (!defaults_read(txn, DEFAULT_SETTINGS, false, &list, err)) return false;
+    for (int rank = 0; rank < 4; rank++) {
+        const char *role = rank < 2 ? sql_settings_get(txn->settings, "session_authorization", NULL) : "";
+        for (size_t i = 0; i < list.count; i++) {
+            const struct default_entry *entry = &list.entries[i];
+            struct sql_error refusal;
+            if (entry->scope != (rank % 2 == 0 ? txn->database->oid : 0) || strcmp(entry->grant.role_name, role) != 0 ||
+                !privileges_role_exists(txn, &entry->grant) ||
+                sql_settings_has_startup_value(txn->settings, entry->name))
+                continue;
+            if (!sql_session_configure(session, entry->name, entry->value, &refusal))
+                sql_txn_notice(txn, "WARNING", refusal.sqlstate, "%s", refusal.message);
+        }
+    }
+    return true;
+}

@@ -1,0 +1,14 @@
+/* stored_settings.h - ALTER DATABASE SET and ALTER ROLE SET: settings that new sessions start with.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_SESSION_STORED_SETTINGS_H
+#define CAIRN_QUERY_SESSION_STORED_SETTINGS_H
+
+#include "query/session/session_internal.h"
+
+/* An empty name means all databases, and a NULL role all roles. */
+bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
+                           const PgQuery__VariableSetStmt *set, struct sql_error *err);
+/* At the start of a session. What its client has set stays. */
+bool stored_settings_apply(struct sql_session *session, struct sql_error *err);
+
+#endif
