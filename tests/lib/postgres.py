@@ -45,7 +45,8 @@ class Postgres:
         if self.standby_of:
             made = self.tool("pg_basebackup", *self.standby_of.address(), "-D", "data", "-R", "-c", "fast")
         else:
-            made = self.tool("initdb", "-D", "data", "-U", "cairn", "-A", "trust", "--locale=C", "-E", "UTF8", "-N")
+            locale = ["--locale=C", "--lc-ctype=C.UTF-8", "-E", "UTF8"]  # that of a new database of Cairn
+            made = self.tool("initdb", "-D", "data", "-U", "cairn", "-A", "trust", *locale, "-N")
         assert made.returncode == 0, made.stderr
         settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "timezone=UTC", *self.settings]
         command = [str(BIN / "postgres"), "-D", "data", "-p", str(self.port), *(f"--{item}" for item in settings)]

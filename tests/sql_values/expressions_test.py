@@ -2,7 +2,7 @@
 """Cairn computes the expressions of expressions/*.txt as PostgreSQL 15 does: the same types, text and SQLSTATE.
 
 A case is a line to put after SELECT, then an indented line with PostgreSQL's answer. A line that starts with SET,
-CREATE or DROP is run as it is. To record the answers anew from a PostgreSQL 15 with locale C and encoding UTF8:
+CREATE or DROP is run as it is. To record the answers anew from a PostgreSQL 15 with lc_collate C and lc_ctype C.UTF-8:
 
     tests/sql_values/expressions_test.py --record "host=127.0.0.1 port=5432 user=postgres"
 """

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/snapshot.h"
+#include "query/catalog/collations.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/schema_log.h"
 #include "query/catalog/txn.h"
@@ -200,7 +201,7 @@ bool catalog_new_oid(struct sql_txn *txn, uint32_t *out, struct sql_error *err)
         enum status st = data_sequence(txn->side, database->table, catalog_key(&key, PREFIX_OID_COUNTER, 0), OID_BLOCK,
                                        &taken, &txn->data_error);
         if (!sql_txn_ok(txn, st, err)) return false;
-        if (taken >= TYPE_FIRST_ROW - OID_FIRST_USER)
+        if (taken >= COLLATION_FIRST_LOCALE - OID_FIRST_USER)
             return sql_fail(err, "54000", "the database has used up its object ids");
         database->oid_end = OID_FIRST_USER + (uint32_t)taken;
         database->next_oid = database->oid_end - OID_BLOCK;

@@ -102,7 +102,9 @@ bool database_find_default(struct data *data, uint32_t *out_table); /* false unt
 void database_free(struct sql_database *database);
 bool database_list(struct sql_txn *txn, struct arena *arena, struct database_entry **out, size_t *out_count,
                    struct sql_error *err);
-bool database_create(struct sql_txn *txn, const char *name, struct sql_error *err);
+/* Without locale->collate, it stores no locale, and so has C. */
+bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
+                     struct sql_error *err);
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err);
 /* Deletes, in the background, the keys of the storage ids that committed transactions have retired. */
 void database_collect_garbage(struct sql_database *database);

@@ -6,6 +6,7 @@
 #include "data/clock.h"
 #include "data/erase.h"
 #include "data/sweeper.h"
+#include "query/catalog/collations.h"
 #include "query/catalog/database_registry.h"
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
@@ -84,9 +85,44 @@ bool database_list(struct sql_txn *txn, struct arena *arena, struct database_ent
     return sql_txn_ok(txn, st, err);
 }
 
-bool database_create(struct sql_txn *txn, const char *name, struct sql_error *err)
+static enum status store_locale(struct sql_txn *txn, const char *table_name, const struct collation_definition *locale)
 {
-    enum status st = database_registry_add(txn->side, name, &txn->data_error);
+    struct catalog_key key;
+    struct buf stored = {0};
+    struct relation *object = locale_object(locale);
+    uint32_t table;
+    object_encode(object, &stored);
+    object_unref(object);
+    enum status st = data_internal_table(txn->side, table_name, &table, &txn->data_error);
+    if (st == ST_OK)
+        st = data_put(txn->side, table, catalog_key(&key, PREFIX_OBJECT, COLLATION_DEFAULT), buf_view(&stored),
+                      &txn->data_error);
+    buf_deinit(&stored);
+    return st;
+}
+
+/* The locale is stored before the name, so that no session sees the database without it. */
+static enum status add_database(struct sql_txn *txn, const char *name, const struct collation_definition *locale)
+{
+    struct database_table_name table;
+    struct error ignored;
+    uint32_t oid;
+    enum status st = database_registry_find(txn->side, name, &oid, &txn->data_error);
+    if (st != ST_NOT_FOUND) return st == ST_OK ? ST_EXISTS : st;
+    st = database_registry_new_oid(txn->side, &oid, &txn->data_error);
+    if (st != ST_OK) return st;
+    st = store_locale(txn, database_table_name(&table, oid), locale);
+    bool unnamed = st != ST_OK;
+    if (st == ST_OK) st = database_registry_name(txn->side, name, oid, &txn->data_error);
+    if (unnamed || st == ST_EXISTS) (void)!data_internal_table_drop(txn->side, table.text, &ignored);
+    return st;
+}
+
+bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
+                     struct sql_error *err)
+{
+    enum status st = locale->collate != NULL ? add_database(txn, name, locale)
+                                             : database_registry_add(txn->side, name, &txn->data_error);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
     return sql_txn_ok(txn, st, err);
 }

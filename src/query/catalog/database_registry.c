@@ -58,22 +58,37 @@ enum status database_registry_find(struct data_session *s, const char *name, uin
     return ST_OK;
 }
 
+enum status database_registry_new_oid(struct data_session *s, uint32_t *out, struct error *err)
+{
+    struct catalog_key counter;
+    uint32_t registry;
+    int64_t number = 0;
+    enum status st = open_registry(s, &registry, err);
+    if (st == ST_OK) st = data_sequence(s, registry, counter_key(&counter), 1, &number, err);
+    *out = OID_FIRST_USER + (uint32_t)number;
+    return st;
+}
+
+enum status database_registry_name(struct data_session *s, const char *name, uint32_t oid, struct error *err)
+{
+    struct buf key = {0};
+    uint32_t registry;
+    uint8_t value[4];
+    put_be32(value, oid);
+    database_registry_key(name, &key);
+    enum status st = open_registry(s, &registry, err);
+    if (st == ST_OK) st = data_insert(s, registry, buf_view(&key), bytes_of(value, sizeof value), err);
+    buf_deinit(&key);
+    return st;
+}
+
 /* The database's own table is made when a client first connects to it. */
 enum status database_registry_add(struct data_session *s, const char *name, struct error *err)
 {
-    struct catalog_key counter;
-    struct buf key = {0};
-    uint32_t registry;
-    int64_t number = 0;
-    uint8_t oid[4];
+    uint32_t oid;
     if (database_built_in_oid(name) != 0) return error_set(err, ST_EXISTS, "the database is built in");
-    enum status st = open_registry(s, &registry, err);
-    if (st == ST_OK) st = data_sequence(s, registry, counter_key(&counter), 1, &number, err);
-    put_be32(oid, OID_FIRST_USER + (uint32_t)number);
-    database_registry_key(name, &key);
-    if (st == ST_OK) st = data_insert(s, registry, buf_view(&key), bytes_of(oid, sizeof oid), err);
-    buf_deinit(&key);
-    return st;
+    enum status st = database_registry_new_oid(s, &oid, err);
+    return st == ST_OK ? database_registry_name(s, name, oid, err) : st;
 }
 
 enum status database_note_restored(struct data_session *s, uint32_t table, struct error *err)

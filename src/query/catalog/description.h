@@ -13,6 +13,7 @@ struct query_column {
     int32_t typmod;
     uint32_t relation_oid; /* if it is a plain column of a table or view; else 0 */
     int16_t column_number;
+    uint32_t collation;
 };
 
 /* A relation that a statement names, itself or through a view. */

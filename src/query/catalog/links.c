@@ -67,12 +67,14 @@ static void add_parts(struct buf *out, const struct relation *object)
     for (size_t i = 0; i < object->column_count; i++) {
         const struct column *column = &object->columns[i];
         if (column->type >= TYPE_FIRST_USER) add_id(out, LINK_USES, column->type & ~1u);
+        if (column->collation >= OID_FIRST_USER) add_id(out, LINK_USES, column->collation);
         add_words(out, column->default_sql);
         add_words(out, column->generated_sql);
     }
     for (size_t i = 0; i < object->index_count; i++) {
         const struct index *index = &object->indexes[i];
         add(out, link_of_name(LINK_NAME, object->namespace_oid, index->name));
+        for (size_t k = 0; k < index->key_count; k++) add_id(out, LINK_USES, index->keys[k].collation);
         add_id(out, LINK_PART, index->oid);
         add_id(out, LINK_STORAGE, index->storage_id);
         add_words(out, index->predicate_sql);

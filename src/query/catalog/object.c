@@ -260,6 +260,7 @@ static void transfer_text_fields(struct transfer *transfer, struct relation *obj
         NUMBER(index->inverted);
         for (size_t k = 0; k < index->key_count; k++) {
             NUMBER(index->keys[k].collation);
+            TEXT(index->keys[k].sort_locale);
             NUMBER(index->keys[k].sort_key_version);
         }
     }

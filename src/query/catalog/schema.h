@@ -69,8 +69,9 @@ struct index_key {
     bool descending, nulls_first;
     const char *operator_class; /* as the user named it, or NULL. In a B-tree it changes nothing */
     uint32_t collation;         /* as COLLATE named it, or 0 */
-    /* Not 0: the entries hold the sort keys that this version of ICU makes, since the collation calls different texts equal. */
-    uint32_t sort_key_version;
+    /* Not NULL: the collation calls different texts equal, so the entries hold the sort keys of this ICU locale. */
+    const char *sort_locale;
+    uint32_t sort_key_version; /* of the ICU that made them, or 0 */
 };
 
 /* These numbers are stored. */
@@ -277,6 +278,7 @@ struct sql_names {
 
 /* By search_path if namespace_name is NULL. Tables, views, sequences and virtual relations; NULL if there is none. */
 const struct relation *schema_find_relation(struct sql_names *names, const char *namespace_name, const char *name);
+const struct relation *schema_find_collation(struct sql_names *names, uint32_t namespace_oid, const char *name);
 const struct relation *schema_find_extension(struct sql_names *names, const char *name);
 /* An enum or a domain. */
 const struct relation *schema_find_enum(struct sql_names *names, const char *namespace_name, const char *name);

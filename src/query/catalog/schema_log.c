@@ -20,6 +20,7 @@
 #include "base/cluster_version.h"
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "query/catalog/collations.h"
 #include "query/catalog/txn.h"
 #include "session/gate/gate.h"
 
@@ -51,6 +52,24 @@ static void last_changes(const struct catalog_session *catalog, struct buf *out)
     map_deinit(&seen);
 }
 
+/* The transaction has worked with a locale that was only implied. It stores it if it is the first to commit DDL. Whoever was
+ * first has otherwise done so, unless that was a restore, or a node that had not yet heard of version 3. */
+static bool store_implied_locale(struct sql_txn *txn, bool first, struct sql_error *err)
+{
+    struct catalog_key slot;
+    struct bytes key = catalog_key(&slot, PREFIX_OBJECT, COLLATION_DEFAULT);
+    uint32_t table = txn->database->table;
+    if (!first) {
+        struct data_value stored;
+        enum status st = data_get(txn->data, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error);
+        return sql_txn_ok(txn, st, err) && (stored.found || sql_txn_stale(txn, err));
+    }
+    struct catalog_change change = {COLLATION_DEFAULT, locale_object(&usual_locale)};
+    object_encode(change.object, &change.stored);
+    buf_put(&txn->catalog.changes, &change, sizeof change);
+    return sql_txn_ok(txn, data_put(txn->data, table, key, buf_view(&change.stored), &txn->data_error), err);
+}
+
 bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
 {
     uint32_t table = txn->database->table;
@@ -62,6 +81,7 @@ bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
     enum status st = data_get(txn->data, table, &version_key, 1, DATA_UPDATE, DATA_LATEST, &current, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     uint64_t first = log_end_of(current.value);
+    if (locale_is_implied(txn) && !store_implied_locale(txn, !current.found, err)) return false;
     struct buf changes = {0}, value = {0};
     last_changes(&txn->catalog, &changes);
     size_t count = BUF_COUNT(changes, change_pointer);

@@ -271,6 +271,7 @@ static const struct relation *find(struct sql_names *names, const char *namespac
     else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
     for (size_t i = 0; i < count && path[i] != 0; i++) {
         const struct relation *object = find_in(names, path[i], name);
+        if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
         if (object != NULL && (object->kind == OBJECT_ENUM) == type) return object;
         if (!is_system_namespace(path[i]) && path[i] != names->temporary_namespace) names->shadowable = true;
     }
@@ -287,6 +288,13 @@ const struct relation *schema_find_enum(struct sql_names *names, const char *nam
 {
     names->shadowable = true; /* no guard covers a type that a statement only names */
     return find(names, namespace_name, name, true);
+}
+
+const struct relation *schema_find_collation(struct sql_names *names, uint32_t namespace_oid, const char *name)
+{
+    names->shadowable = true; /* no guard covers it */
+    const struct relation *object = look_up(names, namespace_oid, name);
+    return object != NULL && object->kind == OBJECT_COLLATION ? object : NULL;
 }
 
 const struct relation *schema_find_extension(struct sql_names *names, const char *name)

@@ -1,5 +1,6 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/storage/cached_table.h"
 
@@ -112,7 +113,7 @@ static bool retype_index_keys(struct ddl *ddl, struct relation *table)
                                 table->indexes[i].name);
         }
     }
-    return true;
+    return placement_check(ddl, table);
 }
 
 /* Checks the foreign keys of `child` that have this column of `table` on either side. */
@@ -167,8 +168,10 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     if (!query_resolve_type(ddl->txn, definition->type_name, &column->type, &column->typmod, ddl->err) ||
         !check_type_can_change(ddl, old, position))
         return false;
-    if (definition->coll_clause != NULL &&
-        !column_check_collation(ddl, definition->coll_clause->collname, definition->coll_clause->n_collname))
+    const PgQuery__CollateClause *collate = definition->coll_clause;
+    column->collation = 0;
+    if (collate != NULL &&
+        !ddl_collation_named(ddl, collate->collname, collate->n_collname, column->type, &column->collation))
         return false;
     if (type_category(column->type) == 'P')
         return sql_fail(ddl->err, "42P16", "column \"%s\" has a pseudo-type", column->name);
@@ -195,8 +198,11 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
                      (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
     bool wider = both_text && (column->typmod < 0 || (was->typmod >= 0 && column->typmod >= was->typmod));
-    if (definition->raw_default == NULL && (wider || (was->type == column->type && was->typmod == column->typmod)))
+    if (definition->raw_default == NULL && was->collation == column->collation &&
+        (wider || (was->type == column->type && was->typmod == column->typmod)))
         return ddl_store(ddl, table);
+    for (size_t i = 0; i < table->index_count; i++)
+        if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
     if (!table_rewrite(ddl, table, position, conversion) || !recheck_foreign_keys(ddl, table, table, position))
         return false;
     uint32_t next = 0;

@@ -1,5 +1,6 @@
 /* constraint.c - adds primary keys, unique and check constraints, and foreign keys.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 
 struct constraint *constraint_find(const struct relation *table, const char *name)
@@ -140,6 +141,8 @@ bool foreign_check_types(struct ddl *ddl, const struct relation *table, const st
     for (size_t i = 0; i < foreign->column_count; i++) {
         const struct column *from = &table->columns[foreign->columns[i]],
                             *to = &parent->columns[relation_column_by_number(parent, foreign->parent_numbers[i])];
+        if (collation_is_nondeterministic(ddl, from->collation) || collation_is_nondeterministic(ddl, to->collation))
+            return sql_unsupported(ddl->err, "a foreign key on a column with a nondeterministic collation");
         if (from->type == to->type || (is_integer(from->type) && is_integer(to->type)) ||
             cast_allowed(from->type, to->type, CAST_IMPLICIT))
             continue;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 
 #define CONSTRAINT_TYPE(kind) PG_QUERY__CONSTR_TYPE__CONSTR_##kind
@@ -35,16 +36,6 @@ struct column *column_append(struct ddl *ddl, struct relation *table, const char
         return column;
     }
     return NULL;
-}
-
-bool column_check_collation(struct ddl *ddl, PgQuery__Node *const *names, size_t count)
-{
-    const char *name = count > 0 ? string_of(names[count - 1]) : "C";
-    if (strcmp(name, "C") == 0 || strcmp(name, "POSIX") == 0 || strcmp(name, "default") == 0 ||
-        strcmp(name, "ucs_basic") == 0)
-        return true;
-    sql_error_set(ddl->err, "0A000", "collation \"%s\" is not supported", name);
-    return sql_hint(ddl->err, "Text sorts by its bytes, as in collation \"C\".");
 }
 
 bool column_set_default(struct ddl *ddl, struct relation *table, struct column *column, PgQuery__Node *expression)
@@ -83,11 +74,11 @@ bool column_add(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDe
     int32_t typmod = -1;
     bool serial = type != TYPE_NONE, nullable = false, has_value = serial;
     if (!serial && !query_resolve_type(ddl->txn, definition->type_name, &type, &typmod, ddl->err)) return false;
-    if (definition->coll_clause != NULL &&
-        !column_check_collation(ddl, definition->coll_clause->collname, definition->coll_clause->n_collname))
-        return false;
     struct column *column = column_append(ddl, table, definition->colname, type, typmod);
     if (column == NULL || (serial && !create_owned_sequence(ddl, table, column, NULL, 0))) return false;
+    const PgQuery__CollateClause *collate = definition->coll_clause;
+    if (collate != NULL && !ddl_collation_named(ddl, collate->collname, collate->n_collname, type, &column->collation))
+        return false;
     for (size_t i = 0; i < definition->n_constraints; i++) {
         const PgQuery__Constraint *constraint = definition->constraints[i]->constraint;
         PgQuery__ConstrType kind = constraint->contype;
@@ -186,7 +177,7 @@ static bool copy_columns(struct ddl *ddl, struct relation *table, const struct r
     for (size_t i = 0; i < source->column_count; i++) {
         const struct column *from = &source->columns[i];
         struct column *column = column_append(ddl, table, from->name, from->type, from->typmod);
-        if (column == NULL) return false;
+        if (!column_take_collation(ddl, column, from->collation)) return false;
         column->not_null = from->not_null;
         if ((options & LIKE_COMMENTS) != 0) column->comment = object_text(table, from->comment);
         if ((options & LIKE_GENERATED) != 0) column->generated_sql = object_text(table, from->generated_sql);
@@ -374,8 +365,11 @@ static bool create_from_query(struct ddl *ddl, PgQuery__Node *select, const PgQu
               sql_fail(ddl->err, "42601", "too many column names were specified");
     for (size_t i = 0; ok && i < description->column_count; i++) {
         const struct query_column *column = &description->columns[i];
-        ok = column_append(ddl, table, i < into->n_col_names ? string_of(into->col_names[i]) : column->name,
-                           column->type, column->typmod) != NULL;
+        ok = column_take_collation(ddl,
+                                   column_append(ddl, table,
+                                                 i < into->n_col_names ? string_of(into->col_names[i]) : column->name,
+                                                 column->type, column->typmod),
+                                   column->collation);
     }
     uint64_t rows = 0;
     ok = ok && placement_apply(ddl, table, into->options, into->n_options) && ddl_store(ddl, table) &&

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
@@ -78,6 +79,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_MATERIALIZED_VIEW: return "materialized view";
     case OBJECT_SEQUENCE: return "sequence";
     case OBJECT_ENUM: return "type";
+    case OBJECT_COLLATION: return "collation";
     case OBJECT_EXTENSION: return "extension";
     default: return "table";
     }
@@ -351,6 +353,7 @@ static const char *object_word(PgQuery__ObjectType type)
     case OBJECT_TYPE(SCHEMA): return "SCHEMA";
     case OBJECT_TYPE(TYPE): return "TYPE";
     case OBJECT_TYPE(EXTENSION): return "EXTENSION";
+    case OBJECT_TYPE(COLLATION): return "COLLATION";
     case OBJECT_TYPE(DATABASE): return "DATABASE";
     default: return NULL;
     }
@@ -399,8 +402,14 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
 }
 
 /* NULL, with an error, for a statement that Cairn lacks. */
+static bool defines_collation(const PgQuery__Node *node)
+{
+    return NODE_IS(node, DEFINE_STMT) && node->define_stmt->kind == OBJECT_TYPE(COLLATION);
+}
+
 static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
+    if (defines_collation(node)) return "CREATE COLLATION";
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
@@ -444,6 +453,7 @@ static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *nod
 
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
+    if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:

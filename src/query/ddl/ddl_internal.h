@@ -108,7 +108,6 @@ bool column_set_generated(struct ddl *ddl, struct relation *table, const PgQuery
 bool column_set_default(struct ddl *ddl, struct relation *table, struct column *column, PgQuery__Node *expression);
 bool column_set_identity(struct ddl *ddl, struct relation *table, struct column *column,
                          const PgQuery__Constraint *identity);
-bool column_check_collation(struct ddl *ddl, PgQuery__Node *const *names, size_t count);
 /* Adds the constraints of columns and of the table: keys first, so that a foreign key can refer to its own table. */
 bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count);
 

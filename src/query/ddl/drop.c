@@ -3,6 +3,7 @@
  *
  * Dependencies are not stored apart; the view finds them by links (catalog/links.h). Whoever makes an object depend on
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
+#include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/sql/bind.h"
 
@@ -236,6 +237,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
     const struct column *column = &user->columns[position];
     bool has_type = object->kind == OBJECT_ENUM && (column->type & ~1u) == object->oid;
     bool in_default = false;
+    has_type = has_type || column->collation == object->oid;
     if ((!has_type && !text_names_object(ddl, column->generated_sql, object, &has_type)) ||
         (!has_type && !text_names_object(ddl, column->default_sql, object, &in_default)))
         return false;
@@ -274,6 +276,7 @@ static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object,
     for (size_t i = 0; i < user->index_count; i++) {
         const struct index *index = &user->indexes[i];
         if (!text_names_object(ddl, index->predicate_sql, object, &named)) return false;
+        for (size_t k = 0; k < index->key_count; k++) named = named || index->keys[k].collation == object->oid;
         for (size_t k = 0; !named && k < index->key_count; k++)
             if (!text_names_object(ddl, index->keys[k].expression_sql, object, &named)) return false;
         if (named &&
@@ -360,6 +363,11 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
     }
     if (node->remove_type == OBJECT_TYPE(EXTENSION)) {
         if (!ddl_find_extension(ddl, string_of(target), node->missing_ok, &object)) return false;
+        if (object != NULL) *out = object->oid;
+        return true;
+    }
+    if (node->remove_type == OBJECT_TYPE(COLLATION)) {
+        if (!ddl_find_collation(ddl, target->list, node->missing_ok, &object)) return false;
         if (object != NULL) *out = object->oid;
         return true;
     }

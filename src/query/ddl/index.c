@@ -1,5 +1,6 @@
 /* index.c - CREATE INDEX, and the indexes of constraints.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 
 enum { ONLINE_ATTEMPTS_MAX = 30 };
@@ -73,6 +74,7 @@ const char *index_key_names(struct ddl *ddl, const struct relation *table, const
 /* The rows are ordered by the primary key, so a table that gets one is rewritten. */
 bool index_finish(struct ddl *ddl, struct relation *table)
 {
+    if (!index_choose_sort_keys(ddl, table, &table->indexes[table->index_count - 1])) return false;
     struct index index = table->indexes[table->index_count - 1];
     bool has_rows = table->oid != ddl->empty_table;
     if (!index.primary)
@@ -108,11 +110,11 @@ static bool add_expression_key(struct ddl *ddl, struct relation *table, struct i
 
 static bool add_key(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexElem *element)
 {
-    if (!column_check_collation(ddl, element->collation, element->n_collation)) return false;
     if (element->expr != NULL ? !add_expression_key(ddl, table, index, element->expr)
                               : !index_add_column_key(ddl, table, index, element->name))
         return false;
     struct index_key *key = &index->keys[index->key_count - 1];
+    if (!ddl_collation_named(ddl, element->collation, element->n_collation, key->type, &key->collation)) return false;
     key->descending = element->ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
     key->nulls_first = element->nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST ||
                        (key->descending && element->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_LAST);
@@ -213,8 +215,8 @@ static bool create_online(struct ddl *ddl, struct relation *table, struct index 
 {
     uint32_t oid = index->oid;
     index->valid = false;
-    return ddl_store(ddl, table) && sql_txn_restart(ddl->txn, ddl->err) && index_fill_online(ddl, oid) &&
-           ddl_commit_step(ddl, mark_valid, &oid);
+    return index_choose_sort_keys(ddl, table, index) && ddl_store(ddl, table) && sql_txn_restart(ddl->txn, ddl->err) &&
+           index_fill_online(ddl, oid) && ddl_commit_step(ddl, mark_valid, &oid);
 }
 
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)

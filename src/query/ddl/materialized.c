@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 
 bool materialized_view_fill(struct ddl *ddl, const struct relation *view, uint64_t *out_rows)
@@ -49,8 +50,11 @@ static bool define(struct ddl *ddl, struct relation *view, const PgQuery__Create
                sql_fail(ddl->err, "42601", "too many column names were specified"));
     for (size_t i = 0; ok && i < description->column_count; i++) {
         const struct query_column *column = &description->columns[i];
-        ok = column_append(ddl, view, i < into->n_col_names ? string_of(into->col_names[i]) : column->name,
-                           column->type, column->typmod) != NULL;
+        ok = column_take_collation(ddl,
+                                   column_append(ddl, view,
+                                                 i < into->n_col_names ? string_of(into->col_names[i]) : column->name,
+                                                 column->type, column->typmod),
+                                   column->collation);
     }
     view->view_sql = object_text(view, text);
     ddl->empty_table = view->oid;

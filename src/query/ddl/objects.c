@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
+#include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
@@ -30,8 +31,10 @@ static bool set_view_columns(struct ddl *ddl, struct relation *view, const PgQue
     for (size_t i = 0; i < description->column_count; i++) {
         const struct query_column *column = &description->columns[i];
         const char *name = i < node->n_aliases ? string_of(node->aliases[i]) : column->name;
-        if (i >= view->column_count && (!views_follow_column(ddl, view, i, name) ||
-                                        column_append(ddl, view, name, column->type, column->typmod) == NULL))
+        if (i >= view->column_count &&
+            (!views_follow_column(ddl, view, i, name) ||
+             !column_take_collation(ddl, column_append(ddl, view, name, column->type, column->typmod),
+                                    column->collation)))
             return false;
         const struct column *kept = &view->columns[i];
         if (strcmp(kept->name, name) != 0)
@@ -175,14 +178,10 @@ static bool check_database_option(struct ddl *ddl, const PgQuery__DefElem *optio
         const char *name, *values[3];
     } accepted[] = {{"encoding", {"utf8", "utf-8", "unicode"}},
                     {"template", {"template0", "template1"}},
-                    {"locale_provider", {"libc"}},
-                    {"locale", {"C", "POSIX", "C.UTF-8"}},
-                    {"lc_collate", {"C", "POSIX", "C.UTF-8"}},
-                    {"lc_ctype", {"C", "POSIX", "C.UTF-8"}},
                     {"tablespace", {"pg_default"}},
                     {"connection_limit", {"-1"}}};
     const char *value = option_text(option, ddl->arena);
-    if (value == NULL || strcmp(option->defname, "owner") == 0) return true;
+    if (value == NULL || strcmp(option->defname, "owner") == 0 || is_locale_option(option->defname)) return true;
     for (size_t i = 0; i < ARRAY_COUNT(accepted); i++)
         for (size_t k = 0; k < 3 && accepted[i].values[k] != NULL; k++)
             if (strcmp(accepted[i].name, option->defname) == 0 && strcasecmp(accepted[i].values[k], value) == 0)
@@ -194,8 +193,9 @@ bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
 {
     for (size_t i = 0; i < node->n_options; i++)
         if (!check_database_option(ddl, node->options[i]->def_elem)) return false;
-    return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
-           database_create(ddl->txn, node->dbname, ddl->err);
+    struct collation_definition locale;
+    return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) && read_database_locale(ddl, node, &locale) &&
+           database_create(ddl->txn, node->dbname, &locale, ddl->err);
 }
 
 bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node)
@@ -218,6 +218,7 @@ static bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, co
         return *out != NULL || sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", string_of(target));
     }
     if (node->objtype == OBJECT_TYPE(EXTENSION)) return ddl_find_extension(ddl, string_of(target), false, out);
+    if (node->objtype == OBJECT_TYPE(COLLATION)) return ddl_find_collation(ddl, target->list, false, out);
     if (node->objtype == OBJECT_TYPE(TYPE))
         return ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), false, out);
     bool part = node->objtype == OBJECT_TYPE(COLUMN) || node->objtype == OBJECT_TYPE(TABCONSTRAINT),

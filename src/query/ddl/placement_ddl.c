@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "query/catalog/placement.h"
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/value/array.h"
 #include "table/definition.h"
@@ -98,6 +99,8 @@ bool placement_check(struct ddl *ddl, const struct relation *table)
     for (size_t i = 0; i < placement->key_count; i++) {
         int column = relation_column_by_number(table, placement->key_numbers[i]);
         if (column < 0) return sql_fail(ddl->err, "42P16", "cannot drop a column of the partition key");
+        if (collation_is_nondeterministic(ddl, table->columns[column].collation))
+            return sql_unsupported(ddl->err, "a partition key with a nondeterministic collation");
         size_t at = 0, count = primary != NULL ? primary->key_count : 0;
         while (at < count && primary->keys[at].column != column) at++;
         if (placement->kind == PLACED_BY_RANGE && (at == count || at != i))

@@ -9,6 +9,7 @@
  * replacement's storage id to the index and removes the replacement. So the index answers queries and enforces uniqueness
  * all the while, and keeps its oid, by which constraints name it. */
 #include "base/mutation.h"
+#include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 
 struct reindex {
@@ -38,7 +39,8 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
     if (table == NULL) return false;
     for (struct index *index = table->indexes; index < table->indexes + table->index_count; index++) {
         if (!is_chosen(index, rebuild->index_oid)) continue;
-        if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err)) return false;
+        if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) || !index_choose_sort_keys(ddl, table, index))
+            return false;
         index->valid = true;
     }
     if (!ddl_store(ddl, table)) return false;

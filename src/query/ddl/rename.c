@@ -1,5 +1,6 @@
 /* rename.c - RENAME and SET SCHEMA.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
@@ -73,6 +74,7 @@ static bool rename_part(struct ddl *ddl, const struct relation *found, const cha
 static bool find_target(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__RangeVar *relation,
                         const PgQuery__Node *object, bool missing_ok, const struct relation **out)
 {
+    if (type == OBJECT_TYPE(COLLATION)) return ddl_find_collation(ddl, object->list, missing_ok, out);
     if (type == OBJECT_TYPE(TYPE))
         return ddl_find_enum(ddl, ddl_name_of(object->list->items, object->list->n_items), missing_ok, out);
     if (relation == NULL) return sql_unsupported(ddl->err, "renaming a database");

@@ -4,6 +4,7 @@
  * Stored text is resolved (docs/internals/stored-sql.md): each relation, sequence and enum in it has its schema, and each
  * constant its type. So a walk over its syntax finds exactly the places that name an object. */
 #include "query/catalog/extensions.h"
+#include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/func/extension.h"
 #include "query/sql/bind.h"
@@ -179,6 +180,10 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
                                                          string_of(type->names[1]));
         rewrite->failed = object != NULL && !catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
     }
+    const PgQuery__CollateClause *collate = (PgQuery__CollateClause *)message;
+    uint32_t collation;
+    if (message->descriptor == &pg_query__collate_clause__descriptor)
+        rewrite->failed = !ddl_collation_named(ddl, collate->collname, collate->n_collname, TYPE_TEXT, &collation);
     const struct extension *extension;
     for (size_t i = 0; !rewrite->failed && (extension = extension_at(i)) != NULL; i++)
         rewrite->failed = is_member_of(member_name_in(message), extension->name) &&
@@ -393,6 +398,13 @@ static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
             return;
         ref->fields[0] = string_node(ddl->arena, rewrite->to_name);
         rewrite->changed = true;
+    } else if (message->descriptor == &pg_query__collate_clause__descriptor) {
+        PgQuery__Node **names = ((PgQuery__CollateClause *)message)->collname;
+        if (((PgQuery__CollateClause *)message)->n_collname != 2 ||
+            !is_renamed(rewrite, string_of(names[0]), string_of(names[1])))
+            return;
+        names[0] = string_node(ddl->arena, rewrite->to_schema);
+        if (rewrite->to_name != NULL) names[1] = string_node(ddl->arena, rewrite->to_name);
     } else if (message->descriptor == &pg_query__type_name__descriptor) {
         PgQuery__TypeName *type = (PgQuery__TypeName *)message;
         if (type->n_names == 2 && is_renamed(rewrite, string_of(type->names[0]), string_of(type->names[1])))

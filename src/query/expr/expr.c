@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/expr/expr.h"
 
-#define SIZE_COUNTED_MAX 1000000u
+#define SIZE_COUNTED_MAX   1000000u
+#define COLLATION_OF_NAMES 950u /* "C" */
 
 void expr_list_add(struct builder *builder, struct expr_list *list, struct expr *expr)
 {
@@ -55,6 +56,20 @@ static struct column_set columns_of_arguments(struct builder *builder, const str
     return column_set_of(builder->arena, all);
 }
 
+uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out_explicit)
+{
+    uint32_t collation = 0;
+    bool is_explicit = false;
+    for (size_t i = 0; i < count; i++) {
+        if (args[i]->collation == 0 || (is_explicit && !args[i]->collation_explicit)) continue;
+        if (collation == 0 || args[i]->collation_explicit != is_explicit) collation = args[i]->collation;
+        else if (args[i]->collation != collation) collation = is_explicit ? COLLATION_MISMATCH : COLLATION_UNDECIDED;
+        is_explicit = args[i]->collation_explicit;
+    }
+    if (out_explicit != NULL) *out_explicit = is_explicit;
+    return collation;
+}
+
 struct expr *expr_make(struct builder *builder, const struct expr *model, struct expr *const *args, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -68,6 +83,17 @@ struct expr *expr_make(struct builder *builder, const struct expr *model, struct
         bool is_body = expr->kind == EXPR_LET && i == count - 1;
         expr->flags |= args[i]->flags & (is_body ? ~(unsigned)EXPR_HAS_LOCAL : ~0u);
         expr->size = MIN(expr->size + args[i]->size, SIZE_COUNTED_MAX);
+    }
+    if (expr->collation == 0 && expr->kind != EXPR_SUBQUERY) {
+        size_t skipped = expr->kind == EXPR_LET ? count - 1 : 0;
+        bool is_explicit = false;
+        uint32_t collation = count != 0 ? expr_common_collation(args + skipped, count - skipped, &is_explicit) : 0;
+        if (collation != 0 && type_is_collatable(expr->type)) {
+            expr->collation = collation;
+            expr->collation_explicit = is_explicit;
+        } else if (expr->type == TYPE_NAME) {
+            expr->collation = COLLATION_OF_NAMES;
+        }
     }
     if (expr->kind == EXPR_COLUMN) expr->columns = (struct column_set){&expr->number, 1};
     else expr->columns = columns_of_arguments(builder, expr);
@@ -96,7 +122,8 @@ struct expr *expr_column(struct builder *builder, int id)
                          .typmod = info->typmod,
                          .location = -1,
                          .number = id,
-                         .shape = info->shape};
+                         .shape = info->shape,
+                         .collation = info->collation};
     return expr_make(builder, &model, NULL, 0);
 }
 

@@ -94,6 +94,11 @@ struct expr {
     struct column_set columns;
 };
 
+/* In place of a collation: two operands have different ones, from their columns or from COLLATE. */
+enum { COLLATION_UNDECIDED = 1, COLLATION_MISMATCH = 2 };
+/* By PostgreSQL's rules: COLLATE wins over a column's collation, and that over the default. `out_explicit` may be NULL. */
+uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out_explicit);
+
 struct expr_list {
     struct expr **items;
     size_t count, capacity; /* capacity 0: the items are borrowed, and are copied before the list grows */

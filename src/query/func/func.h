@@ -30,6 +30,7 @@ enum function_flag {
     FUNCTION_VARIADIC = 8,     /* the last parameter stands for one or more arguments */
     FUNCTION_SESSION = 16,     /* uses context->txn and may wait: runs in the session's fiber only */
     FUNCTION_ORDERED_SET = 32, /* f(a) WITHIN GROUP (ORDER BY b) is resolved as f(a, b), and fed in that order */
+    FUNCTION_HIDDEN = 1 << 12, /* the binder puts it in the place of another; no name finds it */
 };
 
 /* Set on an operator that means no more than value_compare_as on its arguments, which share a representation. Such an

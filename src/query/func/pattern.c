@@ -1,5 +1,6 @@
 /* pattern.c - LIKE, SIMILAR TO, and the functions of regular expressions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/collator.h"
 #include "query/func/func_internal.h"
 #include "query/func/regex.h"
 
@@ -11,6 +12,10 @@ static bool like(struct call *call, const struct value *args, struct value *out)
 {
     struct bytes text = value_view(args[0]), pattern = value_view(args[1]);
     bool fold = (call->function->variant & IGNORE_CASE) != 0, binary = call->argument_types[0] == TYPE_BYTEA;
+    if ((call->function->variant & BY_UNICODE) != 0) {
+        if (!text_is_ascii(text)) text = text_lower(call->context->arena, text);
+        if (!text_is_ascii(pattern)) pattern = text_lower(call->context->arena, pattern);
+    }
     size_t at = 0, next = 0, retry_at = 0, retry_next = 0;
     for (size_t steps = 1; at < text.n; steps++) {
         if (steps % 1024 == 0 && !sql_work(call->context, 4096)) return false;
@@ -126,6 +131,7 @@ static bool start_matches(struct call *call, const struct value *args, size_t fi
     *out = (struct matches){.call = call,
                             .text = value_view(args[0]),
                             .flags = flags | ((call->function->variant & IGNORE_CASE) != 0 ? REGEX_IGNORE_CASE : 0)};
+    if ((call->function->variant & BY_UNICODE) != 0) out->flags |= REGEX_UNICODE;
     for (size_t i = fixed; i < call->argument_count; i++)
         if (call->argument_types[i] == TYPE_TEXT && !regex_parse_flags(call->context, value_view(args[i]), &out->flags))
             return false;
@@ -346,60 +352,71 @@ static bool split_to_table(struct call *call, const struct value *args, struct s
     return true;
 }
 
-#define MATCHING(name, implementation, how)                                                        \
-    SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), .variant = (how)),       \
-        SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_BPCHAR, TYPE_TEXT), .variant = (how)), \
-        SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_NAME, TYPE_TEXT), .variant = (how))
+#define FORM(how) .variant = (how), .flags = ((how)&BY_UNICODE) != 0 ? FUNCTION_HIDDEN : 0
+#define MATCHING(name, implementation, how)                                                 \
+    SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), FORM(how)),       \
+        SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_BPCHAR, TYPE_TEXT), FORM(how)), \
+        SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_NAME, TYPE_TEXT), FORM(how))
+/* The functions that must know what a letter is. `how` is 0 or BY_UNICODE. */
+#define OF_LETTERS(how)                                                                                                \
+    MATCHING("~~*", like, IGNORE_CASE | (how)), MATCHING("!~~*", like, IGNORE_CASE | NEGATED | (how)),                 \
+        MATCHING("~", regex_test, how), MATCHING("!~", regex_test, NEGATED | (how)),                                   \
+        MATCHING("~*", regex_test, IGNORE_CASE | (how)), MATCHING("!~*", regex_test, IGNORE_CASE | NEGATED | (how)),   \
+        SQL_FUNCTION("substring", regex_substring, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                      \
+        SQL_FUNCTION("substring", similar_substring, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how)),         \
+        SQL_FUNCTION("regexp_like", regex_test, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                         \
+        SQL_FUNCTION("regexp_like", regex_test, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how)),              \
+        SQL_FUNCTION("regexp_match", regexp_match, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                \
+        SQL_FUNCTION("regexp_match", regexp_match, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how)),     \
+        SQL_SET("regexp_matches", regexp_matches, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                 \
+        SQL_SET("regexp_matches", regexp_matches, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how)),      \
+        SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how)),       \
+        SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),        \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4),        \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT,                                                      \
+                     (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4), FORM(how)),                              \
+        SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT,                                                      \
+                     (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT), FORM(how)),                   \
+        SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                      \
+        SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4), FORM(how)),           \
+        SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_TEXT),            \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                      \
+        SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4), FORM(how)),           \
+        SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4),            \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT), \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT,                                                          \
+                     (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT, TYPE_INT4), FORM(how)),                   \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                       \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4), FORM(how)),            \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4), FORM(how)), \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4),  \
+                     FORM(how)),                                                                                       \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4,                                                           \
+                     (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4, TYPE_TEXT), FORM(how)),                   \
+        SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4,                                                           \
+                     (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4, TYPE_TEXT, TYPE_INT4), FORM(how)),        \
+        SQL_FUNCTION("regexp_split_to_array", split_to_array, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT), FORM(how)),     \
+        SQL_FUNCTION("regexp_split_to_array", split_to_array, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),      \
+                     FORM(how)),                                                                                       \
+        SQL_SET("regexp_split_to_table", split_to_table, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT), FORM(how)),                \
+        SQL_SET("regexp_split_to_table", split_to_table, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how))
 
 const struct function pattern_functions[] = {
     MATCHING("~~", like, 0),
     MATCHING("!~~", like, NEGATED),
-    MATCHING("~~*", like, IGNORE_CASE),
-    MATCHING("!~~*", like, IGNORE_CASE | NEGATED),
-    MATCHING("~", regex_test, 0),
-    MATCHING("!~", regex_test, NEGATED),
-    MATCHING("~*", regex_test, IGNORE_CASE),
-    MATCHING("!~*", regex_test, IGNORE_CASE | NEGATED),
     SQL_OPERATOR("~~", like, TYPE_BOOL, (TYPE_BYTEA, TYPE_BYTEA)),
     SQL_OPERATOR("!~~", like, TYPE_BOOL, (TYPE_BYTEA, TYPE_BYTEA), .variant = NEGATED),
     SQL_FUNCTION("like_escape", like_escape, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),
     SQL_FUNCTION("like_escape", like_escape, TYPE_BYTEA, (TYPE_BYTEA, TYPE_BYTEA)),
     SQL_FUNCTION("similar_to_escape", similar_escape, TYPE_TEXT, (TYPE_TEXT)),
     SQL_FUNCTION("similar_to_escape", similar_escape, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("substring", regex_substring, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("substring", similar_substring, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_like", regex_test, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_like", regex_test, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_match", regexp_match, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_match", regexp_match, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_SET("regexp_matches", regexp_matches, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_SET("regexp_matches", regexp_matches, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4)),
-    SQL_FUNCTION("regexp_replace", regexp_replace, TYPE_TEXT,
-                 (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_count", regexp_count, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4)),
-    SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_substr", regexp_find, TYPE_TEXT,
-                 (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4, (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4,
-                 (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_instr", regexp_find, TYPE_INT4,
-                 (TYPE_TEXT, TYPE_TEXT, TYPE_INT4, TYPE_INT4, TYPE_INT4, TYPE_TEXT, TYPE_INT4)),
-    SQL_FUNCTION("regexp_split_to_array", split_to_array, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_FUNCTION("regexp_split_to_array", split_to_array, TYPE_TEXT_ARRAY, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
-    SQL_SET("regexp_split_to_table", split_to_table, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),
-    SQL_SET("regexp_split_to_table", split_to_table, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT)),
+    OF_LETTERS(0),
     {0},
 };
+
+const struct function unicode_pattern_functions[] = {OF_LETTERS(BY_UNICODE), {0}};

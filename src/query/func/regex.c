@@ -83,6 +83,17 @@ static bool begins_lookaround(struct bytes rest)
     return at < rest.n && rest.p[1] == '?' && (rest.p[at] == '=' || rest.p[at] == '!');
 }
 
+/* In every locale, PostgreSQL's digits are those of ASCII. Returns the bytes of the class that `rest` begins with, or 0. */
+static size_t put_digits(struct bytes rest, bool in_brackets, struct buf *out)
+{
+    bool escaped = rest.n >= 2 && rest.p[0] == '\\',
+         named = in_brackets && rest.n >= 9 && memcmp(rest.p, "[:digit:]", 9) == 0;
+    if (named || (escaped && rest.p[1] == 'd')) buf_put_text(out, in_brackets ? "0-9" : "[0-9]");
+    else if (escaped && rest.p[1] == 'D' && !in_brackets) buf_put_text(out, "[^0-9]");
+    else return 0;
+    return named ? 9 : 2;
+}
+
 /* Where a dot does not match a newline, neither does [^x] in PostgreSQL. It becomes (?:(?!\n)[^x]).
  * Parentheses inside a look-ahead or look-behind do not capture. */
 static bool translate(struct sql_context *context, struct bytes pattern, unsigned flags, struct buf *out)
@@ -111,6 +122,9 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             continue;
         }
         looking_depth -= pattern.p[i] == ')' && i >= brackets_end && looking_depth > 0;
+        size_t digits = (flags & REGEX_UNICODE) != 0 ? put_digits(text_from(pattern, i), i < brackets_end, out) : 0;
+        i += digits != 0 ? digits - 1 : 0;
+        if (digits != 0) continue;
         if (pattern.p[i] != '\\' || i + 1 == pattern.n) {
             buf_put_u8(out, pattern.p[i]);
             if (guarded && i + 1 == brackets_end) buf_put_u8(out, ')');
@@ -145,6 +159,7 @@ static uint32_t compile_options(unsigned flags)
 {
     uint32_t options = PCRE2_UTF | PCRE2_AUTO_CALLOUT | ((flags & REGEX_IGNORE_CASE) != 0 ? PCRE2_CASELESS : 0);
     if ((flags & REGEX_LITERAL) != 0) return options | PCRE2_LITERAL;
+    if ((flags & REGEX_UNICODE) != 0) options |= PCRE2_UCP;
     if ((flags & REGEX_DOT_STOPS) == 0) options |= PCRE2_DOTALL;
     if ((flags & REGEX_EXPANDED) != 0) options |= PCRE2_EXTENDED;
     return options | PCRE2_ALT_BSUX | PCRE2_NEVER_BACKSLASH_C |

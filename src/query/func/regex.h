@@ -18,6 +18,7 @@ enum regex_flag {
     REGEX_LITERAL = 32,
     REGEX_TEST_ONLY = 64,   /* the caller asks only whether there is a match, so any will do */
     REGEX_WHOLE_ONLY = 128, /* the caller reads no group but 0 */
+    REGEX_UNICODE = 256,    /* \w and [[:alpha:]] know letters beyond ASCII */
 };
 
 struct regex;

@@ -1,5 +1,6 @@
 /* registry.c - the list of all tables of functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/collator.h"
 #include "query/func/extension.h"
 #include "query/func/func_internal.h"
 #include "query/func/time_windows.h"
@@ -7,14 +8,31 @@
 extern const struct function privilege_functions[];
 
 static const struct function *const tables[] = {
-    comparison_functions,    arithmetic_functions,     aggregate_functions,
-    statistics_functions,    math_functions,           numeric_math_functions,
-    text_functions,          binary_functions,         pattern_functions,
-    datetime_functions,      datetime_field_functions, array_functions,
-    json_read_functions,     json_build_functions,     datetime_format_functions,
-    number_format_functions, misc_functions,           cast_functions,
-    system_functions,        session_functions,        cql_functions,
-    time_window_functions,   privilege_functions,
+    comparison_functions,
+    arithmetic_functions,
+    aggregate_functions,
+    statistics_functions,
+    math_functions,
+    numeric_math_functions,
+    text_functions,
+    binary_functions,
+    pattern_functions,
+    datetime_functions,
+    datetime_field_functions,
+    array_functions,
+    json_read_functions,
+    json_build_functions,
+    datetime_format_functions,
+    number_format_functions,
+    misc_functions,
+    cast_functions,
+    system_functions,
+    session_functions,
+    cql_functions,
+    time_window_functions,
+    privilege_functions,
+    collated_functions,
+    unicode_pattern_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -32,7 +50,7 @@ const struct function *function_next_named(struct function_cursor *cursor, const
     for (; table_at(cursor->table) != NULL; cursor->table++, cursor->next = NULL) {
         for (const struct function *f = cursor->next != NULL ? cursor->next : table_at(cursor->table); f->name != NULL;
              f++) {
-            if (f->name[0] != name[0] || strcmp(f->name, name) != 0) continue;
+            if (f->name[0] != name[0] || strcmp(f->name, name) != 0 || (f->flags & FUNCTION_HIDDEN) != 0) continue;
             cursor->next = f + 1;
             return f;
         }

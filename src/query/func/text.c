@@ -1,7 +1,7 @@
 /* text.c - functions of strings. Those that bytea shares count bytes where text counts characters.
  * SPDX-License-Identifier: Apache-2.0
  *
- * As in PostgreSQL's locale C, only the ASCII letters have a case. */
+ * As in PostgreSQL's locale C, only the ASCII letters have a case here. collator.c has the other locales. */
 #include <inttypes.h>
 #include <stdlib.h>
 

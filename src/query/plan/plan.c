@@ -176,8 +176,11 @@ int plan_mapper_add(struct plan_mapper *mapper, struct expr *expr, const char *n
     if (expr->kind == EXPR_COLUMN && column_set_has(mapper->input->outputs, expr->number)) return expr->number;
     for (size_t i = 0; i < mapper->exprs.count; i++)
         if (mapper->exprs.items[i] == expr) return mapper->produces.ids[i];
-    int id = builder_add_column(
-        builder, (struct column_info){.name = name, .type = expr->type, .typmod = expr->typmod, .shape = expr->shape});
+    int id = builder_add_column(builder, (struct column_info){.name = name,
+                                                              .type = expr->type,
+                                                              .typmod = expr->typmod,
+                                                              .shape = expr->shape,
+                                                              .collation = expr->collation});
     expr_list_add(builder, &mapper->exprs, expr);
     column_list_add(builder->arena, &mapper->produces, id);
     return id;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
+#include "query/catalog/collations.h"
 #include "query/func/func.h"
 #include "query/session/activity.h"
 #include "query/session/listen.h"
@@ -73,7 +74,7 @@ static bool set_value(struct call *call, const struct value *arguments, struct v
 static bool current_setting(struct call *call, const struct value *arguments, struct value *out)
 {
     const char *name = text_argument(call, arguments[0]);
-    *out = text_result(call, sql_settings_get(&session_of(call)->settings, name, NULL));
+    *out = text_result(call, sql_txn_setting(session_of(call)->txn, name));
     if (!out->null || (call->argument_count > 1 && arguments[1].i != 0)) return true;
     return sql_fail(call->context->error, "42704", "unrecognized configuration parameter \"%s\"", name);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/catalog/collations.h"
 #include "query/ddl/ddl.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
@@ -126,7 +127,7 @@ static bool run_show(struct sql_session *session, struct portal *portal, const c
 {
     struct setting_description setting;
     if (portal->shape.column_count == 1)
-        portal_add_row(portal, (struct value[]){value_string(sql_settings_get(&session->settings, name, NULL))});
+        portal_add_row(portal, (struct value[]){value_string(sql_txn_setting(session->txn, name))});
     for (size_t i = 0; portal->shape.column_count > 1 && sql_settings_at(&session->settings, i, &setting); i++)
         portal_add_row(portal,
                        (struct value[]){value_string(setting.name), value_string(setting.value), value_string("")});

@@ -92,7 +92,8 @@ static void describe_results(struct binder *binder, struct named_columns results
         const struct named_column *result = &results.items[i];
         columns[i] = (struct query_column){.name = arena_strdup(binder->arena, result->name),
                                            .type = result->value->type,
-                                           .typmod = result->value->typmod};
+                                           .typmod = result->value->typmod,
+                                           .collation = result->value->collation};
         if (result->relation == NULL) continue;
         columns[i].relation_oid = result->relation->oid;
         columns[i].column_number = result->relation->columns[result->position].number;

@@ -1,5 +1,6 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
 #include "query/value/array.h"
 
@@ -158,9 +159,14 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
         }
     } else {
         call->result_count = 1;
-        builder_add_column(builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
-                                                         .type = call->resolved.result_type,
-                                                         .typmod = -1});
+        builder_add_column(
+            builder,
+            (struct column_info){.name = function != NULL ? function->name : "grouping",
+                                 .type = call->resolved.result_type,
+                                 .typmod = -1,
+                                 .collation = type_is_collatable(call->resolved.result_type)
+                                                  ? expr_common_collation(call->args.items, call->argument_count, NULL)
+                                                  : 0});
     }
     calls->items = arena_grow(binder->arena, calls->items, calls->count, sizeof *pending);
     calls->items[calls->count++] = *pending;
@@ -248,15 +254,19 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
         if (!listed)
             return bind_false(binder, key->location, "42P10",
                               "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list");
-        expr_list_add(builder, &call->args, key);
+        expr_list_add(builder, &call->args, bind_key(binder, key, KEY_FOR_ORDER));
     }
     for (size_t i = 0; call->distinct && i < arguments.count; i++) {
         if (arguments.items[i]->type == TYPE_UNKNOWN) continue;
         if (!bind_check_ordered(binder, arguments.items[i], "an equality operator")) return false;
-        if (strcmp(call->resolved.function->name, "count") != 0)
-            expr_list_add(builder, &call->args, arguments.items[i]);
+        if (strcmp(call->resolved.function->name, "count") == 0) {
+            call->args.items[i] = bind_key(binder, arguments.items[i], KEY_FOR_EQUALITY);
+            if (call->args.items[i] != NULL) call->resolved.argument_types[i] = call->args.items[i]->type;
+        } else if (bind_check_deterministic(binder, arguments.items[i], "DISTINCT in this aggregate")) {
+            expr_list_add(builder, &call->args, bind_key(binder, arguments.items[i], KEY_FOR_ORDER));
+        }
     }
-    return true;
+    return !builder->failed;
 }
 
 static struct expr *bind_window_call(struct binder *binder, const PgQuery__FuncCall *syntax,
@@ -373,6 +383,20 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");
         if (call->filter == NULL) return NULL;
     }
+    if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {
+        uint32_t type = call->resolved.result_type, collation = call->args.items[0]->collation;
+        bool keyed;
+        if (!bind_extreme_keys(binder, call->args.items, 1, &keyed)) return NULL;
+        if (keyed) call->resolved.result_type = call->resolved.argument_types[0] = TYPE_BYTEA;
+        struct expr *result = syntax->over != NULL ? bind_window_call(binder, syntax, pending)
+                              : bind_aggregate_order(binder, syntax, call)
+                                  ? add_aggregate(binder, owning_scope(binder, references), pending)
+                                  : NULL;
+        return keyed ? bind_text_of_key(binder, result, type, collation) : result;
+    }
+    expr_list_add(binder->builder, &call->args, NULL); /* room for one more */
+    if (!bind_collate_call(binder, &call->resolved, call->args.items, &call->argument_count)) return NULL;
+    call->args.count = call->argument_count;
     if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
     if (strcmp(call->resolved.function->name, "cairn.documents") == 0)
         binder->statement->description.reads_documents = true;

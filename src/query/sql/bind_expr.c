@@ -1,5 +1,6 @@
 /* bind_expr.c - expressions other than operators, calls and subqueries.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 #include "query/value/array.h"
 
@@ -164,7 +165,13 @@ static struct expr *bind_choice(struct binder *binder, PgQuery__Node **nodes, si
     if (direction == 0 ? !check_no_sets(binder, sets_before, construct)
                        : !bind_check_ordered(binder, args.items[0], "a comparison function"))
         return NULL;
-    return expr_make(binder->builder, &model, args.items, count);
+    uint32_t type = model.type, collation = expr_common_collation(args.items, count, NULL);
+    bool keyed = false;
+    if (direction != 0 && !bind_extreme_keys(binder, args.items, count, &keyed)) return NULL;
+    if (!keyed) return expr_make(binder->builder, &model, args.items, count);
+    model.type = TYPE_BYTEA;
+    model.typmod = -1;
+    return bind_text_of_key(binder, expr_make(binder->builder, &model, args.items, count), type, collation);
 }
 
 /* `type` is that of a cast around it, or TYPE_NONE. */
@@ -347,20 +354,6 @@ static struct expr *bind_indirection(struct binder *binder, const PgQuery__AIndi
         expr = bind_element(binder, expr, syntax->indirection + i, next - i);
     }
     return expr;
-}
-
-static struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax)
-{
-    const char *name = node_string(syntax->collname[syntax->n_collname - 1]);
-    struct expr *arg = bind_expr(binder, syntax->arg);
-    if (arg == NULL) return NULL;
-    if (arg->type != TYPE_UNKNOWN && !type_is_collatable(arg->type))
-        return bind_fail(binder, syntax->location, "42804", "collations are not supported by type %s",
-                         bind_type_name(binder, arg->type));
-    if (strcmp(name, "default") == 0 || strcmp(name, "C") == 0 || strcmp(name, "POSIX") == 0 ||
-        strcmp(name, "ucs_basic") == 0)
-        return arg;
-    return bind_fail(binder, syntax->location, "0A000", "collation \"%s\" is not supported: text sorts by bytes", name);
 }
 
 static struct expr *bind_value_function(struct binder *binder, const PgQuery__SQLValueFunction *syntax)

@@ -1,6 +1,7 @@
 /* bind_from.c - the FROM clause: tables, views, subqueries, functions and joins.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/txn.h"
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 
 #define FROM_ITEMS_MAX 1000
@@ -30,7 +31,8 @@ struct from_item *bind_relation_item(struct binder *binder, const struct relatio
         const struct column *column = &relation->columns[i];
         int id = builder_add_column(binder->builder,
                                     (struct column_info){column->name, item->name, column->type, column->typmod,
-                                                         .relation = relation, .position = (int)i});
+                                                         .relation = relation, .position = (int)i,
+                                                         .collation = column->collation});
         named_columns_add(
             binder, &item->columns,
             (struct named_column){column->name, expr_column(binder->builder, id), relation, (int)i, .used = &used[i]});
@@ -51,7 +53,9 @@ const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_it
                                     ? item->columns.items[key->column].value
                                     : bind_known(binder, bind_stored_expr(binder, key->expression_sql, item));
             if (expr == NULL) return NULL;
-            all[i].keys[k] = expr_simplify(binder->builder, expr);
+            expr = bind_index_key(binder, key, expr); /* no condition is about a NULL, so it stands for a useless key */
+            all[i].keys[k] = expr != NULL ? expr_simplify(binder->builder, expr)
+                                          : expr_constant(binder->builder, TYPE_BYTEA, value_null());
         }
         if (index->predicate_sql == NULL) continue;
         struct expr *predicate = bind_require(binder, bind_stored_expr(binder, index->predicate_sql, item), TYPE_BOOL,

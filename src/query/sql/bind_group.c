@@ -1,5 +1,6 @@
 /* bind_group.c - GROUP BY with its grouping sets, HAVING, and the rule that other columns must be aggregated.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 #include "query/value/array.h"
 
@@ -21,7 +22,8 @@ struct grouper {
     bool has_grouping_sets;
     struct column_set ungrouped; /* the columns of the input */
     struct grouping_sets sets;
-    struct column_list implied; /* columns that a grouped primary key determines */
+    struct column_list implied;  /* columns that a grouped primary key determines */
+    struct expr_list key_values; /* what stands for each key after the grouping */
 };
 
 static bool add_set(struct binder *binder, struct grouping_sets *sets, struct column_list first,
@@ -187,7 +189,7 @@ static struct expr *replace_key(void *context, struct expr *expr)
             (expr->kind == EXPR_CONSTANT ? grouper->keys.items[i] == expr
                                          : expr_equal(binder->builder, grouper->keys.items[i], expr)))
             key = (int)i;
-    if (key >= 0) return expr_column(binder->builder, grouper->key_columns.ids[key]);
+    if (key >= 0) return grouper->key_values.items[key];
     if (expr->kind != EXPR_COLUMN || !column_set_has(grouper->ungrouped, expr->number)) return NULL;
     if (column_list_find(grouper->implied, expr->number) >= 0) return expr;
     const struct column_info *info = &binder->builder->columns[expr->number];
@@ -313,6 +315,20 @@ int bind_separate_column(struct plan_mapper *mapper, struct expr *expr, const ch
     return column;
 }
 
+/* A nondeterministic collation puts different texts into one group, which then shows the least of them. */
+static struct expr *first_of_group(struct grouper *grouper, struct expr *key)
+{
+    struct binder *binder = grouper->binder;
+    struct pending_call pending = {.call.argument_count = 1, .location = key->location};
+    if (grouper->has_grouping_sets)
+        return bind_unsupported(binder, key->location, "a nondeterministic collation in grouping sets");
+    if (!function_resolve(&binder->builder->context, "min", &key->type, 1, &pending.call.resolved))
+        return bind_failed_at(binder, key->location);
+    expr_list_add(binder->builder, &pending.call.args, key);
+    pending.call.resolved.result_type = key->type;
+    return bind_pending(binder, &binder->scope->aggregates, &pending);
+}
+
 bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select)
 {
     struct scope *scope = binder->scope;
@@ -331,13 +347,18 @@ bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struc
     grouper.ungrouped = mapper.input->outputs;
     for (size_t i = 0; i < grouper.keys.count; i++) { /* a set makes a key's column NULL, so keys can't share one */
         struct column_list taken = grouper.has_grouping_sets ? grouper.key_columns : (struct column_list){0};
-        column_list_add(binder->arena, &grouper.key_columns,
-                        bind_separate_column(&mapper, grouper.keys.items[i], NULL, taken));
+        struct expr *key = grouper.keys.items[i], *compared = bind_key(binder, key, KEY_FOR_EQUALITY);
+        if (compared == NULL) return false;
+        int column = bind_separate_column(&mapper, compared, NULL, taken);
+        column_list_add(binder->arena, &grouper.key_columns, column);
+        struct expr *value = compared == key ? expr_column(binder->builder, column) : first_of_group(&grouper, key);
+        if (value == NULL) return false;
+        expr_list_add(binder->builder, &grouper.key_values, value);
     }
     for (size_t i = 0; i < select->targets.count; i++) {
         int key = column_list_find(grouper.key_targets, (int)i);
-        ASSERT(key < 0 || grouper.key_columns.ids != NULL);
-        if (key >= 0) select->targets.items[i].value = expr_column(binder->builder, grouper.key_columns.ids[key]);
+        ASSERT(key < 0 || grouper.key_values.items != NULL);
+        if (key >= 0) select->targets.items[i].value = grouper.key_values.items[key];
         else regroup(&grouper, &select->targets.items[i].value);
     }
     if (having != NULL) regroup(&grouper, &having);

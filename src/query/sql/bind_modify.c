@@ -246,8 +246,12 @@ static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *
 static bool index_arbitrates(struct builder *builder, const struct index *index, const struct index_exprs *exprs,
                              struct expr_list keys, struct expr_list conditions)
 {
-    struct expr_list own = {exprs->keys, index->key_count}, predicate = {0};
+    struct expr_list own = {0}, predicate = {0};
     if (!index->unique || !index->valid) return false;
+    for (size_t i = 0; i < index->key_count; i++) /* the statement names the text, and not its sort key */
+        expr_list_add(builder, &own,
+                      index->keys[i].sort_locale != NULL && exprs->keys[i]->arg_count != 0 ? exprs->keys[i]->args[0]
+                                                                                           : exprs->keys[i]);
     for (size_t i = 0; i < own.count; i++)
         if (!expr_list_has(builder, keys, own.items[i])) return false;
     for (size_t i = 0; i < keys.count; i++)

@@ -1,5 +1,6 @@
 /* bind_operator.c - operators, and the forms that stand for them: IN, BETWEEN, ANY, NULLIF, comparisons of rows.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
 #include "query/value/row_types.h"
 
@@ -15,7 +16,9 @@ struct expr *bind_share(struct binder *binder, struct expr_list *shared, struct 
                          .typmod = expr->typmod,
                          .location = expr->location,
                          .number = (int)shared->count,
-                         .shape = expr->shape};
+                         .shape = expr->shape,
+                         .collation = expr->collation,
+                         .collation_explicit = expr->collation_explicit};
     expr_list_add(binder->builder, shared, expr);
     return expr_make(binder->builder, &model, NULL, 0);
 }
@@ -84,7 +87,7 @@ __attribute__((noinline)) struct expr *bind_operator(struct binder *binder, cons
 {
     struct resolved_call call;
     if (!resolve_operator(binder, name, &left, &right, location, &call)) return NULL;
-    return expr_call(binder->builder, EXPR_CALL, &call, (struct expr *[]){left, right}, 2);
+    return bind_operator_call(binder, EXPR_CALL, call, left, right);
 }
 
 static struct expr *bind_prefix(struct binder *binder, const char *name, struct expr *operand, int location)
@@ -207,7 +210,7 @@ static struct expr *distinct_values(struct binder *binder, struct expr *left, st
     if (expr_is_null(right) && right->type == TYPE_UNKNOWN)
         return expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_NULL, left));
     if (!bind_comparison(binder, "=", &left, &right, location, &call)) return NULL;
-    return expr_call(builder, EXPR_DISTINCT, &call, (struct expr *[]){left, right}, 2);
+    return bind_operator_call(binder, EXPR_DISTINCT, call, left, right);
 }
 
 __attribute__((noinline)) static struct expr *bind_distinct(struct binder *binder, const PgQuery__AExpr *syntax)
@@ -234,7 +237,7 @@ __attribute__((noinline)) static struct expr *bind_nullif(struct binder *binder,
     struct expr_list shared = {0};
     if (!bind_comparison(binder, "=", &left, &right, syntax->location, &call)) return NULL;
     left = bind_share(binder, &shared, left);
-    struct expr *args[] = {expr_call(builder, EXPR_CALL, &call, (struct expr *[]){left, right}, 2),
+    struct expr *args[] = {bind_operator_call(binder, EXPR_CALL, call, left, right),
                            expr_constant(builder, left->type, value_null()), left};
     struct expr model = {.kind = EXPR_CASE, .type = left->type, .typmod = left->typmod, .location = syntax->location};
     return bind_shared_body(binder, shared, expr_make(builder, &model, args, 3));
@@ -289,7 +292,7 @@ static struct expr *compare_with_array(struct binder *binder, const char *name, 
         array = bind_coerce(binder, array, type, -1, CAST_IMPLICIT);
     }
     left = bind_coerce(binder, left, call.argument_types[0], -1, CAST_IMPLICIT);
-    return expr_call(binder->builder, kind, &call, (struct expr *[]){left, array}, 2);
+    return bind_operator_call(binder, kind, call, left, array);
 }
 
 /* The type of an array that can hold the values of an IN list, or TYPE_NONE. */

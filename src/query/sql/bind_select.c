@@ -1,5 +1,6 @@
 /* bind_select.c - SELECT, VALUES and set operations, with ORDER BY, DISTINCT, LIMIT and FOR UPDATE.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 
 /* Sort keys, with the target that each refers to. */
@@ -57,6 +58,7 @@ static bool bind_values(struct binder *binder, const PgQuery__SelectStmt *syntax
         for (size_t r = 0; r < model.row_count; r++) column[r] = model.exprs.items[r * width + c];
         if (!bind_unify(binder, "VALUES", column, model.row_count, &info.type, &info.typmod)) return false;
         for (size_t r = 0; r < model.row_count; r++) model.exprs.items[r * width + c] = column[r];
+        info.collation = expr_common_collation(column, model.row_count, NULL);
         add_result_column(binder, &model, info, &out->results);
     }
     out->plan = plan_make(binder->builder, &model, NULL, NULL);
@@ -87,6 +89,7 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
     *out = (struct bound_query){0};
     model.exprs = (struct expr_list){ARENA_ARRAY(binder->arena, struct expr *, count * width), count * width};
     struct expr **column = ARENA_ARRAY(binder->arena, struct expr *, count);
+    uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, width);
     bool compares = !model.all || model.kind == PLAN_INTERSECT || model.kind == PLAN_EXCEPT;
     for (size_t c = 0; c < width; c++) {
         struct column_info info = {.name = inputs[0].results.items[c].name};
@@ -96,6 +99,10 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
         if (!unify_column(binder, construct, column, count, &info) ||
             (compares && !bind_check_ordered(binder, column[0], "an equality operator")))
             return false;
+        collations[c] = info.collation = expr_common_collation(column, count, NULL);
+        if (compares && model.kind != PLAN_APPEND &&
+            !bind_check_deterministic(binder, bind_with_collation(binder, column[0], info.collation), construct))
+            return false;
         for (size_t i = 0; i < count; i++)
             model.exprs.items[i * width + c] = plan_mapper_column(&mappers[i], column[i]);
         add_result_column(binder, &model, info, &out->results);
@@ -104,8 +111,8 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
     model.input_count = count;
     for (size_t i = 0; i < count; i++) model.inputs[i] = plan_mapper_finish(&mappers[i]);
     out->plan = plan_make(builder, &model, NULL, NULL);
-    if (model.kind == PLAN_APPEND && !model.all) out->plan = plan_unique(builder, out->plan, model.produces);
-    return true;
+    if (model.kind == PLAN_APPEND && !model.all) out->plan = bind_unique(binder, out->plan, model.produces, collations);
+    return !builder->failed;
 }
 
 static bool continues_union(const PgQuery__SelectStmt *inner, const PgQuery__SelectStmt *outer)
@@ -183,7 +190,9 @@ static int target_of(struct binder *binder, struct select_state *select, struct 
     for (size_t i = 0; i < select->targets.count; i++)
         if (select->targets.items[i].value == key) return (int)i;
     for (size_t i = 0; i < select->targets.count; i++)
-        if (expr_equal(binder->builder, select->targets.items[i].value, key)) return (int)i;
+        if (select->targets.items[i].value->collation == key->collation &&
+            expr_equal(binder->builder, select->targets.items[i].value, key))
+            return (int)i;
     named_columns_add(binder, &select->targets, (struct named_column){.value = key});
     return (int)select->targets.count - 1;
 }
@@ -208,6 +217,8 @@ static bool bind_order(struct binder *binder, const PgQuery__SelectStmt *syntax,
         if (!bind_target_reference(binder, select, by->node, clause, &expr) ||
             !bind_sort_direction(binder, by, expr, &key))
             return false;
+        if (expr->kind == EXPR_ROW) expr = bind_key(binder, expr, KEY_FOR_ORDER); /* each field has its own collation */
+        if (expr == NULL) return false;
         add_key(binder, out, key, target_of(binder, select, expr));
     }
     if (syntax->larg != NULL && select->targets.count > select->result_count)
@@ -347,7 +358,8 @@ static struct plan *bind_limit(struct binder *binder, const PgQuery__SelectStmt 
 
 /* Computes the targets that are compared, then removes duplicates and sorts. */
 static struct plan *plan_order(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select,
-                               struct ordering *order, struct column_list distinct, bool locks)
+                               struct ordering *order, struct column_list distinct, const uint32_t *collations,
+                               bool locks)
 {
     struct builder *builder = binder->builder;
     struct named_column *targets = select->targets.items;
@@ -365,11 +377,21 @@ static struct plan *plan_order(struct binder *binder, const PgQuery__SelectStmt 
     for (size_t i = 0; i < distinct.count; i++) targets[distinct.ids[i]].value = expr_column(builder, compared.ids[i]);
     for (size_t i = 0; i < order->keys.count && !locks; i++)
         targets[order->targets.ids[i]].value = order->keys.items[i].column;
+    uint32_t *compared_by = ARENA_ARRAY(binder->arena, uint32_t, distinct.count);
+    for (size_t i = 0; i < distinct.count; i++) compared_by[i] = collations[distinct.ids[i]];
     struct plan *plan = plan_mapper_finish(&mapper);
-    if (syntax->n_distinct_clause != 0 && !has_distinct_on(syntax)) plan = plan_unique(builder, plan, compared);
+    if (syntax->n_distinct_clause != 0 && !has_distinct_on(syntax))
+        plan = bind_unique(binder, plan, compared, compared_by);
+    mapper = (struct plan_mapper){builder, plan};
+    for (size_t i = 0; i < order->keys.count; i++) {
+        struct expr **column = &order->keys.items[i].column;
+        struct expr *key = bind_key_in(binder, *column, collations[order->targets.ids[i]], KEY_FOR_ORDER);
+        if (key != NULL && key != *column) *column = plan_mapper_column(&mapper, key);
+    }
+    plan = plan_mapper_finish(&mapper);
     if (order->keys.count != 0)
         plan = plan_make(builder, &(struct plan){.kind = PLAN_SORT, .keys = order->keys}, plan, NULL);
-    return has_distinct_on(syntax) ? plan_unique(builder, plan, compared) : plan;
+    return has_distinct_on(syntax) ? bind_unique(binder, plan, compared, compared_by) : plan;
 }
 
 /* PostgreSQL runs the select list's set-returning functions after ORDER BY, and so after DISTINCT ON, unless one of
@@ -425,13 +447,16 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
     if (!bind_with(binder, syntax->with_clause) || !bind_source(binder, syntax, &select)) return false;
     select.result_count = select.targets.count;
     if (!bind_order(binder, syntax, &select, &order) ||
-        (syntax->n_distinct_clause != 0 && !bind_distinct(binder, syntax, &select, &order, &distinct)) ||
-        !bind_locks(binder, syntax, lock) || !bind_groups(binder, syntax, &select))
+        (syntax->n_distinct_clause != 0 && !bind_distinct(binder, syntax, &select, &order, &distinct)))
         return false;
+    /* Grouping and sorting replace the targets by columns, which two targets of different collations may share. */
+    uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, select.targets.count);
+    for (size_t i = 0; i < select.targets.count; i++) collations[i] = select.targets.items[i].value->collation;
+    if (!bind_locks(binder, syntax, lock) || !bind_groups(binder, syntax, &select)) return false;
     bool sets_last = sets_follow_distinct(binder->scope, syntax, &select, &order);
     select.plan = bind_plan_windows(binder, select.plan);
     if (!sets_last) select.plan = bind_plan_sets(binder, select.plan, binder->scope->sets, false);
-    struct plan *plan = plan_order(binder, syntax, &select, &order, distinct, lock->target_count != 0);
+    struct plan *plan = plan_order(binder, syntax, &select, &order, distinct, collations, lock->target_count != 0);
     if (sets_last) plan = bind_plan_sets(binder, plan, binder->scope->sets, false);
     struct plan_mapper mapper = {builder, lock->target_count != 0 ? plan_make(builder, lock, plan, NULL) : plan};
 
@@ -447,6 +472,7 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
         result->value = expr_column(builder, bind_separate_column(&mapper, value, result->name, taken));
         if (binder->under_grouping_sets) column_list_add(binder->arena, &taken, result->value->number);
         result->value->location = value->location;
+        result->value = bind_with_collation(binder, result->value, collations[i]);
     }
     out->plan = bind_limit(binder, syntax, plan_mapper_finish(&mapper), order.keys);
     return out->plan != NULL;

@@ -1,5 +1,6 @@
 /* bind_subquery.c - subqueries in expressions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/print.h"
 
@@ -38,7 +39,8 @@ static struct expr *value_subquery(struct binder *binder, enum subquery_kind kin
     struct subquery subquery = {.kind = kind, .result_type = result->type};
     column_list_add(binder->arena, &subquery.results, plan_mapper_add(&mapper, result, NULL));
     subquery.plan = plan_mapper_finish(&mapper);
-    struct expr model = {.type = result->type, .typmod = result->typmod, .location = location};
+    struct expr model = {
+        .type = result->type, .typmod = result->typmod, .location = location, .collation = result->collation};
     if (kind == SUBQUERY_SCALAR) model.shape = result->shape;
     else if (!type_is_array(result->type)) model.type = type_array_of(result->type);
     if (model.type == TYPE_NONE)
@@ -89,8 +91,10 @@ static struct expr *quantified_subquery(struct binder *binder, const PgQuery__Su
     for (size_t i = 0; i < left.count; i++) {
         struct expr *operand = left.items[i].value, *result = query.results.items[i].value;
         if (!bind_comparison(binder, name, &operand, &result, location, &subquery.operators[i])) return NULL;
-        expr_list_add(binder->builder, &operands, operand);
-        column_list_add(binder->arena, &subquery.results, plan_mapper_add(&mapper, expr_strip_casts(result), NULL));
+        struct expr *pair[3] = {operand, result};
+        if (!bind_collate_call(binder, &subquery.operators[i], pair, &(size_t){2})) return NULL;
+        expr_list_add(binder->builder, &operands, pair[0]);
+        column_list_add(binder->arena, &subquery.results, plan_mapper_add(&mapper, expr_strip_casts(pair[1]), NULL));
     }
     subquery.plan = plan_mapper_finish(&mapper);
     return make_subquery(binder, subquery, operands,

@@ -101,6 +101,8 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
                          .type = type,
                          .typmod = type == TYPE_INTERVAL ? typmod : -1,
                          .location = literal->location,
+                         .collation = literal->collation,
+                         .collation_explicit = literal->collation_explicit,
                          .value = value_null()};
     if (literal->value.null) return expr_make(binder->builder, &model, NULL, 0);
     struct bytes text = value_view(literal->value);

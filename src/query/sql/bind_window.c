@@ -1,5 +1,6 @@
 /* bind_window.c - window definitions, and the operators that compute window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 
 /* Looks among the first *count definitions of the WINDOW clause, and lowers *count to those before the one found. */
@@ -121,14 +122,17 @@ bool bind_window(struct binder *binder, const PgQuery__WindowDef *over, struct p
     for (size_t i = 0; i < window.n_partition_clause; i++) {
         keys[i].column = bind_known(binder, bind_in_clause(binder, window.partition_clause[i], clause));
         if (!bind_check_ordered(binder, keys[i].column, "an equality operator")) return false;
+        keys[i].column = bind_key(binder, keys[i].column, KEY_FOR_EQUALITY);
     }
     for (size_t i = 0; i < window.n_order_clause; i++) {
         const PgQuery__SortBy *by = window.order_clause[i]->sort_by;
         if (!bind_sort_direction(binder, by, bind_in_clause(binder, by->node, clause),
                                  &keys[call->partition_count + i]))
             return false;
+        keys[call->partition_count + i].column = bind_key(binder, keys[call->partition_count + i].column,
+                                                          KEY_FOR_ORDER);
     }
-    return bind_frame(binder, &window, call);
+    return !binder->builder->failed && bind_frame(binder, &window, call);
 }
 
 bool bind_same_window(struct builder *builder, const struct pending_call *a, const struct pending_call *b)

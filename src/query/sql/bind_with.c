@@ -12,7 +12,8 @@ static struct plan *scan_cte(struct binder *binder, enum plan_kind kind, struct 
         struct named_column column = columns.items[i];
         const struct expr *value = column.value;
         int id = builder_add_column(binder->builder,
-                                    (struct column_info){column.name, alias, value->type, value->typmod, value->shape});
+                                    (struct column_info){column.name, alias, value->type, value->typmod, value->shape,
+                                                         .collation = value->collation});
         column_list_add(binder->arena, &model.produces, id);
         column.value = expr_column(binder->builder, id);
         named_columns_add(binder, out, column);

@@ -4,6 +4,8 @@
  * With the binder's notes, literals get their types, implicit casts are written out, and IN, BETWEEN and LIKE become
  * the operators that they stand for. Writing out a cast that the binder made, or leaving it for the binder to make
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
+#include "query/catalog/collations.h"
+#include "query/catalog/txn.h"
 #include "query/sql/bind_extension.h"
 
 #define KIND(name) PG_QUERY__A__EXPR__KIND__AEXPR_##name
@@ -792,6 +794,24 @@ static void print_list(struct printer *printer, const char *before, PgQuery__Nod
     print_text(printer, after);
 }
 
+/* A user's collation is stored with its schema, and is shown without it if the reader's search_path finds it. */
+static void print_collation(struct printer *printer, const PgQuery__CollateClause *syntax)
+{
+    struct sql_txn *txn = printer->context->txn;
+    const char *name = node_string(syntax->collname[syntax->n_collname - 1]);
+    const char *schema = syntax->n_collname > 1 ? node_string(syntax->collname[syntax->n_collname - 2]) : NULL;
+    if (txn != NULL && (printer->notes != NULL || printer->options.for_reader)) {
+        uint32_t oid = collation_find(&txn->names, schema, name);
+        const struct relation *object = oid >= OID_FIRST_USER ? schema_object(&txn->names, oid) : NULL;
+        if (printer->notes != NULL)
+            schema = object != NULL ? schema_namespace_name(&txn->names, object->namespace_oid) : NULL;
+        else if (oid != 0 && collation_find(&txn->names, NULL, name) == oid) schema = NULL;
+    }
+    if (schema != NULL) print_name(printer, schema);
+    print_text(printer, schema != NULL ? "." : "");
+    print_name(printer, name);
+}
+
 static void print_node(struct printer *printer, const PgQuery__Node *node)
 {
     static const char *const tests[] = {" IS TRUE",      " IS NOT TRUE", " IS FALSE",
@@ -840,7 +860,7 @@ static void print_node(struct printer *printer, const PgQuery__Node *node)
         print_open(printer);
         print_operand(printer, node->collate_clause->arg, USE_COMMON, IN_OTHER);
         print_text(printer, " COLLATE ");
-        print_name(printer, node_string(node->collate_clause->collname[node->collate_clause->n_collname - 1]));
+        print_collation(printer, node->collate_clause);
         print_close(printer);
         break;
     default: print_unsupported(printer);

@@ -30,7 +30,7 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
     bool immutable = (expr_simplify(&builder, expr)->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
     result->description = (struct row_expression_description){
-        expr->type, expr->typmod, immutable, (expr->flags & EXPR_VOLATILE) != 0, used, name};
+        expr->type, expr->typmod, immutable, (expr->flags & EXPR_VOLATILE) != 0, used, name, expr->collation};
     result->expr = plan_finish_expr(&builder, expr);
     *out = result;
     return !builder.failed;

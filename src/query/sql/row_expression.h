@@ -21,6 +21,7 @@ struct row_expression_description {
     bool is_volatile;         /* may differ from row to row of one statement: random(), nextval() */
     const bool *used_columns; /* for each column of the relation */
     const char *name;         /* what a SELECT would call it */
+    uint32_t collation;
 };
 
 struct row_expression;

@@ -53,8 +53,7 @@ void bucket_put_keys(const struct relation *table, const struct index *index, co
     } else {
         buf_put_u8(out, 0);
     }
-    for (size_t i = 0; i < count; i++)
-        value_encode_key(index->keys[i].type, keys[i], index_key_flags(&index->keys[i]), out);
+    for (size_t i = 0; i < count; i++) index_put_key(&index->keys[i], keys[i], out);
     if (index->buckets != 0 && decided)
         out->p[head] = (uint8_t)(hash64(bytes_of(out->p + head + 1, out->n - head - 1), 0) % index->buckets);
 }

@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "query/func/collator.h"
 #include "query/sql/print.h"
 #include "query/storage/buckets.h"
 #include "query/storage/storage_internal.h"
+#include "query/value/scalar.h"
 
 typedef const struct row_expression *expression_pointer;
 
@@ -86,6 +88,19 @@ bool row_decode(const struct relation *table, struct bytes stored, const bool *w
     return (ok && !in.failed) || sql_fail(err, "XX001", "a row of table \"%s\" is corrupt", table->name);
 }
 
+void index_put_key(const struct index_key *key, struct value value, struct buf *out)
+{
+    struct buf sort_key = {0};
+    if (key->sort_locale != NULL && !value.null && (value.n == 0 || value.p[0] != SORT_KEY_MARK)) {
+        struct bytes text = value_view(value);
+        collator_put_key(key->sort_locale, false, key->type == TYPE_BPCHAR ? text_without_padding(text) : text,
+                         &sort_key);
+        value = value_bytes(buf_view(&sort_key));
+    }
+    value_encode_key(key->type, value, index_key_flags(key), out);
+    if (sort_key.p != NULL) buf_deinit(&sort_key);
+}
+
 void index_put_keys(const struct relation *table, const struct index *index, const struct value *keys, size_t count,
                     struct buf *out)
 {
@@ -96,8 +111,7 @@ void index_put_keys(const struct relation *table, const struct index *index, con
     }
     if (count != 0 && index->primary && table->placement.kind == PLACED_BY_HASH)
         placed_put_hash(table, index, keys, out);
-    for (size_t i = 0; i < count; i++)
-        value_encode_key(index->keys[i].type, keys[i], index_key_flags(&index->keys[i]), out);
+    for (size_t i = 0; i < count; i++) index_put_key(&index->keys[i], keys[i], out);
 }
 
 bool index_keys_are_unique(const struct index *index, const struct value *keys, size_t count)
@@ -122,6 +136,11 @@ bool index_entry(struct sql_txn *txn, const struct relation *table, const struct
         return false;
     if (!value_is_true(included)) return true;
     for (size_t i = 0; i < index->key_count; i++) {
+        if (index->keys[i].sort_locale != NULL && index->keys[i].sort_key_version != collator_version()) {
+            sql_error_set(err, "55000", "index \"%s\" was built with version %u of ICU, and this node has version %u",
+                          index->name, index->keys[i].sort_key_version, collator_version());
+            return sql_hint(err, "Give all nodes the same version, and then run REINDEX.");
+        }
         if (bound->keys[i] == NULL) keys[i] = values[index->keys[i].column];
         else if (!row_expression_eval(txn, bound->keys[i], values, scratch, &keys[i], err)) return false;
     }
@@ -206,7 +225,7 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
     for (size_t i = 0; ok && i < index->key_count; i++) {
         const struct index_key *part = &index->keys[i];
         struct value value;
-        ok = type_key_is_decodable(part->type) &&
+        ok = type_key_is_decodable(part->type) && part->sort_locale == NULL &&
              value_decode_key(context.arena, part->type, index_key_flags(part), &in, &value);
         if (!ok) break;
         buf_printf(&names, "%s%s", i > 0 ? ", " : "",

@@ -46,6 +46,8 @@ static inline struct bytes arena_bytes(struct arena *arena, struct bytes bytes)
     return bytes.n != 0 ? bytes_of(arena_copy(arena, bytes.p, bytes.n), bytes.n) : BYTES_LIT("");
 }
 
+/* Appends one key. The planner passes a sort key where the entries hold one; all others pass the text. */
+void index_put_key(const struct index_key *key, struct value value, struct buf *out);
 /* Appends the index's prefix and its first `count` keys. */
 void index_put_keys(const struct relation *table, const struct index *index, const struct value *keys, size_t count,
                     struct buf *out);

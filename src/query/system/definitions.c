@@ -4,6 +4,7 @@
  * Stored SQL already has PostgreSQL's casts. It is printed again here for the reader's search_path and time zone. */
 #include "query/catalog/txn.h"
 #include "query/sql/print.h"
+#include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
 
 static const char *finish(struct sql_context *context, struct buf *text)
@@ -114,6 +115,8 @@ const char *index_definition(struct sql_context *context, const struct relation 
     for (size_t i = 0; i < index->key_count; i++) {
         const struct index_key *key = &index->keys[i];
         buf_printf(&text, "%s%s", i > 0 ? ", " : "", index_key_definition(context, table, key, pretty));
+        if (key->collation != 0 && (key->column < 0 || table->columns[key->column].collation != key->collation))
+            buf_printf(&text, " COLLATE %s", collation_name(context, key->collation));
         if (key->operator_class != NULL) buf_printf(&text, " %s", quoted_name(context, key->operator_class));
         if (key->descending) buf_put_text(&text, " DESC");
         if (key->nulls_first != key->descending) buf_put_text(&text, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");

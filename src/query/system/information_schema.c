@@ -4,6 +4,7 @@
 
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
+#include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
 #include "query/value/numeric.h"
 
@@ -139,6 +140,7 @@ static void add_column(struct system_scan *scan, const struct relation *table, c
     SET_IDENTITY(scan, "table", table->namespace_oid, table->name);
     row_text(scan, "column_name", column->name);
     row_int(scan, "ordinal_position", column->number);
+    row_collation(scan, column);
     row_text(scan, generated ? "generation_expression" : "column_default", default_definition(&scan->context, column));
     row_text(scan, "is_nullable", yes_or_no(!column->not_null));
     row_text(scan, "data_type",

@@ -5,6 +5,7 @@
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/sql/bind.h"
+#include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
 
 /* A default has no oid of its own. It is numbered by its place among all columns that have one. */
@@ -134,7 +135,7 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
     row_int(scan, "attisdropped", dropped);
     row_int(scan, "attislocal", true);
-    row_int(scan, "attcollation", type_collation(column->type));
+    row_int(scan, "attcollation", column_collation(column));
     row_end(scan);
 }
 
@@ -205,7 +206,7 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     for (size_t i = 0; i < keys; i++) {
         const struct index_key *key = &index->keys[i];
         options[i].i = (key->descending ? OPTION_DESCENDING : 0) | (key->nulls_first ? OPTION_NULLS_FIRST : 0);
-        collations[i].i = type_collation(key->type);
+        collations[i].i = key_collation(table, key);
         if (key->column >= 0) {
             numbers[i].i = table->columns[key->column].number;
             continue;
@@ -412,6 +413,7 @@ bool pg_depend_rows(struct system_scan *scan)
         if (object->kind == OBJECT_EXTENSION)
             add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
                            (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
+        if (object->kind == OBJECT_COLLATION) continue;
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
             continue;
         struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
@@ -456,6 +458,7 @@ bool pg_description_rows(struct system_scan *scan)
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE
+                           : object->kind == OBJECT_COLLATION ? OID_PG_COLLATION
                            : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
                            : object->kind == OBJECT_ENUM      ? OID_PG_TYPE
                                                               : OID_PG_CLASS;

@@ -6,6 +6,7 @@
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"
+#include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
 
@@ -64,6 +65,7 @@ bool pg_proc_rows(struct system_scan *scan)
 {
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
+        if ((function->flags & FUNCTION_HIDDEN) != 0) continue;
         if (function->kind == FUNCTION_OPERATOR || function->name[0] == '\0' || function_namespace(scan, function) == 0)
             continue;
         if (strncmp(function->name, "cairn.", strlen("cairn.")) == 0 && !shows_own_schema(scan)) continue;
@@ -101,6 +103,7 @@ bool pg_operator_rows(struct system_scan *scan)
 {
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
+        if ((function->flags & FUNCTION_HIDDEN) != 0) continue;
         if (function->kind != FUNCTION_OPERATOR || function_namespace(scan, function) == 0) continue;
         bool binary = function_parameter_count(function) == 2;
         row_begin(scan);
@@ -156,25 +159,6 @@ bool pg_am_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
-bool pg_collation_rows(struct system_scan *scan)
-{
-    static const char *const names[] = {"default", "C", "POSIX"};
-    for (int i = 0; i < 3; i++) {
-        row_begin(scan);
-        row_int(scan, "oid", i == 0 ? OID_DEFAULT_COLLATION : OID_C_COLLATION + i - 1);
-        row_text(scan, "collname", names[i]);
-        row_int(scan, "collnamespace", OID_NAMESPACE_CATALOG);
-        row_int(scan, "collowner", owner_oid(scan->txn, NULL));
-        row_char(scan, "collprovider", i == 0 ? 'd' : 'c');
-        row_int(scan, "collisdeterministic", true);
-        row_int(scan, "collencoding", -1);
-        row_text(scan, "collcollate", i == 0 ? NULL : names[i]);
-        row_text(scan, "collctype", i == 0 ? NULL : names[i]);
-        row_end(scan);
-    }
-    return !scan->failed;
-}
-
 bool pg_database_rows(struct system_scan *scan)
 {
     struct database_entry *databases;
@@ -186,12 +170,10 @@ bool pg_database_rows(struct system_scan *scan)
         row_text(scan, "datname", databases[i].name);
         row_int(scan, "datdba", owner_oid(scan->txn, databases[i].name));
         row_int(scan, "encoding", ENCODING_UTF8);
-        row_char(scan, "datlocprovider", 'c');
         row_int(scan, "datallowconn", true);
         row_int(scan, "datconnlimit", -1);
         row_int(scan, "dattablespace", OID_DEFAULT_TABLESPACE);
-        row_text(scan, "datcollate", "C");
-        row_text(scan, "datctype", "C");
+        row_locale(scan, databases[i].oid);
         row_end(scan);
     }
     return !scan->failed;
