@@ -146,7 +146,8 @@ def check_order_in_a_batch(session: Any) -> None:
         same([v for v, in rows(session, "SELECT v FROM twice") if v], [9] if "9" in earlier else [])
     session.execute("ALTER TABLE twice ADD l list<int>")
     for first, second, column, wanted in (("v = 2", "v = -1", "v", -1), ("m[1] = 2", "m[1] = 3", "m", {0: 0, 1: 3}),
-                                          ("m = m - {1}", "m[1] = 1", "m", {0: 0}), ("m = null", "m[1] = 1", "m", {1: 1}),
+                                          ("m = m - {1}", "m[1] = 1", "m", {0: 0}),
+                                          ("m = null", "m[1] = 1", "m", {1: 1}),
                                           ("m = {1: 5, 2: 1}", "m = {1: 4}", "m", {1: 5, 2: 1}),
                                           ("l[0] = 7", "l[0] = 8", "l", [8, 2]), ("l = l - [1]", "l[1] = 1", "l", [1]),
                                           ("l = l + [1]", "l = l - [1]", "l", [2, 1])):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What one session does to others, on three nodes and on PostgreSQL alike: NOTIFY, pg_stat_activity, pg_locks, stored settings."""
+"""What one session does to others, on three nodes and on PostgreSQL alike: NOTIFY, activity, locks, settings."""
 # SPDX-License-Identifier: Apache-2.0
 import select
 import sys
@@ -49,7 +49,8 @@ def check_notifications(ports):
     run(sender, "NOTIFY c, 'nobody listens'")
     run(sender, "BEGIN; NOTIFY a, 'undone'; ROLLBACK")
     assert run(sender, "NOTIFY a, 'failed'; SELECT 1 / 0") == "22012"
-    run(sender, "BEGIN; NOTIFY a, '1'; SAVEPOINT s; NOTIFY a, 'undone'; ROLLBACK TO s; NOTIFY b, '2'; NOTIFY a, '1'; COMMIT")
+    run(sender, "BEGIN; NOTIFY a, '1'; SAVEPOINT s; NOTIFY a, 'undone'; ROLLBACK TO s; "
+                "NOTIFY b, '2'; NOTIFY a, '1'; COMMIT")
     run(connect(ports[2]), "BEGIN READ ONLY; SELECT pg_notify('a', g::text) FROM generate_series(3, 20000) g; COMMIT")
     assert payloads_until(listener, "20000") == [str(number) for number in range(1, 20001)]
 

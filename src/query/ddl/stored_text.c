@@ -394,7 +394,8 @@ static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
         rename_relation(rewrite, (PgQuery__RangeVar *)message);
     } else if (message->descriptor == &pg_query__column_ref__descriptor) {
         PgQuery__ColumnRef *ref = (PgQuery__ColumnRef *)message;
-        if (!rewrite->name_is_free || ref->n_fields != 2 || strcmp(string_of(ref->fields[0]), rewrite->from_name) != 0)
+        if (!rewrite->name_is_free || rewrite->from_name == NULL || ref->n_fields != 2 ||
+            strcmp(string_of(ref->fields[0]), rewrite->from_name) != 0)
             return;
         ref->fields[0] = string_node(ddl->arena, rewrite->to_name);
         rewrite->changed = true;

@@ -33,6 +33,7 @@ static unsigned own_flags(const struct expr *expr)
     case EXPR_INPUT: return EXPR_HAS_INPUT;
     case EXPR_LOCAL: return EXPR_HAS_LOCAL;
     case EXPR_CAST:
+        ASSERT(expr->args != NULL);
         if (expr->args[0]->kind == EXPR_CONSTANT && expr->args[0]->type == TYPE_UNKNOWN) return EXPR_LATE;
         return cast_is_immutable(expr->args[0]->type, expr->type) ? 0 : EXPR_STABLE;
     case EXPR_SUBQUERY: /* one without outer columns runs only once, whatever it calls */

@@ -171,6 +171,8 @@ static bool key_of_text(struct call *call, uint32_t type, struct value text, con
     struct buf key = {0};
     if (text.null) return give(out, text);
     snprintf(locale, sizeof locale, "%.*s", SHOWN(value_view(args[1])));
+    if (shared_collator(locale) == NULL && !collator_exists(locale))
+        return sql_fail(call->context->error, "22023", "could not open the collator of a locale");
     collator_put_key(locale, args[2].i != 0,
                      type == TYPE_BPCHAR ? text_without_padding(value_view(text)) : value_view(text), &key);
     return value_from_buf(call->context, sql_work(call->context, 200 + 32 * (size_t)text.n), &key, out);
@@ -191,7 +193,9 @@ static bool sort_key(struct call *call, const struct value *args, struct value *
 static bool text_of_key(struct call *call, const struct value *args, struct value *out)
 {
     struct bytes key = value_view(args[0]);
-    return give(out, value_bytes(text_from(key, strnlen((const char *)key.p, key.n - 1) + 1)));
+    const uint8_t *end = key.n != 0 ? memchr(key.p, 0, key.n) : NULL;
+    if (end == NULL) return sql_fail(call->context->error, "XX000", "a sort key has no end");
+    return give(out, value_bytes(text_from(key, (size_t)(end - key.p) + 1)));
 }
 
 #define HIDDEN(name, implementation, result, types, how) \
