@@ -95,6 +95,7 @@ struct txn {
     uint64_t owner, priority, attempt;
     uint64_t began_ns;
     hlc_t snapshot;
+    hlc_t suspended_snapshot;       /* the oldest of the statements that are suspended; or 0 */
     struct buf tables;              /* struct table_ref */
     struct buf pinning;             /* uint32_t: the tables whose history it needs */
     struct buf pinned_ranges;       /* and ranges of other tables: table u32, lo lp, hi lp */

@@ -33,6 +33,7 @@ static struct txn_address site_start(const struct site *site)
 static hlc_t oldest_needed(const struct txn *t)
 {
     hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->snapshot != 0 ? t->snapshot : UINT64_MAX);
+    if (t->suspended_snapshot != 0) oldest = MIN(oldest, t->suspended_snapshot);
     for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
         hlc_t since = BUF_ITEMS(t->ranges, struct range_check)[i].since;
         if (since != 0) oldest = MIN(oldest, since);

@@ -249,7 +249,8 @@ static enum status ask_nodes(struct data_session *s, const uint32_t *tables, siz
     *out = doubts.snapshot = MAX(round.time, survey.time);
     if (st == ST_OK && raises) st = raise_nodes(s, tables, count, &doubts, err);
     buf_deinit(&round.missed);
-    snapshot_forget_doubts(t, cursors_oldest_snapshot(t));
+    snapshot_forget_doubts(
+        t, MIN(cursors_oldest_snapshot(t), t->suspended_snapshot != 0 ? t->suspended_snapshot : UINT64_MAX));
     doubts.earlier = t->doubts;
     if (st == ST_OK && (doubts.surveyed || doubts.unraised.n != 0)) t->doubts = mem_copy(&doubts, sizeof doubts);
     else doubts_deinit(&doubts);
@@ -357,4 +358,22 @@ void txn_will_read(struct data_session *s, uint32_t table, struct data_range ran
     if (t->options.isolation != TXN_READ_COMMITTED || !data_snapshots_cover_all_tables(s->data)) return;
     t->names_its_reads = true;
     heartbeat_pin_range(t, table, range);
+}
+
+struct txn_suspension txn_suspend_statement(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    struct txn_suspension suspension = {t->snapshot, t->suspended_snapshot, t->mark, t->names_its_reads};
+    if (t->suspended_snapshot == 0) t->suspended_snapshot = t->snapshot;
+    return suspension;
+}
+
+void txn_resume_statement(struct data_session *s, struct txn_suspension suspension)
+{
+    struct txn *t = s->txn;
+    if (t == NULL) return;
+    t->suspended_snapshot = suspension.outer_snapshot;
+    t->mark = suspension.mark;
+    t->names_its_reads = suspension.names_its_reads;
+    if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = suspension.snapshot;
 }

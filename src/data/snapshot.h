@@ -18,4 +18,13 @@ void txn_will_read(struct data_session *s, uint32_t table, struct data_range ran
  * keys must read or write in one of them. All other shards are told too, as far as they can be reached: see data_guarded_changed. */
 void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count);
 
+/* The snapshot and the mark of a statement, while other statements run inside it. Its history stays pinned. */
+struct txn_suspension {
+    hlc_t snapshot, outer_snapshot;
+    uint64_t mark;
+    bool names_its_reads;
+};
+struct txn_suspension txn_suspend_statement(struct data_session *s);
+void txn_resume_statement(struct data_session *s, struct txn_suspension suspension);
+
 #endif

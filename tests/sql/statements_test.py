@@ -1,11 +1,12 @@
 #!/usr/bin/python3
 """Runs the scripts of statements/ on three nodes and on PostgreSQL, and compares rows, types, tags and SQLSTATEs.
 
-A statement ends with a semicolon at the end of a line. Outside transactions each statement goes to the next node, so
+A statement ends with a semicolon at the end of a line, outside $$. Outside transactions each goes to the next node, so
 every script also shows that no node works with an old schema; a script that begins with `-- one session` stays on one.
 After the line `-- refused`, Cairn must answer each statement with 0A000.
 """
 # SPDX-License-Identifier: Apache-2.0
+import re
 import sys
 from pathlib import Path
 
@@ -37,7 +38,8 @@ def outcome(connection, statement):
 
 def statements(text):
     lines = [line for line in text.splitlines() if not line.startswith("--")]
-    return [statement.strip() for statement in "\n".join(lines + [""]).split(";\n") if statement.strip()]
+    found = re.findall(r"((?:\$\$.*?\$\$|.)*?);\n", "\n".join(lines + [""]), re.DOTALL)
+    return [statement.strip() for statement in found if statement.strip()]
 
 
 def differences(script, ports, postgres_port):

@@ -1,6 +1,7 @@
 /* catalog.c - a session's view of a database, and its changes to the objects.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
+#include "query/catalog/routine.h"
 
 #include "base/cluster_version.h"
 #include "base/mem.h"
@@ -280,7 +281,10 @@ bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsign
 }
 
 /* An object's names are its own and those of its indexes; so are its storage ids. */
-static size_t part_count(const struct relation *object) { return object != NULL ? object->index_count + 1 : 0; }
+static size_t part_count(const struct relation *object)
+{
+    return object != NULL && object->routine == NULL ? object->index_count + 1 : 0;
+}
 
 static const char *name_of_part(const struct relation *object, size_t part)
 {
@@ -344,6 +348,39 @@ static bool claim_names(struct sql_txn *txn, const struct relation *old, const s
     return sql_txn_ok(txn, st, err);
 }
 
+/* Routines share names, so their key also has the types of their inputs. No name is so, as it begins with a zero byte. */
+static struct bytes signature_key(struct arena *arena, const struct relation *object)
+{
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    struct buf key = {0};
+    if (object == NULL || object->routine == NULL) return BYTES_LIT("");
+    buf_put_be32(&key, PREFIX_NAME);
+    buf_put_be32(&key, object->namespace_oid);
+    buf_put_u8(&key, 0);
+    buf_put(&key, object->name, strlen(object->name) + 1);
+    for (size_t i = 0, count = routine_input_types(object->routine, types); i < count; i++)
+        buf_put_be32(&key, types[i]);
+    struct bytes copy = bytes_of(arena_copy(arena, key.p, key.n), key.n);
+    buf_deinit(&key);
+    return copy;
+}
+
+static bool change_signature(struct sql_txn *txn, const struct relation *old, const struct relation *object,
+                             struct sql_error *err)
+{
+    struct bytes from = signature_key(&txn->arena, old), to = signature_key(&txn->arena, object);
+    if (bytes_equal(from, to)) return true;
+    uint32_t table = txn->database->table;
+    enum status st = from.n != 0 ? data_delete(txn->data, table, from, &txn->data_error) : ST_OK;
+    if (st != ST_OK || object == NULL) return sql_txn_ok(txn, st, err);
+    const struct relation *namespace = schema_object(&txn->names, object->namespace_oid);
+    if (namespace != NULL && !catalog_lock(txn, namespace, DATA_SHARE, err)) return false;
+    struct data_value stored;
+    st = data_get(txn->data, table, &to, 1, DATA_EXCLUSIVE, DATA_LATEST, &stored, &txn->data_error);
+    if (st == ST_OK && stored.found) return sql_txn_stale(txn, err);
+    return sql_txn_ok(txn, st == ST_OK ? data_put(txn->data, table, to, BYTES_LIT(""), &txn->data_error) : st, err);
+}
+
 static bool has_storage(const struct relation *object, uint32_t storage_id)
 {
     for (size_t part = 0; part < part_count(object); part++)
@@ -390,7 +427,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
 {
     struct catalog_session *catalog = &txn->catalog;
     const struct relation *old = schema_object(&txn->names, oid);
-    if (!claim_names(txn, old, object, err)) return false;
+    if (!claim_names(txn, old, object, err) || !change_signature(txn, old, object, err)) return false;
     struct catalog_key key;
     struct buf stored = {0};
     if (object != NULL) object_encode(object, &stored);

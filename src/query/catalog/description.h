@@ -28,12 +28,16 @@ struct query_dependency {
 
 struct query_description {
     enum query_kind kind;
-    bool returns_rows;    /* also with no columns: `SELECT;` */
-    bool writes;          /* changes or locks rows, in a WITH clause too */
-    unsigned writers;     /* INSERT, UPDATE and DELETE clauses */
-    bool point;           /* touches one row of one table, by its whole primary key */
-    bool reads_files;     /* its columns were inferred from files, so it is planned anew each time */
-    bool reads_documents; /* it calls cairn.documents */
+    bool returns_rows;                    /* also with no columns: `SELECT;` */
+    bool writes;                          /* changes or locks rows, in a WITH clause too */
+    unsigned writers;                     /* INSERT, UPDATE and DELETE clauses */
+    bool point;                           /* touches one row of one table, by its whole primary key */
+    bool reads_files;                     /* its columns were inferred from files, so it is planned anew each time */
+    bool reads_documents;                 /* it calls cairn.documents */
+    bool calls_routines;                  /* users' functions */
+    bool calls_volatile;                  /* one of those is volatile, and so may write */
+    uint32_t procedure_oid;               /* of CALL, which is bound as a SELECT of the procedure's results; else 0 */
+    const struct variable_use *variables; /* of a statement inside a routine: one for each parameter */
     const struct query_column *columns;
     size_t column_count;
     const uint32_t *parameter_types;
@@ -45,8 +49,9 @@ struct query_description {
 struct query_options {
     const uint32_t *parameter_types; /* as the client declared them; 0 is inferred, as are further ones */
     size_t parameter_count;
-    bool no_parameters; /* $1 is an error (simple protocol, views) */
-    bool describe_only; /* binds but does not plan (CREATE VIEW): the query can't be opened */
+    bool no_parameters;                /* $1 is an error (simple protocol, views) */
+    bool describe_only;                /* binds but does not plan (CREATE VIEW): the query can't be opened */
+    struct variable_source *variables; /* for a statement inside a routine (sql/variables.h); else NULL */
 };
 
 enum row_lock_mode {

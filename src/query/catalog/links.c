@@ -1,6 +1,7 @@
 /* links.c - the links of an object, and the lists of objects that are made from links.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/links.h"
+#include "query/catalog/routine.h"
 
 #include <stdlib.h>
 
@@ -90,6 +91,27 @@ static void add_parts(struct buf *out, const struct relation *object)
     }
 }
 
+static void add_routines(struct buf *out, const struct relation *object)
+{
+    for (size_t i = 0; i < object->trigger_count; i++) {
+        add_id(out, LINK_PART, object->triggers[i].oid);
+        if (object->triggers[i].is_constraint)
+            add(out, link_of_name(LINK_CONSTRAINT_NAME, object->namespace_oid, object->triggers[i].name));
+        add_id(out, LINK_USES, object->triggers[i].routine_oid);
+        add_words(out, object->triggers[i].when_sql);
+    }
+    const struct routine *routine = object->routine;
+    if (routine == NULL) return;
+    add_id(out, LINK_USES, routine->result_relation);
+    add_id(out, LINK_USES, type_object(type_declared(routine->result, routine->result_domain)));
+    add_id(out, LINK_USES, routine->step_oid);
+    add_id(out, LINK_USES, routine->final_oid);
+    for (size_t i = 0; i < routine->parameter_count; i++) {
+        add_id(out, LINK_USES, type_object(type_declared(routine->parameters[i].type, routine->parameters[i].domain)));
+        add_words(out, routine->parameters[i].default_sql);
+    }
+}
+
 static int by_number(const void *a, const void *b)
 {
     return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
@@ -98,7 +120,7 @@ static int by_number(const void *a, const void *b)
 void links_of_object(const struct relation *object, struct buf *out)
 {
     ASSERT(out->n == 0);
-    add(out, link_of_name(LINK_NAME, object->namespace_oid, object->name));
+    add(out, link_of_name(object->routine != NULL ? LINK_ROUTINE : LINK_NAME, object->namespace_oid, object->name));
     add(out, link_of_id(LINK_NAMESPACE, object->namespace_oid));
     add_id(out, LINK_STORAGE, object->storage_id);
     add_id(out, LINK_OWNER, object->sequence.owner_oid);
@@ -108,6 +130,7 @@ void links_of_object(const struct relation *object, struct buf *out)
     for (size_t i = 0; i < object->depends_on_count; i++) add_id(out, LINK_USES, object->depends_on[i]);
     add_words(out, object->view_sql);
     add_parts(out, object);
+    add_routines(out, object);
 
     uint32_t *links = BUF_ITEMS(*out, uint32_t);
     size_t count = BUF_COUNT(*out, uint32_t), kept = 1;

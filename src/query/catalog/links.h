@@ -26,6 +26,7 @@ enum link_kind {
     LINK_PLACED,    /* 0: it has a Cairn table of its own */
     LINK_UNSAVED,   /* 0: it has view_unsaved */
     LINK_SHARD,     /* the owner_shard of the temporary namespace */
+    LINK_ROUTINE,   /* with link_of_name: the name of a routine, which several may have */
 };
 
 uint32_t link_of_name(enum link_kind kind, uint32_t namespace_oid, const char *name);

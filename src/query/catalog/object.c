@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "query/catalog/routine.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
  * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
@@ -282,6 +283,75 @@ static void transfer_grants(struct transfer *transfer, struct relation *object)
     }
 }
 
+static bool is_routine(const struct relation *object) { return object->kind == OBJECT_ROUTINE; }
+
+static void transfer_routine(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->routine = ARENA_NEW(transfer->arena, struct routine);
+    struct routine *routine = object->routine;
+    NUMBER(routine->language);
+    TEXT(routine->body);
+    ARRAY(routine->parameters, routine->parameter_count);
+    for (size_t i = 0; i < routine->parameter_count; i++) {
+        TEXT(routine->parameters[i].name);
+        NUMBER(routine->parameters[i].type);
+        NUMBER(routine->parameters[i].domain);
+        NUMBER(routine->parameters[i].mode);
+        TEXT(routine->parameters[i].default_sql);
+    }
+    NUMBER(routine->result);
+    NUMBER(routine->result_domain);
+    NUMBER(routine->result_relation);
+    NUMBER(routine->is_procedure);
+    NUMBER(routine->returns_set);
+    NUMBER(routine->strict);
+    NUMBER(routine->leakproof);
+    NUMBER(routine->security_definer);
+    NUMBER(routine->volatility);
+    NUMBER(routine->parallel);
+    TEXT(routine->cost);
+    TEXT(routine->rows);
+    ARRAY(routine->settings, routine->setting_count);
+    for (size_t i = 0; i < routine->setting_count; i++) {
+        TEXT(routine->settings[i].name);
+        TEXT(routine->settings[i].value);
+    }
+    TEXT(routine->owner);
+    NUMBER(routine->owner_role);
+    NUMBER(routine->step_oid);
+    NUMBER(routine->final_oid);
+    NUMBER(routine->state_type);
+    TEXT(routine->step_name);
+    TEXT(routine->final_name);
+    TEXT(routine->initial_state);
+}
+
+static bool has_triggers(const struct relation *object) { return object->trigger_count > 0; }
+
+static void transfer_triggers(struct transfer *transfer, struct relation *table)
+{
+    ARRAY(table->triggers, table->trigger_count);
+    for (size_t t = 0; t < table->trigger_count; t++) {
+        struct trigger *trigger = &table->triggers[t];
+        NUMBER(trigger->oid);
+        TEXT(trigger->name);
+        TEXT(trigger->comment);
+        NUMBER(trigger->routine_oid);
+        NUMBER(trigger->type);
+        NUMBER(trigger->state);
+        ARRAY(trigger->column_numbers, trigger->column_count);
+        for (size_t i = 0; i < trigger->column_count; i++) NUMBER(trigger->column_numbers[i]);
+        TEXT(trigger->when_sql);
+        ARRAY(trigger->arguments, trigger->argument_count);
+        for (size_t i = 0; i < trigger->argument_count; i++) TEXT(trigger->arguments[i]);
+        TEXT(trigger->old_table);
+        TEXT(trigger->new_table);
+        NUMBER(trigger->is_constraint);
+        NUMBER(trigger->deferrable);
+        NUMBER(trigger->initially_deferred);
+    }
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -290,6 +360,8 @@ static const struct section {
 } sections[] = {
     {'t', has_text_fields, transfer_text_fields},
     {'g', has_grants, transfer_grants},
+    {'f', is_routine, transfer_routine},
+    {'T', has_triggers, transfer_triggers},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

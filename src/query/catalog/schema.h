@@ -41,6 +41,7 @@ enum object_kind {
     OBJECT_MATERIALIZED_VIEW = 'm', /* only from relation_shown_kind: it is stored as a table that has view_sql */
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
+    OBJECT_ROUTINE = 'f', /* a function or a procedure */
     OBJECT_COLLATION = 'L',
     OBJECT_DOMAIN = 'd',    /* has one column, `value`, with its base type, default and NOT NULL, and checks on that */
     OBJECT_COMPOSITE = 'c', /* has columns alone */
@@ -251,6 +252,10 @@ struct relation {
     uint32_t *label_oids;
     size_t label_count;
 
+    struct routine *routine;  /* of OBJECT_ROUTINE; see routine.h */
+    struct trigger *triggers; /* ordered by name */
+    size_t trigger_count;
+
     /* Of a virtual relation: adds all its rows. The arena lives until the scan ends.
      * NULL if it has view_sql, or can't be read. */
     bool (*produce)(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, struct sql_error *err);
@@ -274,6 +279,7 @@ struct sql_names {
     uint32_t temporary_namespace;
     bool shadowable;                /* a name was found in a schema that is not the first of the path */
     struct schema_lookups *lookups; /* where look-ups are recorded, or NULL */
+    struct buf *called;             /* where the binder lists the oids of the routines that it calls, or NULL */
 };
 
 /* By search_path if namespace_name is NULL. Tables, views, sequences and virtual relations; NULL if there is none. */

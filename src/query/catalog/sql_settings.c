@@ -143,7 +143,7 @@ static const struct definition definitions[] = {
     {"server_version", KIND_FIXED, "15.0 (Cairn " CAIRN_VERSION ")", .reported = true},
     {"server_version_num", KIND_FIXED, "150000"},
     {"session_authorization", KIND_FIXED, "", .reported = true},
-    {"session_replication_role", KIND_TEXT, "origin", "origin|local"},
+    {"session_replication_role", KIND_CHOICE, "origin", "origin|replica|local"},
     {"shared_preload_libraries", KIND_FIXED, ""},
     {"standard_conforming_strings", KIND_BOOL, "on", "on", .reported = true},
     {"statement_timeout", KIND_DURATION, "0", .max = INT32_MAX},
@@ -277,6 +277,7 @@ static void derive(struct sql_settings *settings)
     settings->isolation = has_value(settings, "transaction_isolation", "serializable")      ? SQL_SERIALIZABLE
                           : has_value(settings, "transaction_isolation", "repeatable read") ? SQL_REPEATABLE_READ
                                                                                             : SQL_READ_COMMITTED;
+    settings->as_replica = has_value(settings, "session_replication_role", "replica");
     settings->read_only = has_value(settings, "transaction_read_only", "on");
     settings->warnings = !has_value(settings, "client_min_messages", "error");
     settings->notices = settings->warnings && !has_value(settings, "client_min_messages", "warning");

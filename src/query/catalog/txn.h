@@ -16,7 +16,7 @@
 #include "query/catalog/sql_settings.h"
 #include "query/value/error_class.h"
 
-enum { COMMAND_TAG_BYTES = 64, STATEMENT_DEPTH_MAX = 64 };
+enum { COMMAND_TAG_BYTES = 64, STATEMENT_DEPTH_MAX = 1000 };
 
 /* One statement on the transaction's stack. The client's is at the bottom, and one that it runs lies above it. */
 struct sql_run {
@@ -29,6 +29,7 @@ struct sql_run {
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
+    bool shares_snapshot;  /* with the statement that it runs inside */
 };
 
 struct sql_txn {
@@ -49,8 +50,9 @@ struct sql_txn {
 
     struct sql_names names;
     struct catalog_session catalog;
-    struct storage_session *storage; /* storage/'s own */
-    struct buf sequences;            /* see sequence.c */
+    struct storage_session *storage;  /* storage/'s own */
+    struct routine_session *routines; /* procedure/'s own; NULL until a routine runs */
+    struct buf sequences;             /* see sequence.c */
     uint32_t last_sequence;
 
     struct sql_run *run; /* the top of the stack */

@@ -1,6 +1,8 @@
 /* view.c - all objects of a database at one moment, and how names are found in it.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "base/mem.h"
+#include "query/catalog/routine.h"
 #include "query/catalog/shared_tree.h"
 #include "query/catalog/txn.h"
 
@@ -64,7 +66,7 @@ const struct relation *schema_view_find(const struct schema_view *view, uint32_t
 {
     uint32_t link = link_of_name(LINK_NAME, namespace_oid, name), after = 0;
     for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
-        if (object->namespace_oid == namespace_oid &&
+        if (object->namespace_oid == namespace_oid && object->kind != OBJECT_ROUTINE &&
             (strcmp(object->name, name) == 0 || index_named(object, name) != NULL))
             return object;
     return NULL;
@@ -130,6 +132,7 @@ struct lookup {
     bool by_name;
     char name[NAME_BYTES_MAX + 2]; /* a name that is too long is cut to one that still is */
     const struct relation *found;
+    uint64_t routines; /* not 0: it was for the routines of a name, and this is their routines_hash */
 };
 
 /* An oid finds an object, or the table of an index. */
@@ -144,20 +147,34 @@ static const struct relation *find_in_view(const struct schema_view *view, uint3
     return NULL;
 }
 
+static uint64_t routines_hash(const struct schema_view *view, uint32_t namespace_oid, const char *name)
+{
+    uint64_t hash = 0;
+    uint32_t link = link_of_name(LINK_ROUTINE, namespace_oid, name), after = 0;
+    for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
+        hash = hash_u64(hash + (uintptr_t)object);
+    return hash | 1;
+}
+
+static void note_lookup(struct schema_lookups *lookups, struct lookup lookup, const char *name)
+{
+    if (name != NULL) memcpy(lookup.name, name, strnlen(name, sizeof lookup.name - 1));
+    const struct lookup *earlier = BUF_ITEMS(lookups->items, struct lookup);
+    size_t count = BUF_COUNT(lookups->items, struct lookup);
+    for (size_t i = 0; i < count; i++)
+        if (earlier[i].oid == lookup.oid && earlier[i].by_name == lookup.by_name &&
+            earlier[i].routines == lookup.routines && strcmp(earlier[i].name, lookup.name) == 0)
+            return;
+    if (count == LOOKUPS_MAX) lookups->incomplete = true;
+    else buf_put(&lookups->items, &lookup, sizeof lookup);
+}
+
 static const struct relation *look_up(struct sql_names *names, uint32_t oid, const char *name)
 {
     const struct relation *found = find_in_view(names->view, oid, name);
     struct schema_lookups *lookups = names->lookups;
     if (lookups == NULL || lookups->incomplete) return found;
-    struct lookup lookup = {.oid = oid, .by_name = name != NULL, .found = found};
-    if (name != NULL) memcpy(lookup.name, name, strnlen(name, sizeof lookup.name - 1));
-    const struct lookup *earlier = BUF_ITEMS(lookups->items, struct lookup);
-    size_t count = BUF_COUNT(lookups->items, struct lookup);
-    for (size_t i = 0; i < count; i++)
-        if (earlier[i].oid == oid && earlier[i].by_name == lookup.by_name && strcmp(earlier[i].name, lookup.name) == 0)
-            return found;
-    if (count == LOOKUPS_MAX) lookups->incomplete = true;
-    else buf_put(&lookups->items, &lookup, sizeof lookup);
+    note_lookup(lookups, (struct lookup){.oid = oid, .by_name = name != NULL, .found = found}, name);
     return found;
 }
 
@@ -170,7 +187,10 @@ bool schema_lookups_hold(const struct schema_lookups *lookups, const struct sche
 {
     for (size_t i = 0; !lookups->incomplete && i < BUF_COUNT(lookups->items, struct lookup); i++) {
         const struct lookup *lookup = &BUF_ITEMS(lookups->items, struct lookup)[i];
-        if (find_in_view(view, lookup->oid, lookup->by_name ? lookup->name : NULL) != lookup->found) return false;
+        if (lookup->routines != 0
+                ? routines_hash(view, lookup->oid, lookup->name) != lookup->routines
+                : find_in_view(view, lookup->oid, lookup->by_name ? lookup->name : NULL) != lookup->found)
+            return false;
     }
     return !lookups->incomplete;
 }
@@ -301,6 +321,32 @@ const struct relation *schema_find_extension(struct sql_names *names, const char
 {
     names->shadowable = true; /* no guard covers it */
     return look_up(names, OID_NAMESPACE_EXTENSIONS, name);
+}
+
+const struct relation *const *schema_find_routines(struct sql_names *names, struct arena *arena,
+                                                   const char *namespace_name, const char *name, size_t *out_count)
+{
+    uint32_t path[SEARCH_PATH_MAX];
+    size_t count = 1;
+    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
+    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
+    object_pointer *found = NULL;
+    *out_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (is_system_namespace(path[i])) continue;
+        if (names->lookups != NULL && !names->lookups->incomplete)
+            note_lookup(names->lookups,
+                        (struct lookup){.oid = path[i], .routines = routines_hash(names->view, path[i], name)}, name);
+        uint32_t link = link_of_name(LINK_ROUTINE, path[i], name), after = 0;
+        for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;) {
+            if (object->kind != OBJECT_ROUTINE || object->namespace_oid != path[i] || strcmp(object->name, name) != 0)
+                continue;
+            found = arena_grow(arena, found, *out_count, sizeof(object_pointer));
+            found[(*out_count)++] = object;
+            names->shadowable = true; /* no guard covers it */
+        }
+    }
+    return found;
 }
 
 const struct index *schema_find_index(struct sql_names *names, const char *namespace_name, const char *name,

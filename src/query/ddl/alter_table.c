@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/routine.h"
 #include "query/storage/cached_table.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
@@ -165,6 +166,10 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     const struct relation *old = ddl_object(ddl, table->oid);
     struct column *column = &table->columns[position];
     const struct column *was = &old->columns[position];
+    const struct trigger *trigger;
+    if (!trigger_using_column(ddl, old, position, &trigger)) return false;
+    if (trigger != NULL)
+        return sql_fail(ddl->err, "0A000", "cannot alter type of a column used in a trigger definition");
     if (!query_resolve_type(ddl->txn, definition->type_name, &column->type, &column->typmod, ddl->err) ||
         !check_type_can_change(ddl, old, position))
         return false;
@@ -357,6 +362,7 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
     ddl->cascade = command->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+    if (command_sets_trigger_state(command)) return set_trigger_state(ddl, table, command);
     switch (command->subtype) {
     case COMMAND(AddColumn): return add_column(ddl, table, command);
     case COMMAND(DropColumn):

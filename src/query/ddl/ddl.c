@@ -7,6 +7,7 @@
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
+#include "query/ddl/routine.h"
 #include "session/gate/gate.h"
 
 typedef struct relation *object_pointer;
@@ -80,6 +81,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_SEQUENCE: return "sequence";
     case OBJECT_ENUM: return "type";
     case OBJECT_COLLATION: return "collation";
+    case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
     default: return "table";
     }
@@ -369,17 +371,13 @@ static const char *tag_for(struct ddl *ddl, const char *verb, PgQuery__ObjectTyp
     return NULL;
 }
 
-/* The first words of the statement name it best: CREATE TRIGGER, LISTEN. */
+/* The first words of the statement name it best: CREATE RULE, LISTEN. */
 static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *node)
 {
     static const struct {
         PgQuery__Node__NodeCase node;
         const char *name;
     } names[] = {
-        {PG_QUERY__NODE__NODE_CREATE_TRIG_STMT, "CREATE TRIGGER"},
-        {PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT, "CREATE FUNCTION or PROCEDURE"},
-        {PG_QUERY__NODE__NODE_DO_STMT, "DO"},
-        {PG_QUERY__NODE__NODE_CALL_STMT, "CALL"},
         {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
         {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
@@ -410,6 +408,7 @@ static bool defines_collation(const PgQuery__Node *node)
 static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
     if (defines_collation(node)) return "CREATE COLLATION";
+    if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
@@ -454,6 +453,7 @@ static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *nod
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
+    if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:

@@ -23,7 +23,8 @@ struct ddl {
     struct buf dropping;  /* of uint32_t: objects that the statement drops, which therefore depend on nothing */
     uint32_t empty_table; /* the table that the statement creates, whose rows need no pass */
     bool cascade;
-    struct buf retyped; /* of int16_t: the numbers of the columns whose type the statement has changed */
+    const struct relation *examined; /* whose texts text_names_object is asked about, if the object may be a routine */
+    struct buf retyped;              /* of int16_t: the numbers of the columns whose type the statement has changed */
 };
 
 #define NODE_IS(node, kind) ((node) != NULL && (node)->node_case == PG_QUERY__NODE__NODE_##kind)

@@ -5,7 +5,9 @@
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/routine.h"
 #include "query/sql/bind.h"
+#include "query/storage/triggers.h"
 
 static bool is_listed(const struct buf *oids, uint32_t oid)
 {
@@ -16,11 +18,14 @@ static bool is_listed(const struct buf *oids, uint32_t oid)
 
 static const char *describe(struct ddl *ddl, const struct relation *object)
 {
+    if (object->routine != NULL)
+        return arena_printf(ddl->arena, "function %s", routine_signature(&ddl->txn->context, object));
     return arena_printf(ddl->arena, "%s %s", ddl_kind_name(relation_shown_kind(object)), object->name);
 }
 
-/* A dependent is about to go too: that needs CASCADE, unless the statement drops its owner anyway. */
-static bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid)
+const char *ddl_describe(struct ddl *ddl, const struct relation *object) { return describe(ddl, object); }
+
+bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid)
 {
     if (is_listed(&ddl->dropping, owner_oid)) return true;
     if (ddl->cascade) {
@@ -171,6 +176,17 @@ static bool drop_column_dependents(struct ddl *ddl, const struct relation *table
         if (view == NULL) break;
         if (!may_cascade(ddl, target, describe(ddl, view), view->oid) || !drop_object(ddl, view->oid)) return false;
     }
+    for (const struct trigger *trigger;;) {
+        if (!trigger_using_column(ddl, ddl_object(ddl, table->oid),
+                                  relation_find_column(ddl_object(ddl, table->oid), table->columns[column].name),
+                                  &trigger))
+            return false;
+        if (trigger == NULL) break;
+        if (!may_cascade(ddl, target, arena_printf(ddl->arena, "trigger %s on table %s", trigger->name, table->name),
+                         table->oid) ||
+            !drop_trigger(ddl, table->oid, trigger->name))
+            return false;
+    }
     for (size_t i = 0; i < table->constraint_count; i++) {
         const struct constraint *constraint = &table->constraints[i];
         bool has_index = constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE;
@@ -236,6 +252,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
 {
     const struct column *column = &user->columns[position];
     bool has_type = object->kind == OBJECT_ENUM && (column->type & ~1u) == object->oid;
+    ddl->examined = user;
     bool in_default = false;
     has_type = has_type || column->collation == object->oid;
     if ((!has_type && !text_names_object(ddl, column->generated_sql, object, &has_type)) ||
@@ -261,7 +278,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
 /* Drops the checks and indexes of another table that name the object. */
 static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object, uint32_t user_oid)
 {
-    const struct relation *user = ddl_object(ddl, user_oid);
+    const struct relation *user = ddl->examined = ddl_object(ddl, user_oid);
     if (user == NULL || is_listed(&ddl->dropping, user_oid)) return true;
     bool named;
     for (size_t i = 0; i < user->constraint_count; i++) {
@@ -300,6 +317,7 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         const struct relation *other = objects[i];
         bool named = view_names(other, object->oid);
         if (other->oid == object->oid) continue;
+        ddl->examined = other;
         if (!named && !text_names_object(ddl, other->view_sql, object, &named)) return false;
         if (other->namespace_oid == object->oid || (named && ddl_object(ddl, other->oid) != NULL)) {
             if (!may_cascade(ddl, describe(ddl, object), describe(ddl, other), other->oid) ||
@@ -309,7 +327,8 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         }
         for (size_t k = 0; k < other->column_count; k++)
             if (!drop_dependent_column(ddl, object, other, k)) return false;
-        if (!drop_dependent_parts(ddl, object, other->oid)) return false;
+        if (!drop_dependent_parts(ddl, object, other->oid) || !drop_routine_users(ddl, object, other->oid))
+            return false;
     }
     return drop_references(ddl, object, 0, describe(ddl, object));
 }
@@ -434,8 +453,16 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
         buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
     }
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
-        struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
+        const struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
         if (table == NULL || !add_children(ddl, table)) return false;
+    }
+    for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
+        const struct relation *table = ddl_object(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
+        if (table != NULL && !triggers_begin(ddl->txn, table, TRIGGER_TRUNCATE, NULL, ddl->err)) return false;
+    }
+    for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
+        struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
+        if (table == NULL) return false;
         if (storage_has_deferred(ddl->txn, table->oid))
             return sql_fail(ddl->err, "55006", "cannot TRUNCATE \"%s\" because it has pending trigger events",
                             table->name);

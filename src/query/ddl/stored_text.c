@@ -6,9 +6,11 @@
 #include "query/catalog/extensions.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/routine.h"
 #include "query/func/extension.h"
 #include "query/sql/bind.h"
 #include "query/sql/print.h"
+#include "query/sql/stored_calls.h"
 #include "query/value/array.h"
 #include "query/value/scalar.h"
 
@@ -169,6 +171,13 @@ static bool rewrite_text(struct rewrite *rewrite, const struct relation *owner, 
     return true;
 }
 
+/* The call, if the message is one that names a schema; else NULL. */
+static PgQuery__FuncCall *qualified_call(ProtobufCMessage *message)
+{
+    PgQuery__FuncCall *call = (PgQuery__FuncCall *)message;
+    return message->descriptor == &pg_query__func_call__descriptor && call->n_funcname == 2 ? call : NULL;
+}
+
 /* Keeps others from renaming or dropping the enums and sequences that new text names, until they can see that text. */
 static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
 {
@@ -184,6 +193,14 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
     uint32_t collation;
     if (message->descriptor == &pg_query__collate_clause__descriptor)
         rewrite->failed = !ddl_collation_named(ddl, collate->collname, collate->n_collname, TYPE_TEXT, &collation);
+    const PgQuery__FuncCall *call = qualified_call(message);
+    size_t count = 0;
+    const struct relation *const *routines = call == NULL ? NULL
+                                                          : schema_find_routines(&ddl->txn->names, ddl->arena,
+                                                                                 string_of(call->funcname[0]),
+                                                                                 string_of(call->funcname[1]), &count);
+    for (size_t i = 0; !rewrite->failed && i < count; i++)
+        rewrite->failed = !catalog_lock(ddl->txn, routines[i], DATA_SHARE, ddl->err);
     const struct extension *extension;
     for (size_t i = 0; !rewrite->failed && (extension = extension_at(i)) != NULL; i++)
         rewrite->failed = is_member_of(member_name_in(message), extension->name) &&
@@ -300,6 +317,10 @@ static const char ***texts_of(struct ddl *ddl, const struct relation *object, si
         for (size_t k = 0; k < index->key_count; k++)
             buf_put(&texts, (const char **[]){&index->keys[k].expression_sql}, sizeof(const char **));
     }
+    for (size_t i = 0; i < object->trigger_count; i++)
+        buf_put(&texts, (const char **[]){&object->triggers[i].when_sql}, sizeof(const char **));
+    for (size_t i = 0; object->routine != NULL && i < object->routine->parameter_count; i++)
+        buf_put(&texts, (const char **[]){&object->routine->parameters[i].default_sql}, sizeof(const char **));
     *out_count = BUF_COUNT(texts, const char **);
     const char ***copy = texts.n > 0 ? arena_copy(ddl->arena, texts.p, texts.n) : NULL;
     buf_deinit(&texts);
@@ -386,10 +407,19 @@ static void move_member(struct rewrite *rewrite, ProtobufCMessage *message)
     rewrite->changed = true;
 }
 
+static void rename_call(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    PgQuery__FuncCall *call = qualified_call(message);
+    if (call == NULL || !is_renamed(rewrite, string_of(call->funcname[0]), string_of(call->funcname[1]))) return;
+    call->funcname[0] = string_node(rewrite->ddl->arena, rewrite->to_schema);
+    if (rewrite->to_name != NULL) call->funcname[1] = string_node(rewrite->ddl->arena, rewrite->to_name);
+}
+
 static void rename_reference(struct rewrite *rewrite, ProtobufCMessage *message)
 {
     struct ddl *ddl = rewrite->ddl;
     if (rewrite->from_name == NULL) move_member(rewrite, message);
+    if (rewrite->from_name == NULL) rename_call(rewrite, message);
     if (message->descriptor == &pg_query__range_var__descriptor) {
         rename_relation(rewrite, (PgQuery__RangeVar *)message);
     } else if (message->descriptor == &pg_query__column_ref__descriptor) {
@@ -428,9 +458,27 @@ static bool may_spell(struct ddl *ddl, const char *text, const char *name)
     return text != NULL && strstr(text, arena_string(ddl->arena, bytes_of(name, strcspn(name, "\"'\\")))) != NULL;
 }
 
+/* *out_namesake, if that is not NULL, is set if the text also calls another routine of the same name. */
+static bool text_calls(struct ddl *ddl, const struct relation *owner, const char *text, const struct relation *routine,
+                       bool *out_namesake)
+{
+    struct buf called = {0};
+    bool calls = false;
+    if (may_spell(ddl, text, routine->name)) stored_calls(ddl->txn, owner, text, &called);
+    for (size_t i = 0; i < BUF_COUNT(called, uint32_t); i++) {
+        const struct relation *other = ddl_object(ddl, BUF_ITEMS(called, uint32_t)[i]);
+        if (other->oid == routine->oid) calls = true;
+        else if (out_namesake != NULL)
+            *out_namesake |= other->namespace_oid == routine->namespace_oid && strcmp(other->name, routine->name) == 0;
+    }
+    buf_deinit(&called);
+    return calls;
+}
+
 bool text_names_object(struct ddl *ddl, const char *text, const struct relation *object, bool *out)
 {
-    *out = false;
+    *out = object->routine != NULL && text_calls(ddl, ddl->examined, text, object, NULL);
+    if (object->routine != NULL) return true;
     bool is_extension = object->kind == OBJECT_EXTENSION;
     if (object->kind == OBJECT_NAMESPACE || text == NULL || (!is_extension && !may_spell(ddl, text, object->name)))
         return true;
@@ -502,6 +550,31 @@ bool texts_move_extension(struct ddl *ddl, const char *extension, const char *fr
     for (size_t i = 0; i < count; i++)
         if (!rewrite_and_store((struct rewrite){ddl, move_member, from_schema, extension, to_schema}, objects[i]))
             return false;
+    return true;
+}
+
+/* All users are examined before any is rewritten, because a view is bound through the views that it reads. */
+bool texts_rename_routine(struct ddl *ddl, const struct relation *routine, const char *to_schema, const char *to_name)
+{
+    size_t count;
+    const struct relation *const *users = schema_spelling(&ddl->txn->names, ddl->arena, routine->name, &count);
+    bool *calls = ARENA_ARRAY(ddl->arena, bool, count);
+    for (size_t i = 0; i < count; i++) {
+        size_t text_count;
+        const char ***texts = texts_of(ddl, users[i], &text_count);
+        bool namesake = false;
+        for (size_t k = 0; k <= text_count; k++)
+            calls[i] |= text_calls(ddl, users[i], k < text_count ? *texts[k] : users[i]->view_sql, routine, &namesake);
+        if (calls[i] && namesake)
+            return sql_fail(ddl->err, "0A000",
+                            "renaming function %s is not supported while \"%s\" calls another of that name too",
+                            routine->name, users[i]->name);
+    }
+    struct rewrite rewrite = {
+        ddl,           rename_call, schema_namespace_name(&ddl->txn->names, routine->namespace_oid),
+        routine->name, to_schema,   to_name};
+    for (size_t i = 0; i < count; i++)
+        if (calls[i] && !rewrite_and_store(rewrite, users[i])) return false;
     return true;
 }
 

@@ -6,6 +6,7 @@
  * computed from it. If the row may have got another key, the statement starts again. */
 #include "query/exec/operator.h"
 #include "query/storage/table.h"
+#include "query/storage/triggers.h"
 
 struct modify_state {
     struct exec_operator base;
@@ -128,7 +129,16 @@ static bool modify_start(struct exec_operator *op)
 {
     struct modify_state *state = (struct modify_state *)op;
     ASSERT(state->writer == NULL); /* a change runs once */
-    return table_writer_open(exec_evaluator(op)->txn, op->plan->targets[0].relation, &state->writer, exec_error(op));
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    const struct plan *plan = op->plan;
+    const struct plan_target *target = &plan->targets[0];
+    unsigned event = plan->kind == PLAN_INSERT   ? TRIGGER_INSERT
+                     : plan->kind == PLAN_UPDATE ? TRIGGER_UPDATE
+                                                 : TRIGGER_DELETE;
+    return table_writer_open(txn, target->relation, &state->writer, exec_error(op)) &&
+           triggers_begin(txn, target->relation, event, target->assigned, exec_error(op)) &&
+           (plan->on_conflict != CONFLICT_UPDATE ||
+            triggers_begin(txn, target->relation, TRIGGER_UPDATE, target->assigned, exec_error(op)));
 }
 
 static void modify_close(struct exec_operator *op) { table_writer_close(((struct modify_state *)op)->writer); }
@@ -167,11 +177,55 @@ static bool lock_changed_keys(struct exec_operator *op, const struct table_row *
                            exec_error(op));
 }
 
+/* Changes the rows one by one, as each trigger must see the rows before it. Those that triggers skip leave the batch. */
+static bool change_with_triggers(struct exec_operator *op, struct batch *batch, struct locked_rows *locked)
+{
+    struct table_writer *writer = ((struct modify_state *)op)->writer;
+    const struct plan *plan = op->plan;
+    size_t width = plan->exprs.count, count = 0;
+    const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    struct value *row = plan->kind == PLAN_UPDATE ? ARENA_ARRAY(&op->scratch, struct value, width + 1) : NULL;
+    if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, batch, &op->scratch, computed)) return false;
+    struct value *written = batch_allocate(&op->scratch, batch->columns + plan->targets[0].first_slot, width,
+                                           batch->count);
+    uint32_t *kept_rows = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
+    const struct value **columns = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    for (size_t c = 0; c < width; c++) columns[c] = &row[c];
+    for (uint32_t r = 0; r < batch->count; r++) {
+        const struct table_row *old = &locked->rows[r];
+        bool kept;
+        batch_read_row(computed, width, r, row);
+        if (!table_fire_before(writer, old, row, &op->scratch, &kept, exec_error(op))) return false;
+        if (!kept) continue;
+        if (row == NULL ? !table_delete(writer, old, exec_error(op))
+                        : !lock_changed_keys(op, old, columns, 1) || !table_update(writer, old, row, exec_error(op)))
+            return false;
+        if (row != NULL) give_written(op, row, written, batch->count, r);
+        kept_rows[count++] = r;
+    }
+    keep_rows(op, batch, plan->width, kept_rows, count);
+    count_changes(op, count);
+    return true;
+}
+
+static bool next_with_triggers(struct exec_operator *op, struct batch *out)
+{
+    for (;; arena_reset(&op->scratch)) {
+        struct locked_rows locked;
+        if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
+        if (out->count == 0) return table_writer_finish(((struct modify_state *)op)->writer, exec_error(op));
+        if (out->count > 1 && op->plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);
+        if (!change_with_triggers(op, out, &locked)) return false;
+        if (out->count != 0) return true;
+    }
+}
+
 static bool change_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct table_writer *writer = ((struct modify_state *)op)->writer;
     const struct plan *plan = op->plan;
     struct locked_rows locked;
+    if (plan->targets[0].relation->trigger_count > 0) return next_with_triggers(op, out);
     if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
     if (out->count == 0) return table_writer_finish(writer, exec_error(op));
     if (out->count > 1 && plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);
@@ -217,8 +271,11 @@ static bool update_conflicting(struct exec_operator *op, const struct table_row 
     if (!expr_eval_all(exec_evaluator(op), plan->exprs.items + width, width, &both, &op->scratch, computed))
         return false;
     for (size_t c = 0; c < width; c++) row[c] = value_copy(&op->scratch, computed[c][0]);
-    return lock_changed_keys(op, existing, computed, 1) &&
-           table_update(((struct modify_state *)op)->writer, existing, row, exec_error(op));
+    struct table_writer *writer = ((struct modify_state *)op)->writer;
+    if (!table_fire_before(writer, existing, row, &op->scratch, out_written, exec_error(op))) return false;
+    for (size_t c = 0; c < width; c++) computed[c] = &row[c];
+    return !*out_written ||
+           (lock_changed_keys(op, existing, computed, 1) && table_update(writer, existing, row, exec_error(op)));
 }
 
 static bool insert_row(struct exec_operator *op, struct value *row, bool *out_written)
@@ -226,6 +283,8 @@ static bool insert_row(struct exec_operator *op, struct value *row, bool *out_wr
     struct table_writer *writer = ((struct modify_state *)op)->writer;
     const struct plan *plan = op->plan;
     struct table_row existing = {0};
+    if (!table_fire_before(writer, NULL, row, &op->scratch, out_written, exec_error(op))) return false;
+    if (!*out_written) return true;
     if (plan->on_conflict != CONFLICT_ERROR &&
         !table_find_conflict(writer, row, plan->arbiters, plan->arbiter_count, plan->on_conflict == CONFLICT_UPDATE,
                              &op->scratch, &existing, exec_error(op)))

@@ -41,6 +41,7 @@ bool query_handles(const PgQuery__Node *statement)
     case PG_QUERY__NODE__NODE_INSERT_STMT:
     case PG_QUERY__NODE__NODE_UPDATE_STMT:
     case PG_QUERY__NODE__NODE_DELETE_STMT:
+    case PG_QUERY__NODE__NODE_CALL_STMT:
     case PG_QUERY__NODE__NODE_EXPLAIN_STMT: return true;
     default: return false;
     }
@@ -271,4 +272,17 @@ bool statement_is_query(const PgQuery__Node *node)
     const PgQuery__SelectStmt *first = node->select_stmt;
     while (first->larg != NULL) first = first->larg;
     return first->into_clause == NULL;
+}
+
+const struct expr *query_lone_expression(const struct query *query)
+{
+    const struct plan *root = query->plan.root;
+    if (root == NULL || root->kind != PLAN_MAP || root->exprs.count != 1 || root->filter != NULL ||
+        query->description.kind != QUERY_SELECT || query->description.column_count != 1 ||
+        query->plan.subquery_count != 0 || query->plan.cte_count != 0)
+        return NULL;
+    const struct plan *input = root->inputs[0];
+    return input->kind == PLAN_VALUES && input->row_count == 1 && input->produces.count == 0 && input->filter == NULL
+               ? root->exprs.items[0]
+               : NULL;
 }

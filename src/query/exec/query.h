@@ -14,6 +14,7 @@
 
 /* ---- statements ---- */
 
+struct expr;
 struct query;
 
 bool query_handles(const PgQuery__Node *statement);
@@ -43,5 +44,8 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
 bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err);
 uint64_t query_rows_changed(const struct query_cursor *cursor); /* for the command tag of INSERT, UPDATE, DELETE */
 void query_close(struct query_cursor *cursor);                  /* NULL is fine */
+
+/* The one expression of `SELECT expression`, which needs no operator and no subquery; else NULL. */
+const struct expr *query_lone_expression(const struct query *query);
 
 #endif

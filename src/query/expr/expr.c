@@ -26,6 +26,8 @@ static unsigned own_flags(const struct expr *expr)
     if (expr->function != NULL) {
         unsigned flags = expr->function->flags;
         if (flags & FUNCTION_VOLATILE) return EXPR_VOLATILE;
+        /* A routine needs a transaction, which the planner may not have, so it is never folded. */
+        if ((flags & (FUNCTION_ROUTINE | FUNCTION_STABLE)) == FUNCTION_ROUTINE) return EXPR_LATE;
         return flags & (FUNCTION_STABLE | FUNCTION_SESSION) ? EXPR_STABLE : 0;
     }
     switch (expr->kind) {
@@ -195,7 +197,7 @@ bool expr_equal(struct builder *builder, const struct expr *a, const struct expr
 {
     if (a == b) return true;
     if (a->kind != b->kind || a->type != b->type || a->size != b->size || a->arg_count != b->arg_count ||
-        a->function != b->function)
+        !function_same(a->function, b->function))
         return false;
     if (a->kind == EXPR_CAST ? a->typmod != b->typmod || (a->typmod >= 0 && a->number != b->number)
                              : a->number != b->number)

@@ -30,6 +30,7 @@ enum function_flag {
     FUNCTION_VARIADIC = 8,     /* the last parameter stands for one or more arguments */
     FUNCTION_SESSION = 16,     /* uses context->txn and may wait: runs in the session's fiber only */
     FUNCTION_ORDERED_SET = 32, /* f(a) WITHIN GROUP (ORDER BY b) is resolved as f(a, b), and fed in that order */
+    FUNCTION_ROUTINE = 1024,   /* a user's: `variant` is its oid, and each call site has a struct of its own */
     FUNCTION_HIDDEN = 1 << 12, /* the binder puts it in the place of another; no name finds it */
 };
 
@@ -113,7 +114,14 @@ struct function {
     /* The named results of a set, ended by a NULL name; else NULL. If there are several, `result` is TYPE_RECORD. A
      * column of TYPE_ANYELEMENT has the element type of the first argument. */
     const struct function_column *columns;
+    const uint32_t *routine_parameters; /* of FUNCTION_ROUTINE, in place of `parameters`: one for each argument */
 };
+
+static inline bool function_same(const struct function *a, const struct function *b)
+{
+    return a == b ||
+           (a != NULL && b != NULL && (a->flags & b->flags & FUNCTION_ROUTINE) != 0 && a->variant == b->variant);
+}
 
 /* Calls a scalar function or an operator. `out` must not be one of the arguments. */
 static inline bool function_call(struct call *call, const struct value *arguments, struct value *out)
@@ -139,6 +147,10 @@ struct resolved_call {
  * (none fits), 42725 (several do), 42804, and 0A000 for a function of PostgreSQL that Cairn lacks. */
 bool function_resolve(struct sql_context *context, const char *name, const uint32_t *types, size_t count,
                       struct resolved_call *out);
+/* The same among users' functions that take `count` arguments, and the built-in ones if `with_built_in`. */
+bool function_resolve_among(struct sql_context *context, const char *name, bool with_built_in,
+                            const struct function *routines, size_t routine_count, const uint32_t *types, size_t count,
+                            struct resolved_call *out);
 /* `left` is TYPE_NONE for a prefix operator, which then has one argument. */
 bool operator_resolve(struct sql_context *context, const char *name, uint32_t left, uint32_t right,
                       struct resolved_call *out);

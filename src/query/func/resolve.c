@@ -10,6 +10,8 @@ struct search {
     size_t count;
     const struct function *candidates[CANDIDATES_MAX];
     size_t candidate_count;
+    const struct function *routines;
+    size_t routine_count;
 };
 
 /* What the polymorphic parameters of one candidate stand for; TYPE_NONE where no argument says. */
@@ -51,6 +53,7 @@ bool common_type(struct sql_context *context, const char *construct, const uint3
 
 static uint32_t parameter_at(const struct function *function, size_t position)
 {
+    if ((function->flags & FUNCTION_ROUTINE) != 0) return function->routine_parameters[position];
     if ((function->flags & FUNCTION_VARIADIC) == 0) return function->parameters[position];
     size_t count = function_parameter_count(function);
     return function->parameters[position < count ? position : count - 1];
@@ -198,6 +201,9 @@ static void find_candidates(struct sql_context *context, struct search *search, 
             function_exists(context, f))
             search->candidates[search->candidate_count++] = f;
     }
+    for (size_t i = 0; i < search->routine_count && search->candidate_count < CANDIDATES_MAX; i++)
+        if (accepts(&search->routines[i], search->types, search->count, &binding))
+            search->candidates[search->candidate_count++] = &search->routines[i];
     keep_best(search, count_exact);
     keep_best(search, count_exact_or_preferred);
     keep_best(search, suits_unknowns);
@@ -235,15 +241,22 @@ static bool resolve_cast(struct sql_context *context, uint32_t from, uint32_t to
 bool function_resolve(struct sql_context *context, const char *name, const uint32_t *types, size_t count,
                       struct resolved_call *out)
 {
+    return function_resolve_among(context, name, true, NULL, 0, types, count, out);
+}
+
+bool function_resolve_among(struct sql_context *context, const char *name, bool with_built_in,
+                            const struct function *routines, size_t routine_count, const uint32_t *types, size_t count,
+                            struct resolved_call *out)
+{
     struct sql_error *error = context->error;
     if (count > FUNCTION_ARGUMENTS_MAX)
         return sql_fail(error, "54023", "cannot pass more than %d arguments to a function", FUNCTION_ARGUMENTS_MAX);
-    struct search search = {.types = types, .count = count};
-    find_candidates(context, &search, name, false);
+    struct search search = {.types = types, .count = count, .routines = routines, .routine_count = routine_count};
+    find_candidates(context, &search, with_built_in ? name : "?", false);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (search.candidate_count == 0 && count == 1 && resolve_cast(context, types[0], type_by_name(name), out))
         return true;
-    if (function_is_unsupported(name) && function_named(name) == NULL)
+    if (routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL)
         return sql_fail(error, "0A000", "function %s is not supported", name);
 
     const char *list = "";

@@ -177,6 +177,7 @@ struct plan_target {
     enum row_lock_wait wait;
     int first_slot; /* in a finished plan: where the operator keeps the locked row */
     int key_slot;
+    const bool *assigned; /* for each column: whether SET names it; or NULL */
 };
 
 struct cte {

@@ -9,6 +9,7 @@
 #include "query/files/export.h"
 #include "query/format/copy_format.h"
 #include "query/session/session_internal.h"
+#include "query/storage/triggers.h"
 
 enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
 
@@ -308,7 +309,11 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         return false;
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
-    storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
+    if (copy->table->trigger_count == 0) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
+    if (!triggers_begin(session->txn, copy->table, TRIGGER_INSERT, NULL, err)) {
+        table_writer_close(in.writer);
+        return false;
+    }
     session->frontend->copy_begin(session->frontend_ctx, true, copy->format.encoding == COPY_BINARY,
                                   copy->column_count);
     struct copy_reader reader = {.format = copy->format};

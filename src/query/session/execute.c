@@ -17,7 +17,8 @@ static bool is_query(const struct portal *portal) { return statement_is_query(po
 
 static bool only_reads(const struct portal *portal)
 {
-    return is_query(portal) && portal->plan != NULL && !query_describe(portal->plan->query)->writes;
+    return is_query(portal) && portal->plan != NULL && !query_describe(portal->plan->query)->writes &&
+           !query_describe(portal->plan->query)->calls_volatile;
 }
 
 /* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
@@ -89,7 +90,9 @@ static bool send_rows(struct sql_session *session, struct portal *portal, uint64
         if (!portal_step(session, portal, true, err)) return false;
         *out_ended = portal->row == NULL;
         if (*out_ended) break;
-        if (!session->frontend->row(session->frontend_ctx, &portal->shape, portal->row, err)) return false;
+        if (portal->shape.returns_rows &&
+            !session->frontend->row(session->frontend_ctx, &portal->shape, portal->row, err))
+            return false;
         if (*out_sent % 1024 == 1023 && session->transaction.used && !sql_txn_poll(session->txn, err)) return false;
     }
     return true;

@@ -10,6 +10,7 @@
 #include "data/snapshot.h"
 #include "query/document/collection.h"
 #include "query/session/session_internal.h"
+#include "query/sql/variables.h"
 
 enum { PORTALS_MAX = 1000 };
 
@@ -95,7 +96,7 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
 {
     plan_unref(portal->plan);
     portal->plan = NULL;
-    return statement_plan(session, portal->statement, &portal->plan, err);
+    return statement_plan(session, portal->statement, portal->variables, &portal->plan, err);
 }
 
 bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err)
@@ -197,7 +198,8 @@ static void offer_load(struct sql_txn *txn, const struct query_description *desc
         if (written != NULL) return;
         written = description->dependencies[i].relation;
     }
-    if (written == NULL || description->writers != 1) return;
+    if (written == NULL || description->writers != 1 || written->trigger_count > 0 || txn->storage->suspended > 0)
+        return;
     progress_begin(txn, PROGRESS_INSERT, written, NULL);
     storage_offer_load(txn, written, NULL, LOAD_INTO_EMPTY);
 }
@@ -206,7 +208,7 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
                             struct sql_error *err)
 {
     bool writes_lasting = false;
-    session->txn->storage->streaming = description->kind == QUERY_INSERT;
+    session->txn->storage->streaming = description->kind == QUERY_INSERT && !description->calls_routines;
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *dependency = &description->dependencies[i];
         if (dependency->written && dependency->scanned) session->txn->storage->streaming = false;
@@ -222,8 +224,9 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
         }
     }
     if (session->txn->storage->streaming) offer_load(session->txn, description);
-    session->txn->run->read_latest = description->point && session->settings.isolation == SQL_READ_COMMITTED &&
-                                     !session->txn->historic;
+    session->txn->run->read_latest = description->point && !description->calls_routines &&
+                                     !session->txn->run->shares_snapshot &&
+                                     session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
     return (!description->writes || !writes_lasting ||
             sql_txn_check_writable(session->txn, command_of(description), err)) &&
            snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, description, err);
@@ -240,7 +243,8 @@ static bool next_batch(struct portal *portal, struct sql_error *err)
     if (portal->batch.row_count > 0) return true;
     enum query_kind kind = query_describe(portal->plan->query)->kind;
     portal->rows_changed = query_rows_changed(portal->cursor);
-    if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
+    if (query_describe(portal->plan->query)->procedure_oid != 0) snprintf(portal->tag, sizeof portal->tag, "CALL");
+    else if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
     else if (kind != QUERY_SELECT)
         snprintf(portal->tag, sizeof portal->tag, "%s %s%" PRIu64, command_of(query_describe(portal->plan->query)),
                  kind == QUERY_INSERT ? "0 " : "", portal->rows_changed);
@@ -251,21 +255,31 @@ static bool next_batch(struct portal *portal, struct sql_error *err)
     return true;
 }
 
+static bool read_variables(struct portal *portal, const struct query_description *description, struct sql_error *err)
+{
+    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, description->parameter_count);
+    bool fit = variables_read(portal->variables, description, portal->parameters);
+    portal->variables = NULL;
+    return fit || sql_fail(err, "42804", "a variable has changed its type while its statement was planned");
+}
+
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     const struct query_description *description = query_describe(portal->plan->query);
     if (!privileges_check_query(session->txn, description, err)) return false;
-    if (!adapt_parameters(session, portal, description, err) || !prepare_storage(session, description, err))
+    if (!(portal->variables != NULL ? read_variables(portal, description, err)
+                                    : adapt_parameters(session, portal, description, err)) ||
+        !prepare_storage(session, description, err))
         return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
     portal->cursor = query_open(session->txn, portal->plan->query, portal->parameters);
     portal->state = PORTAL_RUNNING;
     if (!next_batch(portal, err)) return false;
-    bool changes_rows = description->writes && description->kind != QUERY_SELECT;
+    bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))
         return false;
-    return !description->writes || storage_finish_statement(session->txn, err);
+    return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
 }
 
 /* ---- rows ---- */

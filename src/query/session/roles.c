@@ -444,6 +444,7 @@ bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *
     case PG_QUERY__NODE__NODE_ALTER_DATABASE_SET_STMT: /* these two check for themselves */
     case PG_QUERY__NODE__NODE_ALTER_ROLE_SET_STMT:
     case PG_QUERY__NODE__NODE_PREPARE_STMT: /* from here on, the relations are checked when they are used */
+    case PG_QUERY__NODE__NODE_DO_STMT:
     case PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT:
     case PG_QUERY__NODE__NODE_LOCK_STMT:
     case PG_QUERY__NODE__NODE_COPY_STMT: return true;

@@ -78,6 +78,7 @@ struct portal {
     size_t parameter_count;
     uint64_t shape_hash;
     bool *binary_results;
+    struct variable_source *variables; /* of a statement inside a routine, until it has started; else NULL */
     size_t binary_result_count;
     struct sql_result_shape shape;
 
@@ -105,7 +106,7 @@ struct savepoint {
     char name[NAME_BYTES_MAX + 1];
     uint64_t data;
     struct catalog_mark catalog;
-    size_t deferred_bytes, settings_undo, listen_bytes;
+    size_t deferred_bytes, deferred_trigger_bytes, settings_undo, listen_bytes;
 };
 
 enum block_state { BLOCK_NONE, BLOCK_OPEN, BLOCK_FAILED };
@@ -168,6 +169,8 @@ bool transaction_commit(struct sql_session *session, struct sql_error *err); /* 
 void transaction_abort(struct sql_session *session);
 /* Commits what a statement has done so far, and begins its next transaction. Only for one that runs alone. */
 bool session_restart_transaction(struct sql_session *session, struct sql_error *err);
+/* COMMIT or ROLLBACK in a procedure. The next transaction begins at once. */
+bool transaction_end_in_routine(struct sql_session *session, bool commit, struct sql_error *err);
 struct savepoint transaction_mark(struct sql_session *session);
 void transaction_roll_back(struct sql_session *session, const struct savepoint *mark);
 bool transaction_control(struct sql_session *session, const PgQuery__TransactionStmt *node, char *tag,
@@ -189,7 +192,8 @@ void statement_unref(struct statement *statement);
 bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
                    bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err);
 /* A plan for the session's view; the caller gets a reference. */
-bool statement_plan(struct sql_session *session, struct statement *statement, struct plan **out, struct sql_error *err);
+bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                    struct plan **out, struct sql_error *err);
 /* Whether planning in the session's view would find the same objects. */
 bool plan_fits_view(struct sql_session *session, struct plan *plan);
 void plan_unref(struct plan *plan);

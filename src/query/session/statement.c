@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "query/session/session_internal.h"
 #include "query/sql/qualified.h"
+#include "query/sql/variables.h"
 #include "query/value/scalar.h"
 
 enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
@@ -191,21 +192,24 @@ static bool plan_is_usable(struct sql_session *session, struct plan *plan)
     if (plan->settings_hash != plan_settings_hash(session) || !plan_fits_view(session, plan)) return false;
     const struct query_description *description = query_describe(plan->query);
     if (description->reads_files) return false;
-    if (description->point) return true;
+    if (description->point || (description->dependency_count == 0 && description->kind == QUERY_SELECT)) return true;
     return description->kind != QUERY_EXPLAIN && plan->statistics_epoch == session->txn->database->statistics_epoch &&
            sql_txn_clock_ns(session->txn) < plan->made_ns + PLAN_LIFE_NS;
 }
 
-bool statement_plan(struct sql_session *session, struct statement *statement, struct plan **out, struct sql_error *err)
+bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                    struct plan **out, struct sql_error *err)
 {
-    if (statement->plan != NULL && plan_is_usable(session, statement->plan)) {
+    if (statement->plan != NULL && plan_is_usable(session, statement->plan) &&
+        (variables == NULL || variables_read(variables, query_describe(statement->plan->query), NULL))) {
         *out = statement->plan;
         statement->plan->references++;
         return true;
     }
     struct query_options options = {.parameter_types = statement->declared_types,
                                     .parameter_count = statement->declared_count,
-                                    .no_parameters = statement->no_parameters};
+                                    .no_parameters = statement->no_parameters,
+                                    .variables = variables};
     struct query *query;
     struct sql_names *names = &session->txn->names;
     struct schema_lookups lookups = {0}, *outer = names->lookups;
@@ -273,9 +277,9 @@ static bool plan_to_prepare(struct sql_session *session, struct statement *state
                             struct sql_error *err)
 {
     if (!catalog_begin_statement(session->txn, err)) return false;
-    if (!named && statement_plan(session, statement, out, err)) return true;
+    if (!named && statement_plan(session, statement, NULL, out, err)) return true;
     return (session->txn->run->fresh || catalog_refresh(session->txn, err)) &&
-           statement_plan(session, statement, out, err);
+           statement_plan(session, statement, NULL, out, err);
 }
 
 bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)

@@ -131,12 +131,28 @@ bool session_restart_transaction(struct sql_session *session, struct sql_error *
     return true;
 }
 
+bool transaction_end_in_routine(struct sql_session *session, bool commit, struct sql_error *err)
+{
+    ASSERT(session->txn->bottom.alone);
+    session->txn->run->irrevocable = true;
+    if (!commit) abort_data(session);
+    else if (!commit_data(session, err)) return false;
+    if (!commit) sql_settings_roll_back(&session->settings, 0);
+    sql_settings_end_transaction(&session->settings);
+    advisory_end_transaction(session);
+    session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
+    session->transaction.id = 0;
+    for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
+    return transaction_enter(session, err) && catalog_begin_statement(session->txn, err);
+}
+
 struct savepoint transaction_mark(struct sql_session *session)
 {
     return (struct savepoint){.data = txn_active(session->txn->data) ? txn_savepoint(session->txn->data) : 0,
                               .catalog = catalog_mark(session->txn),
                               .deferred_bytes = session->txn->storage->deferred.n,
                               .listen_bytes = session->listen_requests.n,
+                              .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
                               .settings_undo = session->settings.undo_count};
 }
 
@@ -147,6 +163,8 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
     session->txn->storage->deferred.n = MIN(session->txn->storage->deferred.n, mark->deferred_bytes);
     if (!MUTATION("notification_outlives_savepoint"))
         session->listen_requests.n = MIN(session->listen_requests.n, mark->listen_bytes);
+    session->txn->storage->deferred_triggers.n = MIN(session->txn->storage->deferred_triggers.n,
+                                                     mark->deferred_trigger_bytes);
     catalog_roll_back(session->txn, mark->catalog);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }

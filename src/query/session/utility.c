@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "query/catalog/collations.h"
+#include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
@@ -215,6 +216,7 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
     statement_unref(statement);
     if (!ok) return false;
     portal->parameter_count = count;
+    portal->variables = outer->variables;
     portal->parameters = ARENA_ARRAY(&portal->arena, struct value, count);
     portal->parameter_types = ARENA_ARRAY(&portal->arena, uint32_t, count);
     for (size_t i = 0; i < count; i++) {
@@ -230,7 +232,8 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
 static bool run_declare(struct sql_session *session, struct portal *portal, const PgQuery__DeclareCursorStmt *node,
                         struct sql_error *err)
 {
-    if ((node->options & CURSOR_HOLD) == 0 && session->transaction.block == BLOCK_NONE && !session->transaction.several)
+    if ((node->options & CURSOR_HOLD) == 0 && session->txn->run->depth == 0 &&
+        session->transaction.block == BLOCK_NONE && !session->transaction.several)
         return sql_fail(err, "25P01", "DECLARE CURSOR can only be used in transaction blocks");
     struct portal *cursor;
     if (!utility_inner_portal(session, portal, node->query, node->portalname, &cursor, err)) return false;
@@ -445,6 +448,14 @@ static bool set_named_constraints(struct sql_session *session, const PgQuery__Ra
                 if (!storage_set_timing(session->txn, constraint->oid, deferred, err)) return false;
                 found = true;
             }
+            for (size_t k = 0; objects[i]->namespace_oid == path[p] && k < objects[i]->trigger_count; k++) {
+                const struct trigger *trigger = &objects[i]->triggers[k];
+                if (!trigger->is_constraint || strcmp(trigger->name, name->relname) != 0) continue;
+                if (deferred && !trigger->deferrable)
+                    return sql_fail(err, "42809", "constraint \"%s\" is not deferrable", name->relname);
+                if (!storage_set_timing(session->txn, trigger->oid, deferred, err)) return false;
+                found = true;
+            }
         }
     }
     return found || sql_fail(err, "42704", "constraint \"%s\" does not exist", name->relname);
@@ -531,6 +542,7 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
     case PG_QUERY__NODE__NODE_VACUUM_STMT: return run_vacuum(session, portal, node->vacuum_stmt, err);
     case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
         return run_set_constraints(session, portal, node->constraints_set_stmt, err);
+    case PG_QUERY__NODE__NODE_DO_STMT: return routine_do(session->txn, node, err) && set_tag(portal, "DO");
     case PG_QUERY__NODE__NODE_COPY_STMT: return copy_run(session, portal, err);
     case PG_QUERY__NODE__NODE_LISTEN_STMT:
         return listen_request(session, VERB_LISTEN, bytes_str(node->listen_stmt->conditionname), BYTES_LIT(""), err) &&

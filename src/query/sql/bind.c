@@ -63,6 +63,7 @@ bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_
     case PG_QUERY__NODE__NODE_INSERT_STMT: return bind_insert(binder, node->insert_stmt, out);
     case PG_QUERY__NODE__NODE_UPDATE_STMT: return bind_update(binder, node->update_stmt, out);
     case PG_QUERY__NODE__NODE_DELETE_STMT: return bind_delete(binder, node->delete_stmt, out);
+    case PG_QUERY__NODE__NODE_CALL_STMT: return bind_procedure_call(binder, node->call_stmt, out);
     case PG_QUERY__NODE__NODE_MERGE_STMT: return bind_false(binder, -1, "0A000", "MERGE is not supported");
     default: return bind_false(binder, -1, "0A000", "this kind of statement is not supported here");
     }
@@ -119,6 +120,7 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
         out->parameter_types[i] = options->parameter_types[i] == TYPE_UNKNOWN ? TYPE_NONE : options->parameter_types[i];
     }
     struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
+    binder.variables = options->variables;
     struct bound_query query;
     if (!bind_query(&binder, node, (struct select_options){0}, &query) || builder->failed) return false;
     for (size_t i = 0; i < out->description.parameter_count; i++)
@@ -128,6 +130,10 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     out->results = bind_result_ids(&binder, query.results);
     describe_results(&binder, query.results);
     out->description.returns_rows = out->description.kind == QUERY_SELECT || query.results.count != 0;
+    if (out->description.procedure_oid != 0 && query.results.items[0].name[0] == 0) {
+        out->description.returns_rows = false;
+        out->description.column_count = 0;
+    }
     out->description.parameter_types = out->parameter_types;
     out->description.dependencies = out->dependencies;
     return true;
@@ -168,7 +174,15 @@ struct expr *bind_noted_row_expression(struct builder *builder, const PgQuery__N
     struct scope scope = {
         .clause = {options->clause != NULL ? options->clause : "this expression", .no_subqueries = true}};
     struct binder binder = {builder, builder->arena, &scope, &statement, .no_parameters = true, .notes = notes};
-    if (options->relation != NULL)
+    binder.is_stored = options->is_stored;
+    for (size_t i = 0; options->of_trigger && i < 2; i++) {
+        struct from_item *item = bind_relation_item(&binder, options->relation, i == 0 ? "old" : "new");
+        item->printed_name = item->name;
+        item->printed_columns = ARENA_ARRAY(builder->arena, const char *, item->columns.count);
+        for (size_t c = 0; c < item->columns.count; c++) item->printed_columns[c] = item->columns.items[c].name;
+        scope_add_item(&binder, item);
+    }
+    if (options->relation != NULL && !options->of_trigger)
         scope_add_item(&binder, bind_relation_item(&binder, options->relation, options->relation->name));
     struct expr *expr = bind_expr(&binder, node);
     if (options->type == TYPE_NONE) return bind_known(&binder, expr);

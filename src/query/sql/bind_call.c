@@ -113,8 +113,9 @@ bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, s
 
 static bool same_call(struct builder *builder, const struct plan_call *a, const struct plan_call *b)
 {
-    if (a->resolved.function != b->resolved.function || a->distinct != b->distinct || a->args.count != b->args.count ||
-        a->argument_count != b->argument_count || (a->filter == NULL) != (b->filter == NULL))
+    if (!function_same(a->resolved.function, b->resolved.function) || a->distinct != b->distinct ||
+        a->args.count != b->args.count || a->argument_count != b->argument_count ||
+        (a->filter == NULL) != (b->filter == NULL))
         return false;
     for (size_t i = 0; i < a->args.count; i++)
         if (!expr_equal(builder, a->args.items[i], b->args.items[i])) return false;
@@ -141,7 +142,10 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
         named_columns_add(binder, &fields,
                           (struct named_column){binder->builder->columns[column->number].name, column});
     }
-    return fields.count == 1 ? fields.items[0].value : bind_row(binder, fields);
+    return fields.count == 1 &&
+                   (pending->call.resolved.result_type != TYPE_RECORD || fields.items[0].value->type == TYPE_RECORD)
+               ? fields.items[0].value
+               : bind_row(binder, fields);
 }
 
 struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *pending)
@@ -150,7 +154,8 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
     struct plan_call *call = &pending->call;
     const struct function *function = call->resolved.function;
     pending->column = (int)builder->column_count;
-    if (function != NULL && function->columns != NULL && function->columns[1].name != NULL) {
+    if (function != NULL && function->columns != NULL &&
+        (function->columns[1].name != NULL || (function->flags & FUNCTION_ROUTINE) != 0)) {
         for (const struct function_column *column = function->columns; column->name != NULL;
              column++, call->result_count++) {
             uint32_t type = column->type == TYPE_ANYELEMENT ? type_element(call->resolved.argument_types[0])
@@ -354,7 +359,8 @@ static uint32_t cast_named(const char *name, struct expr_list args)
     return from == TYPE_UNKNOWN || from == type || cast_allowed(from, type, CAST_EXPLICIT) ? type : TYPE_NONE;
 }
 
-struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
+/* Resolves a call of a built-in function. Gives NULL, or the cast that it turns out to be. */
+static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall *syntax, struct plan_call *call)
 {
     const char *name = node_string(syntax->funcname[syntax->n_funcname - 1]);
     const char *schema = syntax->n_funcname > 1 ? node_string(syntax->funcname[syntax->n_funcname - 2]) : "pg_catalog";
@@ -362,10 +368,6 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     else if (strcmp(schema, "pg_catalog") != 0 && strcmp(schema, "information_schema") != 0 &&
              !extensions_have_function(&binder->builder->txn->names, schema, name))
         return bind_fail(binder, syntax->location, "42883", "function %s.%s does not exist", schema, name);
-    const size_t *references = count_references(binder);
-    struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);
-    struct plan_call *call = &pending->call;
-    pending->location = syntax->location;
     if (!bind_arguments(binder, name, syntax, &call->args)) return NULL;
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
@@ -374,15 +376,28 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (cast != TYPE_NONE) return bind_cast(binder, call->args.items[0], cast, -1, syntax->location);
 
     call->argument_count = call->args.count;
+    (void)resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved);
+    return NULL;
+}
+
+struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
+{
+    const size_t *references = count_references(binder);
+    struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);
+    struct plan_call *call = &pending->call;
+    pending->location = syntax->location;
+    if (!bind_routine_call(binder, syntax, false, call)) return NULL;
+    struct expr *cast = call->resolved.function == NULL ? bind_built_in(binder, syntax, call) : NULL;
+    if (cast != NULL || binder->builder->failed || call->resolved.function == NULL) return cast;
     call->distinct = syntax->agg_distinct != 0;
-    if (!resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved) ||
-        !bind_extension_call(binder, syntax, call->resolved.function) ||
+    if (!bind_extension_call(binder, syntax, call->resolved.function) ||
         !check_call_syntax(binder, syntax, call->resolved.function))
         return NULL;
     if (syntax->agg_filter != NULL) {
         call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");
         if (call->filter == NULL) return NULL;
     }
+    const char *name = call->resolved.function->name;
     if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {
         uint32_t type = call->resolved.result_type, collation = call->args.items[0]->collation;
         bool keyed;
@@ -401,6 +416,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (strcmp(call->resolved.function->name, "cairn.documents") == 0)
         binder->statement->description.reads_documents = true;
     if (call->resolved.function->kind == FUNCTION_SET) return bind_set_call(binder, pending);
+    if ((call->resolved.function->flags & FUNCTION_ROUTINE) != 0) return bind_routine_result(binder, call);
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)
         return expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count);
     return bind_aggregate_order(binder, syntax, call) ? add_aggregate(binder, owning_scope(binder, references), pending)

@@ -39,6 +39,7 @@ static struct expr *bind_constant(struct binder *binder, const PgQuery__AConst *
 
 static struct expr *bind_parameter(struct binder *binder, const PgQuery__ParamRef *syntax)
 {
+    if (binder->variables != NULL && binder->view_depth == 0) return bind_numbered_variable(binder, syntax);
     if (binder->no_parameters || syntax->number < 1 || syntax->number > PARAMETERS_MAX)
         return bind_fail(binder, syntax->location, "42P02", "there is no parameter $%d", syntax->number);
     struct bound_statement *statement = binder->statement;

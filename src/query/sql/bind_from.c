@@ -3,6 +3,7 @@
 #include "query/catalog/txn.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
+#include "query/sql/variables.h"
 
 #define FROM_ITEMS_MAX 1000
 
@@ -184,7 +185,10 @@ static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeV
     item->name = arena_strdup(binder->arena, alias);
     if (syntax->schemaname[0] == 0 && !bind_cte_reference(binder, syntax, item, &plan)) return NULL;
     if (plan == NULL) {
-        item->relation = bind_find_relation(binder, syntax);
+        struct variable_source *variables = syntax->schemaname[0] == 0 && binder->view_depth == 0 ? binder->variables
+                                                                                                  : NULL;
+        item->relation = variables != NULL ? variables->find_table(variables, syntax->relname) : NULL;
+        if (item->relation == NULL) item->relation = bind_find_relation(binder, syntax);
         if (item->relation == NULL) return NULL;
         if (item->relation->view_sql != NULL && item->relation->kind != OBJECT_TABLE) {
             plan = bind_view(binder, item, bind_lock_of(binder->scope, alias));
@@ -218,6 +222,11 @@ static bool bind_function_columns(struct binder *binder, const PgQuery__Node *no
     struct expr *result = bind_known(binder,
                                      bind_in_clause(binder, node, (struct clause){"functions in FROM", .sets = true}));
     if (result == NULL) return false;
+    if (result->shape != NULL && result->kind == EXPR_CALL) { /* it is called once, not for each field */
+        struct named_column whole = {.value = result};
+        named_columns_add(binder, out, whole);
+        return true;
+    }
     if (result->shape != NULL) {
         for (size_t i = 0; i < result->shape->count; i++)
             named_columns_add(binder, out,
@@ -228,6 +237,7 @@ static bool bind_function_columns(struct binder *binder, const PgQuery__Node *no
     const struct pending_calls *sets = &binder->scope->sets;
     const struct function *set = sets->count != 0 ? sets->items[sets->count - 1].call.resolved.function : NULL;
     if (set != NULL && result->kind == EXPR_COLUMN && set->columns != NULL) name = set->columns[0].name;
+    if (bind_routine_column_name(binder, result) != NULL) name = bind_routine_column_name(binder, result);
     named_columns_add(binder, out, (struct named_column){arena_strdup(binder->arena, name), result});
     return true;
 }
@@ -277,14 +287,24 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
                              "set-returning functions must appear at top level of FROM");
     struct plan_mapper mapper = {builder,
                                  bind_plan_sets(binder, plan_one_row(builder), scope->sets, syntax->ordinality != 0)};
+    struct column_list produced = mapper.input->produces;
     scope->sets = (struct pending_calls){0};
+    if (item->columns.count == 1 && item->columns.items[0].name == NULL) {
+        const struct record_shape *shape = item->columns.items[0].value->shape;
+        struct expr *row = plan_mapper_column(&mapper, item->columns.items[0].value);
+        row->shape = shape;
+        mapper = (struct plan_mapper){builder, plan_mapper_finish(&mapper)};
+        item->columns = (struct named_columns){0};
+        for (size_t i = 0; i < shape->count; i++)
+            named_columns_add(binder, &item->columns,
+                              (struct named_column){shape->names[i], bind_field(binder, row, i)});
+    }
     item->is_scalar = item->columns.count == 1 && !syntax->ordinality;
     for (size_t i = 0; i < item->columns.count; i++) {
         struct named_column *column = &item->columns.items[i];
         column->value = expr_column(builder, plan_mapper_add(&mapper, column->value, column->name));
     }
     if (syntax->ordinality) {
-        struct column_list produced = mapper.input->produces;
         named_columns_add(binder, &item->columns,
                           (struct named_column){"ordinality", expr_column(builder, produced.ids[produced.count - 1])});
     }

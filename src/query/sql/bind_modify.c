@@ -98,6 +98,17 @@ static bool select_from_row(struct binder *binder, const PgQuery__MultiAssignRef
            bind_false(binder, -1, "42601", "number of columns does not match number of values");
 }
 
+static const bool *assigned_columns(struct binder *binder, const struct relation *relation, PgQuery__Node **targets,
+                                    size_t count)
+{
+    bool *assigned = ARENA_ARRAY(binder->arena, bool, relation->column_count + 1);
+    for (size_t i = 0; i < count; i++) {
+        int position = relation_find_column(relation, targets[i]->res_target->name);
+        if (position >= 0) assigned[position] = true;
+    }
+    return assigned;
+}
+
 /* Appends the whole new row. */
 static bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
                              size_t count, struct expr_list *out)
@@ -223,12 +234,22 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
     return bind_plan_sets(binder, plan_one_row(builder), binder->scope->sets, false);
 }
 
+/* VALUES (NEW.*) has more values than it shows. */
+static bool has_star(const PgQuery__List *row)
+{
+    for (size_t i = 0; i < row->n_items; i++) {
+        const PgQuery__ColumnRef *ref = NODE_IS(row->items[i], COLUMN_REF) ? row->items[i]->column_ref : NULL;
+        if (ref != NULL && NODE_IS(ref->fields[ref->n_fields - 1], A_STAR)) return true;
+    }
+    return false;
+}
+
 static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *insertion)
 {
     if (insertion->syntax->select_stmt == NULL) return plan_one_row(binder->builder);
     const PgQuery__SelectStmt *select = insertion->syntax->select_stmt->select_stmt;
     if (select->n_values_lists != 0 && select->n_sort_clause == 0 && select->limit_count == NULL &&
-        select->limit_offset == NULL && select->with_clause == NULL)
+        select->limit_offset == NULL && select->with_clause == NULL && !has_star(select->values_lists[0]->list))
         return bind_inserted_values(binder, insertion, select);
     struct bound_query query;
     if (!bind_select(binder, select, (struct select_options){.keep_unknown = true}, &query) ||
@@ -322,6 +343,7 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
         return bind_false(binder, syntax->location, "42601",
                           "ON CONFLICT DO UPDATE requires inference specification or constraint name");
     bind_depend_on(binder, table->relation)->updated = true;
+    insert->targets[0].assigned = assigned_columns(binder, table->relation, syntax->target_list, syntax->n_target_list);
     struct from_item *excluded = bind_relation_item(binder, table->relation, "excluded");
     struct column_list ids = bind_result_ids(binder, excluded->columns);
     column_list_add_all(binder->arena, &insert->produces, ids.ids, ids.count);
@@ -387,6 +409,8 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     *(kind == PLAN_UPDATE ? &changed->updated : &changed->deleted) = true;
     struct plan_target target = {table->relation, input->produces,
                                  kind == PLAN_DELETE ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT};
+    if (kind == PLAN_UPDATE)
+        target.assigned = assigned_columns(binder, table->relation, syntax->target_list, syntax->n_target_list);
     scope_add_item(binder, table);
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
     if (input == NULL) return false;

@@ -171,8 +171,36 @@ static struct named_column find_reference(struct binder *binder, const PgQuery__
                                  .owner = item, .ordinal = -1};
 }
 
+/* Whether a FROM item gives the reference a meaning. */
+static bool names_column(struct binder *binder, const PgQuery__ColumnRef *ref)
+{
+    const PgQuery__Node *last = ref->fields[ref->n_fields - 1];
+    const char *name = NODE_IS(last, STRING) ? node_string(last) : NULL;
+    const char *qualifier = ref->n_fields > 1 ? node_string(ref->fields[ref->n_fields - 2]) : NULL;
+    for (const struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
+        for (size_t i = scope->first_visible; i < scope->item_count && !scope->items_hidden; i++) {
+            const struct from_item *item = scope->items[i];
+            const char *wanted = qualifier != NULL ? qualifier : name;
+            bool is_named = item->name != NULL && wanted != NULL && strcmp(item->name, wanted) == 0;
+            if (is_named && (qualifier == NULL || name == NULL)) return true;
+            for (size_t c = 0;
+                 name != NULL && (qualifier != NULL ? is_named : !item->columns_hidden) && c < item->columns.count; c++)
+                if (strcmp(item->columns.items[c].name, name) == 0) return true;
+        }
+    }
+    return false;
+}
+
+static bool find_variable(struct binder *binder, const PgQuery__ColumnRef *ref, struct expr **out)
+{
+    return binder->variables != NULL && binder->view_depth == 0 &&
+           bind_variable(binder, ref, names_column(binder, ref), out);
+}
+
 static struct named_column resolve(struct binder *binder, const PgQuery__ColumnRef *ref)
 {
+    struct expr *variable;
+    if (find_variable(binder, ref, &variable)) return (struct named_column){.value = variable};
     struct named_column column = find_reference(binder, ref);
     if (column.name != NULL) bind_note_columns(binder, ref, &column, 1);
     return column;
@@ -186,6 +214,12 @@ struct expr *bind_column_ref(struct binder *binder, const PgQuery__ColumnRef *re
 static bool expand_star(struct binder *binder, const PgQuery__ColumnRef *ref, struct named_columns *out)
 {
     struct scope *scope = binder->scope;
+    struct expr *row;
+    if (find_variable(binder, ref, &row)) {
+        for (size_t i = 0; row != NULL && i < row->shape->count; i++)
+            named_columns_add(binder, out, (struct named_column){row->shape->names[i], bind_field(binder, row, i)});
+        return row != NULL;
+    }
     if (ref->n_fields > 1) {
         const struct from_item *item = find_qualifier(binder, ref);
         if (item != NULL) use_all_columns(binder, item, ref->location, out);

@@ -109,7 +109,8 @@ struct note {
     uint32_t type; /* of IN: that of the array that its values became, or TYPE_NONE */
     int32_t typmod;
     bool has_columns, is_repeatable;
-    struct coercion *coercions; /* one for each use, in order. Of IN: the array's */
+    const struct relation *routine; /* of a FuncCall: the user's function that it calls, or NULL */
+    struct coercion *coercions;     /* one for each use, in order. Of IN: the array's */
     size_t coercion_count;
     bool is_expanded;             /* it ends in `*`, which stands for `columns` */
     struct named_columns columns; /* or the one that a ColumnRef names, or those that USING merges */
@@ -147,7 +148,9 @@ struct binder {
     bool no_files;
     struct notes *notes; /* NULL unless the statement is being resolved to be stored */
     unsigned view_depth, subquery_depth;
-    bool under_grouping_sets; /* the query, or one around it, has ROLLUP, CUBE or GROUPING SETS */
+    bool under_grouping_sets;          /* the query, or one around it, has ROLLUP, CUBE or GROUPING SETS */
+    struct variable_source *variables; /* or NULL */
+    bool is_stored;                    /* it binds resolved text */
 };
 
 /* A bound SELECT or RETURNING. Each result is a column that the plan gives. */
@@ -251,6 +254,19 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
 
 struct expr *bind_sublink(struct binder *binder, const PgQuery__SubLink *syntax);
 struct expr *bind_row_subquery(struct binder *binder, const PgQuery__SubLink *syntax); /* its one row, as a record */
+
+/* ---- bind_routine.c ---- */
+
+/* Finds what a call means if a user has a routine of its name; else out->resolved.function stays NULL. */
+bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, bool is_call, struct plan_call *out);
+struct expr *bind_routine_result(struct binder *binder, const struct plan_call *call); /* of one that is no set */
+/* The name of a routine's one OUT parameter, if the expression is its result; else NULL. */
+const char *bind_routine_column_name(struct binder *binder, const struct expr *expr);
+/* False if the reference is to no variable of a routine. Otherwise *out is its value, or NULL after an error. */
+bool bind_variable(struct binder *binder, const PgQuery__ColumnRef *ref, bool names_column, struct expr **out);
+struct expr *bind_numbered_variable(struct binder *binder, const PgQuery__ParamRef *syntax);
+/* What stands for CALL: a query of the procedure's results. */
+bool bind_procedure_call(struct binder *binder, const PgQuery__CallStmt *syntax, struct bound_query *out);
 
 /* ---- bind_window.c, bind_group.c ---- */
 

@@ -5,6 +5,7 @@
  * the operators that they stand for. Writing out a cast that the binder made, or leaving it for the binder to make
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
 #include "query/catalog/collations.h"
+#include "query/catalog/routine.h"
 #include "query/catalog/txn.h"
 #include "query/sql/bind_extension.h"
 
@@ -701,10 +702,30 @@ static bool print_call_form(struct printer *printer, const char *name, const PgQ
     return false;
 }
 
+/* Stored text gives a user's function its schema. A reader is spared it if the name alone finds the same ones. */
+static size_t print_call_schema(struct printer *printer, const PgQuery__FuncCall *call)
+{
+    const struct note *note = printer_note(printer, call);
+    if (note != NULL && note->routine != NULL) {
+        print_name(printer, schema_namespace_name(&printer->context->txn->names, note->routine->namespace_oid));
+        print_text(printer, ".");
+        return call->n_funcname - 1;
+    }
+    if (call->n_funcname != 2) return 0;
+    const char *schema = node_string(call->funcname[0]), *name = node_string(call->funcname[1]);
+    if (strcmp(schema, "pg_catalog") == 0) return 1;
+    if (!printer->options.for_reader || function_named(name) != NULL) return 0;
+    size_t on_path, in_schema;
+    struct sql_names *names = &printer->context->txn->names;
+    const struct relation *const *visible = schema_find_routines(names, printer->context->arena, NULL, name, &on_path);
+    const struct relation *const *own = schema_find_routines(names, printer->context->arena, schema, name, &in_schema);
+    return in_schema != 0 && on_path == in_schema && visible[0] == own[0];
+}
+
 static void print_call(struct printer *printer, const PgQuery__FuncCall *call)
 {
     if (print_call_form(printer, node_string(call->funcname[call->n_funcname - 1]), call)) return;
-    size_t skipped = call->n_funcname == 2 && strcmp(node_string(call->funcname[0]), "pg_catalog") == 0;
+    size_t skipped = print_call_schema(printer, call);
     if (!print_extension_call(printer, call))
         print_names(printer, call->funcname + skipped, call->n_funcname - skipped, ".");
     print_text(printer, call->agg_star ? "(*" : call->agg_distinct ? "(DISTINCT " : "(");

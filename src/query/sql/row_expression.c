@@ -23,7 +23,8 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     const char *name;
     struct expr *expr = bind_row_expression(&builder, node, options, &name);
     if (expr == NULL || builder.failed) return false;
-    result->column_count = options->relation != NULL ? options->relation->column_count : 0;
+    result->column_count = options->relation != NULL ? options->relation->column_count * (options->of_trigger ? 2 : 1)
+                                                     : 0;
     result->columns = expr->columns;
     bool *used = ARENA_ARRAY(arena, bool, result->column_count);
     for (size_t i = 0; i < expr->columns.count; i++) used[expr->columns.ids[i]] = true;
@@ -40,7 +41,9 @@ bool row_expression_parse(struct sql_txn *txn, const char *text, const struct ro
                           struct arena *arena, const struct row_expression **out, struct sql_error *err)
 {
     PgQuery__Node *node;
-    if (sql_parse_expression(text, arena, &node, err) && row_expression_bind(txn, node, options, arena, out, err))
+    struct row_expression_options stored = *options;
+    stored.is_stored = true;
+    if (sql_parse_expression(text, arena, &node, err) && row_expression_bind(txn, node, &stored, arena, out, err))
         return true;
     err->position = 0;
     return false;

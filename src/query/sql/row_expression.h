@@ -12,6 +12,8 @@ struct row_expression_options {
     uint32_t type;                   /* casts the result, as an assignment does; 0: leaves it */
     int32_t typmod;                  /* with type; -1: none */
     const char *column_name;         /* with type, for the error; NULL: the expression is a condition */
+    bool of_trigger;                 /* it reads two rows of the relation, old and then new */
+    bool is_stored;                  /* row_expression_parse sets it */
 };
 
 struct row_expression_description {

@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "query/catalog/placement.h"
 #include "query/storage/storage_internal.h"
+#include "query/storage/triggers.h"
 
 enum { FOREIGN_BATCH_KEYS = 1024 };
 
@@ -519,14 +520,19 @@ static bool run_notes(struct sql_txn *txn, struct buf notes, struct sql_error *e
     return ok;
 }
 
-static bool is_deferred(const struct sql_txn *txn, const struct constraint *constraint)
+bool storage_is_deferred(const struct sql_txn *txn, uint32_t oid, bool deferrable, bool initially_deferred)
 {
-    bool deferred = constraint->initially_deferred;
-    for (size_t i = 0; constraint->deferrable && i < BUF_COUNT(txn->storage->timings, struct timing); i++) {
+    bool deferred = initially_deferred;
+    for (size_t i = 0; deferrable && i < BUF_COUNT(txn->storage->timings, struct timing); i++) {
         const struct timing *timing = &BUF_ITEMS(txn->storage->timings, struct timing)[i];
-        if (timing->constraint_oid == 0 || timing->constraint_oid == constraint->oid) deferred = timing->deferred;
+        if (timing->constraint_oid == 0 || timing->constraint_oid == oid) deferred = timing->deferred;
     }
     return deferred;
+}
+
+static bool is_deferred(const struct sql_txn *txn, const struct constraint *constraint)
+{
+    return storage_is_deferred(txn, constraint->oid, constraint->deferrable, constraint->initially_deferred);
 }
 
 /* Copies each note to the buffer of its time. A buffer may be NULL. */
@@ -552,8 +558,9 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
     struct buf checks = {0};
+    storage->checks_now |= storage->triggers != NULL;
     bool ok = pending_flush(txn, err);
-    progress_end(txn);
+    if (storage->suspended == 0) progress_end(txn);
     storage->streaming = false;
     storage->streamed_id = 0;
     while (ok && storage->checks.n > 0) {
@@ -563,13 +570,16 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
         ok = run_notes(txn, actions, err);
     }
     if (!ok) buf_clear(&checks);
-    return run_notes(txn, checks, err) && ok;
+    ok = run_notes(txn, checks, err) && ok && triggers_finish_statement(txn, err);
+    storage->checks_now = storage->nested = false;
+    return ok;
 }
 
 bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
 {
     ASSERT(!pending_has_writes(txn->storage)); /* invariant 1: no entry stays behind when its row commits */
     ASSERT(txn->storage->checks.n == 0);       /* invariant 3: nor does the check of a foreign key */
+    if (!triggers_fire_deferred(txn, true, err)) return false;
     struct buf notes = txn->storage->deferred;
     txn->storage->deferred = (struct buf){0};
     return run_notes(txn, notes, err);
@@ -585,7 +595,7 @@ bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool defer
     if (deferred) return true;
     struct buf due = {0};
     sort_notes(txn, buf_view(&storage->deferred), NULL, &due, NULL);
-    return run_notes(txn, due, err);
+    return run_notes(txn, due, err) && triggers_fire_deferred(txn, false, err);
 }
 
 bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
@@ -597,7 +607,7 @@ bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
         if (!reference_of_note(txn, &note, &reference) || !is_deferred(txn, reference.constraint)) continue;
         if ((note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent)->oid == table_oid) return true;
     }
-    return false;
+    return triggers_are_deferred(txn, table_oid);
 }
 
 bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,

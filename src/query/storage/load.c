@@ -60,7 +60,8 @@ void storage_offer_load(struct sql_txn *txn, const struct relation *table, const
 {
     struct load_offer offer = {table, index, target};
     ASSERT(txn->storage->load == NULL);
-    txn->storage->offer = may_load(txn, &offer) ? offer : (struct load_offer){0};
+    bool watched = txn->storage->triggers != NULL || txn->storage->suspended > 0; /* routines could not read the runs */
+    txn->storage->offer = !watched && may_load(txn, &offer) ? offer : (struct load_offer){0};
 }
 
 /* A glance from outside the transaction, which takes no lock and leaves nothing to validate. */

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "query/storage/storage_internal.h"
+#include "query/storage/triggers.h"
 
 enum {
     STREAM_BATCH_BYTES = 1 << 20,
@@ -121,7 +122,7 @@ static bool check_uniqueness(struct sql_txn *txn, const struct placed_storage *p
 {
     struct pending *batch[CHECK_BATCH_KEYS];
     size_t count = 0;
-    bool left_to_commit = txn->run->alone && txn->settings->isolation != SQL_SERIALIZABLE;
+    bool left_to_commit = txn->run->alone && !txn->storage->checks_now && txn->settings->isolation != SQL_SERIALIZABLE;
     for (size_t i = 0; i < BUF_COUNT(txn->storage->pending, pending_pointer); i++) {
         struct pending *pending = BUF_ITEMS(txn->storage->pending, pending_pointer)[i];
         if (!must_be_absent(pending) || placed_storage_of(txn, pending->key) != placed) continue;
@@ -242,7 +243,7 @@ static bool pass_to_load(struct sql_txn *txn, struct sql_error *err)
 bool pending_make_room(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    if (storage->streaming) progress_count_rows(txn, 1);
+    if (storage->streaming && storage->suspended == 0) progress_count_rows(txn, 1);
     if (storage->streaming && storage->offer.table != NULL) {
         if (storage->arena.bytes < (size_t)txn->settings->bulk_threshold_bytes) return true;
         if (!load_begin(txn, err) || (storage->load != NULL && !pass_to_load(txn, err))) return false;
@@ -282,7 +283,9 @@ void storage_discard_statement(struct sql_txn *txn)
     struct storage_session *storage = txn->storage;
     pending_clear(storage);
     load_discard(txn);
-    progress_end(txn);
+    if (storage->suspended == 0) progress_end(txn);
+    triggers_discard_statement(storage);
+    storage->checks_now = storage->nested = false;
     buf_deinit(&storage->checks);
     storage->streaming = false;
     storage->streamed_id = 0;
@@ -295,6 +298,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
 {
     storage_discard_statement(txn);
     buf_deinit(&txn->storage->deferred);
+    buf_deinit(&txn->storage->deferred_triggers);
     buf_deinit(&txn->storage->timings);
     buf_deinit(&txn->storage->placed);
     buf_deinit(&txn->storage->left_out);
@@ -312,6 +316,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->pending);
     buf_deinit(&storage->checks);
     buf_deinit(&storage->deferred);
+    buf_deinit(&storage->deferred_triggers);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->counts);
     buf_deinit(&storage->placed);

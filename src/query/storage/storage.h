@@ -37,7 +37,12 @@ struct storage_session {
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
     struct progress_reporter *reporter;
-    bool has_loaded; /* the transaction may have left garbage in that way */
+    bool has_loaded;                     /* the transaction may have left garbage in that way */
+    bool checks_now;                     /* routines see its rows, so uniqueness is not left to the commit */
+    bool nested;                         /* statements that may write have run inside it */
+    struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
+    struct buf deferred_triggers;
+    unsigned suspended; /* statements that wait for this one */
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
     struct buf checks, deferred;

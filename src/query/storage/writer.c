@@ -7,6 +7,7 @@
 #include "query/storage/cached_table.h"
 #include "query/storage/move.h"
 #include "query/storage/storage_internal.h"
+#include "query/storage/triggers.h"
 
 struct table_writer {
     struct sql_txn *txn;
@@ -14,6 +15,9 @@ struct table_writer {
     const struct table_expressions *expressions;
     bool foreign_keys; /* are to be checked */
     bool rewriting;
+    bool fired; /* the BEFORE triggers of the next change */
+    struct arena trigger_arena;
+    uint64_t skipped_rows;
     bool changed_key;             /* of some row */
     struct entry_scratch scratch; /* for one row */
     struct buf row_key, row;
@@ -41,7 +45,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     writer->foreign_keys = relation->child_count > 0;
     for (size_t i = 0; i < relation->constraint_count; i++)
         if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
-    if (relation->foreign_keys_disabled) writer->foreign_keys = false;
+    if (txn->settings->as_replica || relation->foreign_keys_disabled) writer->foreign_keys = false;
     *out = writer;
     return true;
 }
@@ -63,6 +67,7 @@ void table_writer_close(struct table_writer *writer)
 {
     if (writer == NULL) return;
     entry_scratch_deinit(&writer->scratch);
+    arena_deinit(&writer->trigger_arena);
     buf_deinit(&writer->row_key);
     buf_deinit(&writer->row);
     mem_free(writer);
@@ -110,6 +115,33 @@ static bool make_row_key(struct table_writer *writer, const struct table_row *ol
     return true;
 }
 
+bool table_fire_before(struct table_writer *writer, const struct table_row *old, struct value *values,
+                       struct arena *arena, bool *out_kept, struct sql_error *err)
+{
+    *out_kept = true;
+    if (writer->table->trigger_count == 0 || writer->rewriting) return true;
+    bool ok = triggers_before_row(writer->txn, writer->table, old != NULL ? old->values : NULL, values, arena, out_kept,
+                                  err);
+    writer->fired = *out_kept;
+    return ok;
+}
+
+uint64_t table_writer_rows_skipped(const struct table_writer *writer) { return writer->skipped_rows; }
+
+/* The index entries to remove follow from the old row and the definition, so neither may have changed under the statement. */
+static bool check_undisturbed(struct table_writer *writer, const struct table_row *old, struct sql_error *err)
+{
+    const struct relation *now = schema_object(&writer->txn->names, writer->table->oid);
+    if (!writer->rewriting && now != writer->table && (now == NULL || now->version == DATA_OWN_VERSION))
+        return sql_fail(err, "55006", "cannot alter \"%s\" because it is being used by active queries in this session",
+                        writer->table->name);
+    bool changed = false;
+    if (old != NULL && !pending_was_passed_on(writer->txn, old->key, &changed, err)) return false;
+    return !changed ||
+           sql_fail(err, "27000",
+                    "tuple to be updated was already modified by an operation triggered by the current command");
+}
+
 static bool change_row(struct table_writer *writer, const struct table_row *old, struct value *values,
                        struct sql_error *err)
 {
@@ -123,8 +155,17 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
         const struct pending *pending = pending_find(txn, old->key);
         if (pending != NULL && pending->removes) return true; /* a join gave the row twice within one batch of locks */
     }
+    bool has_triggers = table->trigger_count > 0 && !writer->rewriting, kept = true;
+    if (has_triggers && !writer->fired) {
+        arena_reset(&writer->trigger_arena);
+        if (!table_fire_before(writer, old, values, &writer->trigger_arena, &kept, err)) return false;
+    }
+    writer->fired = false;
+    writer->skipped_rows += !kept;
+    if (!kept) return true;
     arena_reset(&writer->scratch.arena);
     if (values != NULL && (!complete_row(writer, values, err) || !make_row_key(writer, old, values, err))) return false;
+    if (txn->storage->nested && !check_undisturbed(writer, old, err)) return false;
     if (old != NULL && values != NULL && !writer->changed_key && !bytes_equal(old->key, buf_view(&writer->row_key))) {
         writer->changed_key = true;
         if (!storage_note_key_change(txn, table, err)) return false;
@@ -146,6 +187,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     if (writer->foreign_keys && !load_checks_foreign_keys(txn) &&
         !foreign_note_change(txn, table, old != NULL ? old->values : NULL, values, err))
         return false;
+    if (has_triggers && !triggers_note_row(txn, table, old != NULL ? old->values : NULL, values, err)) return false;
     writer->net_rows += (values != NULL) - (old != NULL);
     writer->changed_rows++;
     return pending_make_room(txn, err);

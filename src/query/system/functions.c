@@ -1,11 +1,14 @@
 /* functions.c - the functions of pg_catalog that look at the schema.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <strings.h>
+
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/sql/print.h"
 #include "query/sql/qualified.h"
 #include "query/storage/table.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
 static bool give_text(struct value *out, const char *text)
@@ -120,6 +123,9 @@ static const struct function *function_of(struct value oid)
 
 static bool get_function_arguments(struct call *call, const struct value *args, struct value *out)
 {
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL)
+        return give_text(out, routine_arguments(call->context, object->routine, call->function->variant != 0));
     const struct function *function = function_of(args[0]);
     const char *list = function != NULL ? "" : NULL;
     for (size_t i = 0; function != NULL && i < function_parameter_count(function); i++)
@@ -128,8 +134,31 @@ static bool get_function_arguments(struct call *call, const struct value *args, 
     return give_text(out, list);
 }
 
+static bool get_function_definition(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object == NULL && function_of(args[0]) != NULL)
+        return sql_unsupported(call->context->error, "the definition of a built-in function");
+    if (object != NULL && object->routine->step_oid != 0)
+        return sql_fail(call->context->error, "42809", "\"%s\" is an aggregate function", object->name);
+    return give_text(out, object != NULL ? routine_definition(call->context, object) : NULL);
+}
+
+static bool get_trigger_definition(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out,
+                     trigger_definition(call->context, oid_of(args[0]), call->argument_count > 1 && args[1].i != 0));
+}
+
+static bool trigger_depth(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(routine_trigger_depth(call->context->txn)));
+}
+
 static bool get_function_result(struct call *call, const struct value *args, struct value *out)
 {
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL) return give_text(out, routine_result(call->context, object->routine));
     const struct function *function = function_of(args[0]);
     if (function == NULL) return give(out, value_null());
     return give_text(out, arena_printf(call->context->arena, "%s%s", function->kind == FUNCTION_SET ? "SETOF " : "",
@@ -146,6 +175,10 @@ static bool table_is_visible(struct call *call, const struct value *args, struct
 
 static bool function_is_visible(struct call *call, const struct value *args, struct value *out)
 {
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL)
+        return give(out, value_bool(strcmp(routine_name(call->context, object),
+                                           quoted_name(call->context, object->name)) == 0));
     const struct function *function = function_of(args[0]);
     return give(out, function != NULL ? value_bool(strchr(function->name, '.') == NULL) : value_null());
 }
@@ -339,7 +372,11 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_get_serial_sequence", get_serial_sequence, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_userbyid", get_user, TYPE_NAME, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_get_function_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("pg_get_functiondef", get_function_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_trigger_depth", trigger_depth, TYPE_INT4, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_identity_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID),
                  .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_function_result", get_function_result, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
@@ -360,6 +397,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("to_regtype", to_object, TYPE_REGTYPE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regnamespace", to_object, TYPE_REGNAMESPACE, (TYPE_TEXT),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regprocedure", to_object, TYPE_REGPROCEDURE, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regproc", to_object, TYPE_REGPROC, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regrole", to_object, TYPE_REGROLE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("obj_description", object_description, TYPE_TEXT, (TYPE_OID),
@@ -369,8 +408,9 @@ const struct function system_functions[] = {
     SQL_FUNCTION("col_description", column_description, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("shobj_description", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_NAME), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_triggerdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_triggerdef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_partkeydef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),

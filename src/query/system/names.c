@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/txn.h"
 #include "query/exec/query.h"
+#include "query/func/extension.h"
 #include "query/sql/qualified.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
 const char *quoted_name(struct sql_context *context, const char *name)
@@ -128,10 +130,43 @@ static bool find_function(struct sql_context *context, const char *name, uint32_
     return true;
 }
 
+static bool has_parameters(const struct function *function, const uint32_t *types, size_t count)
+{
+    return function_parameter_count(function) == count &&
+           memcmp(function->parameters, types, count * sizeof *types) == 0;
+}
+
+/* Reads `name(type, type)`. */
+static bool find_procedure(struct sql_context *context, struct bytes text, uint32_t *out)
+{
+    const char *namespace_name, *name;
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    size_t count = 0, open = 0, start = 0, depth = 0, at = 0;
+    for (bool quoted = false; at < text.n && (start == 0 || depth > 0); at++) {
+        quoted ^= text.p[at] == '"';
+        if (!quoted && text.p[at] == '(' && depth++ == 0) start = (open = at) + 1;
+        if (quoted || depth == 0 || !(text.p[at] == ')' ? --depth == 0 : text.p[at] == ',' && depth == 1)) continue;
+        if (count == FUNCTION_ARGUMENTS_MAX) return sql_fail(context->error, "54023", "too many arguments");
+        if (at > start && !parse_type(context, bytes_of(text.p + start, at - start), &types[count++])) return false;
+        start = at + 1;
+    }
+    if (start == 0 || depth > 0)
+        return sql_fail(context->error, "22P02", "expected a %s parenthesis", start == 0 ? "left" : "right");
+    if (!split_name(context, bytes_of(text.p, open), &namespace_name, &name) ||
+        !routine_oid_of(context, namespace_name, name, types, count, out))
+        return false;
+    const struct function *f;
+    for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
+        if (strcmp(f->name, name) == 0 && has_parameters(f, types, count) && function_exists(context, f))
+            *out = OID_FIRST_FUNCTION + (uint32_t)number;
+    return *out != 0 || sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
+}
+
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     if (type == TYPE_REGTYPE) return parse_type(context, text, out);
+    if (type == TYPE_REGPROCEDURE) return find_procedure(context, text, out);
     if (!split_name(context, text, &namespace_name, &name)) return false;
     if (namespace_name != NULL && (type == TYPE_REGNAMESPACE || type == TYPE_REGROLE))
         return sql_fail(context->error, "42602", "invalid name syntax");
@@ -149,7 +184,9 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
     case TYPE_REGROLE:
         *out = role_oid(context, name);
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
-    case TYPE_REGPROC: return find_function(context, name, out);
+    case TYPE_REGPROC:
+        return routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
+               (*out != 0 || find_function(context, name, out));
     default:
         return sql_fail(context->error, "0A000", "input of type %s is not supported", type_format(context, type, -1));
     }
@@ -174,7 +211,14 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
     }
     default: break;
     }
+    if (routine_by_oid(context, oid) != NULL)
+        return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
     if (oid == OID_ARRAY_IN || oid == OID_ENUM_IN) return oid == OID_ARRAY_IN ? "array_in" : "enum_in";
     const struct function *function = oid >= OID_FIRST_FUNCTION ? function_at(oid - OID_FIRST_FUNCTION) : NULL;
-    return function != NULL ? function->name : NULL;
+    if (function == NULL || type != TYPE_REGPROCEDURE) return function != NULL ? function->name : NULL;
+    const char *list = "";
+    for (size_t i = 0; i < function_parameter_count(function); i++)
+        list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "",
+                            type_format(context, function->parameters[i], -1));
+    return arena_printf(context->arena, "%s(%s)", function->name, list);
 }

@@ -858,13 +858,11 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 #define EMPTY(number, name)  RELATION(number, OID_NAMESPACE_CATALOG, #name, name##_columns, produce_nothing)
 #define STANDARD(number, name) \
     RELATION(number, OID_NAMESPACE_INFORMATION, #name, standard_##name##_columns, produce_standard_##name)
-#define EMPTY_STANDARD(number, name) \
-    RELATION(number, OID_NAMESPACE_INFORMATION, #name, standard_##name##_columns, produce_nothing)
 #define CLUSTER(number, name) \
     RELATION(number, OID_NAMESPACE_CAIRN, #name, cluster_##name##_columns, produce_cluster_##name)
 
-static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY) STANDARD_VIEWS(
-    STANDARD) EMPTY_STANDARD_VIEWS(EMPTY_STANDARD) CLUSTER_VIEWS(CLUSTER)};
+static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY)
+                                                       STANDARD_VIEWS(STANDARD) CLUSTER_VIEWS(CLUSTER)};
 
 const struct relation *system_relation_at(size_t index)
 {

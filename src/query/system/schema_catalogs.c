@@ -6,6 +6,7 @@
 #include "query/func/support.h"
 #include "query/sql/bind.h"
 #include "query/system/collation_catalogs.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
 /* A default has no oid of its own. It is numbered by its place among all columns that have one. */
@@ -92,7 +93,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_char(scan, "relkind", kind);
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
-        row_int(scan, "relhastriggers", map_get(&with_foreign_keys, object->oid) != NULL);
+        row_int(scan, "relhastriggers", object->trigger_count > 0 || map_get(&with_foreign_keys, object->oid) != NULL);
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
         row_relation_grants(scan, &grants, object);
         row_placement_options(scan, object);
@@ -280,6 +281,7 @@ bool pg_constraint_rows(struct system_scan *scan)
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         for (size_t i = 0; i < object->constraint_count; i++) add_constraint(scan, object, &object->constraints[i]);
+        add_trigger_constraints(scan, object);
     }
     return !scan->failed;
 }
@@ -353,6 +355,7 @@ static void add_column_dependencies(struct system_scan *scan, const struct relat
     struct address default_value = {OID_PG_ATTRDEF, (*next_default)++, 0};
     const struct relation *sequence = default_sequence(&scan->context, column);
     add_dependency(scan, default_value, own, 'a');
+    add_call_dependencies(scan, OID_PG_ATTRDEF, default_value.oid, table, column->default_sql);
     if (sequence != NULL) add_dependency(scan, default_value, (struct address){OID_PG_CLASS, sequence->oid, 0}, 'n');
     else add_constant_dependencies(scan, default_value, column->default_sql);
 }
@@ -385,6 +388,7 @@ static void add_rule_dependencies(struct system_scan *scan, const struct relatio
     struct address rule = {OID_PG_REWRITE, view->oid, 0};
     add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->oid, 0}, 'i');
     add_constant_dependencies(scan, rule, view->view_sql);
+    add_call_dependencies(scan, OID_PG_REWRITE, view->oid, view, view->view_sql);
     for (size_t i = 0; i < view->depends_on_count; i++) {
         const struct relation *used = schema_object(&scan->txn->names, view->depends_on[i]);
         add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->depends_on[i], 0}, 'n');
@@ -414,6 +418,8 @@ bool pg_depend_rows(struct system_scan *scan)
             add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
                            (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
         if (object->kind == OBJECT_COLLATION) continue;
+        add_routine_dependencies(scan, object);
+        if (object->kind == OBJECT_ROUTINE) continue;
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
             continue;
         struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
@@ -435,6 +441,7 @@ bool pg_depend_rows(struct system_scan *scan)
                            index = {OID_PG_CLASS, constraint->index_oid, 0};
             add_dependency(scan, address, own, 'a');
             add_constant_dependencies(scan, address, constraint->check_sql);
+            add_call_dependencies(scan, OID_PG_CONSTRAINT, constraint->oid, object, constraint->check_sql);
             if (constraint->kind == CONSTRAINT_FOREIGN) add_dependency(scan, address, index, 'n');
             else if (constraint->kind != CONSTRAINT_CHECK) add_dependency(scan, index, address, 'i');
         }
@@ -460,9 +467,13 @@ bool pg_description_rows(struct system_scan *scan)
         uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE
                            : object->kind == OBJECT_COLLATION ? OID_PG_COLLATION
                            : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
+                           : object->kind == OBJECT_ROUTINE   ? OID_PG_PROC
                            : object->kind == OBJECT_ENUM      ? OID_PG_TYPE
                                                               : OID_PG_CLASS;
         add_description(scan, (struct address){catalog, object->oid, 0}, object_comment(object));
+        for (size_t i = 0; i < object->trigger_count; i++)
+            add_description(scan, (struct address){OID_PG_TRIGGER, object->triggers[i].oid, 0},
+                            object->triggers[i].comment);
         for (size_t i = 0; i < object->column_count; i++)
             add_description(scan, (struct address){catalog, object->oid, object->columns[i].number},
                             object->columns[i].comment);
@@ -493,7 +504,7 @@ bool pg_tables_rows(struct system_scan *scan)
         row_text(scan, "tableowner", role_name(&scan->context, owner_oid(scan->txn, NULL)));
         row_int(scan, "hasindexes", object->index_count > 0);
         row_int(scan, "hasrules", false);
-        row_int(scan, "hastriggers", false);
+        row_int(scan, "hastriggers", scan->objects[o]->trigger_count > 0);
         row_int(scan, "rowsecurity", false);
         row_end(scan);
     }

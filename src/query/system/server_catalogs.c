@@ -7,6 +7,7 @@
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"
 #include "query/system/collation_catalogs.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
 
@@ -63,6 +64,7 @@ static uint32_t function_namespace(struct system_scan *scan, const struct functi
 
 bool pg_proc_rows(struct system_scan *scan)
 {
+    add_routine_rows(scan);
     const struct function *function;
     for (size_t number = 0; (function = function_at(number)) != NULL; number++) {
         if ((function->flags & FUNCTION_HIDDEN) != 0) continue;
@@ -79,6 +81,7 @@ bool pg_proc_rows(struct system_scan *scan)
         row_text(scan, "proname", dot != NULL ? dot + 1 : function->name);
         row_int(scan, "pronamespace", dot != NULL ? OID_NAMESPACE_CAIRN : function_namespace(scan, function));
         row_int(scan, "proowner", owner_oid(scan->txn, NULL));
+        row_int(scan, "prolang", OID_LANGUAGE_INTERNAL);
         row_int(scan, "provariadic", (flags & FUNCTION_VARIADIC) != 0 ? function->parameters[count - 1] : 0);
         row_char(scan, "prokind",
                  function->kind == FUNCTION_AGGREGATE ? 'a'

@@ -50,6 +50,8 @@ static const struct type_info types[] = {
     {TYPE_CID, 1012, "cid", "cid", 4, 'U', false, REPR_INTEGER},
     {TYPE_ACLITEM, 1034, "aclitem", "aclitem", 12, 'U', false, REPR_BYTES},
     {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
+    {TYPE_REFCURSOR, 2201, "refcursor", "refcursor", -1, 'U', false, REPR_BYTES},
+    {TYPE_TRIGGER, 0, "trigger", "trigger", 4, 'P', false, REPR_BYTES},
     {TYPE_CSTRING, 1263, "cstring", "cstring", -2, 'P', false, REPR_BYTES},
     {TYPE_VOID, 0, "void", "void", 4, 'P', false, REPR_BYTES},
     {TYPE_INTERNAL, 0, "internal", "internal", 8, 'P', false, REPR_BYTES},
@@ -92,16 +94,15 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {"bit",           "varbit",       "money",          "xml",
-                                          "tsvector",      "tsquery",      "point",          "line",
-                                          "lseg",          "box",          "path",           "polygon",
-                                          "circle",        "macaddr",      "macaddr8",       "jsonpath",
-                                          "int4range",     "int8range",    "numrange",       "tsrange",
-                                          "tstzrange",     "daterange",    "int4multirange", "int8multirange",
-                                          "nummultirange", "tsmultirange", "tstzmultirange", "datemultirange",
-                                          "pg_lsn",        "pg_snapshot",  "txid_snapshot",  "xid8",
-                                          "refcursor",     "regconfig",    "regdictionary",  "regcollation",
-                                          "trigger"};
+    static const char *const missing[] = {"bit",           "varbit",        "money",          "xml",
+                                          "tsvector",      "tsquery",       "point",          "line",
+                                          "lseg",          "box",           "path",           "polygon",
+                                          "circle",        "macaddr",       "macaddr8",       "jsonpath",
+                                          "int4range",     "int8range",     "numrange",       "tsrange",
+                                          "tstzrange",     "daterange",     "int4multirange", "int8multirange",
+                                          "nummultirange", "tsmultirange",  "tstzmultirange", "datemultirange",
+                                          "pg_lsn",        "pg_snapshot",   "txid_snapshot",  "xid8",
+                                          "regconfig",     "regdictionary", "regcollation"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;

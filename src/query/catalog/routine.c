@@ -1,0 +1,105 @@
+/* routine.c - finds routines, and derives the types of their calls.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/routine.h"
+
+bool type_is_polymorphic(uint32_t type)
+{
+    return type == TYPE_ANYELEMENT || type == TYPE_ANYARRAY || type == TYPE_ANYNONARRAY || type == TYPE_ANYENUM ||
+           type == TYPE_ANYCOMPATIBLE || type == TYPE_ANYCOMPATIBLEARRAY;
+}
+
+static bool is_compatible_family(uint32_t type)
+{
+    return type == TYPE_ANYCOMPATIBLE || type == TYPE_ANYCOMPATIBLEARRAY;
+}
+static bool is_any_array(uint32_t type) { return type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY; }
+
+uint32_t routine_actual_type(const struct routine *routine, uint32_t declared, const uint32_t *argument_types)
+{
+    if (!type_is_polymorphic(declared)) return declared;
+    for (size_t i = 0; argument_types != NULL && i < routine->parameter_count; i++) {
+        if (!parameter_is_passed(routine, &routine->parameters[i])) continue;
+        uint32_t own = routine->parameters[i].type, actual = *argument_types++;
+        if (actual == TYPE_NONE || !type_is_polymorphic(own) ||
+            is_compatible_family(own) != is_compatible_family(declared))
+            continue;
+        if (is_any_array(own) == is_any_array(declared)) return actual;
+        return is_any_array(own) ? type_element(actual) : type_array_of(actual);
+    }
+    return TYPE_NONE;
+}
+
+size_t routine_input_types(const struct routine *routine, uint32_t out[FUNCTION_ARGUMENTS_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < routine->parameter_count && count < FUNCTION_ARGUMENTS_MAX; i++)
+        if (parameter_is_input(&routine->parameters[i]))
+            out[count++] = type_declared(routine->parameters[i].type, routine->parameters[i].domain);
+    return count;
+}
+
+const struct function_column *routine_result_columns(struct sql_names *names, const struct routine *routine,
+                                                     const uint32_t *argument_types, struct arena *arena)
+{
+    uint32_t result = routine_actual_type(routine, routine->result, argument_types);
+    uint32_t table_oid = type_is_composite(result) ? type_object(result) : routine->result_relation;
+    const struct relation *table = table_oid != 0 ? schema_object(names, table_oid) : NULL;
+    size_t count = 0, room = table != NULL ? table->column_count : routine->parameter_count;
+    struct function_column *columns = ARENA_ARRAY(arena, struct function_column, room + 1);
+    for (; table != NULL && count < room; count++)
+        columns[count] = (struct function_column){arena_strdup(arena, table->columns[count].name),
+                                                  table->columns[count].type};
+    if (table != NULL) return columns;
+    for (size_t i = 0; i < room; i++) {
+        const struct routine_parameter *parameter = &routine->parameters[i];
+        if (!parameter_is_output(parameter)) continue;
+        columns[count].name = *parameter->name != 0 ? arena_strdup(arena, parameter->name)
+                                                    : arena_printf(arena, "column%zu", count + 1);
+        columns[count++].type = routine_actual_type(routine, parameter->type, argument_types);
+    }
+    return count > (routine->is_procedure ? 0 : 1) ? columns : NULL;
+}
+
+const char *routine_signature(struct sql_context *context, const struct relation *object)
+{
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    const char *list = "";
+    for (size_t i = 0, count = routine_input_types(object->routine, types); i < count; i++)
+        list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "", type_format(context, types[i], -1));
+    return arena_printf(context->arena, "%s(%s)", object->name, list);
+}
+
+const struct relation *schema_find_routine(struct sql_names *names, struct arena *arena, const char *namespace_name,
+                                           const char *name, const uint32_t *input_types, size_t count)
+{
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    size_t found;
+    const struct relation *const *objects = schema_find_routines(names, arena, namespace_name, name, &found);
+    for (size_t i = 0; i < found; i++)
+        if (routine_input_types(objects[i]->routine, types) == count &&
+            (count == 0 || memcmp(types, input_types, count * sizeof *types) == 0))
+            return objects[i];
+    return NULL;
+}
+
+const char *trigger_event_name(unsigned event)
+{
+    return event == TRIGGER_INSERT   ? "INSERT"
+           : event == TRIGGER_UPDATE ? "UPDATE"
+           : event == TRIGGER_DELETE ? "DELETE"
+                                     : "TRUNCATE";
+}
+
+struct trigger *trigger_named(const struct relation *table, const char *name)
+{
+    for (size_t i = 0; i < table->trigger_count; i++)
+        if (strcmp(table->triggers[i].name, name) == 0) return &table->triggers[i];
+    return NULL;
+}
+
+const char *trigger_timing_name(const struct trigger *trigger)
+{
+    return (trigger->type & TRIGGER_BEFORE) != 0    ? "BEFORE"
+           : (trigger->type & TRIGGER_INSTEAD) != 0 ? "INSTEAD OF"
+                                                    : "AFTER";
+}

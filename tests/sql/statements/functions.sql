@@ -1,0 +1,78 @@
+-- Functions in SQL, and how calls find them.
+CREATE TABLE items (id int PRIMARY KEY, name text, price numeric(6, 2));
+INSERT INTO items VALUES (1, 'nut', 0.5), (2, 'bolt', 1.25), (3, 'gear', 9);
+CREATE FUNCTION add(a int, b int DEFAULT 10) RETURNS int IMMUTABLE STRICT LANGUAGE sql AS 'SELECT a + $2';
+CREATE FUNCTION add(a text, b text) RETURNS text LANGUAGE sql AS $$ SELECT add.a || b $$;
+SELECT add(1), add(1, 2), add(b => 5, a => 1), add('x', 'y'), add(NULL, 1), functions.add(2, 2);
+SELECT add(1.5);
+SELECT add(c => 1);
+CREATE FUNCTION add(x int, y int) RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE OR REPLACE FUNCTION add(a int, b int DEFAULT 10) RETURNS bigint LANGUAGE sql AS 'SELECT 1';
+CREATE OR REPLACE FUNCTION add(a int, b int DEFAULT 20) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT a + b';
+SELECT id, add(id) FROM items WHERE add(id, 1) > 2 ORDER BY id;
+CREATE FUNCTION wrong() RETURNS int LANGUAGE sql AS 'SELECT now()';
+CREATE FUNCTION wrong() RETURNS int LANGUAGE sql AS 'SELECT nothing FROM items';
+CREATE FUNCTION wrong() RETURNS int LANGUAGE sql AS 'SELEC 1';
+CREATE FUNCTION wrong(int) RETURNS anyelement LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION total(VARIADIC parts numeric[]) RETURNS numeric LANGUAGE sql AS 'SELECT sum(p) FROM unnest(parts) p';
+SELECT total(1, 2.5, 3), total(VARIADIC ARRAY[4, 5]);
+CREATE FUNCTION pair(anyelement) RETURNS anyarray LANGUAGE sql AS 'SELECT ARRAY[$1, $1]';
+SELECT pair(1), pair('a'::text), pair(2.5);
+CREATE FUNCTION split(n int, OUT tens int, OUT ones int) LANGUAGE sql AS 'SELECT n / 10, n % 10';
+SELECT split(42), (split(17)).ones;
+SELECT * FROM split(42);
+CREATE FUNCTION cheap(most numeric) RETURNS SETOF items STABLE LANGUAGE sql AS 'SELECT * FROM items WHERE price <= most ORDER BY id';
+SELECT * FROM cheap(2);
+SELECT i.id, c.name FROM items i, cheap(i.price) c ORDER BY 1, 2;
+CREATE FUNCTION names() RETURNS TABLE (n int, word text) LANGUAGE sql AS 'SELECT id, name FROM items ORDER BY 1';
+SELECT * FROM names() WITH ORDINALITY;
+CREATE FUNCTION ids() RETURNS SETOF int LANGUAGE sql AS 'SELECT id FROM items ORDER BY 1';
+SELECT ids(), 'x';
+CREATE FUNCTION put(text) RETURNS int LANGUAGE sql AS $$
+    UPDATE items SET price = price + 1 WHERE id = 1;
+    INSERT INTO items SELECT max(id) + 1, $1 FROM items RETURNING id;
+$$;
+SELECT put(name || '2') FROM (SELECT name FROM items ORDER BY id) s;
+SELECT * FROM items ORDER BY id;
+CREATE FUNCTION sneaky() RETURNS void STABLE LANGUAGE sql AS 'DELETE FROM items';
+SELECT sneaky();
+CREATE FUNCTION twice(n int) RETURNS int RETURN n * 2;
+CREATE FUNCTION counted() RETURNS bigint BEGIN ATOMIC SELECT 1; SELECT count(*) FROM items; END;
+SELECT twice(4), counted();
+CREATE FUNCTION zone() RETURNS text SET timezone = 'Asia/Tokyo' LANGUAGE sql AS $$ SELECT current_setting('timezone') $$;
+SELECT zone(), current_setting('timezone') = 'Asia/Tokyo';
+CREATE FUNCTION endless(n int) RETURNS int LANGUAGE sql AS 'SELECT endless(n + 1)';
+SELECT endless(1);
+-- In definitions.
+CREATE TABLE uses (a int DEFAULT add(1) CHECK (add(a, 0) < 100), b int GENERATED ALWAYS AS (add(a, a)) STORED);
+CREATE UNIQUE INDEX uses_sum ON uses (add(a, 1));
+CREATE VIEW sums AS SELECT add(a, b) AS n FROM uses;
+INSERT INTO uses DEFAULT VALUES RETURNING *;
+INSERT INTO uses VALUES (21);
+INSERT INTO uses VALUES (100);
+CREATE INDEX ON uses (put(a::text));
+DROP FUNCTION add;
+DROP FUNCTION add(int, int);
+DROP FUNCTION add(text, text);
+ALTER FUNCTION add(int, int) RENAME TO plus;
+SELECT *, pg_get_viewdef('sums'), pg_get_indexdef('uses_sum'::regclass) FROM sums;
+COMMENT ON FUNCTION plus IS 'adds';
+ALTER FUNCTION plus PARALLEL SAFE COST 5 SET search_path = public, "A b";
+SELECT pg_get_functiondef('plus'::regproc), 'plus(int4, integer)'::regprocedure::text, obj_description('plus'::regproc, 'pg_proc');
+SELECT proname, prokind, provolatile, proretset, pronargs, pronargdefaults, proargtypes::text, proargmodes::text, proargnames,
+    pg_get_function_arguments(oid), pg_get_function_identity_arguments(oid), pg_get_function_result(oid)
+    FROM pg_proc WHERE pronamespace = 'functions'::regnamespace ORDER BY 1;
+DROP FUNCTION plus CASCADE;
+SELECT * FROM uses;
+SELECT * FROM sums;
+DROP TABLE items;
+DROP FUNCTION IF EXISTS plus(int, int), counted();
+DROP PROCEDURE twice(int);
+BEGIN;
+CREATE FUNCTION fleeting() RETURNS int LANGUAGE sql AS 'SELECT 1';
+SELECT fleeting();
+ROLLBACK;
+SELECT fleeting();
+DROP SCHEMA functions CASCADE;
+-- refused
+CREATE FUNCTION public.f() RETURNS int LANGUAGE plpython3u AS 'return 1';
