@@ -160,9 +160,13 @@ class Soak:
 
     # ---- what the operator does ----
 
-    def command(self, node: Node, *arguments: object) -> None:
+    def command(self, node: Node, *arguments: object, again_after: str | None = None) -> None:
         words = [str(node.binary), *map(str, arguments), "--address", node.address]
+        until = time.monotonic() + STUCK_SECONDS
         done = subprocess.run(words, capture_output=True, text=True, timeout=STUCK_SECONDS)
+        while again_after is not None and again_after in done.stderr and time.monotonic() < until:
+            time.sleep(1)
+            done = subprocess.run(words, capture_output=True, text=True, timeout=STUCK_SECONDS)
         require(done.returncode == 0, f"{' '.join(words)} failed:\n{done.stdout}{done.stderr}")
 
     @contextmanager
@@ -212,7 +216,8 @@ class Soak:
             new.start()
             new.wait_ready()
             self.members = [new if node is lost else node for node in self.members]
-            self.command(self.survivor, "node", "decommission", lost_id)
+            # It is refused while the partitions that the lost node led are electing.
+            self.command(self.survivor, "node", "decommission", lost_id, again_after="has no leader now")
 
     def backup(self) -> None:
         place = self.cluster.directory / "backups"
