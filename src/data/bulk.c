@@ -32,8 +32,8 @@ struct data_bulk {
     struct data_session *session; /* NULL once it is closed */
     struct data *data;
     struct data_bulk_options options;
-    struct buf start, witness_key; /* what the options point at */
-    struct table_ref table;        /* id 0 until the first key */
+    struct buf start, end, witness_key; /* what the options point at */
+    struct table_ref table;             /* id 0 until the first key */
     size_t run_bytes_max;
     uint64_t added_bytes, yielded_bytes, stored_rows;
 
@@ -65,6 +65,7 @@ struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_
     ASSERT(data_has_bulk(s->data));
     *b = (struct data_bulk){.session = s, .data = s->data, .options = *options, .latest = options->witness.version};
     buf_put_bytes(&b->start, options->start);
+    buf_put_bytes(&b->end, options->end);
     buf_put_bytes(&b->witness_key, options->witness.key);
     /* Each run in flight is in memory twice, and the sorter has the other half. */
     b->run_bytes_max = MIN(options->memory_bytes / (4 * RUNS_IN_FLIGHT + 2), RUN_BYTES_MAX);
@@ -80,6 +81,7 @@ void data_bulk_close(struct data_bulk *b)
     if (b->in_flight != 0) return; /* the last run's fiber comes back here */
     bulk_writer_deinit(&b->run);
     buf_deinit(&b->start);
+    buf_deinit(&b->end);
     buf_deinit(&b->witness_key);
     buf_deinit(&b->last);
     buf_deinit(&b->duplicate);
@@ -182,12 +184,13 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
 
 static enum status deliver_run(struct data_bulk *b, struct bulk_writer *rows, struct buf *later, struct error *err)
 {
-    uint64_t until_ns = env_now_ns(b->data->env) + PATIENCE_NS;
+    uint64_t until_ns = 0; /* from the first refusal on: before it, the run may have waited long for a compaction */
     for (;;) {
         if (b->status != ST_OK || b->session == NULL) return ST_CANCELLED;
         enum status st = offer_run(b, rows, later, err);
         if (st == ST_OUTCOME_UNKNOWN) return ST_UNAVAILABLE;
         if (st != ST_BUSY && st != ST_UNAVAILABLE && st != ST_OVERLOADED) return st;
+        if (until_ns == 0) until_ns = env_now_ns(b->data->env) + PATIENCE_NS;
         if (env_now_ns(b->data->env) > until_ns) return st == ST_BUSY ? ST_UNAVAILABLE : st;
         if (st != ST_BUSY) fiber_sleep(RETRY_PAUSE_NS);
     }
@@ -310,13 +313,15 @@ static enum status find_table(struct data_bulk *b, struct error *err)
     return error_set(err, ST_UNSUPPORTED, "only a table that is ordered by whole keys can be loaded in bulk");
 }
 
-/* A load that will have several runs gets a partition of its own, so that they hold up nobody else's writes. */
+/* A load that will have several runs gets partitions of its own, so that they hold up nobody else's writes. */
 static void count_added(struct data_bulk *b, size_t bytes)
 {
     uint64_t large = RUN_RATIO_MAX / 2 * (uint64_t)b->run_bytes_max;
     const struct data_options *limits = &b->data->options;
-    if (b->added_bytes < large && b->added_bytes + bytes >= large && (limits->split_keys | limits->split_bytes) != 0)
+    if (b->added_bytes < large && b->added_bytes + bytes >= large && (limits->split_keys | limits->split_bytes) != 0) {
         data_split_soon(b->data, b->table.id, buf_view(&b->start));
+        data_split_soon(b->data, b->table.id, buf_view(&b->end));
+    }
     b->added_bytes += bytes;
 }
 

@@ -23,6 +23,8 @@ struct data_bulk_options {
     /* If it is not empty: all keys lie at or above it, with no other keys among them. A large load then splits the table there,
      * and further as it goes. */
     struct bytes start;
+    struct bytes
+        end; /* if it is not empty: all lie below it. The table is split there too, so it can be erased unread */
     /* The load stops if this key has another version. Whoever changes it can delete the loaded keys DATA_BULK_LATE_NS later, and
      * leaves none behind. Runs are stamped above that version. table 0: there is no such key. */
     struct {

@@ -168,17 +168,18 @@ uint64_t key_hash48(struct bytes key) { return hash64(key, 0) >> 16; }
 
 static void put_unit(struct buf *out, struct bytes unit)
 {
-    uint8_t escaped[2 * POINT_UNIT_MAX + 2];
     size_t n = 0;
     ASSERT(unit.n <= POINT_UNIT_MAX);
+    buf_reserve(out, 2 * unit.n + 2);
+    uint8_t *escaped = out->p + out->n;
     for (size_t at = 0; at < unit.n; at++) {
-        escaped[n] = unit.p[at];
-        escaped[n + 1] = 0xff;
-        n += 1u + (unit.p[at] == 0);
+        uint8_t byte = unit.p[at];
+        put_be16(escaped + n, (uint16_t)(byte << 8 | 0xff));
+        n += 1u + (byte == 0);
     }
     escaped[n] = 0;
     escaped[n + 1] = 1;
-    buf_put(out, escaped, n + 2);
+    out->n += n + 2;
 }
 
 /* False: it has no end, or is too long. */

@@ -97,7 +97,7 @@ struct survey {
 static bool survey_rows(struct bytes blocks, const struct survey *s)
 {
     struct bulk_reader in = bulk_reader_of(blocks);
-    struct bytes key, value;
+    struct bytes key, value, last = {0};
     uint64_t rows = 0, bytes = 0, long_values = 0;
     bool ok = true;
     for (; ok && bulk_reader_next(&in, &key, &value); rows++) {
@@ -105,9 +105,12 @@ static bool survey_rows(struct bytes blocks, const struct survey *s)
         bytes += key.n + value.n + 2;
         long_values += value.n > KV_INLINE_MAX;
         ok = key.n <= KV_KEY_MAX && value.n <= KV_STRING_MAX && bytes <= s->bytes &&
-             (rows == 0 || bytes_compare(buf_view(s->last), key) < 0);
-        buf_clear(s->last);
+             (rows == 0 || bytes_compare(last, key) < 0);
+        last = key;
+        if (reader_left(&in.rows) != 0) continue;
+        buf_clear(s->last); /* the next block takes this one's place */
         buf_put_bytes(s->last, key);
+        last = buf_view(s->last);
     }
     bulk_reader_deinit(&in);
     return ok && !in.failed && rows != 0 && long_values <= TXN_PIECE_INCARNATIONS;

@@ -136,14 +136,15 @@ static bool open_stream(struct sql_txn *txn, struct stream *stream, size_t memor
 {
     uint32_t home_oid = txn->storage->load->table->placement.home_oid;
     uint8_t prefix[PREFIX_BYTES];
-    struct catalog_key record;
+    struct catalog_key record, range;
     struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = memory_bytes};
     put_be32(prefix, stream->given_id);
     const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
-    put_be32(prefix, stream->storage_id);
     stream->placed = placed != NULL;
     if (placed != NULL) options.table = placed->table;
-    else options.start = bytes_of(prefix, sizeof prefix);
+    struct data_range keys = catalog_range(&range, stream->storage_id);
+    options.start = placed == NULL ? keys.lo : (struct bytes){0};
+    options.end = placed == NULL ? keys.hi : (struct bytes){0};
     /* The Cairn table of a new placed table is garbage as a whole until the commit, and its drop refuses later runs. */
     if ((placed == NULL || stream->storage_id != home_oid) && !MUTATION("load_not_recorded_as_garbage")) {
         options.witness.table = txn->database->table;

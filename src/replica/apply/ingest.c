@@ -55,9 +55,6 @@ static bool take_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct ingest *g = ctx;
     if (row.p[SPACE_AT] != SPACE_HEAD) return false;
-    if (g->lo.n == 0) buf_put_bytes(&g->lo, row);
-    buf_clear(&g->hi);
-    buf_put_bytes(&g->hi, row);
     if (g->status == ST_OK) g->status = engine_ingest_add(g->file, row, value, &g->err);
     return true;
 }
@@ -65,6 +62,7 @@ static bool take_row(void *ctx, struct bytes row, struct bytes value)
 void ingest_begin(struct ingest *g, struct stage *stage)
 {
     buf_clear(&g->lo);
+    buf_clear(&g->hi);
     g->status = engine_ingest_new(g->engine, &g->file, &g->err);
     stage->diverts = take_row;
     stage->diverts_ctx = g;
@@ -75,12 +73,15 @@ enum status ingest_finish(struct ingest *g, enum status ran)
     struct engine_ingest *file = g->file;
     enum status st = ran != ST_OK ? ran : g->status;
     g->file = NULL;
+    if (st == ST_OK) {
+        buf_put_bytes(&g->lo, engine_ingest_range(file).lo);
+        buf_put_bytes(&g->hi, engine_ingest_range(file).hi);
+    }
     if (st == ST_OK && g->lo.n != 0 && g->flushes_first) st = engine_flush(g->engine, &g->err);
     if (st != ST_OK || g->lo.n == 0 || (!g->leads && MUTATION("run_lost_at_failover"))) {
         engine_ingest_abort(file);
         return st;
     }
-    buf_put_u8(&g->hi, 0);
     return engine_ingest_finish_unflushed(file, &g->err);
 }
 

@@ -220,6 +220,11 @@ enum status engine_ingest_add(struct engine_ingest *g, struct bytes key, struct 
     return g->ops->ingest_add(g, key, value, err);
 }
 
+struct engine_range engine_ingest_range(const struct engine_ingest *g)
+{
+    return (struct engine_range){buf_view(&g->first), buf_view(&g->end)};
+}
+
 enum status engine_ingest_clear(struct engine_ingest *g, struct bytes lo, struct bytes hi, struct error *err)
 {
     return bytes_compare(lo, hi) < 0 ? g->ops->ingest_clear(g, lo, hi, err) : ST_OK;

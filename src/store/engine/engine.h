@@ -134,6 +134,8 @@ uint64_t engine_range_bytes(struct engine *e, struct bytes lo, struct bytes hi);
 struct engine_ingest;
 enum status engine_ingest_new(struct engine *e, struct engine_ingest **out, struct error *err);
 enum status engine_ingest_add(struct engine_ingest *g, struct bytes key, struct bytes value, struct error *err);
+struct engine_range
+engine_ingest_range(const struct engine_ingest *g); /* of the rows added; lo is empty if there are none */
 /* All rows of [lo, hi) are replaced by those added. No others may be written there from here on. */
 enum status engine_ingest_clear(struct engine_ingest *g, struct bytes lo, struct bytes hi, struct error *err);
 /* Takes it in (rows may also lie outside of what is cleared: the applied row). Frees g, also on error, and then nothing is changed.

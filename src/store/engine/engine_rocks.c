@@ -27,6 +27,7 @@
 #include "base/mem.h"
 #include "store/engine/engine_internal.h"
 #include "store/engine/engine_rocks_extra.h"
+#include "store/engine/table_file.h"
 
 #define INGEST_PREFIX "ingest-"
 
@@ -62,6 +63,8 @@ struct rocks {
     rocksdb_writebatch_t *batch; /* the one writer's, reused */
     /* Held by an ingest while RocksDB keeps writers waiting; a write that finds it taken is refused instead. */
     pthread_mutex_t gate;
+    struct rocks_dead_files *dead;
+    atomic_bool reaping; /* a flush is deleting dead files */
     atomic_uint_fast64_t ingests, flushes;
     atomic_uint snapshots; /* open */
     struct engine_options given;
@@ -89,15 +92,13 @@ struct rocks_iter {
 #define FAR 0xff
 
 struct ingest_file {
-    rocksdb_sstfilewriter_t *writer; /* NULL: there is none */
+    struct table_file *writer; /* NULL: there is none */
     char *path;
 };
 
 struct rocks_ingest {
     struct engine_ingest base;
     struct rocks *e;
-    rocksdb_envoptions_t *env_options;
-    struct buf last_key;
     struct ingest_file files[2]; /* the second: FAR */
 };
 
@@ -265,6 +266,7 @@ static void rocks_close(struct engine *base)
     if (e->write != NULL) rocksdb_writeoptions_destroy(e->write);
     if (e->options != NULL) rocksdb_options_destroy(e->options);
     pthread_mutex_destroy(&e->gate);
+    rocks_dead_files_free(e->dead);
     count_engines(-1);
     mem_free(e->dir);
     mem_free(e);
@@ -488,11 +490,14 @@ static void rocks_snapshot_release(struct engine *base, struct inner_snapshot *s
 
 /* ---- writing ---- */
 
-static void fill_batch(rocksdb_writebatch_t *w, const struct engine_batch *b)
+/* Returns whether it deletes a range. */
+static bool fill_batch(rocksdb_writebatch_t *w, const struct engine_batch *b)
 {
     struct reader r = reader_of(buf_view(&b->ops));
     struct engine_op op;
+    bool has_range = false;
     while (engine_op_next(&r, &op)) {
+        has_range |= op.kind == ENGINE_OP_DELETE_RANGE;
         const char *a = (const char *)op.a.p, *z = (const char *)op.b.p;
         switch (op.kind) {
         case ENGINE_OP_PUT: rocksdb_writebatch_put(w, a, op.a.n, z, op.b.n); break;
@@ -501,6 +506,15 @@ static void fill_batch(rocksdb_writebatch_t *w, const struct engine_batch *b)
         }
     }
     ASSERT(!r.failed);
+    return has_range;
+}
+
+static void note_deleted_ranges(struct rocks *e, const struct engine_batch *b)
+{
+    struct reader r = reader_of(buf_view(&b->ops));
+    for (struct engine_op op; engine_op_next(&r, &op);)
+        if (op.kind == ENGINE_OP_DELETE_RANGE)
+            rocks_note_deleted(e->dead, (const char *)op.a.p, op.a.n, (const char *)op.b.p, op.b.n);
 }
 
 static enum status rocks_write(struct engine *base, struct engine_batch *b, struct error *err)
@@ -508,9 +522,10 @@ static enum status rocks_write(struct engine *base, struct engine_batch *b, stru
     struct rocks *e = (struct rocks *)base;
     if (pthread_mutex_trylock(&e->gate) != 0) return error_set(err, ST_BUSY, "the engine takes in a snapshot");
     char *text = NULL;
-    fill_batch(e->batch, b);
+    bool has_range = fill_batch(e->batch, b);
     rocksdb_write(e->db, e->write, e->batch, &text);
     pthread_mutex_unlock(&e->gate);
+    if (has_range && text == NULL && e->given.compacts_deletions) note_deleted_ranges(e, b);
     if (b->ops.n > BATCH_KEEP_BYTES) {
         rocksdb_writebatch_destroy(e->batch);
         e->batch = rocksdb_writebatch_create();
@@ -547,15 +562,43 @@ static enum status resume(struct rocks *e, struct error *err)
     return st;
 }
 
-static enum status rocks_flush(struct engine *base, struct error *err)
+static enum status flush_memory(struct rocks *e, struct error *err)
 {
-    struct rocks *e = (struct rocks *)base;
     char *text = NULL;
-    enum status st = resume(e, err);
-    if (st != ST_OK) return st;
     rocksdb_flush(e->db, e->flush, &text);
     atomic_fetch_add(&e->flushes, 1);
     return take_error(text, ST_IO, "engine flush", err);
+}
+
+static void hold_compactions(struct rocks *e, bool held)
+{
+    pthread_mutex_lock(&e->gate);
+    rocks_hold_compactions(e->db, held);
+    pthread_mutex_unlock(&e->gate);
+}
+
+/* The flushed tombstone would at once start a compaction of the very files that are to go. */
+static enum status flush_and_reap(struct rocks *e, struct error *err)
+{
+    struct rocks_doomed *doomed = rocks_find_dead_files(e->dead, e->db);
+    if (doomed == NULL) return flush_memory(e, err);
+    hold_compactions(e, true);
+    enum status st = flush_memory(e, err);
+    if (st == ST_OK) rocks_delete_files(doomed, e->db);
+    hold_compactions(e, false);
+    rocks_doomed_free(doomed);
+    return st;
+}
+
+static enum status rocks_flush(struct engine *base, struct error *err)
+{
+    struct rocks *e = (struct rocks *)base;
+    enum status st = resume(e, err);
+    if (st != ST_OK) return st;
+    if (atomic_exchange(&e->reaping, true)) return flush_memory(e, err);
+    st = flush_and_reap(e, err);
+    atomic_store(&e->reaping, false);
+    return st;
 }
 
 /* ---- background work ---- */
@@ -674,8 +717,8 @@ static void ingest_free(struct rocks_ingest *g)
 {
     for (size_t i = 0; i < ARRAY_COUNT(g->files); i++) {
         struct ingest_file *f = &g->files[i];
-        if (f->writer == NULL) continue;
-        rocksdb_sstfilewriter_destroy(f->writer);
+        if (f->path == NULL) continue;
+        table_file_close(f->writer);
         if (env_exists(g->e->base.env, f->path)) {
             struct error err = {0};
             if (env_unlink(g->e->base.env, f->path, &err) != ST_OK)
@@ -683,8 +726,6 @@ static void ingest_free(struct rocks_ingest *g)
         }
         mem_free(f->path);
     }
-    rocksdb_envoptions_destroy(g->env_options);
-    buf_deinit(&g->last_key);
     mem_free(g);
 }
 
@@ -696,7 +737,6 @@ static enum status rocks_ingest_new(struct engine *base, struct engine_ingest **
     (void)err; /* files are made when something comes */
     g->base.ops = base->ops;
     g->e = (struct rocks *)base;
-    g->env_options = rocksdb_envoptions_create();
     *out = &g->base;
     return ST_OK;
 }
@@ -706,29 +746,22 @@ static enum status file_for(struct rocks_ingest *g, struct bytes key, struct ing
 {
     struct ingest_file *f = &g->files[key.n != 0 && key.p[0] == FAR];
     struct buf path = {0};
-    char *text = NULL;
     *out = f;
     if (f->writer != NULL) return ST_OK;
+    mem_free(f->path); /* of a file that could not be made */
     buf_printf(&path, "%s/" INGEST_PREFIX "%llu.sst", g->e->dir,
                (unsigned long long)atomic_fetch_add(&g->e->ingests, 1));
     buf_put_u8(&path, 0);
     f->path = (char *)path.p;
-    f->writer = rocksdb_sstfilewriter_create(g->env_options, g->e->options);
-    rocksdb_sstfilewriter_open(f->writer, f->path, &text);
-    return take_error(text, ST_IO, "snapshot file", err);
+    return table_file_create(g->e->base.env, f->path, &f->writer, err);
 }
 
 static enum status rocks_ingest_add(struct engine_ingest *base, struct bytes key, struct bytes value, struct error *err)
 {
     struct rocks_ingest *g = (struct rocks_ingest *)base;
     struct ingest_file *f;
-    char *text = NULL;
     enum status st = file_for(g, key, &f, err);
-    if (st != ST_OK) return st;
-    buf_clear(&g->last_key);
-    buf_put_bytes(&g->last_key, key);
-    rocksdb_sstfilewriter_put(f->writer, (const char *)key.p, key.n, (const char *)value.p, value.n, &text);
-    return take_error(text, ST_IO, "snapshot file", err);
+    return st == ST_OK ? table_file_add(f->writer, key, value, err) : st;
 }
 
 static enum status take_in(struct rocks_ingest *g, struct error *err)
@@ -742,8 +775,8 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
     /* What is in memory and overlaps would be flushed by the ingest while writers wait: do most of that before. */
     enum status st = g->base.unflushed ? resume(e, err) : rocks_flush(&e->base, err);
     if (st != ST_OK || count == 0) return st;
-    if (g->base.unflushed && g->last_key.n != 0)
-        rocks_note_run_end(e->options, (const char *)g->last_key.p, g->last_key.n);
+    struct bytes end = g->files[0].writer != NULL ? table_file_last_key(g->files[0].writer) : (struct bytes){0};
+    if (g->base.unflushed && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);
     if (g->base.unflushed) rocks_open_upper_level(e->db);
     rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
@@ -776,23 +809,18 @@ static enum status rocks_ingest_clear(struct engine_ingest *base, struct bytes l
 {
     struct rocks_ingest *g = (struct rocks_ingest *)base;
     struct ingest_file *f;
-    char *text = NULL;
     if (!has_rows(g->e, lo, hi)) return ST_OK;
     enum status st = file_for(g, lo, &f, err);
-    if (st != ST_OK) return st;
-    rocksdb_sstfilewriter_delete_range(f->writer, (const char *)lo.p, lo.n, (const char *)hi.p, hi.n, &text);
-    return take_error(text, ST_IO, "snapshot file", err);
+    if (st == ST_OK) table_file_delete_range(f->writer, lo, hi);
+    return st;
 }
 
 static enum status rocks_ingest_finish(struct engine_ingest *base, struct error *err)
 {
     struct rocks_ingest *g = (struct rocks_ingest *)base;
     enum status st = ST_OK;
-    for (size_t i = 0; i < ARRAY_COUNT(g->files) && st == ST_OK; i++) {
-        char *text = NULL;
-        if (g->files[i].writer != NULL) rocksdb_sstfilewriter_finish(g->files[i].writer, &text); /* syncs it */
-        st = take_error(text, ST_IO, "snapshot file", err);
-    }
+    for (size_t i = 0; i < ARRAY_COUNT(g->files) && st == ST_OK; i++)
+        if (g->files[i].writer != NULL) st = table_file_finish(g->files[i].writer, err);
     if (st == ST_OK) st = take_in(g, err);
     ingest_free(g);
     return st;
@@ -877,6 +905,18 @@ static rocksdb_readoptions_t *read_options(int tier)
     return r;
 }
 
+/* While a snapshot at sequence number 0 is open, compactions take the rows of ingested files for hidden, and drop them
+ * (last_snapshot in db/compaction/compaction_iterator.cc). Deleting an empty range uses up a number and writes nothing. */
+static enum status leave_sequence_zero(struct rocks *e, struct error *err)
+{
+    char *text = NULL;
+    if (rocksdb_get_latest_sequence_number(e->db) != 0) return ST_OK;
+    rocksdb_writebatch_delete_range(e->batch, "", 0, "", 0);
+    rocksdb_write(e->db, e->write, e->batch, &text);
+    rocksdb_writebatch_clear(e->batch);
+    return take_error(text, ST_IO, "opening the engine", err);
+}
+
 enum status rocks_open(struct env *env, const char *dir, const struct engine_options *options, struct engine **out,
                        struct error *err)
 {
@@ -888,6 +928,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
     e->dir = mem_strdup(dir);
     e->given = *options;
     pthread_mutex_init(&e->gate, NULL);
+    e->dead = rocks_dead_files_new();
     count_engines(1);
     e->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(e->write, 1);
@@ -913,6 +954,7 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         e->db = rocksdb_open(e->options, dir, &text);
         st = take_error(text, ST_IO, "opening the engine", err);
     }
+    if (st == ST_OK) st = leave_sequence_zero(e, err);
     if (st != ST_OK) {
         rocks_close(&e->base);
         return st;

@@ -54,6 +54,16 @@ void rocks_leave_room_for_runs(rocksdb_options_t *options);
 void rocks_note_run_end(rocksdb_options_t *options, const char *key, size_t size);
 void rocks_open_upper_level(rocksdb_t *db); /* on a worker, before a run is ingested */
 
+/* engine_rocks_dead.cc. Ranges are noted on any thread; the rest blocks. */
+struct rocks_dead_files *rocks_dead_files_new(void);
+void rocks_dead_files_free(struct rocks_dead_files *dead);
+void rocks_note_deleted(struct rocks_dead_files *dead, const char *lo, size_t lo_size, const char *hi, size_t hi_size);
+/* NULL: too few. The engine must be flushed between this call and rocks_delete_files, which does nothing while old snapshots last. */
+struct rocks_doomed *rocks_find_dead_files(struct rocks_dead_files *dead, rocksdb_t *db);
+void rocks_delete_files(struct rocks_doomed *doomed, rocksdb_t *db);
+void rocks_doomed_free(struct rocks_doomed *doomed);
+void rocks_hold_compactions(rocksdb_t *db, bool held); /* those under way go on; writers wait during the call */
+
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);
 
