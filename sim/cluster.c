@@ -374,7 +374,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
         c->base.txn_memory_bytes = 300;
         c->base.txn_piece_items = 1 + (unsigned)(world_seed(w) / 2 % 3);
     }
-    c->base.txn_few_intents = options->profile == PROFILE_TRANSACTIONS && world_seed(w) % 2 == 1;
+    c->base.txn_few_intents = options->few_intents ||
+                              (options->profile == PROFILE_TRANSACTIONS && world_seed(w) % 2 == 1);
     if (options->split_keys != 0) c->base.split_keys = options->split_keys;
     if (options->split_load != 0) c->base.split_load = options->split_load;
     if (options->split_bytes != 0) c->base.limits.split_bytes = options->split_bytes;

@@ -75,6 +75,7 @@ struct sim_cluster_options {
     uint64_t split_bytes, merge_after_ns;              /* likewise */
     bool large_transactions;                           /* small transactions take the way of large ones */
     bool ordered_pipelines;                            /* off by default here: workloads split commands by slot */
+    bool few_intents;                                  /* node_options.txn_few_intents */
     uint64_t compare_ns;                               /* node_options.compare_ns; 0: as usual */
     uint16_t newest_cluster_version;                   /* of node_options; likewise */
     uint32_t elections_max;                            /* of host_limits; likewise */

@@ -4,48 +4,24 @@
  * Each round loads a generation of keys, retires it, and erases it. Meanwhile a reader scans and exports it as of a time before the
  * retirement: it must find all of it, or fail. Afterwards no key of the generation is left, live keys are unharmed, and every
  * replica's count of keys is exact. `erase_test FIRST LAST` runs those seeds instead. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "data/erase.h"
 #include "data/transfer.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_transfer.h"
-#include "replica/serve/disk_view.h"
 #include "session/gate/gate.h"
-#include "sim/scenario/data_test_util.h"
+#include "sim/scenario/task_test_util.h"
 
-#define F(name) (1u << FAULT_##name)
 enum { KEYS = 240, LIVE_EVERY = 50, LONG_EVERY = 100, KEY_BYTES = 4, LIVE = 255, SEEDS = 3 };
-
-static const uint32_t faults = F(KILL) | F(POWER) | F(POWER_ALL) | F(CUT_BOTH) | F(CUT_ONE_WAY) | F(ISOLATE) |
-                               F(RESET) | F(SLOW_LINK) | F(PAUSE) | F(STALL_LOOP) | F(CLOCK_JUMP) | F(DISK_SLOW) |
-                               F(DISK_STALL) | F(STOP) | F(ADD_NODE) | F(DRAIN) | F(FRAME_DROP) | F(FRAME_REPEAT) |
-                               F(FRAME_DELAY) | F(SPLIT) | F(MERGE);
 
 /* A key is the round, a number and a suffix. */
 enum round { ROUND_PLAIN, ROUND_BETWEEN_LIVE_KEYS, ROUND_LONG_VALUES, ROUNDS };
 
-static struct scenario {
-    struct rig rig;
-    struct rng rng;
-    enum round round;
+static struct seen {
     hlc_t loaded, retired;
-    uint64_t held;
     unsigned whole_reads, refused_reads;
-    char finding[200];
-} now;
-
-#define FIND(...) (now.finding[0] == 0 ? (void)snprintf(now.finding, sizeof now.finding, __VA_ARGS__) : (void)0)
-
-struct task {
-    enum status (*run)(struct data_session *s, uint32_t table, struct error *err);
-    struct sim_server *server; /* NULL: it is not under way */
-    uint64_t server_started_ns;
-    struct data *data;
-    enum status status;
-    bool ended;
-};
+} seen;
 
 static struct data_range round_range(uint8_t bounds[2])
 {
@@ -74,7 +50,7 @@ static enum status put_keys(struct data_session *s, void *table, struct error *e
 static enum status load(struct data_session *s, uint32_t table, struct error *err)
 {
     enum status st = txn_run(s, TXN_READ_COMMITTED, put_keys, &table, err);
-    now.loaded = data_token(s);
+    seen.loaded = data_token(s);
     return st;
 }
 
@@ -86,16 +62,16 @@ static enum status overwrite(struct data_session *s, uint32_t table, struct erro
 
 static enum status retire(struct data_session *s, uint32_t table, struct error *err)
 {
-    data_see(s, now.loaded + 1);
+    data_see(s, seen.loaded + 1);
     enum status st = data_put(s, table, K("\x7f"), K("retired"), err);
-    now.retired = MAX(data_token(s), now.loaded + 1);
+    seen.retired = MAX(data_token(s), seen.loaded + 1);
     return st;
 }
 
 static enum status erase(struct data_session *s, uint32_t table, struct error *err)
 {
     uint8_t bounds[2];
-    struct retired_keys keys = {table, round_range(bounds), live_keys() != 0 ? K("\x01") : K(""), now.retired};
+    struct retired_keys keys = {table, round_range(bounds), live_keys() != 0 ? K("\x01") : K(""), seen.retired};
     return data_erase(s, &keys, err);
 }
 
@@ -116,7 +92,7 @@ static enum status count_exported(struct data_session *s, uint32_t table, unsign
     const struct catalog_table *t = gate_table(data_gate(data_of(s)), table);
     uint8_t bounds[2];
     struct data_range range = round_range(bounds);
-    struct data_export request = {table, t->rows, now.loaded, .bytes_max = 1 << 20, .keys_only = true};
+    struct data_export request = {table, t->rows, seen.loaded, .bytes_max = 1 << 20, .keys_only = true};
     struct partitioner by = t->is.by;
     struct export_position next = {0};
     struct key_record record;
@@ -146,13 +122,13 @@ static enum status read_old(struct data_session *s, uint32_t table, struct error
     if (rng_chance(&now.rng, 2)) {
         st = count_exported(s, table, &count, err);
     } else {
-        txn_begin(s, (struct txn_options){.as_of = now.loaded});
+        txn_begin(s, (struct txn_options){.as_of = seen.loaded});
         st = count_keys(s, table, rng_chance(&now.rng, 2) ? DATA_REVERSE : 0, &count, err);
         txn_abort(s);
     }
     if (st == ST_OK && count != KEYS + live_keys()) FIND("round %d: an old snapshot has %u keys", now.round, count);
-    now.whole_reads += st == ST_OK;
-    now.refused_reads += st == ST_TOO_OLD;
+    seen.whole_reads += st == ST_OK;
+    seen.refused_reads += st == ST_TOO_OLD;
     return st == ST_TOO_OLD ? ST_OK : st;
 }
 
@@ -164,109 +140,10 @@ static enum status read_new(struct data_session *s, uint32_t table, struct error
     return st;
 }
 
-/* ---- tasks on nodes that may die ---- */
-
-static void task_main(void *ctx)
-{
-    struct task *t = ctx;
-    struct data_session *s = data_session_open(t->data, PRINCIPAL_NODE);
-    struct error err;
-    uint32_t table;
-    t->status = data_internal_table(s, "test", &table, &err);
-    if (t->status == ST_OK) t->status = t->run(s, table, &err);
-    data_session_close(s);
-    t->ended = true;
-}
-
-static void task_spawn(void *ctx)
-{
-    struct task *t = ctx;
-    if (data_stopping(t->data)) t->ended = true;
-    else data_spawn(t->data, task_main, t);
-}
-
-static bool task_is_running(const struct task *t)
-{
-    return t->server != NULL && !t->ended && t->server->node != NULL && t->server->started_ns == t->server_started_ns;
-}
-
-static bool task_succeeded(const struct task *t) { return t->ended && t->status == ST_OK; }
-
-static void task_start_unless_running(struct task *t)
-{
-    struct sim_server *server = &now.rig.c->servers[rng_below(&now.rng, now.rig.c->count)];
-    if (task_is_running(t) || server->node == NULL || !server->ready || server->stopped) return;
-    *t = (struct task){t->run, server, server->started_ns, server->node->shards[0].data, ST_STOPPED};
-    world_call(world_loop(server->machine, 0), task_spawn, t);
-}
-
-/* Repeats a task until it has succeeded, and another one beside it. */
-static void insist(struct task task, struct task beside)
-{
-    static struct task t, other;
-    uint64_t until_ns = world_now_ns(now.rig.w) + 600 * NS_PER_S;
-    t = task;
-    other = beside;
-    while ((!task_succeeded(&t) || task_is_running(&other)) && now.finding[0] == 0) {
-        if (!task_succeeded(&t)) task_start_unless_running(&t);
-        if (!task_succeeded(&t) && other.run != NULL) task_start_unless_running(&other);
-        world_run(now.rig.w, 300 * NS_PER_MS);
-        if (world_now_ns(now.rig.w) > until_ns) FIND("round %d does not end: %s", now.round, status_name(t.status));
-    }
-}
-
-static void insist_on(enum status (*run)(struct data_session *, uint32_t, struct error *))
-{
-    insist((struct task){run}, (struct task){0});
-}
-
-/* ---- the end ---- */
-
-static bool count_row(void *count, struct bytes row, struct bytes value)
-{
-    ++*(int64_t *)count;
-    return true;
-}
-
-static void check_counts(struct sim_server *server)
-{
-    struct host *h = server->node->shards[0].hosts[0];
-    struct replica *r;
-    now.held += h->background.held_count;
-    world_enter(server->machine);
-    for (size_t i = 0; host_each_replica(h, &i, &r);) {
-        if (!place_ordered(r->by) || r->applied == 0 || r->into != 0 || r->running_off || rows_dirty(h->rows)) continue;
-        struct disk_view disk = {.engine = h->engine};
-        struct buf lo = {0}, hi = {0};
-        int64_t heads = 0;
-        row_range_of_space(&lo, &hi, r->table, &r->lo, &r->hi, SPACE_HEAD);
-        ASSERT(disk_view_scan(&disk, buf_view(&lo), buf_view(&hi), false, count_row, &heads) == ST_OK);
-        if (heads != r->counters.keys)
-            FIND("partition %" PRIu64 " has %" PRId64 " keys and counts %" PRId64, r->partition_id, heads,
-                 r->counters.keys);
-        buf_deinit(&lo);
-        buf_deinit(&hi);
-    }
-    world_leave(now.rig.w);
-}
-
-static void check_cluster(void)
-{
-    struct sim_cluster *c = now.rig.c;
-    char why[200];
-    sim_cluster_heal(c);
-    if (now.rig.clients != NULL) sim_clients_finish(now.rig.clients);
-    for (unsigned i = 0; i < 300 && !sim_cluster_whole(c, why, sizeof why); i++) world_run(now.rig.w, NS_PER_S);
-    world_run(now.rig.w, 3 * NS_PER_S);
-    if (!sim_cluster_agrees(c, stdout)) FIND("replicas differ");
-    if (sim_cluster_finding(c) != NULL) FIND("%s", sim_cluster_finding(c));
-    for (unsigned i = 0; i < c->count; i++)
-        if (c->servers[i].node != NULL && c->servers[i].ready) check_counts(&c->servers[i]);
-}
-
 static void begin_world(uint64_t seed)
 {
     now = (struct scenario){.rig.w = world_new(seed)};
+    seen = (struct seen){0};
     rng_init(&now.rng, seed);
     now.rig.c = sim_cluster_new(now.rig.w, &(struct sim_cluster_options){.nodes = 3 + seed % 2,
                                                                          .shards = 1,
@@ -305,8 +182,8 @@ static bool run_seed(uint64_t seed)
         insist_on(read_new);
     }
     if (now.finding[0] == 0) check_cluster();
-    printf("seed %" PRIu64 ": %u whole reads, %u refused, %" PRIu64 " ops held back: %s\n", seed, now.whole_reads,
-           now.refused_reads, now.held, now.finding[0] != 0 ? now.finding : "good");
+    printf("seed %" PRIu64 ": %u whole reads, %u refused, %" PRIu64 " ops held back: %s\n", seed, seen.whole_reads,
+           seen.refused_reads, now.held, now.finding[0] != 0 ? now.finding : "good");
     fflush(stdout);
     rig_deinit(&now.rig);
     return now.finding[0] == 0;

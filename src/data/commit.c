@@ -10,9 +10,11 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "model/txn/txn_sorted.h"
 
 #define PIECE_BYTES    (512u << 10)
 #define PIECES_AT_ONCE 8u
+#define GROWTH_MAX     12u          /* how many times the usual number of items a sorted piece may have */
 #define BUFFERED_MAX   (8u << 20)   /* bytes of pieces that wait to be sent */
 #define BEHIND_MAX     (256u << 20) /* bytes of a large commit that may be written after its client has the answer */
 #define NONE           SIZE_MAX
@@ -44,7 +46,8 @@ struct commit {
     size_t last_used;
     struct buf pieces; /* struct piece: closed, and not yet prepared */
     size_t buffered;
-    uint64_t prepared_bytes;
+    uint64_t prepared_bytes, prepared_pieces;
+    uint64_t deletes, other_writes;
     size_t decider;
     hlc_t opened;        /* the prepare timestamp of the decider's record, if that was made before all others */
     hlc_t first_prepare; /* the lowest of any record */
@@ -70,6 +73,12 @@ static struct participant *participant(const struct commit *c, size_t i)
 static struct txn_address address_of(const struct participant *p) { return table_address(&p->table, &p->at); }
 
 bool commit_confirms_locks(const struct data *d) { return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3; }
+
+/* See model/txn/txn_sorted.h. Internal tables hold strings alone. */
+static bool has_sorted_pieces(const struct commit *c, const struct participant *p)
+{
+    return c->large && p->table.internal && !c->txn->feeds_changes && commit_confirms_locks(c->txn->data);
+}
 
 /* ---- cutting into pieces ---- */
 
@@ -130,11 +139,19 @@ static bool continues_key(const struct participant *p, const struct txn_item *it
     return txn_item_get(&in, &last) && bytes_equal(last.key, item->key);
 }
 
+/* Sorted pieces cost little for each item, and a range tombstone each, so they grow as the commit goes on. */
+static bool has_enough_items(const struct commit *c, const struct participant *p)
+{
+    unsigned usual = c->txn->data->options.piece_items;
+    if (p->items < usual) return false;
+    return p->items >= usual * MIN(1 + c->prepared_pieces / 2, GROWTH_MAX) || !has_sorted_pieces(c, p);
+}
+
 static void append_item(struct commit *c, size_t i, const struct txn_item *item)
 {
     struct participant *p = participant(c, i);
-    bool is_full = p->items >= c->txn->data->options.piece_items || p->incarnations + 1 >= TXN_PIECE_INCARNATIONS ||
-                   p->piece.n + item->value.n > PIECE_BYTES;
+    bool is_full = p->incarnations + 1 >= TXN_PIECE_INCARNATIONS || p->piece.n + item->value.n > PIECE_BYTES ||
+                   has_enough_items(c, p);
     if (is_full && !continues_key(p, item)) close_piece(c, i);
     p->last_item_at = p->piece.n;
     size_t before = p->piece.n;
@@ -280,6 +297,7 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     if (delays_cross_table(c, p)) p->unannounced = true;
     else if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
     if (lists_intents(c)) header.flags |= TXN_FLAG_EXACT;
+    if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED;
     if (c->large && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
     if (c->txn->data->options.few_intents && commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_FEW_INTENTS;
     p->sent = true;
@@ -318,6 +336,7 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
     for (size_t i = 0; i < count; i++) {
         c->buffered -= pieces[i].items.n;
         c->prepared_bytes += pieces[i].items.n;
+        c->prepared_pieces++;
         /* A PREPARE that may still arrive rules out another attempt: see prepare_to_retry. */
         if (st == ST_OK || (st == ST_BUSY && calls[i].status == ST_OUTCOME_UNKNOWN))
             st = take_prepared(c, &pieces[i], &calls[i], err);
@@ -374,6 +393,7 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
         add_item(c, *table, (struct txn_item){ITEM_EXISTS, key, held});
     if (checks->unchanged_since != 0 && !checks->has_version)
         add_item(c, *table, (struct txn_item){ITEM_UNCHANGED, key, .number = checks->unchanged_since});
+    if (write->kind != 0) *(write->kind == ITEM_DELETE ? &c->deletes : &c->other_writes) += 1;
     if (write->must_be_absent) add_item(c, *table, (struct txn_item){ITEM_INSERT, key, write->value});
     if (write->kind != 0 && !(write->must_be_absent && write->kind == ITEM_PUT))
         add_item(c, *table, (struct txn_item){write->kind, key, write->value, write->number});
@@ -663,10 +683,12 @@ static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct 
 }
 
 /* Whether a large commit may be written after its client has the answer, as small ones are. The client's next request may then
- * have to wait for it, and so must have no time limit; requests for users' tables always have one. */
+ * have to wait for it, and so must have no time limit; requests for users' tables always have one. Sorted deletions are quickly
+ * written, and the next scan of the table would wait for them. */
 static bool may_be_written_later(const struct commit *c)
 {
     const struct data_session *s = c->session;
+    if (c->deletes > 8 * c->other_writes && has_sorted_pieces(c, participant(c, 0))) return false;
     for (size_t i = 0; i < participant_count(c); i++)
         if (!participant(c, i)->table.internal) return false;
     return c->commit_ts != 0 && c->prepared_bytes <= BEHIND_MAX && s->lock_timeout_ns == 0 && s->deadline_ns == 0;

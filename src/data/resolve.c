@@ -6,6 +6,7 @@
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
+#include "model/txn/txn_sorted.h"
 
 #define PIECES_AT_ONCE 4u /* of one partition */
 
@@ -132,11 +133,12 @@ void data_recover(struct data *d, uint32_t rows, const struct point *at, const s
     struct txn_address here = {table_with_rows(d, rows), rows, *at}, other;
     uint64_t id = record->attempt ^ point_hash(at) ^ hash_u64(rows);
     if (d->stopping || here.table == 0 || map_get(&d->recovering, id) != NULL) return;
+    bool is_large = record->pieces > 1 || record->flags & TXN_FLAG_SORTED;
     struct recovery recovery = {.resolution = {.data = d,
                                                .owner = record->owner,
                                                .attempt = record->attempt,
                                                .commit_ts = record->state == RECORD_COMMITTED ? record->commit_ts : 0,
-                                               .flags = record->pieces > 1 ? TXN_FLAG_BULK : 0,
+                                               .flags = is_large ? TXN_FLAG_BULK : 0,
                                                .has_decision = record->is_decision,
                                                .decider = here},
                                 .id = id,

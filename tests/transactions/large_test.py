@@ -66,6 +66,23 @@ class Large(unittest.TestCase):
         self.assertEqual(self.sql(f"DELETE FROM t WHERE k <= {ROWS} OR k % 2 = 0"), ROWS + ROWS // 2)
         self.assertEqual(self.sql("SELECT count(*), (SELECT count(*) FROM child) FROM t"), (ROWS // 2, 0))
 
+    def test_an_old_snapshot_has_the_rows_of_a_large_delete(self):
+        self.sql("CREATE TABLE child AS SELECT generate_series(1, 20000) AS k; ALTER TABLE child ADD PRIMARY KEY (k)")
+        look = ("SELECT count(*), sum(k), (SELECT max(k) FROM child WHERE k < 9999), "
+                "(SELECT k FROM child WHERE k = 77) FROM child")
+        before = (20000, 200010000, 9998, 77)
+        connection = psycopg2.connect(host="127.0.0.1", port=cluster.nodes[0].port, user="u", dbname="cairn")
+        self.addCleanup(connection.close)
+        connection.isolation_level = "REPEATABLE READ"
+        old = connection.cursor()
+        old.execute(look)
+        self.assertEqual(old.fetchone(), before)
+        self.assertEqual(self.sql("DELETE FROM child WHERE k % 5000 <> 0"), 19996)
+        self.assertEqual(self.sql(look), (4, 50000, 5000, None))
+        old.execute(look)
+        self.assertEqual(old.fetchone(), before)
+        connection.rollback()
+
 
 with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     unittest.main(argv=sys.argv[:1] + sys.argv[2:])

@@ -12,6 +12,7 @@
 #include "base/mutation.h"
 #include "model/txn/txn_exact.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_sorted.h"
 
 #define DROPPED_MAX 64u /* pieces of an aborted record with TXN_FLAG_EXACT, by one RESOLVE */
 
@@ -69,6 +70,16 @@ static enum status list_intents(struct txn_run *run, struct txn_record *record, 
     return st;
 }
 
+static struct bytes writes_among(struct txn_run *run, struct bytes items)
+{
+    struct buf *writes = kv_temp(&run->kv);
+    struct txn_item item;
+    struct reader in = reader_of(items);
+    for (const uint8_t *at = in.p; txn_item_get(&in, &item); at = in.p)
+        if (txn_item_writes(item.kind)) buf_put(writes, at, (size_t)(in.p - at));
+    return buf_view(writes);
+}
+
 static enum status prepare(struct txn_run *run, const struct txn_directory *d)
 {
     struct op_view *view = run->kv.view;
@@ -93,6 +104,10 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
                      run->header.flags & TXN_FLAG_FEW_INTENTS ? TXN_INTENTS_FEW : TXN_INTENTS_MAX, intents);
     record.intents = buf_view(intents);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
+    if (run->header.flags & TXN_FLAG_SORTED) {
+        record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_FEW_INTENTS);
+        items = writes_among(run, items);
+    }
     if (piece.writes || listed) /* a list goes with its piece */
         view->put(view->ctx, piece_row(run, record.pieces++), piece.writes ? items : BYTES_LIT(""));
     txn_directory_store(view, d, &record);
@@ -190,9 +205,17 @@ static enum status resolve_piece(struct txn_run *run, struct txn_record *record)
         enum status st = view->get(view->ctx, row, &stored);
         if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CORRUPT : st;
         buf_put_bytes(items, stored);
-        st = txn_piece_apply(run, buf_view(items),
-                             MUTATION("txn_commit_ts_too_low") ? record->prepare_ts : record->commit_ts, record->flags);
+        hlc_t commit_ts = MUTATION("txn_commit_ts_too_low") ? record->prepare_ts : record->commit_ts;
+        bool sorted = record->flags & TXN_FLAG_SORTED && run->header.flags & TXN_FLAG_BULK;
+        struct bytes left = buf_view(items);
+        st = sorted ? txn_sorted_apply(run, &left, commit_ts, record->flags)
+                    : txn_piece_apply(run, left, commit_ts, record->flags);
         if (st != ST_OK) return st;
+        if (sorted && left.n != 0) { /* the next RESOLVE goes on with these */
+            record->pieces_resolved--;
+            view->put(view->ctx, row, left);
+            return ST_OK;
+        }
     }
     view->del(view->ctx, row);
     return record->flags & TXN_FLAG_EXACT ? txn_exact_drop(view, record->attempt, record->pieces_resolved - 1) : ST_OK;

@@ -11,6 +11,8 @@
 
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_sorted.h"
+#include "model/view/history_blocks.h"
 
 #define SINGLE_SHARE 32u /* of rows_max: how many rows one op deletes one by one */
 #define RANGE_SHARE  64u /* of rows_max: fewer neighbours are not worth a range tombstone, which every read pays for */
@@ -226,6 +228,8 @@ enum status txn_op_erase_history(struct txn_run *run)
     struct op_view *view = run->kv.view;
     struct stretch s;
     struct row_parts parts;
+    if (run->header.flags & TXN_FLAG_SORTED && reader_done(&run->kv.body) && place_ordered(view->by))
+        return view->budget != NULL ? ST_TOO_LARGE : history_blocks_unpack_at_mark(view);
     bool well_formed = stretch_init(run, &s);
     struct bytes first = reader_lp(&run->kv.body);
     if (!well_formed || !reader_done(&run->kv.body) || !row_parse(first, &parts) || parts.table != view->table)

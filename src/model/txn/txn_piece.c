@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_sorted.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_view.h"
 
@@ -165,11 +166,26 @@ static enum status validate_items(struct txn_run *run, struct bytes items)
     return st;
 }
 
+/* The items that are left to validate once txn_sorted_probe has found no change. */
+static struct bytes items_not_probed(struct txn_run *run, struct bytes items)
+{
+    struct buf *left = kv_temp(&run->kv);
+    struct txn_item item;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !txn_sorted_probe_covers(&item))
+            txn_item_put(&item, left);
+    return buf_view(left);
+}
+
 static enum status validate_in_bulk(struct txn_run *run, struct bytes items)
 {
     struct heads_view heads;
+    bool unchanged = false;
+    enum status st = run->header.flags & TXN_FLAG_SORTED ? txn_sorted_probe(run, items, &unchanged) : ST_OK;
+    if (st != ST_OK) return st;
+    if (unchanged) items = items_not_probed(run, items);
     heads_view_init(&heads, run->kv.view, false);
-    enum status st = load_heads(&heads, items, false);
+    st = load_heads(&heads, items, false);
     run->kv.view = &heads.view;
     if (st == ST_OK) st = validate_items(run, items);
     run->kv.view = heads.base;

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
 #include "model/view/heads_view.h"
+#include "model/view/history_blocks.h"
 #include "model/view/history_view.h"
 #include "store/rows/history.h"
 
@@ -372,7 +373,7 @@ enum status txn_range_changed(struct txn_run *run, struct bytes lo_row, struct b
         s.row = kv_temp(&run->kv);
         s.found = !txn_has_history(view, since);
         history_rows_between(lo_row, hi_row, lo, hi);
-        if (!s.found) st = view->scan(view->ctx, buf_view(lo), buf_view(hi), false, find_newer_history, &s);
+        if (!s.found) st = history_scan(view, buf_view(lo), buf_view(hi), since, find_newer_history, &s);
     }
     *out_changed = s.found;
     return st != ST_OK ? st : s.status;

@@ -15,6 +15,7 @@ enum head_state { HEAD_UNKNOWN, HEAD_ABSENT, HEAD_FOUND };
 struct head {
     size_t row_at, row_size, value_at, value_size; /* in text */
     enum head_state state;
+    bool adjoins; /* see heads_view_peek */
 };
 
 static size_t head_count(const struct heads_view *h) { return BUF_COUNT(h->heads, struct head); }
@@ -25,7 +26,9 @@ static struct bytes row_of(const struct heads_view *h, size_t i)
     return bytes_of(h->text.p + head_at(h, i)->row_at, head_at(h, i)->row_size);
 }
 
-void heads_view_add(struct heads_view *h, struct bytes key)
+struct bytes heads_view_row(const struct heads_view *h, size_t index) { return row_of(h, index); }
+
+bool heads_view_add(struct heads_view *h, struct bytes key)
 {
     struct head head = {.row_at = h->text.n};
     size_t count = head_count(h);
@@ -34,6 +37,7 @@ void heads_view_add(struct heads_view *h, struct bytes key)
     if (count == 0 || bytes_compare(row_of(h, count - 1), bytes_of(h->text.p + head.row_at, head.row_size)) < 0)
         buf_put(&h->heads, &head, sizeof head);
     else h->text.n = head.row_at;
+    return head_count(h) != count;
 }
 
 /* ---- reading ahead ---- */
@@ -42,6 +46,7 @@ struct load {
     struct heads_view *heads;
     unsigned passed;
     bool stopped;
+    bool at_head; /* the last row of this scan was the last head */
 };
 
 static bool load_row(void *ctx, struct bytes row, struct bytes value)
@@ -49,16 +54,19 @@ static bool load_row(void *ctx, struct bytes row, struct bytes value)
     struct load *l = ctx;
     struct heads_view *h = l->heads;
     int order = -1;
+    size_t first = h->loaded;
     for (; h->loaded < head_count(h) && (order = bytes_compare(row_of(h, h->loaded), row)) <= 0; l->passed = 0) {
         struct head *head = head_at(h, h->loaded++);
         head->state = order == 0 ? HEAD_FOUND : HEAD_ABSENT;
         if (order != 0) continue;
+        head->adjoins = l->at_head && h->loaded == first + 1;
         head->value_at = h->text.n;
         head->value_size = h->whole || value.n <= OP_WHOLE_BYTES ? value.n : OP_FRONT_BYTES;
         buf_put(&h->text, value.p, head->value_size);
         l->passed = 0;
         break;
     }
+    l->at_head = order == 0;
     l->stopped = ++l->passed > PASSED_MAX || h->text.n > TEXT_MAX;
     return !l->stopped;
 }
@@ -102,6 +110,14 @@ static enum status serve(const struct heads_view *h, const struct head *head, st
     if (head->state == HEAD_ABSENT) return ST_NOT_FOUND;
     *out = bytes_of(h->text.p + head->value_at, head->value_size);
     return ST_OK;
+}
+
+enum status heads_view_peek(const struct heads_view *h, size_t index, struct bytes *out, bool *out_adjoins)
+{
+    const struct head *head = head_at(h, index);
+    ASSERT(h->whole && index < head_count(h));
+    *out_adjoins = head->adjoins;
+    return head->state != HEAD_UNKNOWN ? serve(h, head, out) : h->base->get(h->base->ctx, row_of(h, index), out);
 }
 
 static enum status view_get(void *ctx, struct bytes row, struct bytes *out)

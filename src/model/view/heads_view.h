@@ -22,8 +22,14 @@ struct heads_view {
 /* Without `whole`, only get_front profits. */
 void heads_view_init(struct heads_view *h, struct op_view *base, bool whole);
 void heads_view_deinit(struct heads_view *h);
-/* A key that is not above the last one is left out. */
-void heads_view_add(struct heads_view *h, struct bytes key);
+/* False: the key is not above the last one, and is left out. */
+bool heads_view_add(struct heads_view *h, struct bytes key);
 enum status heads_view_load(struct heads_view *h);
+
+/* For callers that go through the heads themselves, by the order in which they were added. The row is valid until the next add or
+ * load. */
+struct bytes heads_view_row(const struct heads_view *h, size_t index);
+/* As the view's get; it needs `whole`. *out_adjoins: no row lies between this head and the one before. False says nothing. */
+enum status heads_view_peek(const struct heads_view *h, size_t index, struct bytes *out, bool *out_adjoins);
 
 #endif

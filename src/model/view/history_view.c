@@ -5,6 +5,7 @@
 #include "base/mutation.h"
 #include "model/kv/kv_changes.h"
 #include "model/kv/kv_internal.h"
+#include "model/view/history_blocks.h"
 #include "model/view/row_merge.h"
 #include "store/rows/history.h"
 #include "table/place.h"
@@ -175,7 +176,7 @@ static enum status first_change(struct history_reader *h, struct change *c)
     buf_clear(&h->hi);
     history_key(&h->lo, c->row, c->space, h->ts + 1);
     history_key(&h->hi, c->row, c->space, UINT64_MAX);
-    enum status st = h->base->scan(h->base->ctx, buf_view(&h->lo), buf_view(&h->hi), false, change_each, c);
+    enum status st = history_scan(h->base, buf_view(&h->lo), buf_view(&h->hi), h->ts, change_each, c);
     return st == ST_OK && c->corrupt ? ST_CORRUPT : st;
 }
 
@@ -283,7 +284,7 @@ static enum status scan_window(struct history_reader *h, struct gather *g, struc
     struct bytes end = g->hi;
     buf_put_bytes(&from, g->lo);
     from.p[HISTORY_SPACE_AT] = g->space;
-    enum status st = h->base->scan(h->base->ctx, buf_view(&from), to, false, gather_each, g);
+    enum status st = history_scan(h->base, buf_view(&from), to, h->ts, gather_each, g);
     if (st == ST_OK && g->corrupt) st = ST_CORRUPT;
     if (st == ST_OK && g->full) {
         const struct row_node *last = row_tree_below(&g->was, g->hi);
@@ -379,6 +380,7 @@ static enum status find_window_start(struct history_reader *h, struct buf *start
     w.rows_left = rows;
     w.space = history_space(buf_view(start));
     if (st == ST_OK) st = h->base->scan(h->base->ctx, buf_view(&from), buf_view(&to), true, window_start_each, &w);
+    if (st == ST_OK) st = history_blocks_narrow(h->base, start, hi);
     buf_deinit(&from);
     buf_deinit(&to);
     buf_deinit(&w.row);

@@ -185,7 +185,7 @@ static enum status run_ops(struct applying *a, const struct entry *e)
 static void note_deletes(struct replica *r, const struct stage *stage, hlc_t ts)
 {
     struct row_parts parts;
-    if (stage->ranges.n != 0) recent_deletes_unlisted(&r->host->deletes, ts);
+    if (stage->ranges.n != 0) recent_deletes_unknown(&r->host->deletes, ts);
     for (size_t i = 0; i < stage->count; i++)
         if (stage->list[i].deleted && row_parse(stage_key(stage, i), &parts) && parts.space == SPACE_HEAD)
             recent_deletes_note(&r->host->deletes, stage_key(stage, i), ts);

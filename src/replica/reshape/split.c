@@ -14,7 +14,9 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
+#include "model/view/history_blocks.h"
 #include "replica/host/host_internal.h"
+#include "replica/reshape/unpack.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -116,6 +118,8 @@ struct split_count {
     struct buf at;
     uint64_t mark_index;
     int64_t keys, expires, garbage;
+    struct point mark;
+    bool block_spans_mark; /* model/view/history_blocks.h */
     bool running, done, abandoned;
     enum status status;
     struct error err;
@@ -164,6 +168,8 @@ static void count_range(struct split_count *c, unsigned *left)
                                              ENGINE_DISK);
     if (c->at.n == 0) engine_iter_first(it);
     else engine_iter_seek(it, buf_view(&c->at));
+    if (r->space == SPACE_ELEMENT_HISTORY && engine_iter_valid(it))
+        c->block_spans_mark = history_block_spans(engine_iter_key(it), engine_iter_value(it), &c->mark);
     for (; more && *left != 0 && engine_iter_valid(it); --*left) more = count_row(c, it);
     more = more && engine_iter_valid(it);
     if (c->status == ST_OK) c->status = engine_iter_status(it, &c->err);
@@ -210,6 +216,9 @@ static void count_done(struct env_job *job)
         split_lost_leadership(r); /* from the beginning */
     } else if (!c->done) {
         count_go(c);
+    } else if (c->block_spans_mark && !MUTATION("history_block_split_apart")) {
+        split_lost_leadership(r); /* from the beginning, so the next count sees whether it has gone */
+        unpack_block_at_mark(r);
     } else {
         r->host->options.changed(r->host->options.ctx, r); /* whoever wants the split asks again */
     }
@@ -222,6 +231,7 @@ static void count_begin(struct replica *r)
     c->replica = r;
     c->snapshot = engine_snapshot_take(r->host->engine);
     c->mark_index = r->mark_index;
+    c->mark = mark;
     row_ranges_init(&c->rows, r->table, &mark, &r->hi);
     r->counting = c;
     count_go(c);

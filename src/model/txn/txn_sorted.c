@@ -1,0 +1,178 @@
+/* txn_sorted.c - validates and writes the pieces of a large commit by ranges instead of key by key.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Why a probe of the history can replace the check of versions. A key that was read under a lock had its version at some time at or
+ * after the grant. Whatever has replaced or deleted it since has left a history row with a later time. That row is still there if
+ * the watermark has not passed the grant. Keys that were absent leave no such row, so they are looked up. */
+#include "model/txn/txn_sorted.h"
+
+#include "base/mutation.h"
+#include "model/txn/txn_erase.h"
+#include "model/txn/txn_internal.h"
+#include "model/view/heads_view.h"
+#include "model/view/history_blocks.h"
+#include "model/view/history_view.h"
+#include "store/rows/history.h"
+
+#define OLD_BYTES_MAX (4u << 20) /* of values that one op replaces */
+#define RUN_MIN       1024u /* fewer deleted neighbours are not worth a range tombstone, which every read pays for */
+#define RUN_MIN_FEW   2u    /* with TXN_FLAG_FEW_INTENTS */
+
+/* ---- validating ---- */
+
+/* A weaker lock can be taken without reading the version. The version 1 stands for two that differ (data/write_set.c). */
+static bool read_under_lock(const struct txn_item *item, struct txn_held *out)
+{
+    return item->kind == ITEM_VERSION && item->number > 1 && txn_item_held(item, out) && out->mode >= LOCK_SHARE;
+}
+
+bool txn_sorted_probe_covers(const struct txn_item *item) { return read_under_lock(item, &(struct txn_held){0}); }
+
+struct probe {
+    hlc_t since;
+    size_t rows_left; /* beyond these, reading the heads costs less */
+    bool unchanged;
+};
+
+static bool probe_row(void *ctx, struct bytes row, struct bytes value)
+{
+    struct probe *p = ctx;
+    p->unchanged = p->rows_left-- != 0 && get_be64(row.p + row.n - 8) <= p->since;
+    return p->unchanged;
+}
+
+enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged)
+{
+    struct op_view *view = run->kv.view;
+    struct probe p = {.since = UINT64_MAX, .unchanged = true};
+    struct bytes first = {0}, last = {0};
+    struct txn_item item;
+    struct txn_held held;
+    *out_unchanged = false;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
+        if (!read_under_lock(&item, &held)) continue;
+        if (p.rows_left++ == 0) first = item.key;
+        else if (bytes_compare(item.key, last) < 0) return ST_OK;
+        last = item.key;
+        p.since = MIN(p.since, held.since);
+    }
+    if (p.rows_left == 0 || view->by.kind != ORDERED || !txn_has_history(view, p.since)) return ST_OK;
+    struct buf *first_row = kv_temp(&run->kv), *last_row = kv_temp(&run->kv);
+    struct buf *lo = kv_temp(&run->kv), *hi = kv_temp(&run->kv);
+    row_head(first_row, view->table, view->by, first);
+    row_head(last_row, view->table, view->by, last);
+    history_rows_between(buf_view(first_row), buf_view(last_row), lo, hi); /* which goes to the end of the last unit */
+    enum status st = history_scan(view, buf_view(lo), buf_view(hi), p.since, probe_row, &p);
+    *out_unchanged = st == ST_OK && p.unchanged;
+    return st;
+}
+
+/* ---- writing ---- */
+
+struct writing {
+    struct op_view *view;
+    hlc_t commit_ts;
+    struct heads_view heads;
+    struct block_writer history;
+    struct buf *others;      /* items that take the ordinary way */
+    struct buf *mark, *text; /* the head row at which a split begins; scratch */
+    size_t run_at, run;      /* in heads: neighbours that are deleted, and have yet to be written */
+    size_t run_min, ranges_left;
+    size_t old_bytes;
+};
+
+static void end_run(struct writing *w)
+{
+    struct op_view *view = w->view;
+    if (w->run >= w->run_min && w->ranges_left != 0) {
+        w->ranges_left--;
+        buf_clear(w->text);
+        buf_put_bytes(w->text, heads_view_row(&w->heads, w->run_at + w->run - 1));
+        buf_put_u8(w->text, 0);
+        view->del_range(view->ctx, heads_view_row(&w->heads, w->run_at), buf_view(w->text));
+    } else {
+        for (size_t i = 0; i < w->run; i++) view->del(view->ctx, heads_view_row(&w->heads, w->run_at + i));
+    }
+    w->run = 0;
+}
+
+static void count_key(struct writing *w, struct bytes row, int change)
+{
+    bool is_behind_mark = w->mark->n != 0 && bytes_compare(row, buf_view(w->mark)) >= 0;
+    op_count(w->view, is_behind_mark ? w->view->mark : w->view->lo, change, 0, 0);
+}
+
+static enum status write_item(struct writing *w, const struct txn_item *item, size_t index)
+{
+    struct op_view *view = w->view;
+    struct bytes row = heads_view_row(&w->heads, index), old = {0};
+    bool adjoins = false;
+    enum status st = heads_view_peek(&w->heads, index, &old, &adjoins);
+    if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    bool existed = st == ST_OK;
+    bool is_plain = item->kind != ITEM_HEAD && item->key.n < POINT_UNIT_MAX && item->value.n <= KV_INLINE_MAX &&
+                    (!existed || kv_head_plain(old, &(struct bytes){0}));
+    bool deletes = is_plain && existed && item->kind == ITEM_DELETE;
+    w->old_bytes += old.n;
+    if (is_plain && existed) block_writer_add(&w->history, row, old);
+    if (!deletes || !(adjoins || MUTATION("deleted_run_spans_live_rows"))) end_run(w);
+    if (!is_plain) {
+        txn_item_put(item, w->others);
+    } else if (deletes) {
+        if (w->run++ == 0) w->run_at = index;
+        count_key(w, row, -1);
+        view->counters->last_delete = view->ts;
+    } else if (item->kind != ITEM_DELETE) {
+        buf_clear(w->text);
+        kv_head_put_plain(w->commit_ts, item->value, w->text);
+        view->put(view->ctx, row, buf_view(w->text));
+        if (!existed) count_key(w, row, 1);
+    }
+    return ST_OK;
+}
+
+static enum status write_items(struct writing *w, struct bytes *items, size_t count)
+{
+    struct reader in = reader_of(*items);
+    struct txn_item item;
+    enum status st = block_writer_begin(&w->history, w->view, heads_view_row(&w->heads, 0),
+                                        heads_view_row(&w->heads, count - 1), w->commit_ts);
+    if (st == ST_OK) st = heads_view_load(&w->heads);
+    for (size_t i = 0; st == ST_OK && w->old_bytes < OLD_BYTES_MAX && txn_item_get(&in, &item);)
+        if (txn_item_writes(item.kind)) st = write_item(w, &item, i++);
+    end_run(w);
+    block_writer_end(&w->history);
+    *items = reader_bytes(&in, reader_left(&in));
+    return st;
+}
+
+enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t commit_ts, uint32_t flags)
+{
+    struct op_view *view = run->kv.view;
+    struct writing w = {.view = view,
+                        .commit_ts = commit_ts,
+                        .others = kv_temp(&run->kv),
+                        .mark = kv_temp(&run->kv),
+                        .text = kv_temp(&run->kv),
+                        .run_min = flags & TXN_FLAG_FEW_INTENTS ? RUN_MIN_FEW : RUN_MIN,
+                        .ranges_left = view->del_range != NULL ? ERASE_RANGES_MAX : 0};
+    struct txn_item item;
+    size_t count = 0;
+    bool ascends = true;
+    heads_view_init(&w.heads, view, true);
+    for (struct reader in = reader_of(*items); txn_item_get(&in, &item);) {
+        if (!txn_item_writes(item.kind)) continue;
+        ascends = heads_view_add(&w.heads, item.key) && ascends;
+        count++;
+    }
+    enum status st = ST_OK;
+    if (count != 0 && ascends && view->keep_history && view->by.kind == ORDERED) {
+        if (view->mark != NULL) row_prefix(w.mark, view->table, view->mark, SPACE_HEAD);
+        st = write_items(&w, items, count);
+    } else {
+        buf_put_bytes(w.others, *items);
+        *items = BYTES_LIT("");
+    }
+    heads_view_deinit(&w.heads);
+    return st == ST_OK && w.others->n != 0 ? txn_piece_apply(run, buf_view(w.others), commit_ts, flags) : st;
+}
