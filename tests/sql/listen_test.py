@@ -4,6 +4,7 @@
 import select
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg2
@@ -99,6 +100,38 @@ def check_stored_settings(ports):
     assert run(connect(ports[2], "tuned"), shown)[0][1:] == ("role", None)
 
 
+def check_template(ports):
+    owner = connect(ports[0])
+    run(owner, "CREATE DATABASE model")
+    model = connect(ports[1], "model")
+    run(model, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id serial PRIMARY KEY, n int UNIQUE, e e DEFAULT 'a');"
+               "INSERT INTO t (n) SELECT generate_series(1, 5000); CREATE TEMP TABLE own (n int)")
+    model.close()
+    assert run(owner, "CREATE DATABASE made TEMPLATE model") is None
+    assert run(owner, "CREATE DATABASE other TEMPLATE missing") == "3D000"
+    made = connect(ports[2], "made")
+    assert run(made, "INSERT INTO t (n) VALUES (5000)") == "23505"
+    assert run(made, "CREATE TABLE u AS SELECT * FROM t; INSERT INTO t (n) VALUES (0) RETURNING id, e") == [(5002, "a")]
+    assert run(made, "SELECT count(*) FROM u") == run(connect(ports[0], "model"), "SELECT count(*) FROM t") == [(5000,)]
+
+
+def check_waiting_writers(ports):
+    """The second of two transactions waits for the first, and then sees its rows."""
+    first, second = connect(ports[0]), connect(ports[1])
+    run(first, "CREATE TABLE counts (k int UNIQUE DEFERRABLE, n int); INSERT INTO counts VALUES (1, 0), (2, 0)")
+    merge = ("MERGE INTO counts USING (VALUES (1), (2)) s(k) ON counts.k = s.k WHEN MATCHED AND n = 0 THEN DELETE "
+             "WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (s.k, 100)")
+    with ThreadPoolExecutor() as pool:
+        for change, waiting, outcome in (
+                ("INSERT INTO counts VALUES (3, 3)", "INSERT INTO counts VALUES (3, 4)", "23505"),
+                ("UPDATE counts SET n = 5 WHERE k = 1; DELETE FROM counts WHERE k = 2", merge, None)):
+            run(first, f"BEGIN; {change}")
+            answer = pool.submit(run, second, waiting)
+            run(first, "SELECT pg_sleep(0.3); COMMIT")
+            assert answer.result() == outcome
+    assert run(first, "SELECT * FROM counts ORDER BY k") == [(1, 6), (2, 100), (3, 3)]
+
+
 def check_relations(port, oracle_port):
     """Each relation of PostgreSQL's exists once, with its columns, and can be read or is refused by name."""
     listing = """SELECT nspname || '.' || relname, array_agg(attname::text ORDER BY attnum) FROM pg_class c
@@ -125,6 +158,8 @@ def main():
             check_notifications(ports)
             check_activity(ports)
             check_stored_settings(ports)
+            check_template(ports)
+            check_waiting_writers(ports)
         listener = connect(cluster.nodes[0].port)
         run(listener, "LISTEN at_shutdown")
         for node in cluster.nodes:

@@ -8,6 +8,7 @@
 #include "data/sweeper.h"
 #include "query/catalog/collations.h"
 #include "query/catalog/database_registry.h"
+#include "query/catalog/database_template.h"
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/txn.h"
@@ -102,7 +103,8 @@ static enum status store_locale(struct sql_txn *txn, const char *table_name, con
 }
 
 /* The locale is stored before the name, so that no session sees the database without it. */
-static enum status add_database(struct sql_txn *txn, const char *name, const struct collation_definition *locale)
+static enum status add_database(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
+                                uint32_t template_table)
 {
     struct database_table_name table;
     struct error ignored;
@@ -112,6 +114,10 @@ static enum status add_database(struct sql_txn *txn, const char *name, const str
     st = database_registry_new_oid(txn->side, &oid, &txn->data_error);
     if (st != ST_OK) return st;
     st = store_locale(txn, database_table_name(&table, oid), locale);
+    uint32_t own_table;
+    if (st == ST_OK && template_table != 0)
+        st = data_internal_table(txn->side, table.text, &own_table, &txn->data_error);
+    if (st == ST_OK && template_table != 0) st = database_copy(txn->side, template_table, own_table, &txn->data_error);
     bool unnamed = st != ST_OK;
     if (st == ST_OK) st = database_registry_name(txn->side, name, oid, &txn->data_error);
     if (unnamed || st == ST_EXISTS) (void)!data_internal_table_drop(txn->side, table.text, &ignored);
@@ -121,8 +127,20 @@ static enum status add_database(struct sql_txn *txn, const char *name, const str
 bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
                      struct sql_error *err)
 {
-    enum status st = locale->collate != NULL ? add_database(txn, name, locale)
+    enum status st = locale->collate != NULL ? add_database(txn, name, locale, 0)
                                              : database_registry_add(txn->side, name, &txn->data_error);
+    if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool database_create_like(struct sql_txn *txn, const char *name, const char *template_name, struct sql_error *err)
+{
+    struct sql_database *template;
+    struct collation_definition locale;
+    if (!database_open(txn, template_name, &template, err) ||
+        !locale_of_database(txn, &txn->arena, template->oid, &locale, err))
+        return false;
+    enum status st = add_database(txn, name, &locale, template->table);
     if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
     return sql_txn_ok(txn, st, err);
 }

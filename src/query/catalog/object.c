@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
@@ -269,12 +270,13 @@ static void transfer_text_fields(struct transfer *transfer, struct relation *obj
 
 static bool has_grants(const struct relation *object)
 {
-    return object->grant_count > 0 || object->foreign_keys_disabled;
+    return object->grant_count > 0 || object->foreign_keys_disabled || object->row_security;
 }
 
 static void transfer_grants(struct transfer *transfer, struct relation *object)
 {
     NUMBER(object->foreign_keys_disabled);
+    NUMBER(object->row_security);
     ARRAY(object->grants, object->grant_count);
     for (size_t i = 0; i < object->grant_count; i++) {
         NUMBER(object->grants[i].role_id);
@@ -349,7 +351,29 @@ static void transfer_triggers(struct transfer *transfer, struct relation *table)
         NUMBER(trigger->is_constraint);
         NUMBER(trigger->deferrable);
         NUMBER(trigger->initially_deferred);
+        NUMBER(trigger->parent_oid);
     }
+}
+
+static bool has_partitioning(const struct relation *object) { return object->partitioning != NULL; }
+
+static void transfer_partitioning(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL) table->partitioning = ARENA_NEW(transfer->arena, struct partitioning);
+    struct partitioning *partitioning = table->partitioning;
+    struct partition_bound *bound = &partitioning->bound;
+    NUMBER(partitioning->strategy);
+    ARRAY(partitioning->key_numbers, partitioning->key_count);
+    for (size_t i = 0; i < partitioning->key_count; i++) NUMBER(partitioning->key_numbers[i]);
+    ARRAY(partitioning->partitions, partitioning->partition_count);
+    for (size_t i = 0; i < partitioning->partition_count; i++) NUMBER(partitioning->partitions[i]);
+    NUMBER(partitioning->parent_oid);
+    ARRAY(bound->keys, bound->key_count);
+    for (size_t i = 0; i < bound->key_count; i++) transfer_bytes(transfer, &bound->keys[i]);
+    NUMBER(bound->modulus);
+    NUMBER(bound->remainder);
+    NUMBER(bound->is_default);
+    TEXT(bound->shown);
 }
 
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
@@ -362,6 +386,7 @@ static const struct section {
     {'g', has_grants, transfer_grants},
     {'f', is_routine, transfer_routine},
     {'T', has_triggers, transfer_triggers},
+    {'p', has_partitioning, transfer_partitioning},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

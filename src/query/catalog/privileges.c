@@ -183,6 +183,14 @@ static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
     return schema != NULL && schema_find_relation(&txn->names, schema, CQL_KEYSPACE_RELATION) != NULL;
 }
 
+static bool passes_row_security(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    return !relation->row_security || (held(txn, relation) & MAY_ADMINISTER) != 0 ||
+           sql_fail(err, "42501",
+                    "table \"%s\" has row-level security, and no policy lets this user see or change its rows",
+                    relation->name);
+}
+
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err)
 {
@@ -190,6 +198,7 @@ bool privileges_check_relation(struct sql_txn *txn, const struct relation *relat
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(txn, relation, err);
     if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && holds_cql_rows(txn, relation))
         return privileges_check_database(txn, MAY_ADMINISTER, err);
+    if (privileges != 0 && !passes_row_security(txn, relation, err)) return false;
     if ((held(txn, relation) & privileges) == privileges) return true;
     const char *kind = relation->kind == OBJECT_VIEW       ? "view"
                        : relation->kind == OBJECT_SEQUENCE ? "sequence"
@@ -210,6 +219,7 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
+    if (!passes_row_security(txn, relation, err)) return false;
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
     if ((stored_for(txn, relation, data_principal(txn->data).role_id) & any) != 0)
         return privileges_check_database(txn, MAY_CONNECT, err);

@@ -108,6 +108,7 @@ struct trigger {
     size_t argument_count;
     const char *old_table, *new_table; /* REFERENCING; or NULL */
     bool is_constraint, deferrable, initially_deferred;
+    uint32_t parent_oid; /* in a partition: the trigger of its parent that it is a copy of; else 0 */
 };
 
 const char *trigger_event_name(unsigned event);                                /* "INSERT" */

@@ -42,6 +42,7 @@ enum object_kind {
     OBJECT_SEQUENCE = 'S',
     OBJECT_ENUM = 'e',
     OBJECT_ROUTINE = 'f', /* a function or a procedure */
+    OBJECT_POLICY = 'P',  /* row_security.h */
     OBJECT_COLLATION = 'L',
     OBJECT_DOMAIN = 'd',    /* has one column, `value`, with its base type, default and NOT NULL, and checks on that */
     OBJECT_COMPOSITE = 'c', /* has columns alone */
@@ -239,8 +240,10 @@ struct relation {
     struct stored_grant *grants;
     size_t grant_count;
     bool foreign_keys_disabled; /* DISABLE TRIGGER ALL: changes of its rows are not checked, and do not cascade */
-    struct row_security *row_security; /* or NULL */
-    struct partitioning *partitioning; /* or NULL: it is neither PARTITION BY nor PARTITION OF */
+    bool row_security, forces_row_security; /* ENABLE and FORCE ROW LEVEL SECURITY */
+    struct row_policy *policy;              /* of OBJECT_POLICY */
+    unsigned view_options;                  /* enum view_option */
+    struct partitioning *partitioning;      /* or NULL: it is neither PARTITION BY nor PARTITION OF */
 
     struct continuous_options continuous;
     bool followed; /* a job has read its changes, so its writers put them into the change feed */

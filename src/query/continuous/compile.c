@@ -5,6 +5,7 @@
  * joined in the order in which they are written. Conditions move down as far as they can, and unused columns are left out.
  * The fingerprint covers every choice, so that state is never read by operators that did not write it. */
 #include "base/hash.h"
+#include "query/catalog/partitions.h"
 #include "query/continuous/dataflow_internal.h"
 #include "query/continuous/stream_rows.h"
 #include "query/func/time_windows.h"
@@ -166,7 +167,7 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
     const struct relation *table = plan->scan->relation;
     struct column_set wanted = columns_for(c, demand);
     struct column_list positions = {0};
-    if (table->kind != OBJECT_TABLE || table->unpopulated)
+    if (table->kind != OBJECT_TABLE || table->unpopulated || relation_is_partitioned(table))
         return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
     if (table->placement.kind != PLACED_IN_DATABASE)
         return refuse(

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/storage/cached_table.h"
 
@@ -43,7 +44,7 @@ bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const st
 /* ---- columns ---- */
 
 /* A default that is the same for all rows is noted in the column, and no row is touched. */
-static bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *column)
+bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *column)
 {
     const struct row_expression *expression = NULL;
     struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod, column->name};
@@ -128,6 +129,9 @@ static bool recheck_foreign_keys(struct ddl *ddl, const struct relation *child, 
             involved = involved || (child->oid == table->oid && foreign->columns[k] == position) ||
                        (foreign->parent_oid == table->oid &&
                         foreign->parent_numbers[k] == table->columns[position].number);
+        if (child->oid == table->oid && foreign->kind == CONSTRAINT_UNIQUE && foreign->deferrable &&
+            !constraint_validate(ddl, child, foreign))
+            return false;
         if (involved && (!foreign_check_types(ddl, child, foreign) || !constraint_validate(ddl, child, foreign)))
             return false;
     }
@@ -289,6 +293,9 @@ static bool alter_column(struct ddl *ddl, struct relation *table, const PgQuery_
         column->generated_sql = NULL;
         return ddl_store(ddl, table);
     case COMMAND(SetStatistics):
+    case COMMAND(SetOptions):
+    case COMMAND(ResetOptions):
+    case COMMAND(SetCompression):
     case COMMAND(SetStorage): return true; /* they tune PostgreSQL's own storage */
     default: return alter_identity(ddl, table, column, command);
     }
@@ -350,8 +357,8 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
            (!places || repartition_table(ddl, ddl_object(ddl, oid), options, resets, is_only));
 }
 
-static bool run_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
-                        bool is_only)
+bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
+                         bool is_only)
 {
     if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
     bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
@@ -373,6 +380,9 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     case COMMAND(DropExpression):
     case COMMAND(SetStatistics):
     case COMMAND(SetStorage):
+    case COMMAND(SetOptions):
+    case COMMAND(ResetOptions):
+    case COMMAND(SetCompression):
     case COMMAND(AddIdentity):
     case COMMAND(SetIdentity):
     case COMMAND(DropIdentity): return alter_column(ddl, table, command);
@@ -382,8 +392,15 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
     case COMMAND(SetLogged):
     case COMMAND(SetUnLogged): return true; /* every table is logged */
+    case COMMAND(NoForceRowSecurity):
+    case COMMAND(DropCluster):
+    case COMMAND(DropOids): return true; /* no table has these */
     case COMMAND(EnableRowSecurity):
-    case COMMAND(ForceRowSecurity): return sql_unsupported(ddl->err, "row-level security");
+    case COMMAND(DisableRowSecurity):
+        table->row_security = command->subtype == COMMAND(EnableRowSecurity);
+        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
+    case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
+    case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);
     default: break;
     }
     const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(&pg_query__alter_table_type__descriptor,
@@ -395,6 +412,9 @@ static bool run_command(struct ddl *ddl, const struct relation *found, const PgQ
 bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
 {
     const struct relation *table;
+    const PgQuery__AlterTableCmd *first = node->cmds[0]->alter_table_cmd;
+    if (node->objtype == OBJECT_TYPE(INDEX) && first->subtype == COMMAND(AttachPartition))
+        return partition_attach_index(ddl, node->relation, first->def->partition_cmd->name);
     if (node->objtype == OBJECT_TYPE(INDEX) || node->objtype == OBJECT_TYPE(TYPE))
         return sql_unsupported(ddl->err, "this form of ALTER INDEX or ALTER TYPE");
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
@@ -402,6 +422,7 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
         return sql_fail(ddl->err, "55006", "cannot ALTER TABLE \"%s\" because it has pending trigger events",
                         table->name);
     for (size_t i = 0; table != NULL && i < node->n_cmds; i++)
-        if (!run_command(ddl, table, node->cmds[i]->alter_table_cmd, node->n_cmds == 1)) return false;
+        if (!partitions_alter(ddl, table->oid, node->cmds[i]->alter_table_cmd, node->relation->inh, node->n_cmds == 1))
+            return false;
     return true;
 }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/partition_ddl.h"
 
 struct constraint *constraint_find(const struct relation *table, const char *name)
 {
@@ -21,8 +22,8 @@ bool constraint_require(struct ddl *ddl, const struct relation *table, const cha
 bool constraint_validate(struct ddl *ddl, const struct relation *table, const struct constraint *constraint)
 {
     if (table->oid == ddl->empty_table || !constraint->validated) return true;
-    return constraint->kind == CONSTRAINT_FOREIGN ? storage_validate_foreign(ddl->txn, table, constraint, ddl->err)
-                                                  : storage_validate_rows(ddl->txn, table, ddl->err);
+    return constraint->kind != CONSTRAINT_CHECK ? storage_validate_foreign(ddl->txn, table, constraint, ddl->err)
+                                                : storage_validate_rows(ddl->txn, table, ddl->err);
 }
 
 static void add_column(struct relation *table, struct constraint *constraint, int column)
@@ -65,7 +66,8 @@ static bool is_plain_unique(const struct index *index)
 static bool is_redundant(const struct relation *table, const struct index *index)
 {
     for (const struct index *other = table->indexes; other < index; other++) {
-        bool same = other->key_count == index->key_count && other->nulls_not_distinct == index->nulls_not_distinct &&
+        bool same = other->unique && other->key_count == index->key_count &&
+                    other->nulls_not_distinct == index->nulls_not_distinct &&
                     other->included_count + index->included_count == 0 && index->buckets == 0 && index->local_id == 0;
         for (size_t i = 0; same && i < index->key_count; i++) same = other->keys[i].column == index->keys[i].column;
         if (same) return true;
@@ -101,12 +103,16 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
 {
     bool primary = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
     constraint->kind = primary ? CONSTRAINT_PRIMARY : CONSTRAINT_UNIQUE;
-    if (node->deferrable) return sql_unsupported(ddl->err, "a DEFERRABLE primary key or unique constraint");
+    if (node->deferrable && (primary || node->nulls_not_distinct || *node->indexname != 0))
+        return sql_unsupported(ddl->err, "DEFERRABLE with PRIMARY KEY, NULLS NOT DISTINCT or USING INDEX");
+    if (node->deferrable && !ddl_require_version_3(ddl, "a deferrable unique constraint")) return false;
+    constraint->deferrable = node->deferrable;
+    constraint->initially_deferred = node->initdeferred;
     if (*node->indexname != 0) return adopt_index(ddl, table, constraint, node->indexname);
     struct index *index = index_append(ddl, table);
     if (index == NULL) return false;
     index->primary = primary;
-    index->unique = true;
+    index->unique = !node->deferrable; /* see storage/foreign.c */
     index->nulls_not_distinct = node->nulls_not_distinct;
     for (size_t i = 0; i < (column != NULL ? 1 : node->n_keys); i++) {
         const char *name = column != NULL ? column : string_of(node->keys[i]);
@@ -120,14 +126,16 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
     for (size_t i = 0; i < node->n_including; i++)
         if (!index_add_included(ddl, table, index, string_of(node->including[i]))) return false;
     if (!index_apply_options(ddl, table, index, node->options, node->n_options)) return false;
-    if (!primary && constraint->name == NULL && table->oid == ddl->empty_table && is_redundant(table, index))
+    if (!primary && constraint->name == NULL && table->oid == ddl->empty_table && !node->deferrable &&
+        is_redundant(table, index))
         return true;
     name_if_unnamed(ddl, table, constraint, primary ? NULL : index_key_names(ddl, table, index),
                     primary ? "pkey" : "key");
     index->name = constraint->name;
     constraint->index_oid = index->oid;
     /* CREATE TABLE checks this at its end, once it has placed the table. */
-    return (primary || table->oid == ddl->empty_table || placement_check(ddl, table)) && index_finish(ddl, table);
+    return (primary || table->oid == ddl->empty_table || placement_check(ddl, table)) && index_finish(ddl, table) &&
+           (!node->deferrable || constraint_validate(ddl, table, constraint));
 }
 
 /* ---- foreign keys ---- */
@@ -197,7 +205,7 @@ static bool find_parent_key(struct ddl *ddl, struct relation *table, struct cons
 }
 
 /* The parent is stored again even if it lists the child already, so that its writers' guards notice the new key. */
-static void add_child(struct ddl *ddl, struct relation *parent, uint32_t child_oid)
+void foreign_add_child(struct ddl *ddl, struct relation *parent, uint32_t child_oid)
 {
     bool full = parent->child_count >= CHILDREN_LISTED_MAX; /* nodes below version 3 still read a full list */
     if (full && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3) return;
@@ -222,6 +230,8 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
     if (node->n_fk_del_set_cols > 0)
         return sql_unsupported(ddl->err, "a column list in ON DELETE SET NULL or SET DEFAULT");
     if (!ddl_find(ddl, node->pktable, OBJECT_TABLE, false, &found)) return false;
+    if (relation_is_partitioned(found))
+        return sql_unsupported(ddl->err, "a foreign key that refers to a table with PARTITION BY");
     if (found->temporary != table->temporary)
         return sql_fail(ddl->err, "42P16", "a foreign key can't connect a temporary and a permanent table");
     if (found->on_commit == 'd' && table->on_commit == 0)
@@ -251,7 +261,7 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
     name_if_unnamed(ddl, table, constraint, names, "fkey");
     if (!find_parent_key(ddl, table, constraint, parent, node) || !foreign_check_types(ddl, table, constraint))
         return false;
-    add_child(ddl, parent, table->oid);
+    foreign_add_child(ddl, parent, table->oid);
     return (parent == table || ddl_store(ddl, parent)) && ddl_store(ddl, table) &&
            constraint_validate(ddl, table, constraint);
 }

@@ -5,6 +5,7 @@
 
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/partition_ddl.h"
 
 #define CONSTRAINT_TYPE(kind) PG_QUERY__CONSTR_TYPE__CONSTR_##kind
 
@@ -210,6 +211,8 @@ static bool copy_constraint(struct ddl *ddl, struct relation *table, const struc
                                       .column_count = from->column_count,
                                       .index_oid = index != NULL ? index->oid : 0,
                                       .check_sql = object_text(table, from->check_sql),
+                                      .deferrable = from->deferrable,
+                                      .initially_deferred = from->initially_deferred,
                                       .validated = true};
     return catalog_new_oid(ddl->txn, &constraint->oid, ddl->err);
 }
@@ -292,9 +295,7 @@ bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *
 
 bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
 {
-    if (node->partspec != NULL || node->partbound != NULL)
-        return sql_unsupported(ddl->err, "declarative partitioning (PARTITION BY)");
-    if (node->n_inh_relations > 0) return sql_unsupported(ddl->err, "table inheritance");
+    if (node->n_inh_relations > 0 && node->partbound == NULL) return sql_unsupported(ddl->err, "table inheritance");
     if (node->of_typename != NULL) return sql_unsupported(ddl->err, "a typed table");
     struct relation *table;
     if (!table_check_placement(ddl, node->tablespacename, node->access_method) ||
@@ -302,6 +303,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         !begin_table(ddl, node->relation, node->if_not_exists, node->oncommit, &table))
         return false;
     if (table == NULL) return true;
+    if (node->partbound != NULL && !partition_copy_columns(ddl, table, node)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++) {
         const PgQuery__Node *element = node->table_elts[i];
         const struct relation *source;
@@ -315,12 +317,17 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         if (NODE_IS(node->table_elts[i], COLUMN_DEF) &&
             !column_set_generated(ddl, table, node->table_elts[i]->column_def))
             return false;
+    if (node->partspec != NULL && node->n_options > 0)
+        return sql_unsupported(ddl->err, "WITH on a table with PARTITION BY");
+    if (node->partspec != NULL && !partition_read_key(ddl, table, node->partspec)) return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)
         if (NODE_IS(node->table_elts[i], TABLE_LIKE_CLAUSE) &&
             !copy_constraints(ddl, table->oid, node->table_elts[i]->table_like_clause))
             return false;
-    if (!constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts)) return false;
+    if (!constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts) ||
+        !partition_finish_create(ddl, table->oid, node))
+        return false;
     if (!placement_is_asked(node->options, node->n_options)) return placement_check(ddl, ddl_object(ddl, table->oid));
     table = ddl_edit(ddl, table->oid);
     return table != NULL && placement_apply(ddl, table, node->options, node->n_options) && ddl_store(ddl, table);

@@ -384,7 +384,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT, "CREATE DOMAIN"},
         {PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT, "a composite type"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
-        {PG_QUERY__NODE__NODE_MERGE_STMT, "MERGE"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (names[i].node != node->node_case) continue;

@@ -5,6 +5,7 @@
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/sql/bind.h"
 #include "query/storage/triggers.h"
@@ -227,6 +228,7 @@ bool drop_column(struct ddl *ddl, uint32_t table_oid, const char *name)
 {
     const struct relation *before = ddl_object(ddl, table_oid);
     if (before == NULL || relation_find_column(before, name) < 0) return true;
+    if (!is_listed(&ddl->dropping, table_oid) && !partition_check_column_free(ddl, before, name)) return false;
     if (!lock_for_drop(ddl, before) || !drop_column_dependents(ddl, before, relation_find_column(before, name)))
         return false;
     struct relation *table = ddl_edit(ddl, table_oid);
@@ -342,7 +344,8 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
         return sql_fail(ddl->err, "55006", "cannot DROP TABLE \"%s\" because it has pending trigger events",
                         object->name);
     buf_put(&ddl->dropping, &oid, sizeof oid);
-    return lock_for_drop(ddl, object) && drop_dependents(ddl, object) && catalog_remove(ddl->txn, object, ddl->err) &&
+    return lock_for_drop(ddl, object) && partitions_before_drop(ddl, object) && drop_dependents(ddl, object) &&
+           catalog_remove(ddl->txn, object, ddl->err) &&
            (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));
 }
 
@@ -418,8 +421,8 @@ bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
         if (!find_to_drop(ddl, node, node->objects[i], &oids[i])) return false;
     buf_put(&ddl->dropping, oids, node->n_objects * sizeof *oids);
     for (size_t i = 0; i < node->n_objects; i++)
-        if (oids[i] != 0 &&
-            !(node->remove_type == OBJECT_TYPE(INDEX) ? drop_index(ddl, oids[i]) : drop_object(ddl, oids[i])))
+        if (oids[i] != 0 && !(node->remove_type == OBJECT_TYPE(INDEX) ? partitions_drop_index(ddl, oids[i])
+                                                                      : drop_object(ddl, oids[i])))
             return false;
     return true;
 }
@@ -450,11 +453,16 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
     for (size_t i = 0; i < node->n_relations; i++) {
         const struct relation *table;
         if (!ddl_find(ddl, node->relations[i]->range_var, OBJECT_TABLE, false, &table)) return false;
+        if (!node->relations[i]->range_var->inh && relation_is_partitioned(table))
+            return sql_fail(ddl->err, "42809", "cannot truncate only a partitioned table");
         buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
     }
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
         if (table == NULL || !add_children(ddl, table)) return false;
+        for (size_t k = 0; k < partition_count(table); k++)
+            if (!is_listed(&ddl->dropping, table->partitioning->partitions[k]))
+                buf_put(&ddl->dropping, &table->partitioning->partitions[k], sizeof(uint32_t));
     }
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *table = ddl_object(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);

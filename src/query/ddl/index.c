@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/partition_ddl.h"
 
 enum { ONLINE_ATTEMPTS_MAX = 30 };
 
@@ -230,9 +231,12 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
     if (node->unique && found->continuous.state_id != 0)
         return sql_unsupported(ddl->err, "a unique index on a continuous view");
+    if (node->concurrent && relation_is_partitioned(found))
+        return sql_fail(ddl->err, "0A000", "cannot create index on partitioned table \"%s\" concurrently", found->name);
     if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
     struct relation *table = ddl_edit(ddl, found->oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;
     if (index == NULL || !define_index(ddl, table, index, node)) return false;
-    return node->concurrent ? create_online(ddl, table, index) : index_finish(ddl, table);
+    return node->concurrent ? create_online(ddl, table, index)
+                            : index_finish(ddl, table) && partitions_follow(ddl, table->oid, node->relation->inh);
 }

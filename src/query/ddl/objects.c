@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
+#include "query/catalog/database_template.h"
+#include "query/catalog/privileges.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 
@@ -176,12 +178,12 @@ static bool check_database_option(struct ddl *ddl, const PgQuery__DefElem *optio
 {
     static const struct {
         const char *name, *values[3];
-    } accepted[] = {{"encoding", {"utf8", "utf-8", "unicode"}},
-                    {"template", {"template0", "template1"}},
-                    {"tablespace", {"pg_default"}},
-                    {"connection_limit", {"-1"}}};
+    } accepted[] = {
+        {"encoding", {"utf8", "utf-8", "unicode"}}, {"tablespace", {"pg_default"}}, {"connection_limit", {"-1"}}};
     const char *value = option_text(option, ddl->arena);
-    if (value == NULL || strcmp(option->defname, "owner") == 0 || is_locale_option(option->defname)) return true;
+    if (value == NULL || strcmp(option->defname, "owner") == 0 || strcmp(option->defname, "template") == 0 ||
+        is_locale_option(option->defname))
+        return true;
     for (size_t i = 0; i < ARRAY_COUNT(accepted); i++)
         for (size_t k = 0; k < 3 && accepted[i].values[k] != NULL; k++)
             if (strcmp(accepted[i].name, option->defname) == 0 && strcasecmp(accepted[i].values[k], value) == 0)
@@ -191,8 +193,19 @@ static bool check_database_option(struct ddl *ddl, const PgQuery__DefElem *optio
 
 bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
 {
-    for (size_t i = 0; i < node->n_options; i++)
-        if (!check_database_option(ddl, node->options[i]->def_elem)) return false;
+    const char *template = NULL;
+    bool names_locale = false;
+    for (size_t i = 0; i < node->n_options; i++) {
+        const PgQuery__DefElem *option = node->options[i]->def_elem;
+        if (!check_database_option(ddl, option)) return false;
+        if (strcmp(option->defname, "template") == 0) template = option_text(option, ddl->arena);
+        names_locale |= is_locale_option(option->defname);
+    }
+    if (template != NULL && strcmp(template, "template0") != 0 && strcmp(template, "template1") != 0)
+        return (!names_locale || sql_unsupported(ddl->err, "a locale together with a template")) &&
+               ddl_require_version_3(ddl, "a template") && sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) &&
+               privileges_check(ddl->txn, (struct access_object){ON_DATABASE, template}, MAY_ADMINISTER, ddl->err) &&
+               database_create_like(ddl->txn, node->dbname, template, ddl->err);
     struct collation_definition locale;
     return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) && read_database_locale(ddl, node, &locale) &&
            database_create(ddl->txn, node->dbname, &locale, ddl->err);

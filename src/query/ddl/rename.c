@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/partition_ddl.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {
@@ -48,6 +49,8 @@ static bool rename_column(struct ddl *ddl, const struct relation *found, const c
     if (relation_find_column(table, to) >= 0)
         return sql_fail(ddl->err, "42701", "column \"%s\" of relation \"%s\" already exists", to, table->name);
     if (!views_follow_column(ddl, found, (size_t)column, to)) return false;
+    for (size_t i = 0; i < partition_count(found); i++)
+        if (!rename_column(ddl, partition_at(&ddl->txn->names, found, i), from, to)) return false;
     table->columns[column].name = object_text(table, to);
     return texts_rename_column(ddl, table, from, to) && ddl_store(ddl, table);
 }
@@ -96,6 +99,13 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
         return rename_part(ddl, found, node->relation->relname, node->newname, true);
     if (!find_target(ddl, type, node->relation, node->object, node->missing_ok, &found)) return false;
     if (found == NULL) return true;
+    if (type == OBJECT_TYPE(COLUMN) && partition_parent_oid(found) != 0)
+        return sql_fail(ddl->err, "42P16", "cannot rename inherited column \"%s\"", node->subname);
+    const struct constraint *renamed = type == OBJECT_TYPE(TABCONSTRAINT) ? constraint_find(found, node->subname)
+                                                                          : NULL;
+    if (renamed != NULL && renamed->kind == CONSTRAINT_CHECK &&
+        (partition_count(found) > 0 || partition_parent_constraint(&ddl->txn->names, found, renamed) != NULL))
+        return sql_unsupported(ddl->err, "renaming a check constraint that partitions share");
     if (type == OBJECT_TYPE(COLUMN)) return rename_column(ddl, found, node->subname, node->newname);
     if (type == OBJECT_TYPE(TABCONSTRAINT)) return rename_part(ddl, found, node->subname, node->newname, false);
     return move_object(ddl, found, found->namespace_oid, node->newname);

@@ -107,8 +107,12 @@ static bool run_drop(struct ddl *ddl, const PgQuery__DropStmt *node)
     if (node->remove_type == OBJECT_TYPE(TRIGGER)) {
         struct relation *table;
         struct trigger *trigger;
-        return edit_listed_trigger(ddl, node->objects[0]->list, node->missing_ok, &table, &trigger) &&
-               (trigger == NULL || drop_trigger(ddl, table->oid, trigger->name));
+        if (!edit_listed_trigger(ddl, node->objects[0]->list, node->missing_ok, &table, &trigger)) return false;
+        if (trigger != NULL && trigger->parent_oid != 0)
+            return sql_fail(ddl->err, "2BP01",
+                            "cannot drop trigger %s on table %s because its parent's trigger requires it",
+                            trigger->name, table->name);
+        return trigger == NULL || drop_trigger(ddl, table->oid, trigger->name);
     }
     for (size_t i = 0; i < node->n_objects; i++) {
         const struct relation *object;
@@ -172,6 +176,9 @@ static bool run_rename(struct ddl *ddl, const PgQuery__RenameStmt *node)
     struct relation *table;
     struct trigger *trigger;
     if (!trigger_edit(ddl, node->relation, node->subname, false, &table, &trigger)) return false;
+    if (trigger->parent_oid != 0)
+        return sql_fail(ddl->err, "0A000", "cannot rename trigger \"%s\" of partition \"%s\"", trigger->name,
+                        table->name);
     trigger->name = object_text(table, node->newname);
     return trigger_store(ddl, table);
 }

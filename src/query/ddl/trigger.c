@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
 
 #define COMMAND(name) PG_QUERY__ALTER_TABLE_TYPE__AT_##name
@@ -30,14 +31,79 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const struct trigger *)a)->name, ((const struct trigger *)b)->name);
 }
 
+/* ---- partitions have copies of their parent's row triggers ---- */
+
+static const struct trigger *trigger_with_oid(const struct relation *table, uint32_t oid)
+{
+    for (size_t i = 0; table != NULL && i < table->trigger_count; i++)
+        if (table->triggers[i].oid == oid) return &table->triggers[i];
+    return NULL;
+}
+
+static bool copy_trigger(struct ddl *ddl, struct relation *table, const struct relation *parent,
+                         const struct trigger *from)
+{
+    struct trigger made = {.name = object_text(table, from->name),
+                           .routine_oid = from->routine_oid,
+                           .type = from->type,
+                           .state = from->state,
+                           .when_sql = object_text(table, from->when_sql),
+                           .is_constraint = from->is_constraint,
+                           .deferrable = from->deferrable,
+                           .initially_deferred = from->initially_deferred,
+                           .parent_oid = from->oid};
+    for (size_t i = 0; i < from->column_count; i++) {
+        int position = relation_column_by_number(parent, from->column_numbers[i]);
+        *OBJECT_APPEND(table, made.column_numbers, made.column_count) = table->columns[position].number;
+    }
+    for (size_t i = 0; i < from->argument_count; i++)
+        *OBJECT_APPEND(table, made.arguments, made.argument_count) = object_text(table, from->arguments[i]);
+    for (size_t i = 0; i < table->trigger_count; i++) {
+        struct trigger *own = &table->triggers[i];
+        if (own->parent_oid != from->oid) continue;
+        made.oid = own->oid;
+        made.state = own->state;
+        made.comment = own->comment;
+        *own = made;
+        return true;
+    }
+    if (!catalog_new_oid(ddl->txn, &made.oid, ddl->err)) return false;
+    *OBJECT_APPEND(table, table->triggers, table->trigger_count) = made;
+    return true;
+}
+
+bool partition_follow_triggers(struct ddl *ddl, const struct relation *parent, uint32_t oid)
+{
+    const struct relation *current = ddl_object(ddl, oid);
+    size_t count = parent != NULL ? parent->trigger_count : 0;
+    if (current == NULL || current->trigger_count + count == 0) return true;
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table == NULL) return false;
+    for (size_t i = table->trigger_count; i-- > 0;)
+        if (table->triggers[i].parent_oid != 0 && trigger_with_oid(parent, table->triggers[i].parent_oid) == NULL)
+            OBJECT_REMOVE(table->triggers, table->trigger_count, i);
+    for (size_t i = 0; i < count; i++)
+        if ((parent->triggers[i].type & TRIGGER_ROW) != 0 && !copy_trigger(ddl, table, parent, &parent->triggers[i]))
+            return false;
+    return sql_txn_poll(ddl->txn, ddl->err) && trigger_store(ddl, table);
+}
+
+static bool store_with_partitions(struct ddl *ddl, struct relation *table)
+{
+    bool ok = ddl_store(ddl, table);
+    for (size_t i = 0; ok && i < partition_count(table); i++)
+        ok = partition_follow_triggers(ddl, table, table->partitioning->partitions[i]);
+    return ok;
+}
+
 bool trigger_store(struct ddl *ddl, struct relation *table)
 {
-    qsort(table->triggers, table->trigger_count, sizeof *table->triggers, by_name);
+    if (table->trigger_count > 1) qsort(table->triggers, table->trigger_count, sizeof *table->triggers, by_name);
     for (size_t i = 1; i < table->trigger_count; i++)
         if (by_name(&table->triggers[i - 1], &table->triggers[i]) == 0)
             return sql_fail(ddl->err, "42710", "trigger \"%s\" for relation \"%s\" already exists",
                             table->triggers[i].name, table->name);
-    return ddl_store(ddl, table);
+    return store_with_partitions(ddl, table);
 }
 
 bool drop_trigger(struct ddl *ddl, uint32_t table_oid, const char *name)
@@ -45,7 +111,7 @@ bool drop_trigger(struct ddl *ddl, uint32_t table_oid, const char *name)
     struct relation *table = ddl_edit(ddl, table_oid);
     const struct trigger *trigger = table != NULL ? trigger_named(table, name) : NULL;
     if (trigger != NULL) OBJECT_REMOVE(table->triggers, table->trigger_count, trigger - table->triggers);
-    return table != NULL && ddl_store(ddl, table);
+    return table != NULL && store_with_partitions(ddl, table);
 }
 
 bool trigger_using_column(struct ddl *ddl, const struct relation *table, int column, const struct trigger **out)
@@ -140,6 +206,9 @@ static bool set_transitions(struct ddl *ddl, struct relation *table, struct trig
         if (!transition->is_table) return sql_unsupported(ddl->err, "ROW variable naming in the REFERENCING clause");
         if (table->kind == OBJECT_VIEW)
             return sql_fail(ddl->err, "42809", "triggers on views cannot have transition tables");
+        if (node->row && table->partitioning != NULL)
+            return sql_unsupported(ddl->err,
+                                   "a ROW trigger with transition tables on a table with PARTITION BY or a partition");
         if (node->timing != 0)
             return sql_fail(ddl->err, "42P17", "transition table name can only be specified for an AFTER trigger");
         if (node->events == TRIGGER_TRUNCATE || (node->events & (node->events - 1)) != 0 || node->n_columns != 0)
@@ -204,7 +273,7 @@ bool create_trigger(struct ddl *ddl, const PgQuery__CreateTrigStmt *node)
         !set_function(ddl, table, &made, node))
         return false;
     struct trigger *old = node->replace ? trigger_named(table, made.name) : NULL;
-    if (old != NULL && !old->is_constraint) {
+    if (old != NULL && !old->is_constraint && old->parent_oid == 0) {
         made.oid = old->oid;
         made.comment = old->comment;
         *old = made;

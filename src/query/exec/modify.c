@@ -4,6 +4,8 @@
  * A row is locked before it is changed. Under READ COMMITTED the lock may find a newer row than the scan saw. The
  * statement's conditions are then checked again, on that row and the rows that it was joined with, and new values are
  * computed from it. If the row may have got another key, the statement starts again. */
+#include "query/catalog/partitions.h"
+#include "query/catalog/txn.h"
 #include "query/exec/operator.h"
 #include "query/storage/table.h"
 #include "query/storage/triggers.h"
@@ -35,6 +37,21 @@ static void keep_locked(struct exec_operator *op, struct batch *batch, size_t wi
     keep_rows(op, batch, width, rows, count);
 }
 
+static bool fail_merged_twice(struct exec_operator *op)
+{
+    sql_error_set(exec_error(op), "21000", "MERGE command cannot affect row a second time");
+    return sql_hint(exec_error(op), "Ensure that not more than one source row matches any one target row.");
+}
+
+/* A row that another transaction has changed may need another WHEN clause, so the statement starts again. */
+static bool fail_merge(struct exec_operator *op, struct bytes key)
+{
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    bool own;
+    if (!table_row_was_changed(txn, key, &own, exec_error(op))) return false;
+    return own ? fail_merged_twice(op) : sql_txn_ok(txn, ST_CONFLICT, exec_error(op));
+}
+
 /* Locks one target's rows, drops those that are gone, and puts the newest values in its columns. */
 static bool lock_target(struct exec_operator *op, const struct plan_target *target, struct batch *batch,
                         struct locked_rows *locked)
@@ -49,6 +66,7 @@ static bool lock_target(struct exec_operator *op, const struct plan_target *targ
         return false;
     bool may_have_moved = false;
     for (uint32_t r = 0; r < count; r++) {
+        if (target->of_merge && outcomes[r] != ROW_LOCKED) return fail_merge(op, locked->rows[r].key);
         locked->changed[r] |= outcomes[r] == ROW_CHANGED;
         may_have_moved |= outcomes[r] != ROW_LOCKED && target->wait != ROW_SKIP_LOCKED;
         if (outcomes[r] != ROW_GONE) kept[kept_count++] = r;
@@ -111,6 +129,8 @@ static bool next_locked(struct exec_operator *op, size_t wanted, struct batch *o
         for (size_t t = 0; t < plan->target_count && out->count != 0; t++)
             if (!lock_target(op, &plan->targets[t], out, locked)) return false;
         if (!recheck(op, out, locked)) return false;
+        if (plan->targets[0].of_merge) drop_repeated_rows(op, out, locked);
+        if (plan->targets[0].of_merge && out->count < in.count) return fail_merged_twice(op);
         if (out->count != 0) return true;
     }
 }
@@ -145,7 +165,8 @@ static void modify_close(struct exec_operator *op) { table_writer_close(((struct
 
 static void count_changes(struct exec_operator *op, size_t count)
 {
-    if (op->plan == op->execution->counted_change) op->execution->rows_changed += count;
+    if (op->plan == op->execution->counted_change || op->plan->targets[0].of_merge)
+        op->execution->rows_changed += count;
 }
 
 /* Puts a row that was just written into the columns of a batch. What storage computed is valid only until its next
@@ -225,7 +246,8 @@ static bool change_next(struct exec_operator *op, size_t wanted, struct batch *o
     struct table_writer *writer = ((struct modify_state *)op)->writer;
     const struct plan *plan = op->plan;
     struct locked_rows locked;
-    if (plan->targets[0].relation->trigger_count > 0) return next_with_triggers(op, out);
+    if (plan->targets[0].relation->trigger_count > 0 || relation_is_partitioned(plan->targets[0].relation))
+        return next_with_triggers(op, out);
     if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
     if (out->count == 0) return table_writer_finish(writer, exec_error(op));
     if (out->count > 1 && plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);
@@ -278,7 +300,7 @@ static bool update_conflicting(struct exec_operator *op, const struct table_row 
            (lock_changed_keys(op, existing, computed, 1) && table_update(writer, existing, row, exec_error(op)));
 }
 
-static bool insert_row(struct exec_operator *op, struct value *row, bool *out_written)
+static bool insert_row(struct exec_operator *op, struct value *row, bool *out_written, bool *out_updated)
 {
     struct table_writer *writer = ((struct modify_state *)op)->writer;
     const struct plan *plan = op->plan;
@@ -290,6 +312,7 @@ static bool insert_row(struct exec_operator *op, struct value *row, bool *out_wr
                              &op->scratch, &existing, exec_error(op)))
         return false;
     *out_written = existing.values == NULL;
+    *out_updated = existing.values != NULL;
     if (existing.values == NULL) return table_insert(writer, row, exec_error(op));
     return plan->on_conflict == CONFLICT_NOTHING || update_conflicting(op, &existing, row, out_written);
 }
@@ -309,10 +332,15 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
         struct value *written = batch_allocate(&op->scratch, out->columns + plan->targets[0].first_slot, width,
                                                in.count);
+        struct value *xmax = plan->on_conflict == CONFLICT_UPDATE
+                                 ? batch_allocate(&op->scratch, out->columns + plan->targets[0].first_slot + 2 * width,
+                                                  1, in.count)
+                                 : NULL;
         for (size_t r = 0; r < in.count; r++) {
-            bool was_written;
+            bool was_written, updated = false;
             batch_read_row(computed, width, r, row);
-            if (!insert_row(op, row, &was_written) || !evaluator_work(exec_evaluator(op), 16)) return false;
+            if (!insert_row(op, row, &was_written, &updated) || !evaluator_work(exec_evaluator(op), 16)) return false;
+            if (was_written && xmax != NULL) xmax[out->count] = value_int(updated);
             if (was_written) give_written(op, row, written, in.count, out->count++);
         }
     }

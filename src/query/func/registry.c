@@ -5,7 +5,7 @@
 #include "query/func/func_internal.h"
 #include "query/func/time_windows.h"
 
-extern const struct function privilege_functions[];
+extern const struct function privilege_functions[], partition_functions[];
 
 static const struct function *const tables[] = {
     comparison_functions,
@@ -31,6 +31,7 @@ static const struct function *const tables[] = {
     cql_functions,
     time_window_functions,
     privilege_functions,
+    partition_functions,
     collated_functions,
     unicode_pattern_functions,
 };

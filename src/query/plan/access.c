@@ -4,6 +4,7 @@
  * The scan's filter keeps all conditions, also those that its keys stand for, so a key only has to be no narrower. */
 #include <math.h>
 
+#include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
 #include "query/plan/planner_internal.h"
 
@@ -195,6 +196,7 @@ static bool is_constant(const struct request *request, const struct path *path, 
 static size_t count_ordered_keys(const struct request *request, struct path *path)
 {
     struct sort_keys order = request->goal.order;
+    if (relation_is_partitioned(path->scan.relation)) return 0; /* its partitions are read one after the other */
     const struct scan *scan = &path->scan;
     bool has_direction = false, is_bounded = scan->not_null || scan->low != NULL || scan->high != NULL;
     for (size_t g = 0, k = 0; g < order.count; g++) {

@@ -36,7 +36,7 @@ enum plan_kind {
     PLAN_UPDATE,
     PLAN_DELETE,
     /* exprs: the new row, then for ON CONFLICT DO UPDATE the updated row, whose condition is the filter. Produces the
-     * stored row, then for DO UPDATE the row `excluded`. */
+     * stored row, then for DO UPDATE the row `excluded` and xmax. */
     PLAN_INSERT,
     PLAN_SOURCE, /* produces the columns of `source` */
     /* Moves its input's rows between workers. exprs: what a shuffle hashes; keys: the order that a gather keeps. */
@@ -143,6 +143,7 @@ struct scan {
     const bool *wanted;
     struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
     size_t term_count;
+    struct expr *barrier; /* or NULL. Rows must pass it before any condition that could reveal them sees them */
 };
 
 /* Whether the bounds are those of the primary key's first column, which follows the keys of a secondary index. */
@@ -178,6 +179,7 @@ struct plan_target {
     int first_slot; /* in a finished plan: where the operator keeps the locked row */
     int key_slot;
     const bool *assigned; /* for each column: whether SET names it; or NULL */
+    bool of_merge;        /* its rows must be as the scan saw them, and each must come once */
 };
 
 struct cte {

@@ -1,5 +1,6 @@
 /* shippable.c - which operators can run on another node, where there is no schema and no client's session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/partitions.h"
 #include "query/plan/planner_internal.h"
 
 /* Reading or printing such a value may look up names. Comparing it does not. */
@@ -57,7 +58,9 @@ static void judge(void *context, struct expr **place)
 bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
-    if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock)) return false;
+    if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
+                                    relation_is_partitioned(plan->scan->relation)))
+        return false;
     /* The message that carries a plan has no room for these. */
     if (plan->presorted.count != 0 ||
         (plan->kind == PLAN_SCAN && (plan->scan->not_null || scan_bounds_row_key(plan->scan))))

@@ -236,10 +236,25 @@ static bool bind_parameters(struct sql_session *session, struct portal *portal, 
     return true;
 }
 
+/* PostgreSQL reports a changed result type at Bind, and some drivers prepare again only then. Execute checks it too, and
+ * reports all other errors. */
+static bool check_result_type(struct sql_session *session, struct prepared *prepared, struct portal *portal,
+                              struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    if (prepared->name[0] == 0 || prepared->shape_hash == 0 || !statement_is_query(prepared->statement->node))
+        return true;
+    if (!catalog_begin_statement(txn, err)) return false;
+    if (prepared->checked_version == txn->catalog.version && txn->catalog.changes.n == 0) return true;
+    if (!portal_plan(session, portal, false, err)) return err->routine[0] == 0;
+    prepared->checked_version = txn->catalog.version;
+    return true;
+}
+
 bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, struct sql_error *err)
 {
     session_begin_message(session, err);
-    const struct prepared *prepared = prepared_find(session, bind->statement, err);
+    struct prepared *prepared = prepared_find(session, bind->statement, err);
     if (prepared == NULL) return false;
     size_t count = prepared->parameter_count;
     if (bind->parameter_count != count)
@@ -258,7 +273,7 @@ bool sql_session_bind(struct sql_session *session, const struct sql_bind *bind, 
     portal->binary_result_count = bind->binary_result_count;
     if (bind->binary_result_count > 0)
         portal->binary_results = arena_copy(&portal->arena, bind->binary_results, bind->binary_result_count);
-    if (bind_parameters(session, portal, bind, err)) return true;
+    if (bind_parameters(session, portal, bind, err) && check_result_type(session, prepared, portal, err)) return true;
     portal_free(session, portal);
     return false;
 }

@@ -246,7 +246,10 @@ static bool next_batch(struct portal *portal, struct sql_error *err)
     if (query_describe(portal->plan->query)->procedure_oid != 0) snprintf(portal->tag, sizeof portal->tag, "CALL");
     else if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
     else if (kind != QUERY_SELECT)
-        snprintf(portal->tag, sizeof portal->tag, "%s %s%" PRIu64, command_of(query_describe(portal->plan->query)),
+        snprintf(portal->tag, sizeof portal->tag, "%s %s%" PRIu64,
+                 portal->statement->node->node_case == PG_QUERY__NODE__NODE_MERGE_STMT
+                     ? "MERGE"
+                     : command_of(query_describe(portal->plan->query)),
                  kind == QUERY_INSERT ? "0 " : "", portal->rows_changed);
     query_close(portal->cursor);
     portal->cursor = NULL;

@@ -61,7 +61,8 @@ struct prepared {
     struct statement *statement;
     uint32_t *parameter_types;
     size_t parameter_count;
-    uint64_t shape_hash; /* of the result's types as the client knows them; 0: it has not been told */
+    uint64_t shape_hash;      /* of the result's types as the client knows them; 0: it has not been told */
+    uint64_t checked_version; /* of the schema in which Bind last found that to hold */
 };
 
 enum portal_state { PORTAL_READY, PORTAL_RUNNING, PORTAL_STORED, PORTAL_FAILED };

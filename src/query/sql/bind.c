@@ -64,7 +64,7 @@ bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_
     case PG_QUERY__NODE__NODE_UPDATE_STMT: return bind_update(binder, node->update_stmt, out);
     case PG_QUERY__NODE__NODE_DELETE_STMT: return bind_delete(binder, node->delete_stmt, out);
     case PG_QUERY__NODE__NODE_CALL_STMT: return bind_procedure_call(binder, node->call_stmt, out);
-    case PG_QUERY__NODE__NODE_MERGE_STMT: return bind_false(binder, -1, "0A000", "MERGE is not supported");
+    case PG_QUERY__NODE__NODE_MERGE_STMT: return bind_merge(binder, node->merge_stmt, out);
     default: return bind_false(binder, -1, "0A000", "this kind of statement is not supported here");
     }
 }
@@ -106,7 +106,7 @@ static void describe_results(struct binder *binder, struct named_columns results
 static enum query_kind kind_of(const PgQuery__Node *node)
 {
     if (NODE_IS(node, INSERT_STMT)) return QUERY_INSERT;
-    if (NODE_IS(node, UPDATE_STMT)) return QUERY_UPDATE;
+    if (NODE_IS(node, UPDATE_STMT) || NODE_IS(node, MERGE_STMT)) return QUERY_UPDATE;
     return NODE_IS(node, DELETE_STMT) ? QUERY_DELETE : QUERY_SELECT;
 }
 

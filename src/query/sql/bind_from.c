@@ -1,5 +1,6 @@
 /* bind_from.c - the FROM clause: tables, views, subqueries, functions and joins.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
@@ -195,6 +196,8 @@ static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeV
         } else {
             item = *out = bind_relation_item(binder, item->relation, alias);
             plan = bind_scan(binder, item);
+            if (plan != NULL && !syntax->inh && relation_is_partitioned(item->relation)) /* ONLY */
+                plan = plan_filter(binder->builder, plan, expr_constant(binder->builder, TYPE_BOOL, value_bool(false)));
         }
     }
     return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;

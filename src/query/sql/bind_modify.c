@@ -1,18 +1,23 @@
 /* bind_modify.c - INSERT with ON CONFLICT, UPDATE, DELETE and RETURNING.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "query/catalog/partitions.h"
 #include "query/sql/binder_internal.h"
 
-static struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
+struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {
     const struct relation *relation = bind_find_relation(binder, name);
     if (relation == NULL) return NULL;
+    if (!name->inh && relation_is_partitioned(relation))
+        return bind_unsupported(binder, -1, "ONLY in a change of a table with PARTITION BY");
     if (relation->kind == OBJECT_SEQUENCE)
         return bind_fail(binder, -1, "42809", "cannot change sequence \"%s\"", relation->name);
     if (relation_shown_kind(relation) == OBJECT_MATERIALIZED_VIEW)
         return bind_fail(binder, -1, "42809", "cannot change materialized view \"%s\"", relation->name);
     if (relation->kind == OBJECT_VIEW)
-        return bind_fail(binder, -1, "0A000", "cannot %s view \"%s\": updatable views are not supported", action,
-                         relation->name);
+        return bind_written_view(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name,
+                                 action);
     if (relation->kind != OBJECT_TABLE)
         return bind_fail(binder, -1, "42501", "permission denied: \"%s\" is a system catalog", relation->name);
     bind_depend_on(binder, relation)->written = binder->statement->description.writes = true;
@@ -27,6 +32,26 @@ static int find_written_column(struct binder *binder, const struct relation *rel
         bind_error(binder, target->location, "42703", "column \"%s\" of relation \"%s\" does not exist", target->name,
                    relation->name);
     return position;
+}
+
+/* Gives the targets of a statement on a view the names of the table's columns. NULL: failed. */
+static PgQuery__Node **targets_of_table(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
+                                        size_t count)
+{
+    PgQuery__Node **renamed = ARENA_ARRAY(binder->arena, PgQuery__Node *, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        int position = find_written_column(binder, table->view->relation, targets[i]->res_target);
+        if (position < 0 || (position = bind_view_column(binder, table, (size_t)position)) < 0) return NULL;
+        const PgQuery__Node *value = targets[i]->res_target->val;
+        if (NODE_IS(value, MULTI_ASSIGN_REF) && NODE_IS(value->multi_assign_ref->source, ROW_EXPR) &&
+            (size_t)value->multi_assign_ref->colno <= value->multi_assign_ref->source->row_expr->n_args)
+            value = value->multi_assign_ref->source->row_expr->args[value->multi_assign_ref->colno - 1];
+        if (NODE_IS(value, SET_TO_DEFAULT)) return bind_unsupported(binder, -1, "DEFAULT in an UPDATE of a view");
+        renamed[i] = arena_copy(binder->arena, targets[i], sizeof **targets);
+        renamed[i]->res_target = arena_copy(binder->arena, targets[i]->res_target, sizeof(PgQuery__ResTarget));
+        renamed[i]->res_target->name = arena_strdup(binder->arena, table->relation->columns[position].name);
+    }
+    return renamed;
 }
 
 static struct expr *bind_default(struct binder *binder, const struct column *column)
@@ -109,9 +134,8 @@ static const bool *assigned_columns(struct binder *binder, const struct relation
     return assigned;
 }
 
-/* Appends the whole new row. */
-static bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets,
-                             size_t count, struct expr_list *out)
+bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count,
+                      struct expr_list *out)
 {
     const struct relation *relation = table->relation;
     size_t first = out->count;
@@ -168,6 +192,25 @@ static bool bind_insert_columns(struct binder *binder, struct insertion *inserti
         column_list_add(binder->arena, &insertion->positions, position);
     }
     return true;
+}
+
+/* Without a list, the values are for the view's first columns, as far as those are plain. */
+static bool bind_view_insert_columns(struct binder *binder, const struct from_item *table, struct insertion *insertion)
+{
+    PgQuery__InsertStmt *syntax = arena_copy(binder->arena, insertion->syntax, sizeof *syntax);
+    if (syntax->on_conflict_clause != NULL)
+        return bind_false(binder, -1, "0A000", "ON CONFLICT on a view is not supported");
+    insertion->syntax = syntax;
+    syntax->cols = targets_of_table(binder, table, syntax->cols, syntax->n_cols);
+    if (syntax->cols == NULL || syntax->n_cols > 0)
+        return syntax->cols != NULL && bind_insert_columns(binder, insertion);
+    for (size_t i = 0; i < table->view->columns.count && table->view->columns.items[i].value->kind == EXPR_COLUMN;
+         i++) {
+        int position = bind_view_column(binder, table, i);
+        if (position < 0 || column_list_find(insertion->positions, position) >= 0) break;
+        column_list_add(binder->arena, &insertion->positions, position);
+    }
+    return !binder->builder->failed;
 }
 
 static bool check_value_count(struct binder *binder, const struct insertion *insertion, size_t count)
@@ -264,6 +307,28 @@ static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *
     return query.plan;
 }
 
+bool bind_merged_row(struct binder *binder, const struct relation *relation, const PgQuery__MergeWhenClause *syntax,
+                     struct expr_list *out)
+{
+    PgQuery__InsertStmt insert = {
+        .n_cols = syntax->n_target_list, .cols = syntax->target_list, .override = syntax->override};
+    struct insertion insertion = {&insert, relation,
+                                  .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
+    if (!bind_insert_columns(binder, &insertion) || !check_value_count(binder, &insertion, syntax->n_values))
+        return false;
+    binder->scope->clause = (struct clause){"VALUES"};
+    for (size_t i = 0; i < syntax->n_values && !binder->builder->failed; i++) {
+        int position = insertion.positions.ids[i];
+        if (!NODE_IS(syntax->values[i], SET_TO_DEFAULT))
+            insertion.row[position] = bind_inserted_value(binder, &insertion, &relation->columns[position],
+                                                          bind_expr(binder, syntax->values[i]));
+    }
+    for (size_t i = 0; i < relation->column_count; i++)
+        expr_list_add(binder->builder, out,
+                      insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
+    return !binder->builder->failed;
+}
+
 static bool index_arbitrates(struct builder *builder, const struct index *index, const struct index_exprs *exprs,
                              struct expr_list keys, struct expr_list conditions)
 {
@@ -289,6 +354,11 @@ static bool bind_named_arbiter(struct binder *binder, const char *name, const st
     for (size_t i = 0; i < relation->constraint_count; i++) {
         const struct constraint *constraint = &relation->constraints[i];
         if (strcmp(constraint->name, name) != 0) continue;
+        if (constraint->kind == CONSTRAINT_UNIQUE && constraint->deferrable) {
+            bind_error(binder, -1, "55000", "ON CONFLICT does not support deferrable unique constraints as arbiters");
+            snprintf(binder->builder->error->constraint, sizeof binder->builder->error->constraint, "%s", name);
+            return false;
+        }
         for (size_t x = 0; x < relation->index_count && constraint->kind != CONSTRAINT_FOREIGN; x++)
             if (relation->indexes[x].oid == constraint->index_oid)
                 insert->arbiters[insert->arbiter_count++] = &relation->indexes[x];
@@ -364,7 +434,10 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
     bind_depend_on(binder, relation)->inserted = true;
     struct insertion insertion = {syntax, relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
-    struct plan *input = bind_insert_columns(binder, &insertion) ? bind_inserted_rows(binder, &insertion) : NULL;
+    bind_note_view_write(binder, table, PLAN_INSERT);
+    bool listed = table->view != NULL ? bind_view_insert_columns(binder, table, &insertion)
+                                      : bind_insert_columns(binder, &insertion);
+    struct plan *input = listed ? bind_inserted_rows(binder, &insertion) : NULL;
     if (input == NULL) return false;
     struct plan_target target = {relation, .mode = ROW_LOCK_UPDATE};
     struct plan insert = {.kind = PLAN_INSERT,
@@ -374,10 +447,16 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, &insert.exprs,
                       insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
-    scope_add_item(binder, table);
+    scope_add_item(binder, table->view != NULL ? table->view : table);
     if (binder->builder->failed ||
         (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))
         return false;
+    table->xmax = expr_constant(binder->builder, TYPE_XID, value_int(0));
+    if (insert.on_conflict == CONFLICT_UPDATE) {
+        int id = builder_add_column(binder->builder, (struct column_info){"xmax", table->name, TYPE_XID, -1});
+        column_list_add(binder->arena, &insert.produces, id);
+        table->xmax = expr_column(binder->builder, id);
+    }
     return bind_returning(binder, plan_make(binder->builder, &insert, input, NULL), syntax->returning_list,
                           syntax->n_returning_list, out);
 }
@@ -406,12 +485,21 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     struct plan *input = table != NULL ? bind_scan(binder, table) : NULL;
     if (input == NULL) return false;
     struct query_dependency *changed = bind_depend_on(binder, table->relation);
+    PgQuery__UpdateStmt of_table = *syntax;
+    syntax = &of_table;
+    if (table->view != NULL &&
+        (of_table.target_list = targets_of_table(binder, table, of_table.target_list, of_table.n_target_list)) == NULL)
+        return false;
     *(kind == PLAN_UPDATE ? &changed->updated : &changed->deleted) = true;
     struct plan_target target = {table->relation, input->produces,
                                  kind == PLAN_DELETE ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT};
     if (kind == PLAN_UPDATE)
         target.assigned = assigned_columns(binder, table->relation, syntax->target_list, syntax->n_target_list);
-    scope_add_item(binder, table);
+    scope_add_item(binder, table->view != NULL ? table->view : table);
+    bind_note_view_write(binder, table, kind);
+    for (size_t i = 0; i < table->view_conditions.count; i++)
+        input = plan_filter(builder, input, table->view_conditions.items[i]);
+    expr_list_add_all(builder, &scope->join_conditions, table->view_conditions);
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
     if (input == NULL) return false;
     if (syntax->where_clause != NULL) {

@@ -1,5 +1,6 @@
 /* bind_name.c - what names mean: column references, `*`, and the names of results.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/binder_internal.h"
 
@@ -126,6 +127,13 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
 {
     static const char *const lacking[] = {"ctid", "xmin", "xmax", "cmin", "cmax"};
     if (item != NULL && item->relation != NULL) {
+        if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
+        if (strcmp(name, "tableoid") == 0 && relation_is_partitioned(item->relation)) {
+            if (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0)
+                return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");
+            struct expr *key = expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
+            return bind_plain_call(binder, "pg_table_of_key", &key, 1, location);
+        }
         if (strcmp(name, "tableoid") == 0)
             return expr_constant(binder->builder, TYPE_OID, value_int(item->relation->oid));
         for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)

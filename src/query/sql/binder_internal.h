@@ -37,7 +37,14 @@ struct from_item {
     struct expr *presence;           /* if nullable, named and no stored table: NULL just where its row is missing */
     const struct relation *relation; /* or NULL */
     const struct plan *scan;         /* if it is a stored table */
-    const char *alias;               /* its name, also after the alias of a join has hidden that */
+    struct expr *xmax; /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
+    struct from_item
+        *view; /* of a table that is changed through a view: that, with columns computed from the table's */
+    struct expr_list view_conditions;
+    struct expr_list view_barriers; /* those of the conditions that security_barrier covers */
+    struct expr_list view_checks;   /* what CHECK OPTION requires of a new row */
+    size_t checked_conditions;      /* how many of view_conditions those cover from the first on */
+    const char *alias;              /* its name, also after the alias of a join has hidden that */
 
     /* Set by the printer: its name and those of its columns, of which the first listed_count follow the alias. */
     const char *printed_name, **printed_columns;
@@ -146,7 +153,10 @@ struct binder {
     struct bound_statement *statement;
     bool no_parameters;
     bool no_files;
-    struct notes *notes; /* NULL unless the statement is being resolved to be stored */
+    bool enforces_policies;              /* the statement is to be run, and not only described */
+    unsigned invoker_depth;              /* the view_depth at which the user needs grants of its own */
+    const struct policy_frame *policies; /* those that are being bound */
+    struct notes *notes;                 /* NULL unless the statement is being resolved to be stored */
     unsigned view_depth, subquery_depth;
     bool under_grouping_sets;          /* the query, or one around it, has ROLLUP, CUBE or GROUPING SETS */
     struct variable_source *variables; /* or NULL */
@@ -326,6 +336,19 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
 struct column_list bind_result_ids(struct binder *binder, struct named_columns results);
 bool bind_values_row(struct binder *binder, const PgQuery__List *row, struct expr_list *out);
 
+struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action);
+/* These two append a whole new row. */
+bool bind_assignments(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count,
+                      struct expr_list *out);
+bool bind_merged_row(struct binder *binder, const struct relation *relation, const PgQuery__MergeWhenClause *syntax,
+                     struct expr_list *out);
+bool bind_merge(struct binder *binder, const PgQuery__MergeStmt *syntax, struct bound_query *out);
+/* bind_view_write.c. Gives the table behind a view, with `view` set. */
+struct from_item *bind_written_view(struct binder *binder, const struct relation *view, const char *alias,
+                                    const char *action);
+/* The position in the table of what a view's column shows; -1, with an error, if that is no plain column. */
+int bind_view_column(struct binder *binder, const struct from_item *table, size_t position);
+void bind_note_view_write(struct binder *binder, const struct from_item *table, enum plan_kind kind);
 bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out);
 bool bind_update(struct binder *binder, const PgQuery__UpdateStmt *syntax, struct bound_query *out);
 bool bind_delete(struct binder *binder, const PgQuery__DeleteStmt *syntax, struct bound_query *out);

@@ -4,7 +4,11 @@
  * A change notes the key values that it adds to a child or takes from a parent. Once the statement's writes have reached
  * the transaction, the actions run, in rounds, since each may note more keys. Then one rule is checked for each key that
  * is left: a parent has it, or no child has it. The parent's key is locked either way, and the commit validates both
- * reads, so the rule holds even if a failover loses the lock. */
+ * reads, so the rule holds even if a failover loses the lock.
+ *
+ * A DEFERRABLE unique constraint is noted and timed in the same way. Its index is not unique, since it must hold duplicates for
+ * a while. The rule is that at most one row has the key. Whoever checks it holds a lock for that key until the commit, so of two
+ * transactions that add a key, the one that checks second sees the other's row. */
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "query/catalog/placement.h"
@@ -42,6 +46,7 @@ struct reference {
 struct noted_key {
     struct value *values, *new_values;
     struct bytes parent_key; /* in the parent's unique index */
+    bool seen;               /* by the check of a unique constraint */
 };
 
 /* Different keys of one reference. */
@@ -61,10 +66,12 @@ static bool reference_of(struct sql_txn *txn, const struct relation *child, cons
 {
     out->constraint = constraint;
     out->child = child;
-    out->parent = schema_object(&txn->names, constraint->parent_oid);
+    bool unique = constraint->kind == CONSTRAINT_UNIQUE;
+    out->parent = unique ? child : schema_object(&txn->names, constraint->parent_oid);
     out->count = constraint->column_count;
     for (size_t i = 0; out->parent != NULL && i < out->count; i++) {
-        out->parent_columns[i] = relation_column_by_number(out->parent, constraint->parent_numbers[i]);
+        out->parent_columns[i] = unique ? constraint->columns[i]
+                                        : relation_column_by_number(out->parent, constraint->parent_numbers[i]);
         if (out->parent_columns[i] < 0) return false;
         out->parent_types[i] = out->parent->columns[out->parent_columns[i]].type;
     }
@@ -167,7 +174,7 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
     struct reference reference;
     for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
         const struct constraint *constraint = &table->constraints[i];
-        if (constraint->kind != CONSTRAINT_FOREIGN) continue;
+        if (constraint->kind != CONSTRAINT_FOREIGN && !constraint->deferrable) continue;
         if (old_values != NULL &&
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
             continue;
@@ -356,7 +363,10 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
         values = arena_printf(context.arena, "%s%s%s", values, i > 0 ? ", " : "",
                               value_describe(&context, reference->parent_types[i], key->values[i]));
     }
-    if (added) {
+    if (reference->constraint->kind == CONSTRAINT_UNIQUE) {
+        sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", name);
+        sql_error_detail(err, "Key (%s)=(%s) already exists.", names, values);
+    } else if (added) {
         sql_error_set(err, "23503", "insert or update on table \"%s\" violates foreign key constraint \"%s\"", child,
                       name);
         sql_error_detail(err, "Key (%s)=(%s) is not present in table \"%s\".", names, values, parent);
@@ -422,6 +432,10 @@ static bool visit_rows(struct batch *batch, struct table_writer *writer, const s
     size_t child_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (!key_of_child(batch, rows[i].values, scratch, &key, err)) return false;
+        if (key != NULL && batch->reference.constraint->kind == CONSTRAINT_UNIQUE && !key->seen) {
+            batch->keys[key - batch->keys].seen = true;
+            continue;
+        }
         if (key != NULL && writer == NULL) return violation(batch, key, err);
         if (key != NULL) children[child_count++] = rows[i];
     }
@@ -438,10 +452,29 @@ static bool visit_rows(struct batch *batch, struct table_writer *writer, const s
     return sql_txn_poll(batch->txn, err);
 }
 
+/* The locks are advisory ones of a third kind, on a hash of the key. Who has changed the table's definition needs none. */
+static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
+{
+    enum { KEY_BYTES = 13 };
+    struct sql_txn *txn = batch->txn;
+    if (batch->reference.child->version == DATA_OWN_VERSION) return true;
+    struct bytes *keys = ARENA_ARRAY(&batch->arena, struct bytes, batch->count);
+    for (size_t i = 0; i < batch->count; i++) {
+        uint8_t *key = arena_alloc(&batch->arena, KEY_BYTES);
+        put_be32(key, PREFIX_ADVISORY);
+        key[4] = 2;
+        put_be64(key + 5, hash64(batch->keys[i].parent_key, 0));
+        keys[i] = bytes_of(key, KEY_BYTES);
+    }
+    return storage_get(txn, keys, batch->count, DATA_EXCLUSIVE, DATA_LATEST,
+                       ARENA_ARRAY(&batch->arena, struct data_value, batch->count), err);
+}
+
 static bool run_batch(struct batch *batch, struct sql_error *err)
 {
     enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
-    if (!lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
+    bool unique = batch->reference.constraint->kind == CONSTRAINT_UNIQUE;
+    if (unique ? !lock_unique_keys(batch, err) : !lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
     if (batch->count == 0) return true;
     struct table_writer *writer = NULL;
     if (changes_children(action) && !table_writer_open_authorized(batch->txn, batch->reference.child, &writer, err))

@@ -5,6 +5,7 @@
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/buckets.h"
+#include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
 
@@ -40,6 +41,8 @@ struct table_scan {
     struct bucket_cursor *bucket_cursor;
     const struct data_row *page; /* the rest of the cursor's last page */
     size_t page_left;
+
+    struct routed_scan *routed; /* for a table with PARTITION BY; nothing else is then used */
 
     struct virtual_rows computed;
     bool is_computed;
@@ -224,6 +227,13 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     if (!options->authorized && !privileges_check_open(txn, options->relation, false, err)) return false;
     const struct relation *relation = options->relation;
     if (!scan_check_snapshot(txn, relation, err)) return false;
+    if (relation_is_partitioned(relation)) {
+        struct table_scan *scan = mem_zalloc(sizeof *scan);
+        bool ok = routed_scan_open(txn, options, &scan->routed, err);
+        if (ok) *out = scan;
+        else table_scan_close(scan);
+        return ok;
+    }
     /* Invariant 2: writes are passed on early only if the statement does not read their table. */
     ASSERT(!txn->storage->streaming || relation->kind != OBJECT_TABLE ||
            relation->storage_id != txn->storage->streamed_id);
@@ -234,6 +244,7 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
 void table_scan_close(struct table_scan *scan)
 {
     if (scan == NULL) return;
+    routed_scan_close(scan->routed);
     data_cursor_close(scan->cursor);
     bucket_cursor_close(scan->bucket_cursor);
     buf_deinit(&scan->computed.rows);
@@ -378,6 +389,7 @@ static bool follow_index_entries(struct table_scan *scan, struct entries *entrie
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err)
 {
+    if (scan->routed != NULL) return routed_scan_next(scan->routed, out_rows, out_count, err);
     if (scan->relation->kind != OBJECT_TABLE) {
         if (!scan->is_computed && !compute_rows(scan, err)) return false;
         *out_count = MIN(BUF_COUNT(scan->computed.rows, struct table_row) - scan->next_computed,
@@ -415,6 +427,7 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
                                            [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
     uint32_t table;
+    if (relation_is_partitioned(relation)) return routed_lock_rows(txn, rows, count, mode, wait, arena, outcomes, err);
     if (relation->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, relation, &table, err)) return false;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
     size_t *positions = arena_alloc(arena, count * sizeof *positions);
@@ -448,6 +461,13 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
         if (!row_decode(relation, arena_bytes(arena, found[k].value), NULL, arena, &rows[i].values, err)) return false;
     }
     return true;
+}
+
+bool table_row_was_changed(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err)
+{
+    const struct pending *pending = pending_find(txn, key);
+    *out = pending != NULL && pending->removes;
+    return *out || pending_was_passed_on(txn, key, out, err);
 }
 
 bool table_update_changes_key(const struct relation *relation, const struct value *old_values,
@@ -484,6 +504,10 @@ bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation,
      * levels, the lock has reported the conflict. */
     hlc_t snapshot = txn_snapshot_time(txn->data);
     if (snapshot == 0 || txn->settings->isolation != SQL_READ_COMMITTED) return true;
+    for (size_t i = 0; i < partition_count(relation); i++)
+        if (partition_at(&txn->names, relation, i) != NULL &&
+            !table_check_keys_kept(txn, partition_at(&txn->names, relation, i), err))
+            return false;
     struct catalog_key key;
     struct bytes marker = catalog_key(&key, PREFIX_KEY_CHANGED, relation->storage_id);
     struct data_value last; /* read outside the transaction, whose own write would hide those of others */

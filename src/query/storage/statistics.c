@@ -7,6 +7,7 @@
  *
  * A small table has no such row; whoever plans a query on it reads its first rows. */
 #include "base/mem.h"
+#include "query/catalog/partitions.h"
 #include "query/storage/analyze.h"
 #include "query/storage/storage_internal.h"
 
@@ -314,6 +315,15 @@ struct table_statistics table_statistics(struct sql_txn *txn, const struct relat
 {
     if (relation->kind != OBJECT_TABLE)
         return (struct table_statistics){.rows = relation->kind == OBJECT_SEQUENCE ? 1 : 200};
+    if (relation_is_partitioned(relation)) { /* a few partitions stand for all */
+        size_t count = partition_count(relation), step = count / 8 + 1;
+        struct table_statistics all = {1};
+        for (size_t i = 0; i < count; i += step) {
+            const struct relation *partition = partition_at(&txn->names, relation, i);
+            if (partition != NULL) all.rows += (double)step * table_statistics(txn, partition).rows;
+        }
+        return all;
+    }
     struct sql_database *database = txn->database;
     uint64_t loaded_ns = estimate_of(database, relation->storage_id)->loaded_ns;
     if (loaded_ns == 0 || env_now_ns(txn->engine->env) > loaded_ns + RELOAD_NS) load(txn, relation);

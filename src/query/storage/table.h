@@ -88,6 +88,8 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
 /* Call it when table_lock_rows has found a row of a scan changed or gone: the row may live on under another key. Fails with a
  * conflict if some row's key has changed since the snapshot, so that a READ COMMITTED statement starts again and finds it. */
 bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
+bool table_row_was_changed(struct sql_txn *txn, struct bytes key, bool *out,
+                           struct sql_error *err); /* by this statement */
 /* Whether an update changes a column that a foreign key could refer to, and so needs ROW_LOCK_EXCLUSIVE. */
 bool table_update_changes_key(const struct relation *relation, const struct value *old_values,
                               const struct value *new_values);

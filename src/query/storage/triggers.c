@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "query/catalog/partitions.h"
 #include "query/storage/storage_internal.h"
 
 /* One kind of change that the statement makes to one table. */
@@ -16,6 +17,7 @@ struct change {
     unsigned event;
     bool *assigned; /* or NULL */
     struct buf old_rows, new_rows;
+    bool routed; /* it comes through the table's parent, so only row triggers fire */
 };
 
 /* In a buffer it is followed by the old and the new row. Event 0 says that all events before it of its trigger have fired. */
@@ -126,8 +128,10 @@ static bool fires(struct sql_txn *txn, const struct trigger_call *call, unsigned
                   struct sql_error *err)
 {
     const struct trigger *trigger = call->trigger;
-    *out = (trigger->type & (TRIGGER_ROW | TRIGGER_BEFORE)) == when && (trigger->type & call->event) != 0 &&
-           is_enabled(txn, trigger) && (call->event != TRIGGER_UPDATE || names_column(call, assigned));
+    bool left_to_partitions = (when & TRIGGER_ROW) != 0 && relation_is_partitioned(call->table);
+    *out = !left_to_partitions && (trigger->type & (TRIGGER_ROW | TRIGGER_BEFORE)) == when &&
+           (trigger->type & call->event) != 0 && is_enabled(txn, trigger) &&
+           (call->event != TRIGGER_UPDATE || names_column(call, assigned));
     return !*out || trigger->when_sql == NULL || test_when(txn, call, out, err);
 }
 
@@ -145,7 +149,7 @@ static bool fire_for_statement(struct sql_txn *txn, const struct change *change,
 {
     struct trigger_call call = {change->table, .event = change->event, .old_rows = buf_view(&change->old_rows),
                                 .new_rows = buf_view(&change->new_rows)};
-    for (size_t i = 0; i < call.table->trigger_count; i++) {
+    for (size_t i = 0; !change->routed && i < call.table->trigger_count; i++) {
         bool due;
         call.trigger = &call.table->triggers[i];
         if (!fires(txn, &call, when, change->assigned, &due, err) ||
@@ -155,15 +159,36 @@ static bool fire_for_statement(struct sql_txn *txn, const struct change *change,
     return true;
 }
 
+static struct change *add_change(struct sql_txn *txn, const struct relation *table, unsigned event,
+                                 const bool *assigned)
+{
+    if (txn->storage->triggers == NULL) txn->storage->triggers = mem_zalloc(sizeof(struct statement_triggers));
+    struct change change = {object_ref(table), event,
+                            assigned != NULL ? mem_copy(assigned, table->column_count + 1) : NULL, .routed = true};
+    buf_put(&txn->storage->triggers->changes, &change, sizeof change);
+    return find_change(txn, table->oid, event);
+}
+
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
                     struct sql_error *err)
 {
-    if (table->trigger_count == 0 || find_change(txn, table->oid, event) != NULL) return true;
-    if (txn->storage->triggers == NULL) txn->storage->triggers = mem_zalloc(sizeof(struct statement_triggers));
-    struct change change = {object_ref(table), event,
-                            assigned != NULL ? mem_copy(assigned, table->column_count + 1) : NULL};
-    buf_put(&txn->storage->triggers->changes, &change, sizeof change);
-    return fire_for_statement(txn, &change, TRIGGER_BEFORE, err);
+    if (table->trigger_count == 0 && (assigned == NULL || !relation_is_partitioned(table))) return true;
+    struct change *change = find_change(txn, table->oid, event);
+    if (change == NULL) change = add_change(txn, table, event, assigned);
+    if (!change->routed) return true;
+    change->routed = false;
+    struct change begun = *change;
+    return fire_for_statement(txn, &begun, TRIGGER_BEFORE, err);
+}
+
+void triggers_route(struct sql_txn *txn, const struct relation *parent, const struct relation *partition)
+{
+    static const unsigned events[] = {TRIGGER_INSERT, TRIGGER_UPDATE, TRIGGER_DELETE};
+    for (size_t i = 0; partition->trigger_count > 0 && i < ARRAY_COUNT(events); i++) {
+        const struct change *above = find_change(txn, parent->oid, events[i]);
+        if (find_change(txn, partition->oid, events[i]) == NULL)
+            add_change(txn, partition, events[i], above != NULL ? above->assigned : NULL);
+    }
 }
 
 static unsigned event_of(const struct value *old_row, const struct value *new_row)
@@ -175,7 +200,8 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
                          struct value *new_row, struct arena *arena, bool *out_kept, struct sql_error *err)
 {
     struct trigger_call call = {table, NULL, event_of(old_row, new_row), old_row, new_row};
-    if (!triggers_begin(txn, table, call.event, NULL, err)) return false;
+    if (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err))
+        return false;
     const bool *assigned = find_change(txn, table->oid, call.event)->assigned;
     *out_kept = true;
     for (size_t i = 0; *out_kept && i < table->trigger_count; i++) {

@@ -24,6 +24,8 @@ void storage_resume(struct sql_txn *txn, const struct suspended_statement *suspe
  * columns that an UPDATE names; if it is NULL, UPDATE OF goes by the values that change. */
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
                     struct sql_error *err);
+/* The statement's changes of a table with PARTITION BY reach this partition, whose row triggers are to fire. */
+void triggers_route(struct sql_txn *txn, const struct relation *parent, const struct relation *partition);
 /* Fires the BEFORE ROW triggers. They may change new_row, with values in the arena. Either row may be NULL. */
 bool triggers_before_row(struct sql_txn *txn, const struct relation *table, const struct value *old_row,
                          struct value *new_row, struct arena *arena, bool *out_kept, struct sql_error *err);
@@ -38,6 +40,7 @@ bool triggers_are_deferred(struct sql_txn *txn, uint32_t table_oid);
 /* For a caller that must know the row as the BEFORE triggers leave it. The writer's next change then fires none. */
 bool table_fire_before(struct table_writer *writer, const struct table_row *old, struct value *values,
                        struct arena *arena, bool *out_kept, struct sql_error *err);
+void table_forget_fired(struct table_writer *writer); /* the change that they were fired for does not come */
 uint64_t table_writer_rows_skipped(const struct table_writer *writer); /* by triggers that the writer fired itself */
 /* By SET CONSTRAINTS (foreign.c). */
 bool storage_is_deferred(const struct sql_txn *txn, uint32_t oid, bool deferrable, bool initially_deferred);

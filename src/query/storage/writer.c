@@ -6,6 +6,7 @@
 #include "query/catalog/privileges.h"
 #include "query/storage/cached_table.h"
 #include "query/storage/move.h"
+#include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -13,7 +14,8 @@ struct table_writer {
     struct sql_txn *txn;
     const struct relation *table;
     const struct table_expressions *expressions;
-    bool foreign_keys; /* are to be checked */
+    struct router *router; /* of a table with PARTITION BY, which passes all changes on */
+    bool foreign_keys;     /* are to be checked */
     bool rewriting;
     bool fired; /* the BEFORE triggers of the next change */
     struct arena trigger_arena;
@@ -46,6 +48,9 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     for (size_t i = 0; i < relation->constraint_count; i++)
         if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
     if (txn->settings->as_replica || relation->foreign_keys_disabled) writer->foreign_keys = false;
+    if (relation_has_deferrable_key(relation)) writer->foreign_keys = true;
+    if (relation_is_partitioned(relation)) writer->router = router_new(txn, relation);
+    partition_guard_ancestors(txn, relation);
     *out = writer;
     return true;
 }
@@ -58,6 +63,7 @@ void writer_set_rewriting(struct table_writer *writer)
 
 bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 {
+    if (writer->router != NULL && !router_finish(writer->router, err)) return false;
     if (!load_finish(writer->txn, &writer->table, err)) return false;
     statistics_note_changes(writer->txn, writer->table, writer->net_rows, writer->changed_rows);
     return true;
@@ -66,6 +72,7 @@ bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 void table_writer_close(struct table_writer *writer)
 {
     if (writer == NULL) return;
+    router_free(writer->router);
     entry_scratch_deinit(&writer->scratch);
     arena_deinit(&writer->trigger_arena);
     buf_deinit(&writer->row_key);
@@ -82,7 +89,9 @@ static bool complete_row(struct table_writer *writer, struct value *values, stru
         if (!row_expression_eval(writer->txn, generated, values, &writer->scratch.arena, &result, err)) return false;
         values[i] = result;
     }
-    return row_check(writer->txn, writer->table, values, writer->rewriting, &writer->scratch.arena, err);
+    return row_check(writer->txn, writer->table, values, writer->rewriting, &writer->scratch.arena, err) &&
+           (writer->table->partitioning == NULL || writer->rewriting ||
+            partition_check_row(writer->txn, writer->table, values, &writer->row, err));
 }
 
 /* The key of a row of a table without a primary key rises with time, so that a scan gives rows about as they came. */
@@ -119,12 +128,16 @@ bool table_fire_before(struct table_writer *writer, const struct table_row *old,
                        struct arena *arena, bool *out_kept, struct sql_error *err)
 {
     *out_kept = true;
-    if (writer->table->trigger_count == 0 || writer->rewriting) return true;
-    bool ok = triggers_before_row(writer->txn, writer->table, old != NULL ? old->values : NULL, values, arena, out_kept,
-                                  err);
+    if ((writer->table->trigger_count == 0 && writer->router == NULL) || writer->rewriting) return true;
+    bool ok = (writer->table->trigger_count == 0 ||
+               triggers_before_row(writer->txn, writer->table, old != NULL ? old->values : NULL, values, arena,
+                                   out_kept, err)) &&
+              (writer->router == NULL || router_fire_before(writer->router, old, values, arena, out_kept, err));
     writer->fired = *out_kept;
     return ok;
 }
+
+void table_forget_fired(struct table_writer *writer) { writer->fired = false; }
 
 uint64_t table_writer_rows_skipped(const struct table_writer *writer) { return writer->skipped_rows; }
 
@@ -142,6 +155,19 @@ static bool check_undisturbed(struct table_writer *writer, const struct table_ro
                     "tuple to be updated was already modified by an operation triggered by the current command");
 }
 
+static bool change_routed(struct table_writer *writer, const struct table_row *old, struct value *values,
+                          struct sql_error *err)
+{
+    bool kept = true;
+    arena_reset(&writer->trigger_arena);
+    if (!writer->fired && !table_fire_before(writer, old, values, &writer->trigger_arena, &kept, err)) return false;
+    writer->fired = false;
+    writer->skipped_rows += !kept;
+    return !kept || (router_change(writer->router, old, values, err) &&
+                     (writer->table->trigger_count == 0 ||
+                      triggers_note_row(writer->txn, writer->table, old != NULL ? old->values : NULL, values, err)));
+}
+
 static bool change_row(struct table_writer *writer, const struct table_row *old, struct value *values,
                        struct sql_error *err)
 {
@@ -149,6 +175,9 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     const struct relation *table = writer->table;
     bool has_primary = relation_primary(table) != NULL;
     ASSERT(txn_active(txn->data)); /* invariant 1 */
+    if (table->partitioning != NULL && !writer->rewriting)
+        txn->storage->streaming = false; /* it may be read under another name */
+    if (writer->router != NULL && !writer->rewriting) return change_routed(writer, old, values, err);
     if (txn->storage->streaming) txn->storage->streamed_id = table->storage_id;
     if (old != NULL) {
         ASSERT(get_be32(old->key.p) == table->storage_id);
@@ -286,6 +315,14 @@ bool table_find_conflict(struct table_writer *writer, struct value *values, cons
                          size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
                          struct sql_error *err)
 {
+    if (writer->router != NULL)
+        return router_find_conflict(writer->router, values, arbiters, arbiter_count, for_update, arena, out, err);
+    for (size_t i = 0; arbiter_count == 0 && i < writer->table->index_count; i++) {
+        const struct constraint *deferrable = index_deferrable_key(writer->table, &writer->table->indexes[i]);
+        if (deferrable == NULL) continue;
+        sql_error_set(err, "55000", "ON CONFLICT does not support deferrable unique constraints as arbiters");
+        return blame_constraint(writer->txn, writer->table, deferrable->name, err);
+    }
     const struct relation *table = writer->table;
     writer->txn->storage->streaming = false;
     arena_reset(&writer->scratch.arena);

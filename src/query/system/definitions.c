@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Stored SQL already has PostgreSQL's casts. It is printed again here for the reader's search_path and time zone. */
+#include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/print.h"
 #include "query/system/collation_catalogs.h"
@@ -108,8 +109,9 @@ const char *index_definition(struct sql_context *context, const struct relation 
                              bool pretty)
 {
     struct buf text = {0};
-    buf_printf(&text, "CREATE %sINDEX %s ON %s USING btree (", index->unique ? "UNIQUE " : "",
-               quoted_name(context, index->name),
+    buf_printf(&text, "CREATE %sINDEX %s ON %s%s USING btree (",
+               index->unique || index_deferrable_key(table, index) != NULL ? "UNIQUE " : "",
+               quoted_name(context, index->name), relation_is_partitioned(table) ? "ONLY " : "",
                pretty ? system_object_name(context, TYPE_REGCLASS, table->oid)
                       : qualified_name(context, table->namespace_oid, table->name));
     for (size_t i = 0; i < index->key_count; i++) {

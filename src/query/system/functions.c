@@ -34,10 +34,17 @@ static bool format_type(struct call *call, const struct value *args, struct valu
                                             : type_format(call->context, type, args[1].null ? -1 : (int32_t)args[1].i));
 }
 
+static bool is_partition_bound(struct bytes text)
+{
+    return bytes_equal(text, BYTES_LIT("DEFAULT")) ||
+           bytes_equal(bytes_of(text.p, MIN(text.n, strlen("FOR VALUES"))), BYTES_LIT("FOR VALUES"));
+}
+
 /* A pg_node_tree already holds SQL text: one expression, or the list of an index's. */
 static bool get_expression(struct call *call, const struct value *args, struct value *out)
 {
     if (!wants_pretty(call, args)) return give(out, args[0]);
+    if (is_partition_bound(value_view(args[0]))) return give(out, args[0]);
     struct arena *arena = call->context->arena;
     const char *list = arena_printf(arena, "ARRAY[%s]", arena_string(arena, value_view(args[0])));
     const char *pretty = sql_show_expression(call->context, list, true) + strlen("ARRAY[");
@@ -256,11 +263,6 @@ static bool no_such_object(struct call *call, const struct value *args, struct v
 
 static bool empty_text(struct call *call, const struct value *args, struct value *out) { return give_text(out, ""); }
 
-static bool no_rows(struct call *call, const struct value *args, struct set_state *state, struct value *row)
-{
-    return end_of_set(state);
-}
-
 static bool options_to_table(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
     if ((size_t)state->position >= array_count(args[0])) return end_of_set(state);
@@ -346,7 +348,6 @@ static bool is_other_temporary_schema(struct call *call, const struct value *arg
 
 static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
 static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
-static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
 
 const struct function system_functions[] = {
     SQL_FUNCTION("format_type", format_type, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
@@ -413,7 +414,6 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_partkeydef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_statisticsobjdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_statisticsobjdef_columns", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_tablespace_location", empty_text, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
@@ -453,8 +453,6 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = entry_columns),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
-    SQL_SET("pg_partition_ancestors", no_rows, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
-            .columns = ancestor_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),
     SQL_SET("_pg_expandarray", expand_array, TYPE_RECORD, (TYPE_ANYARRAY), .columns = expanded_columns),
     SQL_SET("cairn.check_table", check_table_next, TYPE_RECORD, (TYPE_REGCLASS),

@@ -110,6 +110,7 @@ static void add_trigger(struct system_scan *scan, const struct relation *table, 
     row_int(scan, "oid", trigger->oid);
     row_int(scan, "tgrelid", table->oid);
     row_text(scan, "tgname", trigger->name);
+    row_int(scan, "tgparentid", trigger->parent_oid);
     row_int(scan, "tgfoid", trigger->routine_oid);
     row_int(scan, "tgtype", trigger->type);
     row_char(scan, "tgenabled", (int)trigger->state);

@@ -1,6 +1,7 @@
 /* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
@@ -90,7 +91,12 @@ bool pg_class_rows(struct system_scan *scan)
         begin_class(scan, object, object->oid, object->name);
         row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
         row_int(scan, "relhasindex", object->index_count > 0);
-        row_char(scan, "relkind", kind);
+        row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);
+        if (relation_is_partitioned(object)) row_int(scan, "relam", 0);
+        row_int(scan, "relhassubclass", partition_count(object) > 0);
+        row_int(scan, "relispartition", partition_parent_oid(object) != 0);
+        if (partition_parent_oid(object) != 0) row_text(scan, "relpartbound", object->partitioning->bound.shown);
+        row_int(scan, "relrowsecurity", object->row_security);
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", object->trigger_count > 0 || map_get(&with_foreign_keys, object->oid) != NULL);
@@ -103,7 +109,8 @@ bool pg_class_rows(struct system_scan *scan)
             const struct index *index = &object->indexes[i];
             begin_class(scan, object, index->oid, index->name);
             row_int(scan, "relam", OID_BTREE);
-            row_char(scan, "relkind", 'i');
+            row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
+            row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
             row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
             row_end(scan);
         }
@@ -221,10 +228,10 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     row_int(scan, "indrelid", table->oid);
     row_int(scan, "indnatts", (int64_t)total);
     row_int(scan, "indnkeyatts", (int64_t)keys);
-    row_int(scan, "indisunique", index->unique);
+    row_int(scan, "indisunique", index->unique || index_deferrable_key(table, index) != NULL);
     row_int(scan, "indnullsnotdistinct", index->nulls_not_distinct);
     row_int(scan, "indisprimary", index->primary);
-    row_int(scan, "indimmediate", true);
+    row_int(scan, "indimmediate", index_deferrable_key(table, index) == NULL);
     row_int(scan, "indisvalid", index->valid);
     row_int(scan, "indisready", true);
     row_int(scan, "indislive", true);
@@ -266,7 +273,10 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     row_char(scan, "confupdtype", foreign ? (int)constraint->on_update : ' ');
     row_char(scan, "confdeltype", foreign ? (int)constraint->on_delete : ' ');
     row_char(scan, "confmatchtype", !foreign ? ' ' : constraint->match_full ? 'f' : 's');
-    row_int(scan, "conislocal", true);
+    const struct constraint *above = partition_parent_constraint(&scan->txn->names, table, constraint);
+    row_int(scan, "conislocal", above == NULL);
+    row_int(scan, "coninhcount", above != NULL);
+    row_int(scan, "conparentid", above != NULL && !check ? above->oid : 0);
     row_int(scan, "connoinherit", !check);
     for (size_t i = 0; i < count; i++) numbers[i].i = table->columns[constraint->columns[i]].number;
     if (count > 0) row_array(scan, "conkey", numbers, count);
@@ -432,6 +442,8 @@ bool pg_depend_rows(struct system_scan *scan)
                            sequence->of_identity ? 'i' : 'a');
         for (size_t i = 0; i < object->depends_on_count; i++)
             add_dependency(scan, own, (struct address){OID_PG_CLASS, object->depends_on[i], 0}, 'n');
+        if (partition_parent_oid(object) != 0)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, partition_parent_oid(object), 0}, 'a');
         if (has_rule(object)) add_rule_dependencies(scan, object);
         for (size_t i = 0; i < object->column_count; i++)
             add_column_dependencies(scan, object, &object->columns[i], &next_default);
@@ -505,7 +517,7 @@ bool pg_tables_rows(struct system_scan *scan)
         row_int(scan, "hasindexes", object->index_count > 0);
         row_int(scan, "hasrules", false);
         row_int(scan, "hastriggers", scan->objects[o]->trigger_count > 0);
-        row_int(scan, "rowsecurity", false);
+        row_int(scan, "rowsecurity", object->row_security);
         row_end(scan);
     }
     return !scan->failed;

@@ -121,7 +121,5 @@ DROP DATABASE second;
 -- refused
 CREATE EXTENSION postgis;
 ALTER TABLE l ALTER name TYPE int USING name + 1, ALTER title TYPE text USING name::text;
-ALTER TABLE copied ENABLE ROW LEVEL SECURITY;
 CREATE PUBLICATION p;
-CREATE TABLE p (a int) PARTITION BY RANGE (a);
 COPY copied FROM 'rows.csv';

@@ -95,5 +95,4 @@ UPDATE shifted SET id = id + 1;
 SELECT * FROM follower WHERE p <> id + 1;
 SELECT min(p), max(p), count(*) FROM twin;
 -- refused
-CREATE TABLE d (a int UNIQUE DEFERRABLE);
 CREATE INDEX ON word USING gin (w);

@@ -1,0 +1,91 @@
+/* bind_view_write.c - INSERT, UPDATE and DELETE on a view that selects rows and columns of one table.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The statement changes the table. The names in it are the view's, and stand for expressions over the table's columns. */
+#include "query/sql/binder_internal.h"
+
+static void *not_updatable(struct binder *binder, const struct relation *view, const char *action)
+{
+    binder->builder->failed = false;
+    bind_error(binder, -1, "55000", "cannot %s view \"%s\"", action, view->name);
+    sql_error_detail(binder->builder->error,
+                     "Only a view that selects from one table, without grouping or limits, is updatable.");
+    return NULL;
+}
+
+static bool is_simple(const PgQuery__SelectStmt *select)
+{
+    return select->n_from_clause == 1 && NODE_IS(select->from_clause[0], RANGE_VAR) && select->with_clause == NULL &&
+           select->n_distinct_clause == 0 && select->n_group_clause == 0 && select->having_clause == NULL &&
+           select->limit_count == NULL && select->limit_offset == NULL;
+}
+
+/* In a scope of its own, which has the view's one FROM item. */
+static struct from_item *bind_definition(struct binder *binder, const struct relation *view,
+                                         const PgQuery__SelectStmt *select, const char *action)
+{
+    const PgQuery__RangeVar *name = select->from_clause[0]->range_var;
+    struct from_item *table = bind_written_table(binder, name, action),
+                     *shown = ARENA_NEW(binder->arena, struct from_item);
+    if (table == NULL) return NULL;
+    struct from_item *inner = arena_copy(binder->arena, table->view != NULL ? table->view : table, sizeof *inner);
+    inner->columns.items = arena_copy(binder->arena, inner->columns.items,
+                                      inner->columns.count * sizeof *inner->columns.items);
+    if (name->alias != NULL &&
+        !bind_rename(binder, &inner->columns, name->alias->colnames, name->alias->n_colnames, "the table"))
+        return NULL;
+    scope_add_item(binder, inner);
+    binder->scope->clause = (struct clause){"a view", .aggregates = true, .windows = true, .sets = true};
+    if (!bind_targets(binder, select->target_list, select->n_target_list, &shown->columns)) return NULL;
+    if (binder->scope->aggregates.count + binder->scope->windows.count + binder->scope->sets.count > 0 ||
+        shown->columns.count < view->column_count)
+        return not_updatable(binder, view, action);
+    if (select->where_clause != NULL)
+        expr_list_add(binder->builder, &table->view_conditions, bind_condition(binder, select->where_clause, "WHERE"));
+    shown->relation = view;
+    shown->columns.count = view->column_count;
+    for (size_t i = 0; i < view->column_count; i++)
+        shown->columns.items[i] = (struct named_column){
+            view->columns[i].name, bind_known(binder, shown->columns.items[i].value), view, (int)i};
+    table->view = shown;
+    return binder->builder->failed ? NULL : table;
+}
+
+struct from_item *bind_written_view(struct binder *binder, const struct relation *view, const char *alias,
+                                    const char *action)
+{
+    PgQuery__ParseResult *parsed;
+    if (!builder_step(binder->builder)) return NULL;
+    if (!sql_parse(bytes_str(view->view_sql), binder->arena, &parsed, binder->builder->error))
+        return bind_failed_at(binder, -1);
+    if (!is_simple(parsed->stmts[0]->stmt->select_stmt)) return not_updatable(binder, view, action);
+    struct scope *enclosing = binder->scope, scope = {.select = parsed->stmts[0]->stmt->select_stmt};
+    bind_depend_on(binder, view);
+    binder->scope = &scope;
+    binder->view_depth++;
+    struct from_item *table = bind_definition(binder, view, scope.select, action);
+    binder->view_depth--;
+    binder->scope = enclosing;
+    if (table == NULL) binder->builder->error->position = 0;
+    else table->view->name = arena_strdup(binder->arena, alias);
+    return table;
+}
+
+int bind_view_column(struct binder *binder, const struct from_item *table, size_t position)
+{
+    const struct named_column *shown = &table->view->columns.items[position];
+    for (size_t i = 0; i < table->columns.count; i++)
+        if (expr_equal(binder->builder, table->columns.items[i].value, shown->value)) return (int)i;
+    bind_error(binder, -1, "0A000", "cannot change column \"%s\" of view \"%s\"", shown->name,
+               table->view->relation->name);
+    return -1;
+}
+
+void bind_note_view_write(struct binder *binder, const struct from_item *table, enum plan_kind kind)
+{
+    if (table->view == NULL) return;
+    struct query_dependency *view = bind_depend_on(binder, table->view->relation);
+    view->written = true;
+    view->scanned |= kind != PLAN_INSERT;
+    *(kind == PLAN_INSERT ? &view->inserted : kind == PLAN_UPDATE ? &view->updated : &view->deleted) = true;
+}

@@ -1,0 +1,273 @@
+/* routing.c - passes the scans, locks and changes of a table with PARTITION BY on to its partitions.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/storage/routing.h"
+
+#include "base/mem.h"
+#include "query/catalog/placement.h"
+#include "query/storage/storage_internal.h"
+#include "query/storage/triggers.h"
+
+const struct relation *table_of_key(struct sql_txn *txn, struct bytes key)
+{
+    const struct relation *table;
+    for (uint32_t after = 0;
+         key.n >= PREFIX_BYTES &&
+         (table = schema_next_linked(&txn->names, link_of_id(LINK_STORAGE, get_be32(key.p)), &after)) != NULL;)
+        if (table->kind == OBJECT_TABLE && table->storage_id == get_be32(key.p)) return table;
+    return NULL;
+}
+
+/* ---- scans ---- */
+
+struct partition_scan {
+    const struct relation *table; /* with a reference, as a cursor can outlive the session's view */
+    struct table_scan *scan;
+};
+
+struct routed_scan {
+    struct buf parts; /* of struct partition_scan */
+    size_t at;
+};
+
+/* Fills the key's columns of `row`. False unless the range has one value for each. */
+static bool key_of_range(const struct table_scan_options *options, const struct table_range *range, struct value *row)
+{
+    for (size_t i = 0; i < options->relation->partitioning->key_count; i++) {
+        int column = partition_key_column(options->relation, i);
+        size_t k = 0;
+        while (k < range->equal_count && options->index->keys[k].column != column) k++;
+        if (k == range->equal_count || options->index->keys[k].sort_key_version != 0) return false;
+        row[column] = range->equal[k];
+    }
+    return true;
+}
+
+/* Marks the partitions that the ranges can have rows in. False if that may be any. */
+static bool prune(struct sql_txn *txn, const struct table_scan_options *options, struct map *needed)
+{
+    struct value *row = mem_zalloc(options->relation->column_count * sizeof *row);
+    struct buf scratch = {0};
+    bool known = options->index != NULL && options->range_count > 0 && options->range_count <= 64;
+    for (size_t i = 0; known && i < options->range_count; i++) {
+        known = key_of_range(options, &options->ranges[i], row);
+        const struct relation *partition = known ? partition_for_row(&txn->names, options->relation, row, &scratch)
+                                                 : NULL;
+        if (partition != NULL) map_set(needed, partition->oid, needed);
+    }
+    buf_deinit(&scratch);
+    mem_free(row);
+    return known;
+}
+
+bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct routed_scan **out,
+                      struct sql_error *err)
+{
+    const struct relation *parent = options->relation;
+    struct routed_scan *scan = *out = mem_zalloc(sizeof *scan);
+    struct map needed = {0};
+    bool pruned = prune(txn, options, &needed), ok = true;
+    ASSERT(options->share == NULL && options->row_keys == NULL);
+    catalog_guard(txn, parent);
+    for (size_t i = 0; ok && i < partition_count(parent); i++) {
+        if (pruned && map_get(&needed, parent->partitioning->partitions[i]) == NULL) continue;
+        struct table_scan_options own = *options;
+        struct partition_scan part = {own.relation = partition_at(&txn->names, parent, i)};
+        ok = part.table != NULL || sql_txn_stale(txn, err);
+        own.authorized = true;
+        own.index = ok && options->index != NULL ? partition_index(part.table, options->index) : NULL;
+        /* After CREATE INDEX ON ONLY a partition may lack the index. The scan's filter then does its work. */
+        if (ok && own.index != NULL &&
+            placement_leading_keys(part.table, own.index) > (own.range_count > 0 ? own.ranges[0].equal_count : 0))
+            own.index = NULL;
+        if (own.index == NULL) own.range_count = 0;
+        ok = ok && table_scan_open(txn, &own, &part.scan, err);
+        if (ok) object_ref(part.table);
+        if (ok) buf_put(&scan->parts, &part, sizeof part);
+    }
+    map_deinit(&needed);
+    return ok;
+}
+
+bool routed_scan_next(struct routed_scan *scan, const struct table_row **out_rows, size_t *out_count,
+                      struct sql_error *err)
+{
+    for (*out_count = 0; scan->at < BUF_COUNT(scan->parts, struct partition_scan); scan->at++) {
+        struct partition_scan *part = &BUF_ITEMS(scan->parts, struct partition_scan)[scan->at];
+        if (!table_scan_next(part->scan, out_rows, out_count, err)) return false;
+        if (*out_count > 0) break;
+        table_scan_close(part->scan);
+        part->scan = NULL;
+    }
+    return true;
+}
+
+void routed_scan_close(struct routed_scan *scan)
+{
+    if (scan == NULL) return;
+    for (size_t i = 0; i < BUF_COUNT(scan->parts, struct partition_scan); i++) {
+        table_scan_close(BUF_ITEMS(scan->parts, struct partition_scan)[i].scan);
+        object_unref(BUF_ITEMS(scan->parts, struct partition_scan)[i].table);
+    }
+    buf_deinit(&scan->parts);
+    mem_free(scan);
+}
+
+bool routed_lock_rows(struct sql_txn *txn, struct table_row *rows, size_t count, enum row_lock_mode mode,
+                      enum row_lock_wait wait, struct arena *arena, enum row_lock_outcome *outcomes,
+                      struct sql_error *err)
+{
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
+        const struct relation *table = table_of_key(txn, rows[first].key);
+        if (table == NULL) return sql_txn_stale(txn, err);
+        if (!table_lock_rows(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err))
+            return false;
+    }
+    return true;
+}
+
+/* ---- changes ---- */
+
+struct router {
+    struct sql_txn *txn;
+    const struct relation *parent;
+    struct map writers; /* by the oid of a partition that has rows */
+    struct buf scratch;
+};
+
+struct router *router_new(struct sql_txn *txn, const struct relation *parent)
+{
+    struct router router = {txn, parent};
+    return mem_copy(&router, sizeof router);
+}
+
+void router_free(struct router *router)
+{
+    uint64_t oid;
+    void *writer;
+    if (router == NULL) return;
+    for (size_t at = 0; map_each(&router->writers, &at, &oid, &writer);) table_writer_close(writer);
+    map_deinit(&router->writers);
+    buf_deinit(&router->scratch);
+    mem_free(router);
+}
+
+static bool route(struct router *router, const struct value *row, const struct relation **out, struct sql_error *err)
+{
+    for (*out = router->parent; relation_is_partitioned(*out);) {
+        const struct relation *parent = *out;
+        *out = partition_for_row(&router->txn->names, parent, row, &router->scratch);
+        if (*out == NULL) catalog_guard(router->txn, parent);
+        if (*out == NULL) return sql_fail(err, "23514", "no partition of relation \"%s\" found for row", parent->name);
+    }
+    return true;
+}
+
+static bool writer_of(struct router *router, const struct relation *table, struct table_writer **out,
+                      struct sql_error *err)
+{
+    if (table == NULL) return sql_txn_stale(router->txn, err);
+    *out = map_get(&router->writers, table->oid);
+    if (*out != NULL) return true;
+    if (!table_writer_open_authorized(router->txn, table, out, err)) return false;
+    map_set(&router->writers, table->oid, *out);
+    triggers_route(router->txn, router->parent, table);
+    return true;
+}
+
+bool router_fire_before(struct router *router, const struct table_row *old, struct value *values, struct arena *arena,
+                        bool *out_kept, struct sql_error *err)
+{
+    const struct relation *table = old != NULL ? table_of_key(router->txn, old->key) : NULL, *after;
+    struct table_writer *writer;
+    if ((old == NULL && !route(router, values, &table, err)) || !writer_of(router, table, &writer, err) ||
+        !table_fire_before(writer, old, values, arena, out_kept, err))
+        return false;
+    if (old != NULL || !*out_kept || table->trigger_count == 0) return true;
+    return (route(router, values, &after, err) && after->oid == table->oid) ||
+           sql_fail(err, "0A000",
+                    "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported");
+}
+
+/* A row moves by a DELETE and an INSERT, with their triggers. If one of the first keeps the row, it stays as it was. */
+bool router_change(struct router *router, const struct table_row *old, struct value *values, struct sql_error *err)
+{
+    const struct relation *from = old != NULL ? table_of_key(router->txn, old->key) : NULL, *to = NULL;
+    struct table_writer *writer;
+    if (values != NULL && !route(router, values, &to, err)) return false;
+    if (old == NULL) return writer_of(router, to, &writer, err) && table_insert(writer, values, err);
+    if (!writer_of(router, from, &writer, err)) return false;
+    if (to == NULL) return table_delete(writer, old, err);
+    if (from->oid == to->oid) return table_update(writer, old, values, err);
+    uint64_t skipped = table_writer_rows_skipped(writer);
+    table_forget_fired(writer);
+    if (!table_delete(writer, old, err)) return false;
+    if (table_writer_rows_skipped(writer) != skipped) return true;
+    if (!storage_note_key_change(router->txn, from, err) || !writer_of(router, to, &writer, err)) return false;
+    table_forget_fired(writer);
+    return table_insert(writer, values, err);
+}
+
+bool router_find_conflict(struct router *router, struct value *values, const struct index *const *arbiters,
+                          size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
+                          struct sql_error *err)
+{
+    const struct relation *table;
+    struct table_writer *writer;
+    if (!route(router, values, &table, err) || !writer_of(router, table, &writer, err)) return false;
+    const struct index **own = ARENA_ARRAY(arena, const struct index *, arbiter_count);
+    for (size_t i = 0; i < arbiter_count; i++)
+        if ((own[i] = partition_index(table, arbiters[i])) == NULL)
+            return sql_fail(err, "42P10", "partition \"%s\" has no index for \"%s\"", table->name, arbiters[i]->name);
+    return table_find_conflict(writer, values, own, arbiter_count, for_update, arena, out, err);
+}
+
+bool router_finish(struct router *router, struct sql_error *err)
+{
+    uint64_t oid;
+    void *writer;
+    for (size_t at = 0; map_each(&router->writers, &at, &oid, &writer);)
+        if (!table_writer_finish(writer, err)) return false;
+    return true;
+}
+
+/* ---- what a partition may hold ---- */
+
+void partition_guard_ancestors(struct sql_txn *txn, const struct relation *table)
+{
+    while (partition_parent_oid(table) != 0 &&
+           (table = schema_object(&txn->names, partition_parent_oid(table))) != NULL)
+        catalog_guard(txn, table);
+}
+
+bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row,
+                         struct buf *scratch, struct sql_error *err)
+{
+    for (const struct relation *part = table, *parent; partition_parent_oid(part) != 0; part = parent) {
+        const struct partition_bound *bound = &part->partitioning->bound;
+        parent = schema_object(&txn->names, partition_parent_oid(part));
+        if (parent == NULL) return sql_txn_stale(txn, err);
+        bool whole = partition_key_of(parent, row, scratch);
+        const struct relation *routed = bound->is_default ? partition_for_row(&txn->names, parent, row, scratch) : NULL;
+        if (routed != NULL ? routed->oid != part->oid
+                           : !partition_bound_holds(parent->partitioning->strategy, bound, buf_view(scratch), whole))
+            return sql_fail(err, "23514", "a row of relation \"%s\" violates its partition constraint", table->name);
+    }
+    return true;
+}
+
+bool partition_check_rows(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct table_scan *scan;
+    if (!scan_open_locked(txn, table, &scan, err)) return false;
+    struct buf scratch = {0};
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, err) && sql_txn_poll(txn, err);
+        for (size_t i = 0; ok && i < count; i++) ok = partition_check_row(txn, table, rows[i].values, &scratch, err);
+    }
+    buf_deinit(&scratch);
+    table_scan_close(scan);
+    return ok;
+}

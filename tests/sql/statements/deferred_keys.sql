@@ -1,0 +1,34 @@
+CREATE TABLE seats (id int PRIMARY KEY, seat int UNIQUE DEFERRABLE INITIALLY DEFERRED, line int, CONSTRAINT one_line UNIQUE (line) DEFERRABLE);
+INSERT INTO seats VALUES (1, 1, 1), (2, 2, 2), (3, NULL, NULL), (4, NULL, NULL);
+INSERT INTO seats VALUES (5, 1, 5);
+INSERT INTO seats VALUES (5, 5, 5), (6, 5, 6);
+BEGIN;
+UPDATE seats SET seat = 2 WHERE id = 1;
+SELECT id FROM seats WHERE seat = 2 ORDER BY id;
+UPDATE seats SET seat = 1 WHERE id = 2;
+COMMIT;
+BEGIN;
+UPDATE seats SET line = 2 WHERE id = 1;
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS one_line DEFERRED;
+UPDATE seats SET line = 2 WHERE id = 1;
+SAVEPOINT s;
+DELETE FROM seats WHERE id = 2;
+SET CONSTRAINTS ALL IMMEDIATE;
+ROLLBACK TO s;
+COMMIT;
+SELECT * FROM seats ORDER BY id;
+INSERT INTO seats VALUES (9, 1) ON CONFLICT DO NOTHING;
+INSERT INTO seats VALUES (9, 1) ON CONFLICT ON CONSTRAINT one_line DO NOTHING;
+SELECT pg_get_constraintdef(oid), pg_get_indexdef(conindid), indisunique, indimmediate FROM pg_constraint JOIN pg_index ON indexrelid = conindid
+    WHERE conrelid = 'seats'::regclass ORDER BY 1;
+ALTER TABLE seats ALTER line TYPE int USING 1;
+ALTER TABLE seats DROP CONSTRAINT one_line;
+UPDATE seats SET line = 1;
+ALTER TABLE seats ADD UNIQUE (line) DEFERRABLE;
+ALTER TABLE seats ALTER line SET (n_distinct = 1), ENABLE ROW LEVEL SECURITY;
+SELECT relrowsecurity, (SELECT count(*) FROM seats) FROM pg_class WHERE oid = 'seats'::regclass;
+-- refused
+CREATE TABLE deferred_primary (id int PRIMARY KEY DEFERRABLE);
+ALTER TABLE seats FORCE ROW LEVEL SECURITY;
