@@ -99,8 +99,8 @@ void catalog_guard(struct sql_txn *txn, const struct relation *object)
                    read_at);
     for (size_t i = 0; i < object->column_count; i++) {
         if (object->columns[i].type < TYPE_FIRST_USER) continue;
-        const struct relation *enumeration = schema_object(&txn->names, object->columns[i].type & ~1u);
-        if (enumeration != NULL && enumeration->kind == OBJECT_ENUM) catalog_guard(txn, enumeration);
+        const struct relation *type = schema_object(&txn->names, type_object(object->columns[i].type));
+        if (type != NULL && (type->kind == OBJECT_ENUM || type->kind == OBJECT_COMPOSITE)) catalog_guard(txn, type);
     }
 }
 
@@ -318,7 +318,7 @@ static bool name_taken(const struct relation *object, const struct relation *hol
 {
     if (object->kind == OBJECT_NAMESPACE) return sql_fail(err, "42P06", "schema \"%s\" already exists", name);
     if (object->kind == OBJECT_EXTENSION) return sql_fail(err, "42710", "extension \"%s\" already exists", name);
-    if (object->kind == OBJECT_ENUM || holder->kind == OBJECT_ENUM)
+    if (!object_is_relation(object) || !object_is_relation(holder) || object->kind == OBJECT_COMPOSITE)
         return sql_fail(err, "42710", "type \"%s\" already exists", name);
     return sql_fail(err, "42P07", "relation \"%s\" already exists", name);
 }

@@ -67,7 +67,8 @@ static void add_parts(struct buf *out, const struct relation *object)
 {
     for (size_t i = 0; i < object->column_count; i++) {
         const struct column *column = &object->columns[i];
-        if (column->type >= TYPE_FIRST_USER) add_id(out, LINK_USES, column->type & ~1u);
+        add_id(out, LINK_USES, type_object(column->type));
+        add_id(out, LINK_USES, type_object(type_declared(TYPE_NONE, column->typmod)));
         if (column->collation >= OID_FIRST_USER) add_id(out, LINK_USES, column->collation);
         add_words(out, column->default_sql);
         add_words(out, column->generated_sql);

@@ -4,6 +4,7 @@
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/types.h"
 #include "query/storage/cached_table.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
@@ -48,14 +49,16 @@ bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *col
 {
     const struct row_expression *expression = NULL;
     struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod, column->name};
-    if (column->default_sql != NULL &&
-        !row_expression_parse(ddl->txn, column->default_sql, &options, ddl->arena, &expression, ddl->err))
+    const char *text = column_default_sql(&ddl->txn->names, column);
+    if (text != NULL && !row_expression_parse(ddl->txn, text, &options, ddl->arena, &expression, ddl->err))
         return false;
     if (column->generated_sql != NULL || (expression != NULL && row_expression_describe(expression)->is_volatile))
         return table_rewrite(ddl, table, (int)table->column_count - 1, expression);
     struct value value = value_null();
     if (expression != NULL && !row_expression_eval(ddl->txn, expression, NULL, ddl->arena, &value, ddl->err))
-        return false;
+        return modifier_is_domain(column->typmod) && /* which may refuse the value only if there is a row */
+               strncmp(ddl->err->sqlstate, "23", 2) == 0 &&
+               table_rewrite(ddl, table, (int)table->column_count - 1, expression);
     if (!value.null) {
         struct buf stored = {0};
         value_encode(column->type, value, &stored);
@@ -182,8 +185,7 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     if (collate != NULL &&
         !ddl_collation_named(ddl, collate->collname, collate->n_collname, column->type, &column->collation))
         return false;
-    if (type_category(column->type) == 'P')
-        return sql_fail(ddl->err, "42P16", "column \"%s\" has a pseudo-type", column->name);
+    if (!ddl_use_type(ddl, table, column->name, (struct type_use){column->type, column->typmod})) return false;
     const struct row_expression *conversion, *checked;
     struct row_expression_options options = {old, "transform expressions", column->type, column->typmod, column->name};
     const char *itself = ddl_qualified(ddl, "t", column->name) + strlen("t.");
@@ -206,7 +208,7 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
         return false;
     bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
                      (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
-    bool wider = both_text && (column->typmod < 0 || (was->typmod >= 0 && column->typmod >= was->typmod));
+    bool wider = both_text && (column->typmod == -1 || (was->typmod >= 0 && column->typmod >= was->typmod));
     if (definition->raw_default == NULL && was->collation == column->collation &&
         (wider || (was->type == column->type && was->typmod == column->typmod)))
         return ddl_store(ddl, table);
@@ -415,8 +417,8 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     const PgQuery__AlterTableCmd *first = node->cmds[0]->alter_table_cmd;
     if (node->objtype == OBJECT_TYPE(INDEX) && first->subtype == COMMAND(AttachPartition))
         return partition_attach_index(ddl, node->relation, first->def->partition_cmd->name);
-    if (node->objtype == OBJECT_TYPE(INDEX) || node->objtype == OBJECT_TYPE(TYPE))
-        return sql_unsupported(ddl->err, "this form of ALTER INDEX or ALTER TYPE");
+    if (node->objtype == OBJECT_TYPE(TYPE)) return alter_composite(ddl, node);
+    if (node->objtype == OBJECT_TYPE(INDEX)) return sql_unsupported(ddl->err, "this form of ALTER INDEX");
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
     if (table != NULL && storage_has_deferred(ddl->txn, table->oid))
         return sql_fail(ddl->err, "55006", "cannot ALTER TABLE \"%s\" because it has pending trigger events",

@@ -6,6 +6,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/types.h"
 
 #define CONSTRAINT_TYPE(kind) PG_QUERY__CONSTR_TYPE__CONSTR_##kind
 
@@ -23,14 +24,11 @@ enum {
 
 struct column *column_append(struct ddl *ddl, struct relation *table, const char *name, uint32_t type, int32_t typmod)
 {
-    const struct relation *enumeration = type >= TYPE_FIRST_USER ? ddl_object(ddl, type & ~1u) : NULL;
     if (relation_find_column(table, name) >= 0)
         sql_error_set(ddl->err, "42701", "column \"%s\" specified more than once", name);
     else if (table->last_number >= RELATION_COLUMNS_MAX)
         sql_error_set(ddl->err, "54011", "tables can have at most %d columns", RELATION_COLUMNS_MAX);
-    else if (table->kind == OBJECT_TABLE && type_category(type) == 'P')
-        sql_error_set(ddl->err, "42P16", "column \"%s\" has a pseudo-type", name);
-    else if (enumeration == NULL || catalog_lock(ddl->txn, enumeration, DATA_SHARE, ddl->err)) {
+    else if (ddl_use_type(ddl, table, name, (struct type_use){type, typmod})) {
         struct column *column = OBJECT_APPEND(table, table->columns, table->column_count);
         *column = (struct column){object_text(table, name), ++table->last_number,
                                   type == TYPE_UNKNOWN ? TYPE_TEXT : type, typmod};
@@ -42,7 +40,9 @@ struct column *column_append(struct ddl *ddl, struct relation *table, const char
 bool column_set_default(struct ddl *ddl, struct relation *table, struct column *column, PgQuery__Node *expression)
 {
     column->default_sql = NULL;
-    if (expression == NULL || (NODE_IS(expression, A_CONST) && expression->a_const->isnull)) return true;
+    bool is_null = NODE_IS(expression, A_CONST) && expression->a_const->isnull;
+    if (expression == NULL || (is_null && !modifier_is_domain(column->typmod)))
+        return true; /* else it hides the domain's */
     struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod, column->name};
     return expression_store(ddl, table, expression, options, &column->default_sql, NULL);
 }
@@ -50,7 +50,7 @@ bool column_set_default(struct ddl *ddl, struct relation *table, struct column *
 bool column_set_identity(struct ddl *ddl, struct relation *table, struct column *column,
                          const PgQuery__Constraint *identity)
 {
-    if (column->type != TYPE_INT2 && column->type != TYPE_INT4 && column->type != TYPE_INT8)
+    if ((column->type != TYPE_INT2 && column->type != TYPE_INT4 && column->type != TYPE_INT8) || column->typmod != -1)
         return sql_fail(ddl->err, "22023", "identity column type must be smallint, integer, or bigint");
     column->identity = identity->generated_when[0];
     return create_owned_sequence(ddl, table, column, identity->options, identity->n_options);

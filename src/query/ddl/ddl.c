@@ -8,6 +8,7 @@
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/types.h"
 #include "session/gate/gate.h"
 
 typedef struct relation *object_pointer;
@@ -52,10 +53,11 @@ struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namesp
         !views_save_resolved(ddl, 0))
         return NULL;
     uint32_t oid, next = 0;
-    do { /* an enum needs an even oid, and the next one for its array type */
+    bool is_type = kind == OBJECT_ENUM || kind == OBJECT_DOMAIN;
+    do { /* a type needs an even oid, and the next one for its array type */
         if (!catalog_new_oid(ddl->txn, &oid, ddl->err)) return NULL;
-        if (kind == OBJECT_ENUM && oid % 2 == 0 && !catalog_new_oid(ddl->txn, &next, ddl->err)) return NULL;
-    } while (kind == OBJECT_ENUM && next != oid + 1);
+        if (is_type && oid % 2 == 0 && !catalog_new_oid(ddl->txn, &next, ddl->err)) return NULL;
+    } while (is_type && next != oid + 1);
     struct relation *object = hold(ddl, object_new(kind, oid, namespace_oid, name));
     object->temporary = namespace_oid != 0 && namespace_oid == ddl->txn->names.temporary_namespace;
     if (kind == OBJECT_TABLE || kind == OBJECT_SEQUENCE) object->storage_id = oid;
@@ -79,7 +81,9 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_VIEW: return "view";
     case OBJECT_MATERIALIZED_VIEW: return "materialized view";
     case OBJECT_SEQUENCE: return "sequence";
-    case OBJECT_ENUM: return "type";
+    case OBJECT_ENUM:
+    case OBJECT_DOMAIN:
+    case OBJECT_COMPOSITE: return "type";
     case OBJECT_COLLATION: return "collation";
     case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
@@ -139,7 +143,14 @@ bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind k
 
 bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out)
 {
-    *out = schema_find_enum(&ddl->txn->names, name.schemaname, name.relname);
+    struct type_use found = schema_find_type(&ddl->txn->names, *name.schemaname != 0 ? name.schemaname : NULL,
+                                             name.relname);
+    uint32_t declared = type_declared(found.type, found.modifier);
+    *out = declared >= TYPE_FIRST_USER && declared % 2 == 0 ? ddl_object(ddl, type_object(declared)) : NULL;
+    if (*out != NULL && object_has_row_type(*out) && (*out)->kind != OBJECT_COMPOSITE)
+        return sql_fail(ddl->err, "42809", "%s is a table's row type", name.relname);
+    if (*out == NULL)
+        *out = schema_find_enum(&ddl->txn->names, name.schemaname, name.relname); /* behind a built-in type */
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "type \"%s\" does not exist, skipping", name.relname);
     return *out != NULL || missing_ok || sql_fail(ddl->err, "42704", "type \"%s\" does not exist", name.relname);
@@ -353,7 +364,10 @@ static const char *object_word(PgQuery__ObjectType type)
     case OBJECT_TYPE(MATVIEW): return "MATERIALIZED VIEW";
     case OBJECT_TYPE(SEQUENCE): return "SEQUENCE";
     case OBJECT_TYPE(SCHEMA): return "SCHEMA";
-    case OBJECT_TYPE(TYPE): return "TYPE";
+    case OBJECT_TYPE(TYPE):
+    case OBJECT_TYPE(ATTRIBUTE): return "TYPE";
+    case OBJECT_TYPE(DOMAIN):
+    case OBJECT_TYPE(DOMCONSTRAINT): return "DOMAIN";
     case OBJECT_TYPE(EXTENSION): return "EXTENSION";
     case OBJECT_TYPE(COLLATION): return "COLLATION";
     case OBJECT_TYPE(DATABASE): return "DATABASE";
@@ -381,8 +395,7 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
         {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
-        {PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT, "CREATE DOMAIN"},
-        {PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT, "a composite type"},
+        {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
@@ -421,6 +434,9 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: return "CREATE SEQUENCE";
     case PG_QUERY__NODE__NODE_ALTER_SEQ_STMT: return "ALTER SEQUENCE";
     case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return "CREATE SCHEMA";
+    case PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT: return "CREATE DOMAIN";
+    case PG_QUERY__NODE__NODE_ALTER_DOMAIN_STMT: return "ALTER DOMAIN";
+    case PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT:
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return "CREATE TYPE";
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return "ALTER TYPE";
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return "CREATE EXTENSION";
@@ -464,6 +480,9 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: return create_sequence(ddl, node->create_seq_stmt);
     case PG_QUERY__NODE__NODE_ALTER_SEQ_STMT: return run_alter_sequence(ddl, node->alter_seq_stmt);
     case PG_QUERY__NODE__NODE_CREATE_SCHEMA_STMT: return create_schema(ddl, node->create_schema_stmt);
+    case PG_QUERY__NODE__NODE_CREATE_DOMAIN_STMT: return create_domain(ddl, node->create_domain_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_DOMAIN_STMT: return alter_domain(ddl, node->alter_domain_stmt);
+    case PG_QUERY__NODE__NODE_COMPOSITE_TYPE_STMT: return create_composite(ddl, node->composite_type_stmt);
     case PG_QUERY__NODE__NODE_CREATE_ENUM_STMT: return create_enum(ddl, node->create_enum_stmt);
     case PG_QUERY__NODE__NODE_ALTER_ENUM_STMT: return alter_enum(ddl, node->alter_enum_stmt);
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return create_extension(ddl, node->create_extension_stmt);

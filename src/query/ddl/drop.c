@@ -7,6 +7,7 @@
 #include "query/ddl/extension.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/types.h"
 #include "query/sql/bind.h"
 #include "query/storage/triggers.h"
 
@@ -253,7 +254,7 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
                                   size_t position)
 {
     const struct column *column = &user->columns[position];
-    bool has_type = object->kind == OBJECT_ENUM && (column->type & ~1u) == object->oid;
+    bool has_type = column_has_type_of(column, object);
     ddl->examined = user;
     bool in_default = false;
     has_type = has_type || column->collation == object->oid;
@@ -269,8 +270,10 @@ static bool drop_dependent_column(struct ddl *ddl, const struct relation *object
                         object->name, column->name, user->name);
     if (!may_cascade(ddl, describe(ddl, object), dependent, user->oid)) return false;
     if (is_listed(&ddl->dropping, user->oid)) return true;
+    if (user->kind == OBJECT_DOMAIN || (has_type && user->view_sql != NULL)) return drop_object(ddl, user->oid);
     if (has_type)
-        return user->view_sql != NULL ? drop_object(ddl, user->oid) : drop_column(ddl, user->oid, column->name);
+        return (user->kind != OBJECT_COMPOSITE || composite_check_unused(ddl, user)) &&
+               drop_column(ddl, user->oid, column->name);
     struct relation *table = ddl_edit(ddl, user->oid);
     if (table == NULL) return false;
     table->columns[relation_find_column(table, column->name)].default_sql = NULL;
@@ -393,9 +396,9 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
         if (object != NULL) *out = object->oid;
         return true;
     }
-    if (node->remove_type == OBJECT_TYPE(TYPE)) {
-        if (!ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), node->missing_ok,
-                           &object))
+    if (node->remove_type == OBJECT_TYPE(TYPE) || node->remove_type == OBJECT_TYPE(DOMAIN)) {
+        if (!(node->remove_type == OBJECT_TYPE(TYPE) ? ddl_find_enum : ddl_find_domain)(
+                ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), node->missing_ok, &object))
             return false;
         if (object != NULL) *out = object->oid;
         return true;

@@ -6,6 +6,7 @@
 #include "query/catalog/privileges.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/types.h"
 
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
 {
@@ -153,6 +154,7 @@ bool alter_enum(struct ddl *ddl, const PgQuery__AlterEnumStmt *node)
 {
     const struct relation *found;
     if (!ddl_find_enum(ddl, ddl_name_of(node->type_name, node->n_type_name), false, &found)) return false;
+    if (found->kind != OBJECT_ENUM) return sql_fail(ddl->err, "42809", "%s is not an enum", found->name);
     size_t at;
     if (node->skip_if_new_val_exists && find_label(found, node->new_val, &at)) {
         sql_txn_notice(ddl->txn, "NOTICE", "42710", "enum label \"%s\" already exists, skipping", node->new_val);
@@ -232,6 +234,12 @@ static bool find_commented(struct ddl *ddl, const PgQuery__CommentStmt *node, co
     }
     if (node->objtype == OBJECT_TYPE(EXTENSION)) return ddl_find_extension(ddl, string_of(target), false, out);
     if (node->objtype == OBJECT_TYPE(COLLATION)) return ddl_find_collation(ddl, target->list, false, out);
+    if (node->objtype == OBJECT_TYPE(DOMCONSTRAINT)) {
+        *out_part = string_of(target->list->items[1]);
+        target = target->list->items[0];
+    }
+    if (node->objtype == OBJECT_TYPE(DOMAIN) || node->objtype == OBJECT_TYPE(DOMCONSTRAINT))
+        return ddl_find_domain(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), false, out);
     if (node->objtype == OBJECT_TYPE(TYPE))
         return ddl_find_enum(ddl, ddl_name_of(target->type_name->names, target->type_name->n_names), false, out);
     bool part = node->objtype == OBJECT_TYPE(COLUMN) || node->objtype == OBJECT_TYPE(TABCONSTRAINT),
@@ -264,7 +272,7 @@ bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node)
         int column;
         if (!ddl_find_column(ddl, object, part, &column)) return false;
         comment = &object->columns[column].comment;
-    } else if (node->objtype == OBJECT_TYPE(TABCONSTRAINT)) {
+    } else if (node->objtype == OBJECT_TYPE(TABCONSTRAINT) || node->objtype == OBJECT_TYPE(DOMCONSTRAINT)) {
         struct constraint *constraint;
         if (!constraint_require(ddl, object, part, &constraint)) return false;
         comment = &constraint->comment;

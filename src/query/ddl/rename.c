@@ -3,6 +3,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/types.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {
@@ -41,6 +42,7 @@ static bool rename_schema(struct ddl *ddl, const char *from, const char *to)
 
 static bool rename_column(struct ddl *ddl, const struct relation *found, const char *from, const char *to)
 {
+    if (found->kind == OBJECT_COMPOSITE && !composite_check_unused(ddl, found)) return false;
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL || !catalog_refresh(ddl->txn, ddl->err)) return false;
     int column = relation_find_column(table, from);
@@ -80,6 +82,8 @@ static bool find_target(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery
     if (type == OBJECT_TYPE(COLLATION)) return ddl_find_collation(ddl, object->list, missing_ok, out);
     if (type == OBJECT_TYPE(TYPE))
         return ddl_find_enum(ddl, ddl_name_of(object->list->items, object->list->n_items), missing_ok, out);
+    if (type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(DOMCONSTRAINT))
+        return ddl_find_domain(ddl, ddl_name_of(object->list->items, object->list->n_items), missing_ok, out);
     if (relation == NULL) return sql_unsupported(ddl->err, "renaming a database");
     return ddl_find(ddl, relation,
                     type == OBJECT_TYPE(VIEW)       ? OBJECT_VIEW
@@ -106,8 +110,10 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
     if (renamed != NULL && renamed->kind == CONSTRAINT_CHECK &&
         (partition_count(found) > 0 || partition_parent_constraint(&ddl->txn->names, found, renamed) != NULL))
         return sql_unsupported(ddl->err, "renaming a check constraint that partitions share");
-    if (type == OBJECT_TYPE(COLUMN)) return rename_column(ddl, found, node->subname, node->newname);
-    if (type == OBJECT_TYPE(TABCONSTRAINT)) return rename_part(ddl, found, node->subname, node->newname, false);
+    if (type == OBJECT_TYPE(COLUMN) || type == OBJECT_TYPE(ATTRIBUTE))
+        return rename_column(ddl, found, node->subname, node->newname);
+    if (type == OBJECT_TYPE(TABCONSTRAINT) || type == OBJECT_TYPE(DOMCONSTRAINT))
+        return rename_part(ddl, found, node->subname, node->newname, false);
     return move_object(ddl, found, found->namespace_oid, node->newname);
 }
 

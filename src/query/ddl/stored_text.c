@@ -187,7 +187,10 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
     if (message->descriptor == &pg_query__type_name__descriptor && type->n_names == 2) {
         const struct relation *object = schema_find_enum(&ddl->txn->names, string_of(type->names[0]),
                                                          string_of(type->names[1]));
-        rewrite->failed = object != NULL && !catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
+        if (object == NULL)
+            object = schema_find_relation(&ddl->txn->names, string_of(type->names[0]), string_of(type->names[1]));
+        rewrite->failed = object != NULL && object->cache != NULL &&
+                          !catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
     }
     const PgQuery__CollateClause *collate = (PgQuery__CollateClause *)message;
     uint32_t collation;

@@ -331,7 +331,7 @@ __attribute__((noinline)) static bool compute(struct evaluator *evaluator, const
 static bool eval_arguments_first(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows,
                                  const struct value **out)
 {
-    if (expr->kind == EXPR_CAST && expr->typmod < 0 && cast_is_free(expr->args[0]->type, expr->type))
+    if (expr->kind == EXPR_CAST && expr->typmod == -1 && cast_is_free(expr->args[0]->type, expr->type))
         return eval(evaluator, expr->args[0], rows, out);
     const struct value **args = arena_alloc(evaluator->context.arena, expr->arg_count * sizeof *args);
     for (size_t i = 0; i < expr->arg_count; i++)

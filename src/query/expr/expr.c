@@ -37,7 +37,9 @@ static unsigned own_flags(const struct expr *expr)
     case EXPR_CAST:
         ASSERT(expr->args != NULL);
         if (expr->args[0]->kind == EXPR_CONSTANT && expr->args[0]->type == TYPE_UNKNOWN) return EXPR_LATE;
-        return cast_is_immutable(expr->args[0]->type, expr->type) ? 0 : EXPR_STABLE;
+        /* A domain's constraints may change while the expression is kept. */
+        return (modifier_is_domain(expr->typmod) ? EXPR_LATE : 0) |
+               (cast_is_immutable(expr->args[0]->type, expr->type) ? 0 : EXPR_STABLE);
     case EXPR_SUBQUERY: /* one without outer columns runs only once, whatever it calls */
         return EXPR_HAS_SUBQUERY |
                (expr->subquery->is_volatile && expr->subquery->outer.count != 0 ? EXPR_VOLATILE : 0);
@@ -199,7 +201,7 @@ bool expr_equal(struct builder *builder, const struct expr *a, const struct expr
     if (a->kind != b->kind || a->type != b->type || a->size != b->size || a->arg_count != b->arg_count ||
         !function_same(a->function, b->function))
         return false;
-    if (a->kind == EXPR_CAST ? a->typmod != b->typmod || (a->typmod >= 0 && a->number != b->number)
+    if (a->kind == EXPR_CAST ? a->typmod != b->typmod || (a->typmod != -1 && a->number != b->number)
                              : a->number != b->number)
         return false;
     if (a->kind == EXPR_CONSTANT) {
@@ -249,7 +251,7 @@ struct expr *expr_rewrite(struct builder *builder, struct expr *expr, expr_repla
 
 struct expr *expr_strip_casts(struct expr *expr)
 {
-    while (expr->kind == EXPR_CAST && expr->typmod < 0 && cast_is_free(expr->args[0]->type, expr->type) &&
+    while (expr->kind == EXPR_CAST && expr->typmod == -1 && cast_is_free(expr->args[0]->type, expr->type) &&
            type_representation(expr->args[0]->type) == type_representation(expr->type))
         expr = expr->args[0];
     return expr;

@@ -177,11 +177,20 @@ static bool no_oid(struct sql_context *context, uint32_t type, struct bytes name
     stop(NEEDS_SESSION);
 }
 static const char *no_name(struct sql_context *context, uint32_t type, uint32_t oid) { stop(NEEDS_SESSION); }
+static const char *no_type_name(struct sql_context *context, uint32_t type) { stop(NEEDS_SESSION); }
+static bool no_row_type(struct sql_context *context, uint32_t type, struct row_type *out) { stop(NEEDS_SESSION); }
+static bool no_domain(struct sql_context *context, uint32_t domain, bool is_explicit, struct value *value)
+{
+    stop(NEEDS_SESSION);
+}
 
 static const struct sql_hooks worker_hooks = {.keep_going = stop_if_cancelled,
                                               .random = no_random,
                                               .clock_us = no_clock,
                                               .find_enum = find_known_enum,
+                                              .type_name = no_type_name,
+                                              .find_row_type = no_row_type,
+                                              .to_domain = no_domain,
                                               .object_oid = no_oid,
                                               .object_name = no_name};
 

@@ -122,7 +122,7 @@ static struct expr *simplify_arguments(struct builder *builder, struct expr *exp
         if (args == NULL) args = arena_copy(builder->arena, expr->args, expr->arg_count * sizeof *args);
         args[i] = arg;
     }
-    bool strict = expr->kind == EXPR_CAST ||
+    bool strict = (expr->kind == EXPR_CAST && !modifier_is_domain(expr->typmod)) ||
                   (expr->kind == EXPR_CALL && (expr->function->flags & FUNCTION_TAKES_NULL) == 0);
     if (strict && has_null) return constant_like(builder, expr, value_null());
     if (args != NULL) expr = expr_make(builder, expr, args, expr->arg_count);

@@ -58,7 +58,7 @@ bool value_to_json(struct sql_context *context, uint32_t type, struct value valu
         buf_put_text(out, value.null ? "null" : value.i != 0 ? "true" : "false");
         return true;
     }
-    if (type == TYPE_RECORD) return put_record(context, value, out);
+    if (type_is_row(type)) return put_record(context, value, out);
     if (type_is_array(type)) {
         struct array_shape shape = array_shape(value);
         size_t position = 0;
@@ -106,7 +106,7 @@ static bool make_array(struct call *call, struct items items, struct value *out)
     for (size_t i = 0; i < items.count && ok; i++) {
         uint32_t type = item_type(call, items, i);
         bool own_line = call->function->kind == FUNCTION_AGGREGATE && !items.values[i].null &&
-                        (type == TYPE_RECORD || type_is_array(type));
+                        (type_is_row(type) || type_is_array(type));
         if (i > 0) buf_put_text(&text, own_line ? ", \n " : ", ");
         ok = value_to_json(call->context, type, items.values[i], &text);
     }
@@ -119,7 +119,7 @@ static bool put_key(struct call *call, uint32_t type, struct value key, struct b
     if (key.null)
         return sql_fail(call->context->error, call->argument_types[0] == TYPE_TEXT_ARRAY ? "22004" : "22023",
                         "an object's key must not be null");
-    if (type == TYPE_JSON || type == TYPE_JSONB || type == TYPE_RECORD || type_is_array(type))
+    if (type == TYPE_JSON || type == TYPE_JSONB || type_is_row(type) || type_is_array(type))
         return sql_fail(call->context->error, "22023", "key value must be scalar, not array, composite, or json");
     return put_as_string(call->context, type, key, out);
 }

@@ -35,6 +35,7 @@ bool expr_is_shippable(struct builder *builder, const struct expr *expr)
     if ((expr->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0 || expr->kind == EXPR_ROW ||
         expr->kind == EXPR_FIELD || !builder_step(builder))
         return false;
+    if (expr->kind == EXPR_CAST && modifier_is_domain(expr->typmod)) return false;
     if ((expr->function != NULL || expr->kind == EXPR_CAST) &&
         !call_is_shippable(expr->function, expr->type, expr->args, expr->arg_count))
         return false;

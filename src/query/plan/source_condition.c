@@ -7,7 +7,7 @@
 static void put_condition(const struct plan *plan, const struct expr *column, enum comparison comparison,
                           const struct expr *constant, struct buf *out)
 {
-    if (column->kind == EXPR_CAST && column->typmod < 0 && cast_is_free(column->args[0]->type, column->type))
+    if (column->kind == EXPR_CAST && column->typmod == -1 && cast_is_free(column->args[0]->type, column->type))
         column = column->args[0];
     if (column->kind != EXPR_COLUMN || constant->kind != EXPR_CONSTANT || constant->value.null ||
         type_representation(column->type) != type_representation(constant->type))

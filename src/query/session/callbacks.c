@@ -6,6 +6,7 @@
 #include "query/distribute/service.h"
 #include "query/files/file_scan.h"
 #include "query/session/session_internal.h"
+#include "query/sql/user_types.h"
 #include "query/system/system.h"
 
 /* ---- for values and functions ---- */
@@ -42,6 +43,9 @@ const struct sql_hooks session_hooks = {
     .find_enum = hook_find_enum,
     .object_oid = system_object_oid,
     .object_name = system_object_name,
+    .type_name = user_type_name,
+    .find_row_type = user_find_row_type,
+    .to_domain = user_to_domain,
     .has_extension = hook_has_extension,
 };
 

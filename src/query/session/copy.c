@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/catalog/user_types.h"
 #include "query/ddl/ddl.h"
 #include "query/expr/heavy.h"
 #include "query/files/export.h"
@@ -208,8 +209,8 @@ static bool bind_expressions(struct copy_in *in, struct sql_error *err)
         for (size_t k = 0; k < copy->column_count; k++) copied = copied || copy->positions[k] == (int)i;
         struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
                                                  column->name};
-        if (!copied && column->default_sql != NULL &&
-            !row_expression_parse(copy->session->txn, column->default_sql, &options, arena, &in->defaults[i], err))
+        const char *text = copied ? NULL : column_default_sql(&copy->session->txn->names, column);
+        if (text != NULL && !row_expression_parse(copy->session->txn, text, &options, arena, &in->defaults[i], err))
             return false;
     }
     struct row_expression_options options = {copy->table, "COPY FROM WHERE conditions", TYPE_BOOL, -1, NULL};
@@ -249,11 +250,11 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
     for (size_t i = 0; i < count; i++) {
         const struct column *column = &table->columns[copy->positions[i]];
         struct value *value = &values[copy->positions[i]];
-        if (fields[i].null ? !in->force_not_null[i]
-                           : in->force_null[i] && bytes_equal(fields[i].text, copy->format.null_text))
-            continue;
-        if (heavy_value_from(&context, column->type, column->typmod, copy->format.encoding == COPY_BINARY,
-                             fields[i].text, value))
+        bool is_null = fields[i].null ? !in->force_not_null[i]
+                                      : in->force_null[i] && bytes_equal(fields[i].text, copy->format.null_text);
+        if (is_null ? value_cast(&context, column->type, column->type, column->typmod, CAST_ASSIGNMENT, *value, value)
+                    : heavy_value_from(&context, column->type, column->typmod, copy->format.encoding == COPY_BINARY,
+                                       fields[i].text, value))
             continue;
         in->failed_column = column->name;
         return false;

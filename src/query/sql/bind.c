@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "query/sql/binder_internal.h"
+#include "query/sql/bind_composite.h"
 
 void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
 {
@@ -184,7 +184,7 @@ struct expr *bind_noted_row_expression(struct builder *builder, const PgQuery__N
     }
     if (options->relation != NULL && !options->of_trigger)
         scope_add_item(&binder, bind_relation_item(&binder, options->relation, options->relation->name));
-    struct expr *expr = bind_expr(&binder, node);
+    struct expr *expr = bind_expr_for(&binder, node, options->type, CAST_ASSIGNMENT);
     if (options->type == TYPE_NONE) return bind_known(&binder, expr);
     if (options->column_name != NULL)
         return bind_assign(&binder, expr, options->type, options->typmod, options->column_name);

@@ -375,6 +375,10 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
     uint32_t cast = cast_named(name, call->args);
     if (cast != TYPE_NONE) return bind_cast(binder, call->args.items[0], cast, -1, syntax->location);
 
+    if (call->args.count == 1 && modifier_is_domain(call->args.items[0]->typmod) && strcmp(name, "pg_typeof") == 0)
+        return expr_constant(binder->builder, TYPE_REGTYPE,
+                             value_int(type_declared(TYPE_NONE, call->args.items[0]->typmod)));
+
     call->argument_count = call->args.count;
     (void)resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved);
     return NULL;

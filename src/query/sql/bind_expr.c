@@ -1,7 +1,7 @@
 /* bind_expr.c - expressions other than operators, calls and subqueries.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/sql/bind_collation.h"
-#include "query/sql/binder_internal.h"
+#include "query/sql/bind_composite.h"
 #include "query/value/array.h"
 
 #define PARAMETERS_MAX 65535
@@ -183,22 +183,24 @@ static struct expr *bind_array(struct binder *binder, const PgQuery__AArrayExpr 
     if (!builder_step(binder->builder)) return NULL;
     for (size_t i = 0; i < syntax->n_elements; i++) {
         const PgQuery__Node *node = syntax->elements[i];
-        struct expr *element = NODE_IS(node, A_ARRAY_EXPR) ? bind_array(binder, node->a_array_expr, type, typmod)
-                                                           : bind_expr(binder, node);
+        struct expr *element = NODE_IS(node, A_ARRAY_EXPR)
+                                   ? bind_array(binder, node->a_array_expr, type, typmod)
+                                   : bind_expr_for(binder, node, type_element(type), CAST_EXPLICIT);
         if (element == NULL) return NULL;
         model.number |= type_is_array(element->type);
         expr_list_add(binder->builder, &elements, element);
     }
     if (type != TYPE_NONE) {
         for (size_t i = 0; i < elements.count; i++)
-            elements.items[i] = bind_cast(binder, elements.items[i], model.number ? type : type_element(type), typmod,
-                                          syntax->location);
+            elements.items[i] = bind_cast(binder, elements.items[i], model.number ? type : type_element(type),
+                                          model.number ? typmod : modifier_of_element(typmod), syntax->location);
         return expr_make(binder->builder, &model, elements.items, elements.count);
     }
     if (elements.count == 0)
         return bind_fail(binder, syntax->location, "42P18", "cannot determine type of empty array");
     if (!bind_unify(binder, "ARRAY", elements.items, elements.count, &type, &model.typmod)) return NULL;
     model.type = model.number ? type : type_array_of(type);
+    model.typmod = modifier_of_array(model.number ? modifier_of_element(model.typmod) : model.typmod);
     if (model.type == TYPE_NONE)
         return bind_fail(binder, syntax->location, "42704", "could not find array type for data type %s",
                          bind_type_name(binder, type));
@@ -211,8 +213,10 @@ static struct expr *bind_type_cast(struct binder *binder, const PgQuery__TypeCas
     int32_t typmod;
     if (!bind_type(binder, syntax->type_name, &type, &typmod)) return NULL;
     if (NODE_IS(syntax->arg, A_ARRAY_EXPR) && type_is_array(type) && type_array_of(type_element(type)) == type)
-        return bind_array(binder, syntax->arg->a_array_expr, type, typmod);
-    return bind_cast(binder, bind_expr(binder, syntax->arg), type, typmod, syntax->location);
+        return bind_coerce(
+            binder, bind_array(binder, syntax->arg->a_array_expr, type, modifier_of_array(modifier_of_element(typmod))),
+            type, typmod, CAST_EXPLICIT);
+    return bind_cast(binder, bind_expr_for(binder, syntax->arg, type, CAST_EXPLICIT), type, typmod, syntax->location);
 }
 
 struct expr *bind_row(struct binder *binder, struct named_columns fields)
@@ -250,7 +254,7 @@ struct expr *bind_field(struct binder *binder, struct expr *record, size_t posit
     if (record->kind == EXPR_ROW) return record->args[position];
     struct expr model = {.kind = EXPR_FIELD,
                          .type = record->shape->types[position],
-                         .typmod = -1,
+                         .typmod = bind_field_modifier(binder, record, position),
                          .location = record->location,
                          .number = (int)position};
     return expr_make(binder->builder, &model, &record, 1);
@@ -258,12 +262,16 @@ struct expr *bind_field(struct binder *binder, struct expr *record, size_t posit
 
 static struct expr *bind_named_field(struct binder *binder, struct expr *record, const char *name)
 {
-    if (record->type != TYPE_RECORD)
+    if ((record = bind_shaped(binder, record)) == NULL) return NULL;
+    if (!type_is_row(record->type))
         return bind_fail(binder, record->location, "42809",
                          "column notation .%s applied to type %s, which is not a composite type", name,
                          bind_type_name(binder, record->type));
     for (size_t i = 0; record->shape != NULL && i < record->shape->count; i++)
         if (strcmp(record->shape->names[i], name) == 0) return bind_field(binder, record, i);
+    if (record->type != TYPE_RECORD)
+        return bind_fail(binder, record->location, "42703", "column \"%s\" not found in data type %s", name,
+                         bind_type_name(binder, record->type));
     return bind_fail(binder, record->location, "42703", "could not identify column \"%s\" in record data type", name);
 }
 
@@ -321,7 +329,8 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
     if (!bind_subscripts(binder, indices, count, slice, &args)) return NULL;
     struct expr model = {.kind = slice ? EXPR_SLICE : EXPR_SUBSCRIPT,
                          .type = slice ? type_array_of(element) : element,
-                         .typmod = container->typmod,
+                         .typmod = slice ? modifier_of_array(modifier_of_element(container->typmod))
+                                         : modifier_of_element(container->typmod),
                          .location = container->location};
     return expr_make(binder->builder, &model, args.items, args.count);
 }
@@ -426,8 +435,8 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
 
 struct expr *bind_expr(struct binder *binder, const PgQuery__Node *node)
 {
-    if (binder->notes == NULL) return bind_node(binder, node);
-    return bind_note_expr(binder, node, bind_node(binder, node));
+    struct expr *expr = bind_shaped(binder, bind_node(binder, node));
+    return binder->notes == NULL ? expr : bind_note_expr(binder, node, expr);
 }
 
 struct expr *bind_in_clause(struct binder *binder, const PgQuery__Node *node, struct clause clause)

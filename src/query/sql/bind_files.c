@@ -59,7 +59,7 @@ static bool bind_declared_columns(struct binder *binder, const PgQuery__RangeFun
         const PgQuery__ColumnDef *definition = syntax->coldeflist[i]->column_def;
         struct file_column column = {arena_strdup(binder->arena, definition->colname)};
         if (!bind_type(binder, definition->type_name, &column.type, &column.typmod)) return false;
-        if (column.type >= TYPE_FIRST_USER || type_category(column.type) == 'P')
+        if (type_declared(column.type, column.typmod) >= TYPE_FIRST_USER || type_category(column.type) == 'P')
             return bind_false(binder, definition->location, "0A000",
                               "a column of files can't have type %s: read text, and cast it",
                               bind_type_name(binder, column.type));

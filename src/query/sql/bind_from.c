@@ -20,6 +20,8 @@ const struct relation *bind_find_relation(struct binder *binder, const PgQuery__
     if (relation == NULL)
         return bind_fail(binder, name->location, "42P01", "relation \"%s%s%s\" does not exist", name->schemaname,
                          schema != NULL ? "." : "", name->relname);
+    if (relation->kind == OBJECT_COMPOSITE)
+        return bind_fail(binder, name->location, "42809", "\"%s\" is a composite type", name->relname);
     return relation;
 }
 

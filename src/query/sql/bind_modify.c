@@ -3,7 +3,8 @@
 #include <stdio.h>
 
 #include "query/catalog/partitions.h"
-#include "query/sql/binder_internal.h"
+#include "query/catalog/txn.h"
+#include "query/sql/bind_composite.h"
 
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {
@@ -56,10 +57,10 @@ static PgQuery__Node **targets_of_table(struct binder *binder, const struct from
 
 static struct expr *bind_default(struct binder *binder, const struct column *column)
 {
-    if (column->default_sql == NULL || column->generated_sql != NULL)
+    const char *text = column_default_sql(&binder->builder->txn->names, column);
+    if (text == NULL || column->generated_sql != NULL)
         return expr_constant(binder->builder, column->type, value_null());
-    return bind_assign(binder, bind_stored_expr(binder, column->default_sql, NULL), column->type, column->typmod,
-                       column->name);
+    return bind_assign(binder, bind_stored_expr(binder, text, NULL), column->type, column->typmod, column->name);
 }
 
 static bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__Node **targets, size_t count,
@@ -79,27 +80,6 @@ static bool bind_returning(struct binder *binder, struct plan *plan, PgQuery__No
 }
 
 /* ---- SET ---- */
-
-/* SET a[i] = value. `old` is the column's value so far. */
-static struct expr *assign_element(struct binder *binder, const PgQuery__ResTarget *target, const struct column *column,
-                                   struct expr *old, struct expr *value)
-{
-    for (size_t i = 0; i < target->n_indirection; i++)
-        if (!NODE_IS(target->indirection[i], A_INDICES) || target->indirection[i]->a_indices->is_slice ||
-            column->type == TYPE_JSONB)
-            return bind_unsupported(binder, target->location,
-                                    "assignment to a field, a slice or a part of a jsonb value");
-    if (!type_is_array(column->type))
-        return bind_fail(binder, target->location, "42804",
-                         "cannot subscript type %s because it does not support subscripting",
-                         bind_type_name(binder, column->type));
-    struct expr_list args = {0};
-    expr_list_add(binder->builder, &args, old);
-    expr_list_add(binder->builder, &args,
-                  bind_assign(binder, value, type_element(column->type), column->typmod, column->name));
-    if (!bind_subscripts(binder, target->indirection, target->n_indirection, false, &args)) return NULL;
-    return expr_node(binder->builder, EXPR_ASSIGN, column->type, args.items, args.count);
-}
 
 /* The value of one column of SET (a, b) = ...: either syntax that is still to be bound, or a field of a subquery. */
 static bool select_from_row(struct binder *binder, const PgQuery__MultiAssignRef *ref, struct expr **subquery,
@@ -142,6 +122,7 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, out, table->columns.items[i].value);
     struct expr **row = out->items + first, *subquery = NULL;
+    bool *in_parts = ARENA_ARRAY(binder->arena, bool, relation->column_count);
     binder->scope->clause = (struct clause){"UPDATE"};
     for (size_t i = 0; i < count; i++) {
         const PgQuery__ResTarget *target = targets[i]->res_target;
@@ -156,13 +137,20 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
         bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
         if (!is_default && (column->generated_sql != NULL || column->identity == 'a'))
             return bind_false(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);
-        if (row[position] != table->columns.items[position].value && (!part || row[position]->kind != EXPR_ASSIGN))
+        if (row[position] != table->columns.items[position].value && (!part || !in_parts[position]))
             return bind_false(binder, -1, "42601", "multiple assignments to same column \"%s\"", column->name);
-        if (value == NULL) value = is_default && !part ? bind_default(binder, column) : bind_expr(binder, node);
-        row[position] = part ? assign_element(binder, target, column, row[position], value)
+        if (value == NULL)
+            value = is_default && !part ? bind_default(binder, column)
+                                        : bind_expr_for(binder, node, part ? TYPE_NONE : column->type, CAST_ASSIGNMENT);
+        in_parts[position] = part;
+        row[position] = part ? bind_assign_part(binder, row[position], target->indirection, target->n_indirection,
+                                                value, column->name)
                              : bind_assign(binder, value, column->type, column->typmod, column->name);
         if (row[position] == NULL) return false;
     }
+    for (size_t i = 0; i < relation->column_count; i++) /* a domain is checked once all parts are in place */
+        if (in_parts[i])
+            row[i] = bind_coerce(binder, row[i], row[i]->type, relation->columns[i].typmod, CAST_ASSIGNMENT);
     return true;
 }
 
@@ -256,9 +244,10 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
             const struct column *column = &insertion->relation->columns[insertion->positions.ids[i]];
             bool is_default = NODE_IS(row->items[i], SET_TO_DEFAULT);
             if (is_default && defaults[i] == NULL) defaults[i] = bind_default(binder, column);
-            struct expr *value = is_default
-                                     ? defaults[i]
-                                     : bind_inserted_value(binder, insertion, column, bind_expr(binder, row->items[i]));
+            struct expr *value = is_default ? defaults[i]
+                                            : bind_inserted_value(
+                                                  binder, insertion, column,
+                                                  bind_expr_for(binder, row->items[i], column->type, CAST_ASSIGNMENT));
             if (value == NULL) return NULL;
             expr_list_add(builder, &values.exprs, value);
         }

@@ -43,6 +43,9 @@ static struct expr *value_subquery(struct binder *binder, enum subquery_kind kin
         .type = result->type, .typmod = result->typmod, .location = location, .collation = result->collation};
     if (kind == SUBQUERY_SCALAR) model.shape = result->shape;
     else if (!type_is_array(result->type)) model.type = type_array_of(result->type);
+    if (kind != SUBQUERY_SCALAR)
+        model.typmod = modifier_of_array(type_is_array(result->type) ? modifier_of_element(model.typmod)
+                                                                     : model.typmod);
     if (model.type == TYPE_NONE)
         return bind_fail(binder, location, "42704", "could not find array type for data type %s",
                          bind_type_name(binder, result->type));

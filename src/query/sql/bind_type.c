@@ -1,28 +1,13 @@
 /* bind_type.c - type names, casts, and the types of literals and parameters.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/txn.h"
+#include "query/catalog/user_types.h"
 #include "query/expr/heavy.h"
 #include "query/sql/binder_internal.h"
-
-static uint32_t find_type(struct binder *binder, const char *schema, const char *name)
-{
-    uint32_t type = TYPE_NONE;
-    if (schema == NULL || strcmp(schema, "pg_catalog") == 0) type = type_by_name(name);
-    if (type != TYPE_NONE) return type;
-    const struct relation *found = schema_find_enum(&binder->builder->txn->names, schema, name);
-    if (found != NULL) {
-        if (binder->statement != NULL) bind_depend_on(binder, found);
-        return found->oid;
-    }
-    found = name[0] == '_' ? schema_find_enum(&binder->builder->txn->names, schema, name + 1) : NULL;
-    return found != NULL ? type_array_of(found->oid) : TYPE_NONE;
-}
 
 static bool bind_type_modifier(struct binder *binder, const PgQuery__TypeName *name, uint32_t type, int32_t *out)
 {
     int32_t numbers[4];
-    *out = -1;
-    if (name->n_typmods == 0) return true;
     if (name->n_typmods > ARRAY_COUNT(numbers))
         return bind_false(binder, name->location, "22023", "invalid type modifier");
     for (size_t i = 0; i < name->n_typmods; i++) {
@@ -41,16 +26,24 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
 {
     const char *last = node_string(name->names[name->n_names - 1]);
     const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
-    uint32_t type = find_type(binder, schema, last);
+    struct sql_names *names = &binder->builder->txn->names;
+    struct type_use found = schema_find_type(names, schema, last);
+    uint32_t type = found.type;
+    if (binder->statement != NULL && type_is_enum(type) && found.modifier == -1)
+        bind_depend_on(binder, schema_object(names, type));
     if (type == TYPE_NONE && type_name_is_unsupported(last))
         return bind_false(binder, name->location, "0A000", "type %s is not supported", last);
-    if (type == TYPE_NONE && schema_find_relation(&binder->builder->txn->names, schema, last) != NULL)
-        return bind_false(binder, name->location, "0A000", "using table \"%s\" as a type is not supported", last);
-    if (type == TYPE_NONE && schema != NULL && schema_find_namespace(&binder->builder->txn->names, schema) == 0)
+    if (type == TYPE_NONE && schema != NULL && schema_find_namespace(names, schema) == 0)
         return bind_false(binder, name->location, "3F000", "schema \"%s\" does not exist", schema);
     if (type == TYPE_NONE) return bind_false(binder, name->location, "42704", "type \"%s\" does not exist", last);
-    if (!bind_type_modifier(binder, name, type, out_typmod)) return false;
-    *out_type = name->n_array_bounds != 0 ? type_array_of(type) : type;
+    if (name->n_typmods != 0 && (modifier_is_domain(found.modifier) || type >= TYPE_FIRST_USER))
+        return bind_false(binder, name->location, "42601", "type modifier is not allowed for type \"%s\"", last);
+    if (name->n_typmods != 0 && !bind_type_modifier(binder, name, type, &found.modifier)) return false;
+    if (name->n_array_bounds != 0 && modifier_is_domain(found.modifier) && type_is_array(type))
+        return bind_false(binder, name->location, "0A000", "an array of a domain over an array is not supported");
+    if (name->n_array_bounds != 0) found = type_use_array(found);
+    *out_type = found.type;
+    *out_typmod = found.modifier;
     struct note *note = bind_note(binder, name);
     if (note != NULL) *note = (struct note){*out_type, *out_typmod};
     return *out_type != TYPE_NONE || bind_false(binder, name->location, "42704", "type \"%s[]\" does not exist", last);
@@ -76,7 +69,7 @@ static bool needs_time_zone(struct binder *binder, uint32_t type, struct bytes t
 static bool literal_is_late(struct binder *binder, uint32_t type, struct bytes text)
 {
     uint32_t element = type_is_array(type) ? type_element(type) : type;
-    if (type_category(element) != 'D') return false;
+    if (type_category(element) != 'D' && !type_is_composite(element) && type_category(element) != 'R') return false;
     const char *string = arena_string(binder->arena, text);
     if (strcasestr(string, "now") != NULL || strcasestr(string, "day") != NULL ||
         strcasestr(string, "tomorrow") != NULL)
@@ -99,7 +92,7 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
     /* The fields of an interval decide how it is read: INTERVAL '1' DAY. */
     struct expr model = {.kind = EXPR_CONSTANT,
                          .type = type,
-                         .typmod = type == TYPE_INTERVAL ? typmod : -1,
+                         .typmod = type == TYPE_INTERVAL ? base_modifier(&binder->builder->txn->names, typmod) : -1,
                          .location = literal->location,
                          .collation = literal->collation,
                          .collation_explicit = literal->collation_explicit,
@@ -138,7 +131,7 @@ struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type
                           (struct coercion){type, typmod, where == CAST_IMPLICIT});
     if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_CONSTANT) expr = type_literal(binder, expr, type, typmod);
     else if (expr->type == TYPE_UNKNOWN && expr->kind == EXPR_PARAMETER) expr = type_parameter(binder, expr, type);
-    if (expr == NULL || (expr->type == type && (typmod < 0 || typmod == expr->typmod))) return expr;
+    if (expr == NULL || (expr->type == type && (typmod == -1 || typmod == expr->typmod))) return expr;
     return make_cast(binder, expr, type, typmod, where);
 }
 

@@ -1,6 +1,7 @@
 /* print.c - the printer's entry points, and its smallest parts: names, types and constants.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "env/fiber.h"
+#include "query/catalog/user_types.h"
 #include "query/sql/print_internal.h"
 
 #define TEXT_BYTES_MAX ((size_t)16 << 20) /* BETWEEN and IN repeat an operand, so nested ones grow fast */
@@ -82,30 +83,33 @@ static const char *qualified(struct sql_context *context, uint32_t namespace_oid
 static const char *full_type_name(struct sql_context *context, uint32_t type, int32_t typmod)
 {
     /* `character` without a length would be read as character(1). */
-    if (typmod < 0 && (type == TYPE_BPCHAR || type == type_array_of(TYPE_BPCHAR)))
+    if (typmod == -1 && (type == TYPE_BPCHAR || type == type_array_of(TYPE_BPCHAR)))
         return type == TYPE_BPCHAR ? "bpchar" : "bpchar[]";
-    const struct relation *object = type >= TYPE_FIRST_USER ? schema_object(&context->txn->names, type & ~1u) : NULL;
-    if (object == NULL) return type_format(context, type, typmod);
-    return arena_printf(context->arena, "%s%s", qualified(context, object->namespace_oid, object->name),
-                        type_is_array(type) ? "[]" : "");
+    uint32_t declared = type_declared(type, typmod), namespace_oid;
+    const char *name;
+    if (declared < TYPE_CITEXT || context->txn == NULL ||
+        !type_identity(&context->txn->names, declared & ~1u, &namespace_oid, &name))
+        return type_format(context, type, typmod);
+    return arena_printf(context->arena, "%s%s%s", qualified(context, namespace_oid, name),
+                        typmod >= 0 ? arena_printf(context->arena, "(%d)", typmod) : "", declared % 2 != 0 ? "[]" : "");
 }
 
 void print_type(struct printer *printer, uint32_t type, int32_t typmod)
 {
-    bool shortened = printer->options.for_reader && type >= TYPE_FIRST_USER;
+    bool shortened = printer->options.for_reader && type_declared(type, typmod) >= TYPE_CITEXT;
     print_text(printer, (shortened ? type_format : full_type_name)(printer->context, type, typmod));
 }
 
-/* False if the name is not that of a built-in type, or of an enum that the reader has. */
+/* False if the name is not that of a built-in type, or of one that the reader has. */
 static bool known_type(struct printer *printer, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod)
 {
     const char *last = node_string(name->names[name->n_names - 1]);
     const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
     uint32_t type = schema == NULL || strcmp(schema, "pg_catalog") == 0 ? type_by_name(last) : TYPE_NONE;
-    if (type == TYPE_NONE && printer->options.for_reader) {
-        const struct relation *object = schema_find_enum(&printer->context->txn->names, schema, last);
-        if (object != NULL) type = object->oid;
-    }
+    struct type_use found = {type, -1};
+    if (type == TYPE_NONE && printer->options.for_reader)
+        found = schema_find_type(&printer->context->txn->names, schema, last);
+    type = found.type;
     int32_t numbers[4];
     if (type == TYPE_NONE || name->n_typmods > ARRAY_COUNT(numbers)) return false;
     for (size_t i = 0; i < name->n_typmods; i++) {
@@ -114,8 +118,9 @@ static bool known_type(struct printer *printer, const PgQuery__TypeName *name, u
         numbers[i] = node->a_const->ival->ival;
     }
     struct sql_error ignored;
-    *out_typmod = -1;
-    *out_type = name->n_array_bounds != 0 ? type_array_of(type) : type;
+    if (name->n_array_bounds != 0) found = type_use_array(found);
+    *out_typmod = found.modifier;
+    *out_type = found.type;
     return *out_type != TYPE_NONE &&
            (name->n_typmods == 0 || type_modifier(type, numbers, name->n_typmods, out_typmod, &ignored));
 }
@@ -149,7 +154,7 @@ struct qualifying_hooks {
 static const char *full_object_name(struct sql_context *context, uint32_t type, uint32_t oid)
 {
     const struct relation *object = NULL;
-    if (type == TYPE_REGTYPE && oid >= TYPE_FIRST_USER) return full_type_name(context, oid, -1);
+    if (type == TYPE_REGTYPE && oid >= TYPE_CITEXT) return full_type_name(context, oid, -1);
     if (type == TYPE_REGCLASS) {
         const struct index *index = schema_index(&context->txn->names, oid, &object);
         if (index != NULL) return qualified(context, object->namespace_oid, index->name);
@@ -202,6 +207,14 @@ static void print_typed(struct printer *printer, const char *text, uint32_t type
 
 void print_literal(struct printer *printer, const PgQuery__AConst *literal, uint32_t type, int32_t typmod)
 {
+    if (modifier_is_domain(typmod)) {
+        print_text(printer, "(");
+        print_literal(printer, literal, type,
+                      type == TYPE_INTERVAL ? base_modifier(&printer->context->txn->names, typmod) : -1);
+        print_text(printer, ")::");
+        print_type(printer, type, typmod);
+        return;
+    }
     if (literal->val_case == PG_QUERY__A__CONST__VAL_SVAL) {
         print_typed(printer, evaluated(printer, literal->sval->sval, type, typmod), type, typmod);
         return;

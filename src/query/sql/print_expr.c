@@ -533,12 +533,13 @@ static void print_resolved_cast(struct printer *printer, const PgQuery__Node *ar
     bool same_type = note != NULL && note->type == type;
     /* A cast keeps `t.*` from being expanded, ROW() from being compared field by field, and ANY ((SELECT ...)) from
      * being read as a test of the subquery's rows. */
-    bool matters = type == TYPE_RECORD || (NODE_IS(arg, SUB_LINK) && type_is_array(type));
+    bool is_row = type == TYPE_RECORD || (type_is_composite(type) && NODE_IS(arg, ROW_EXPR));
+    bool matters = is_row || (NODE_IS(arg, SUB_LINK) && type_is_array(type));
     if (same_type && note->typmod == typmod && !matters) {
         print_bare_expr(printer, arg);
         return;
     }
-    bool enclosed = !same_type || (!NODE_IS(arg, A_CONST) && type != TYPE_RECORD);
+    bool enclosed = !same_type || (!is_row && (!NODE_IS(arg, A_CONST) || modifier_is_domain(typmod)));
     if (enclosed) print_text(printer, "(");
     print_bare_expr(printer, arg);
     print_text(printer, enclosed ? ")::" : "::");
@@ -549,7 +550,7 @@ static void print_resolved_cast(struct printer *printer, const PgQuery__Node *ar
 static bool print_cast_array(struct printer *printer, const PgQuery__AArrayExpr *array, const struct note *type)
 {
     uint32_t element = type_element(type->type);
-    if (element == TYPE_NONE || type_array_of(element) != type->type || type->typmod >= 0 || array->n_elements == 0)
+    if (element == TYPE_NONE || type_array_of(element) != type->type || type->typmod != -1 || array->n_elements == 0)
         return false;
     for (size_t i = 0; i < array->n_elements; i++) {
         const struct note *note = printer_note(printer, array->elements[i]);

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/user_types.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -405,15 +406,16 @@ static bool act_on_row(struct batch *batch, struct table_writer *writer, const s
         const struct column *column = &reference->child->columns[reference->constraint->columns[i]];
         struct value *value = &values[reference->constraint->columns[i]];
         *value = value_null();
-        if (action == FOREIGN_CASCADE) {
+        const char *text = action == FOREIGN_SET_DEFAULT ? column_default_sql(&batch->txn->names, column) : NULL;
+        if (text == NULL) {
             if (!value_cast(&context, reference->parent_types[i], column->type, column->typmod, CAST_ASSIGNMENT,
-                            key->new_values[i], value))
+                            action == FOREIGN_CASCADE ? key->new_values[i] : *value, value))
                 return false;
-        } else if (action == FOREIGN_SET_DEFAULT && column->default_sql != NULL) {
+        } else {
             struct row_expression_options options = {NULL, "DEFAULT expressions", column->type, column->typmod,
                                                      column->name};
             const struct row_expression *expression;
-            if (!row_expression_parse(batch->txn, column->default_sql, &options, scratch, &expression, err) ||
+            if (!row_expression_parse(batch->txn, text, &options, scratch, &expression, err) ||
                 !row_expression_eval(batch->txn, expression, NULL, scratch, value, err))
                 return false;
         }

@@ -164,7 +164,8 @@ const char *constraint_definition(struct sql_context *context, const struct rela
 {
     struct buf text = {0};
     if (constraint->kind == CONSTRAINT_CHECK) {
-        buf_printf(&text, "CHECK (%s)", sql_show_expression(context, constraint->check_sql, pretty));
+        const char *shown = sql_show_expression(context, constraint->check_sql, pretty);
+        buf_printf(&text, "CHECK (%s)", table->kind == OBJECT_DOMAIN ? domain_check_definition(context, shown) : shown);
     } else if (constraint->kind == CONSTRAINT_FOREIGN) {
         put_foreign_key(context, table, constraint, &text);
     } else {

@@ -31,7 +31,8 @@ static bool format_type(struct call *call, const struct value *args, struct valu
     if (type == TYPE_BPCHAR && !args[1].null && args[1].i < 0)
         return give_text(out, "bpchar"); /* `character` means character(1) */
     return give_text(out, type == TYPE_NONE ? "-"
-                                            : type_format(call->context, type, args[1].null ? -1 : (int32_t)args[1].i));
+                                            : type_format(call->context, type,
+                                                          args[1].null ? -1 : modifier_declared((int32_t)args[1].i)));
 }
 
 static bool is_partition_bound(struct bytes text)
@@ -194,10 +195,9 @@ static bool type_is_visible(struct call *call, const struct value *args, struct 
 {
     uint32_t type = oid_of(args[0]);
     if (type_name(call->context, type) == NULL) return give(out, value_null());
-    if (type < TYPE_FIRST_USER) return give(out, value_bool(true));
-    const struct relation *found = schema_find_enum(&call->context->txn->names, NULL,
-                                                    type_name(call->context, type & ~1u));
-    return give(out, value_bool(found != NULL && found->oid == (type & ~1u)));
+    if (type < TYPE_CITEXT) return give(out, value_bool(true));
+    struct type_use found = schema_find_type(&call->context->txn->names, NULL, type_name(call->context, type & ~1u));
+    return give(out, value_bool(type_declared(found.type, found.modifier) == (type & ~1u)));
 }
 
 static bool failed_for_other_database(const struct call *call)
@@ -221,7 +221,8 @@ static bool object_description(struct call *call, const struct value *args, stru
     const struct relation *object;
     const struct index *index = schema_index(&txn->names, oid_of(args[0]), &object);
     if (index != NULL) return give_text(out, index->comment);
-    object = schema_object(&txn->names, oid_of(args[0]));
+    object = schema_object(&txn->names,
+                           type_is_composite(oid_of(args[0])) ? type_object(oid_of(args[0])) : oid_of(args[0]));
     if (object != NULL) return give_text(out, object_comment(object));
     const struct constraint *constraint = find_constraint(txn, oid_of(args[0]), &object);
     return give_text(out, constraint != NULL ? constraint->comment : NULL);

@@ -55,7 +55,7 @@ static bool is_shown(const struct system_scan *scan, const struct relation *obje
 
 static bool is_table_or_view(const struct relation *object)
 {
-    return object_has_columns(object) && object->kind != OBJECT_SEQUENCE &&
+    return object_has_columns(object) && object->kind != OBJECT_SEQUENCE && object->kind != OBJECT_COMPOSITE &&
            relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW;
 }
 
@@ -134,7 +134,11 @@ static void set_identity_column(struct system_scan *scan, const struct column *c
 static void add_column(struct system_scan *scan, const struct relation *table, const struct column *column)
 {
     uint32_t type = column->type;
-    const struct relation *user_type = type >= TYPE_FIRST_USER ? schema_object(&scan->txn->names, type & ~1u) : NULL;
+    const struct relation *domain = schema_domain(&scan->txn->names, column->typmod);
+    int32_t modifier = domain != NULL ? domain->columns[0].typmod : column->typmod;
+    uint32_t shown = type_declared(type, modifier), type_namespace = OID_NAMESPACE_CATALOG;
+    const char *name;
+    if (shown >= TYPE_CITEXT) type_identity(&scan->txn->names, shown & ~1u, &type_namespace, &name);
     bool generated = column->generated_sql != NULL;
     row_begin(scan);
     SET_IDENTITY(scan, "table", table->namespace_oid, table->name);
@@ -142,14 +146,14 @@ static void add_column(struct system_scan *scan, const struct relation *table, c
     row_int(scan, "ordinal_position", column->number);
     row_collation(scan, column);
     row_text(scan, generated ? "generation_expression" : "column_default", default_definition(&scan->context, column));
-    row_text(scan, "is_nullable", yes_or_no(!column->not_null));
+    row_text(scan, "is_nullable", yes_or_no(!column->not_null && (domain == NULL || !domain->columns[0].not_null)));
     row_text(scan, "data_type",
-             type_is_array(type) ? "ARRAY"
-             : user_type != NULL ? "USER-DEFINED"
-                                 : type_format(&scan->context, type, -1));
-    set_precision(scan, type, column->typmod);
-    SET_IDENTITY(scan, "udt", user_type != NULL ? user_type->namespace_oid : OID_NAMESPACE_CATALOG,
-                 type_name(&scan->context, type));
+             type_is_array(type)    ? "ARRAY"
+             : shown >= TYPE_CITEXT ? "USER-DEFINED"
+                                    : type_format(&scan->context, type, -1));
+    set_precision(scan, shown, modifier_declared(modifier));
+    SET_IDENTITY(scan, "udt", type_namespace, type_name(&scan->context, shown));
+    if (domain != NULL) SET_IDENTITY(scan, "domain", domain->namespace_oid, domain->name);
     set_number_as_text(scan, "dtd_identifier", column->number);
     set_identity_column(scan, column);
     row_text(scan, "is_self_referencing", "NO");
@@ -195,7 +199,7 @@ static bool each_constraint(struct system_scan *scan,
 {
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
-        if (object->constraint_count == 0 || !is_shown(scan, object)) continue;
+        if (object->constraint_count == 0 || object->kind == OBJECT_DOMAIN || !is_shown(scan, object)) continue;
         for (size_t i = 0; i < object->constraint_count; i++) add(scan, object, &object->constraints[i]);
     }
     return !scan->failed;

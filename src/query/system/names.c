@@ -59,8 +59,9 @@ const char *type_name(struct sql_context *context, uint32_t type)
         const char *element = type_name(context, type_element(type));
         return element != NULL ? arena_printf(context->arena, "_%s", element) : NULL;
     }
-    const struct relation *object = schema_object(&context->txn->names, type);
-    return object != NULL && object->kind == OBJECT_ENUM ? object->name : NULL;
+    uint32_t namespace_oid;
+    const char *name;
+    return type_identity(&context->txn->names, type, &namespace_oid, &name) ? name : NULL;
 }
 
 uint32_t type_collation(uint32_t type)
@@ -116,7 +117,7 @@ static bool parse_type(struct sql_context *context, struct bytes name, uint32_t 
         context->error->position = 0;
         return false;
     }
-    *out = row_expression_describe(expression)->type;
+    *out = type_declared(row_expression_describe(expression)->type, row_expression_describe(expression)->typmod);
     return true;
 }
 

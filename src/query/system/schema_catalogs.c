@@ -89,6 +89,7 @@ bool pg_class_rows(struct system_scan *scan)
         if (!object_has_columns(object)) continue;
         int kind = object->kind != OBJECT_VIRTUAL ? (int)relation_shown_kind(object) : object->oid < 12000 ? 'r' : 'v';
         begin_class(scan, object, object->oid, object->name);
+        row_int(scan, "reltype", object->kind != OBJECT_VIRTUAL ? object_type_oid(object) : 0);
         row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
         row_int(scan, "relhasindex", object->index_count > 0);
         row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);
@@ -127,13 +128,13 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_begin(scan);
     row_int(scan, "attrelid", relation_oid);
     row_text(scan, "attname", column->name);
-    row_int(scan, "atttypid", dropped ? 0 : column->type);
+    row_int(scan, "atttypid", dropped ? 0 : type_declared(column->type, column->typmod));
     row_int(scan, "attstattarget", -1);
     row_int(scan, "attlen", length);
     row_int(scan, "attnum", number);
     row_int(scan, "attndims", type_is_array(column->type));
     row_int(scan, "attcacheoff", -1);
-    row_int(scan, "atttypmod", column->typmod);
+    row_int(scan, "atttypmod", modifier_declared(column->typmod));
     row_int(scan, "attbyval", length > 0 && length <= 8);
     row_char(scan, "attalign", length == 8 ? 'd' : 'i');
     row_char(scan, "attstorage", length == -1 ? 'x' : 'p');
@@ -188,7 +189,7 @@ bool pg_attrdef_rows(struct system_scan *scan)
     uint32_t oid = OID_FIRST_DEFAULT;
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
-        for (size_t i = 0; i < object->column_count; i++) {
+        for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++) {
             const char *definition = default_definition(&scan->context, &object->columns[i]);
             if (definition == NULL) continue;
             row_begin(scan);
@@ -267,7 +268,7 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     row_int(scan, "condeferrable", constraint->deferrable);
     row_int(scan, "condeferred", constraint->initially_deferred);
     row_int(scan, "convalidated", constraint->validated || !(foreign || check));
-    row_int(scan, "conrelid", table->oid);
+    row_int(scan, table->kind == OBJECT_DOMAIN ? "contypid" : "conrelid", table->oid);
     row_int(scan, "conindid", constraint->index_oid);
     row_int(scan, "confrelid", constraint->parent_oid);
     row_char(scan, "confupdtype", foreign ? (int)constraint->on_update : ' ');
@@ -337,6 +338,13 @@ struct address {
     int column;
 };
 
+static struct address address_of(const struct relation *object)
+{
+    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_COMPOSITE;
+    return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}
+                   : (struct address){OID_PG_CLASS, object->oid};
+}
+
 static void add_dependency(struct system_scan *scan, struct address from, struct address on, int kind)
 {
     row_begin(scan);
@@ -360,7 +368,8 @@ static void add_column_dependencies(struct system_scan *scan, const struct relat
                                     uint32_t *next_default)
 {
     struct address own = {OID_PG_CLASS, table->oid, column->number};
-    if (column->type >= TYPE_FIRST_USER) add_dependency(scan, own, (struct address){OID_PG_TYPE, column->type, 0}, 'n');
+    uint32_t type = type_declared(column->type, column->typmod);
+    if (type >= TYPE_CITEXT) add_dependency(scan, own, (struct address){OID_PG_TYPE, type, 0}, 'n');
     if (default_definition(&scan->context, column) == NULL) return;
     struct address default_value = {OID_PG_ATTRDEF, (*next_default)++, 0};
     const struct relation *sequence = default_sequence(&scan->context, column);
@@ -432,11 +441,10 @@ bool pg_depend_rows(struct system_scan *scan)
         if (object->kind == OBJECT_ROUTINE) continue;
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
             continue;
-        struct address own = {object->kind == OBJECT_ENUM ? OID_PG_TYPE : OID_PG_CLASS, object->oid, 0};
+        struct address own = address_of(object);
         const struct sequence *sequence = &object->sequence;
         add_dependency(scan, own, (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0}, 'n');
-        if (object->kind == OBJECT_ENUM)
-            add_dependency(scan, (struct address){OID_PG_TYPE, object->oid + 1, 0}, own, 'i');
+        add_type_dependencies(scan, object);
         if (object->kind == OBJECT_SEQUENCE && sequence->owner_oid != 0)
             add_dependency(scan, own, (struct address){OID_PG_CLASS, sequence->owner_oid, sequence->owner_number},
                            sequence->of_identity ? 'i' : 'a');
@@ -445,7 +453,7 @@ bool pg_depend_rows(struct system_scan *scan)
         if (partition_parent_oid(object) != 0)
             add_dependency(scan, own, (struct address){OID_PG_CLASS, partition_parent_oid(object), 0}, 'a');
         if (has_rule(object)) add_rule_dependencies(scan, object);
-        for (size_t i = 0; i < object->column_count; i++)
+        for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++)
             add_column_dependencies(scan, object, &object->columns[i], &next_default);
         for (size_t i = 0; i < object->constraint_count; i++) {
             const struct constraint *constraint = &object->constraints[i];
@@ -480,14 +488,13 @@ bool pg_description_rows(struct system_scan *scan)
                            : object->kind == OBJECT_COLLATION ? OID_PG_COLLATION
                            : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
                            : object->kind == OBJECT_ROUTINE   ? OID_PG_PROC
-                           : object->kind == OBJECT_ENUM      ? OID_PG_TYPE
-                                                              : OID_PG_CLASS;
-        add_description(scan, (struct address){catalog, object->oid, 0}, object_comment(object));
+                                                              : address_of(object).catalog;
+        add_description(scan, (struct address){catalog, address_of(object).oid, 0}, object_comment(object));
         for (size_t i = 0; i < object->trigger_count; i++)
             add_description(scan, (struct address){OID_PG_TRIGGER, object->triggers[i].oid, 0},
                             object->triggers[i].comment);
         for (size_t i = 0; i < object->column_count; i++)
-            add_description(scan, (struct address){catalog, object->oid, object->columns[i].number},
+            add_description(scan, (struct address){OID_PG_CLASS, object->oid, object->columns[i].number},
                             object->columns[i].comment);
         for (size_t i = 0; i < object->index_count; i++)
             add_description(scan, (struct address){catalog, object->indexes[i].oid, 0}, object->indexes[i].comment);

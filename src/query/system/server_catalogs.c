@@ -11,9 +11,9 @@
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
 
-static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace_oid)
+static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace_oid, const struct relation *object)
 {
-    if (type == TYPE_NONE) return;
+    if (type == TYPE_NONE || namespace_oid == 0) return;
     const struct type_info *info = type_info(type);
     int length = type_length(type);
     bool is_enum = type_is_enum(type), pseudo = type_category(type) == 'P' || type == TYPE_UNKNOWN;
@@ -31,11 +31,12 @@ static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace
     row_char(scan, "typdelim", ',');
     row_int(scan, "typelem", type_element(type));
     row_int(scan, "typarray", type_array_of(type));
-    row_int(scan, "typinput", is_enum ? OID_ENUM_IN : info == NULL ? OID_ARRAY_IN : 0);
+    row_int(scan, "typinput", is_enum ? OID_ENUM_IN : info == NULL && object == NULL ? OID_ARRAY_IN : 0);
     row_char(scan, "typalign", length == 8 ? 'd' : 'i');
     row_char(scan, "typstorage", length == -1 ? 'x' : 'p');
     row_int(scan, "typtypmod", -1);
-    row_int(scan, "typcollation", type_collation(type));
+    row_int(scan, "typcollation", type_collation(type_use_of(&scan->txn->names, type).type));
+    if (object != NULL) row_user_type(scan, object);
     row_end(scan);
 }
 
@@ -43,14 +44,15 @@ bool pg_type_rows(struct system_scan *scan)
 {
     const struct type_info *info;
     for (size_t i = 0; (info = type_info_at(i)) != NULL; i++) {
-        add_type(scan, info->oid, OID_NAMESPACE_CATALOG);
-        add_type(scan, info->array_oid, OID_NAMESPACE_CATALOG);
+        add_type(scan, info->oid, member_namespace(scan->txn, info->extension), NULL);
+        add_type(scan, info->array_oid, member_namespace(scan->txn, info->extension), NULL);
     }
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
-        if (object->kind != OBJECT_ENUM) continue;
-        add_type(scan, object->oid, object->namespace_oid);
-        add_type(scan, type_array_of(object->oid), object->namespace_oid);
+        uint32_t type = object_type_oid(object);
+        if (type == TYPE_NONE || object->kind == OBJECT_VIRTUAL) continue;
+        add_type(scan, type, object->namespace_oid, object);
+        add_type(scan, type_array_of(type), object->namespace_oid, NULL);
     }
     return !scan->failed;
 }

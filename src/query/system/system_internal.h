@@ -5,6 +5,7 @@
 
 #include "base/map.h"
 #include "query/catalog/object.h"
+#include "query/catalog/user_types.h"
 #include "query/system/system.h"
 #include "query/value/array.h"
 #include "query/value/scalar.h"
@@ -109,6 +110,12 @@ uint32_t owner_oid(struct sql_txn *txn, const char *database);
 void find_relation_grants(struct system_scan *scan, struct map *out);
 void row_relation_grants(struct system_scan *scan, const struct map *grants,
                          const struct relation *relation); /* sets relacl */
+
+/* Types (type_catalogs.c). */
+void add_type_dependencies(struct system_scan *scan, const struct relation *object);
+const char *domain_check_definition(struct sql_context *context, const char *shown); /* with VALUE in capitals */
+/* Sets the columns of pg_type in which a domain or a row type differs from a base type. */
+void row_user_type(struct system_scan *scan, const struct relation *object);
 
 /* Extensions (extension_catalogs.c). */
 void add_extension_dependencies(struct system_scan *scan);

@@ -86,7 +86,7 @@ bool array_make_shaped(struct sql_context *context, const struct array_shape *sh
     size_t count;
     if (!count_elements(context, shape, &count)) return false;
     struct header header = {shape->element_type, (uint32_t)count, count == 0 ? 0 : (uint16_t)shape->dimensions, 1};
-    for (size_t i = 0; i < count && shape->element_type == TYPE_RECORD; i++) {
+    for (size_t i = 0; i < count && type_is_row(shape->element_type); i++) {
         unsigned depth = depth_of(TYPE_RECORD, elements[i]);
         if (depth >= header.depth) header.depth = (uint16_t)(depth + 1);
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "query/value/array.h"
+#include "query/value/composite.h"
 #include "query/value/scalar.h"
 #include "query/value/value_internal.h"
 
@@ -253,11 +254,15 @@ bool array_send(struct sql_context *context, struct value array, struct buf *out
     return true;
 }
 
-bool record_send(struct sql_context *context, struct value record, struct buf *out)
+/* Clients expect the fields of a composite type to have the types that pg_attribute shows. */
+bool record_send(struct sql_context *context, uint32_t type, struct value record, struct buf *out)
 {
+    struct row_type declared = {0};
+    if (type != TYPE_RECORD && !row_type_find(context, type, &declared)) return false;
     buf_put_be32(out, (uint32_t)record_count(record));
     for (size_t i = 0; i < record_count(record); i++) {
-        buf_put_be32(out, record_type_at(record, i));
+        buf_put_be32(out,
+                     type_declared(record_type_at(record, i), i < declared.count ? declared.fields[i].modifier : -1));
         if (!send_part(context, record_type_at(record, i), record_at(record, i), out)) return false;
     }
     return true;
@@ -269,7 +274,7 @@ bool array_receive(struct sql_context *context, uint32_t type, struct reader *in
     if (dimensions > ARRAY_DIMENSIONS_MAX || flags > 1 || in->failed)
         return sql_fail(context->error, "22P03", "invalid array header");
     struct array_shape shape = {.element_type = type_element(type), .dimensions = (int32_t)dimensions};
-    if (sent_type != shape.element_type && shape.element_type < TYPE_FIRST_USER)
+    if (sent_type != shape.element_type && shape.element_type < TYPE_CITEXT && sent_type < TYPE_FIRST_USER)
         return sql_fail(context->error, "42804", "binary data has array element type %u instead of expected %u",
                         sent_type, shape.element_type);
     size_t count = dimensions != 0;

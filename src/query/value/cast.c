@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "query/value/array.h"
+#include "query/value/composite.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
@@ -78,6 +79,7 @@ static int weakest_context(uint32_t from, uint32_t to)
         return number_rank(from) < number_rank(to) ? CAST_IMPLICIT : CAST_ASSIGNMENT;
     for (size_t i = 0; i < sizeof listed_casts / sizeof *listed_casts; i++)
         if (listed_casts[i].from == from && listed_casts[i].to == to) return listed_casts[i].where;
+    if (type_is_row(from) && type_is_row(to)) return from == TYPE_RECORD || to == TYPE_RECORD ? CAST_IMPLICIT : NO_CAST;
     if (is_string(to)) return is_string(from) ? CAST_IMPLICIT : CAST_ASSIGNMENT;
     if (is_string(from)) return CAST_EXPLICIT;
     if (is_oid(to) && (type_is_integer(from) || from == TYPE_OID || (is_oid(from) && to == TYPE_OID)))
@@ -96,7 +98,7 @@ bool cast_allowed(uint32_t from, uint32_t to, enum cast_context where)
 
 bool cast_is_free(uint32_t from, uint32_t to)
 {
-    if (from == to || (is_oid(from) && is_oid(to))) return true;
+    if (from == to || (is_oid(from) && is_oid(to)) || (type_is_composite(from) && to == TYPE_RECORD)) return true;
     if (type_is_integer(from) && type_is_integer(to)) return number_rank(from) < number_rank(to);
     if (to == TYPE_TEXT || to == TYPE_VARCHAR)
         return from == TYPE_TEXT || from == TYPE_VARCHAR || from == TYPE_NAME || from == TYPE_CHAR;
@@ -106,12 +108,13 @@ bool cast_is_free(uint32_t from, uint32_t to)
 static bool text_depends_on_session(uint32_t type)
 {
     return type_category(type) == 'D' || type == TYPE_INTERVAL || type_is_enum(type) || type_is_object_name(type) ||
-           type_is_array(type) || type == TYPE_RECORD;
+           type_is_array(type) || type_is_row(type);
 }
 
 bool cast_is_immutable(uint32_t from, uint32_t to)
 {
     if (from == to) return true;
+    if (from == TYPE_RECORD && type_is_composite(to)) return false; /* its fields may be of any type */
     if (type_is_array(from) && type_is_array(to)) return cast_is_immutable(type_element(from), type_element(to));
     if (is_string(from) || from == TYPE_UNKNOWN) return !text_depends_on_session(to);
     if (is_string(to)) return !text_depends_on_session(from);
@@ -216,7 +219,9 @@ static bool convert_array(struct sql_context *context, uint32_t to, int32_t modi
     uint32_t from = shape.element_type;
     shape.element_type = type_element(to);
     for (size_t i = 0; i < array_count(array); i++)
-        if (!value_cast(context, from, shape.element_type, modifier, where, elements[i], &elements[i])) return false;
+        if (!value_cast(context, from, shape.element_type, modifier_of_element(modifier), where, elements[i],
+                        &elements[i]))
+            return false;
     return array_make_shaped(context, &shape, elements, out);
 }
 
@@ -236,8 +241,8 @@ static bool convert_integer_like(struct sql_context *context, uint32_t from, uin
     return true;
 }
 
-static bool convert(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier, struct value value,
-                    struct value *out)
+static bool convert(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier, enum cast_context where,
+                    struct value value, struct value *out)
 {
     if (number_rank(from) != 0 && number_rank(to) != 0) return convert_number(context, from, to, value, out);
     *out = value;
@@ -248,7 +253,8 @@ static bool convert(struct sql_context *context, uint32_t from, uint32_t to, int
     if (weakest_context(from, to) == NO_CAST)
         return sql_fail(context->error, "42846", "cannot cast type %s to %s", type_format(context, from, -1),
                         type_format(context, to, -1));
-    if (type_is_array(to)) return convert_array(context, to, -1, CAST_EXPLICIT, value, out);
+    if (type_is_array(to)) return convert_array(context, to, -1, where, value, out);
+    if (type_is_composite(to)) return composite_from_record(context, to, where, value, out);
     if (from == TYPE_JSONB) return convert_jsonb(context, to, value_view(value), out);
     if (type_category(from) == 'D' || from == TYPE_INTERVAL) return convert_datetime(context, from, to, value, out);
     if (to != TYPE_CIDR) return convert_integer_like(context, from, to, value, out);
@@ -281,10 +287,21 @@ static bool fit_string(struct sql_context *context, uint32_t type, int32_t modif
     return true;
 }
 
+/* An odd modifier is that of an array of a domain's values. */
+static bool names_domain(int32_t modifier) { return modifier_is_domain(modifier) && modifier % 2 == 0; }
+
+static bool to_domain(struct sql_context *context, int32_t modifier, enum cast_context where, struct value *value)
+{
+    if (context->hooks == NULL || context->hooks->to_domain == NULL)
+        return sql_unsupported(context->error, "a cast to a domain here");
+    return context->hooks->to_domain(context, type_declared(TYPE_NONE, modifier), where == CAST_EXPLICIT, value);
+}
+
 bool value_apply_modifier(struct sql_context *context, uint32_t type, int32_t modifier, enum cast_context where,
                           struct value value, struct value *out)
 {
     *out = value;
+    if (names_domain(modifier)) return to_domain(context, modifier, where, out);
     switch (type) {
     case TYPE_VARCHAR:
     case TYPE_BPCHAR: return fit_string(context, type, modifier, where, value, out);
@@ -304,7 +321,8 @@ bool value_cast(struct sql_context *context, uint32_t from, uint32_t to, int32_t
                 struct value value, struct value *out)
 {
     *out = value;
-    if (value.null) return true;
-    if (from != to && !convert(context, from, to, modifier, value, out)) return false;
-    return modifier < 0 || out->null || value_apply_modifier(context, to, modifier, where, *out, out);
+    if (!value.null && from != to && !convert(context, from, to, modifier_declared(modifier), where, value, out))
+        return false;
+    if (modifier == -1 || (out->null && !names_domain(modifier))) return true;
+    return value_apply_modifier(context, to, modifier, where, *out, out);
 }

@@ -18,6 +18,7 @@
  *             all three inverted below zero
  *   interval  0x80, then its span in 16 bytes
  *   array     0x80, the elements, 0x00, then the shape; a record likewise, without a shape
+ *   a composite type: the keys of its fields and 0x00, written as bytes, so that it can be skipped without its definition
  *   jsonb     0x80 + kind; then a string or number, or the count and each key and value
  * A descending key is the same with every bit inverted; NULL is not inverted. */
 enum { KEY_END = 0x00, KEY_NULL_FIRST = 0x01, KEY_PRESENT = 0x80, KEY_NULL_LAST = 0xfe };
@@ -94,6 +95,21 @@ static void put_key_array(struct value array, struct buf *out)
     for (int i = 0; i < shape.dimensions; i++) put_key_integer(shape.lower[i], out);
 }
 
+static void put_key_fields(struct value record, struct buf *out)
+{
+    for (size_t i = 0; i < record_count(record); i++)
+        value_encode_key(record_type_at(record, i), record_at(record, i), 0, out);
+    buf_put_u8(out, KEY_END);
+}
+
+static void put_key_wrapped(void (*put)(struct value value, struct buf *out), struct value value, struct buf *out)
+{
+    struct buf inner = {0};
+    put(value, &inner);
+    put_key_bytes(value_view(value_bytes(buf_view(&inner))), out);
+    buf_deinit(&inner);
+}
+
 void value_encode_key(uint32_t type, struct value value, unsigned flags, struct buf *out)
 {
     if (value.null) {
@@ -122,10 +138,12 @@ void value_encode_key(uint32_t type, struct value value, unsigned flags, struct 
         break;
     }
     case REPR_RECORD:
+        if (type != TYPE_RECORD) {
+            put_key_wrapped(put_key_fields, value, out);
+            break;
+        }
         buf_put_u8(out, KEY_PRESENT);
-        for (size_t i = 0; i < record_count(value); i++)
-            value_encode_key(record_type_at(value, i), record_at(value, i), 0, out);
-        buf_put_u8(out, KEY_END);
+        put_key_fields(value, out);
         break;
     default: break;
     }
@@ -231,12 +249,14 @@ static struct value take_key(struct key_reader key, struct arena *arena, uint32_
         struct value number = take_key_float(key);
         return type_is_enum(type) ? number : value_null();
     }
-    case REPR_PADDED: take_key_bytes(key, NULL); break;
     case REPR_NUMERIC: skip_key_numeric(key); break;
     case REPR_INTERVAL: reader_bytes(key.in, 17); break;
     case REPR_JSONB: skip_key_jsonb(key, 0); break;
     case REPR_ARRAY: skip_key_array(key, type_element(type)); break;
-    default: key.in->failed = true; break; /* no column is a record */
+    default:
+        take_key_bytes(key, NULL);
+        if (type == TYPE_RECORD) key.in->failed = true; /* no column has that type */
+        break;
     }
     return value_null();
 }
@@ -250,7 +270,8 @@ bool value_decode_key(struct arena *arena, uint32_t type, unsigned flags, struct
 /* ---- rows ----
  *
  * A value starts with a varint. Its two low bits are one of these forms, and the rest is the form's number. Signed
- * numbers are zigzag-coded. An array is bytes: its dimensions, the length and lower bound of each, and its elements. */
+ * numbers are zigzag-coded. An array is bytes: its dimensions, the length and lower bound of each, and its elements.
+ * So is a value of a composite type: the number of fields, and the type, name and value of each. */
 enum { FORM_OTHER, FORM_INTEGER, FORM_BYTES, FORM_SCALED /* the scale; a varint coefficient follows */ };
 enum { ROW_NULL = 0 << 2, ROW_FLOAT = 1 << 2 /* 8 bytes follow */, ROW_LONG_NUMERIC = 2 << 2 /* scale, size, bytes */ };
 
@@ -277,6 +298,19 @@ static void put_row_array(struct value array, struct buf *out)
     buf_deinit(&body);
 }
 
+static void put_row_composite(struct value record, struct buf *out)
+{
+    struct buf body = {0};
+    buf_put_varint(&body, record_count(record));
+    for (size_t i = 0; i < record_count(record); i++) {
+        buf_put_varint(&body, record_type_at(record, i));
+        buf_put_lp(&body, record_name_at(record, i));
+        value_encode(record_type_at(record, i), record_at(record, i), &body);
+    }
+    put_row_bytes(buf_view(&body), out);
+    buf_deinit(&body);
+}
+
 void value_encode(uint32_t type, struct value value, struct buf *out)
 {
     enum representation representation = type_representation(type);
@@ -287,6 +321,8 @@ void value_encode(uint32_t type, struct value value, struct buf *out)
         buf_put_u64(out, (uint64_t)value.i);
     } else if (representation == REPR_ARRAY) {
         put_row_array(value, out);
+    } else if (type_is_composite(type)) {
+        put_row_composite(value, out);
     } else if (representation != REPR_INTEGER && representation != REPR_NUMERIC) {
         put_row_bytes(value_view(value), out);
     } else if (value.n != 0) {
@@ -320,7 +356,9 @@ static inline struct value take_row_value(struct reader *in, uint64_t header)
     return value_null();
 }
 
-static bool decode_array(struct arena *arena, uint32_t type, struct bytes body, struct value *out)
+static bool decode(struct sql_context *context, uint32_t type, int depth, struct reader *in, struct value *out);
+
+static bool decode_array(struct sql_context *context, uint32_t type, int depth, struct bytes body, struct value *out)
 {
     struct reader in = reader_of(body);
     uint64_t dimensions = reader_varint(&in), count = dimensions != 0;
@@ -332,15 +370,57 @@ static bool decode_array(struct arena *arena, uint32_t type, struct bytes body, 
         count *= (uint32_t)shape.length[i];
         if (count > body.n) return false;
     }
-    struct value *elements = arena_alloc(arena, count * sizeof *elements);
-    for (size_t i = 0; i < count; i++) elements[i] = take_row_value(&in, reader_varint(&in));
+    struct value *elements = arena_alloc(context->arena, count * sizeof *elements);
+    for (size_t i = 0; i < count; i++) {
+        if (!type_is_composite(shape.element_type)) elements[i] = take_row_value(&in, reader_varint(&in));
+        else if (!decode(context, shape.element_type, depth + 1, &in, &elements[i])) return false;
+    }
+    return reader_done(&in) && array_make_shaped(context, &shape, elements, out);
+}
 
-    /* A full arena must not look like corruption, so its limit is left to the caller's next check. */
+static bool decode_composite(struct sql_context *context, int depth, struct bytes body, struct value *out)
+{
+    struct reader in = reader_of(body);
+    uint64_t count = reader_varint(&in);
+    if (count > body.n) return false;
+    uint32_t *types = ARENA_ARRAY(context->arena, uint32_t, count);
+    const char **names = ARENA_ARRAY(context->arena, const char *, count);
+    struct value *fields = ARENA_ARRAY(context->arena, struct value, count);
+    for (size_t i = 0; i < count; i++) {
+        types[i] = (uint32_t)reader_varint(&in);
+        names[i] = arena_string(context->arena, reader_lp(&in));
+        if (types[i] == TYPE_RECORD || !decode(context, types[i], depth + 1, &in, &fields[i])) return false;
+    }
+    return reader_done(&in) && record_make(context, types, names, fields, count, out);
+}
+
+static bool decode_parts(struct sql_context *context, uint32_t type, int depth, struct value *value)
+{
+    if (depth > VALUE_NESTING_MAX) return false;
+    return type_is_composite(type) ? decode_composite(context, depth, value_view(*value), value)
+                                   : decode_array(context, type, depth, value_view(*value), value);
+}
+
+static inline bool has_parts(uint32_t type, uint64_t header)
+{
+    return (header & 3) == FORM_BYTES && (type_is_composite(type) || type_is_array(type));
+}
+
+static bool decode(struct sql_context *context, uint32_t type, int depth, struct reader *in, struct value *out)
+{
+    uint64_t header = reader_varint(in);
+    *out = take_row_value(in, header);
+    return !in->failed && (!has_parts(type, header) || decode_parts(context, type, depth, out));
+}
+
+/* A full arena must not look like corruption, so its limit is left to the caller's next check. */
+static bool decode_parts_unlimited(struct arena *arena, uint32_t type, struct value *value)
+{
     struct sql_error error;
     struct sql_context context = {.arena = arena, .error = &error};
     size_t limit = arena->bytes_max;
     arena->bytes_max = 0;
-    bool ok = reader_done(&in) && array_make_shaped(&context, &shape, elements, out);
+    bool ok = decode_parts(&context, type, 0, value);
     arena->bytes_max = limit;
     return ok;
 }
@@ -349,8 +429,7 @@ bool value_decode(struct arena *arena, uint32_t type, struct reader *in, struct 
 {
     uint64_t header = reader_varint(in);
     *out = take_row_value(in, header);
-    if (in->failed) return false;
-    return (header & 3) != FORM_BYTES || !type_is_array(type) || decode_array(arena, type, value_view(*out), out);
+    return !in->failed && (!has_parts(type, header) || decode_parts_unlimited(arena, type, out));
 }
 
 void value_skip(struct reader *in) { take_row_value(in, reader_varint(in)); }

@@ -123,7 +123,7 @@ uint32_t type_element(uint32_t type)
 
 uint32_t type_array_of(uint32_t type)
 {
-    if (type_is_enum(type)) return type + 1;
+    if (type >= TYPE_FIRST_USER) return type % 2 == 0 ? type + 1 : TYPE_NONE;
     const struct type_info *info = type_info(type);
     return info != NULL ? info->array_oid : TYPE_NONE;
 }
@@ -131,6 +131,7 @@ uint32_t type_array_of(uint32_t type)
 enum representation type_representation(uint32_t type)
 {
     if (type_is_enum(type)) return REPR_FLOAT;
+    if (type_is_composite(type)) return REPR_RECORD;
     const struct type_info *info = type_info(type);
     return info != NULL ? info->representation : REPR_ARRAY;
 }
@@ -138,6 +139,7 @@ enum representation type_representation(uint32_t type)
 char type_category(uint32_t type)
 {
     if (type_is_enum(type)) return 'E';
+    if (type_is_composite(type)) return 'C';
     const struct type_info *info = type_info(type);
     if (info == NULL) return 'A';
     return info->category;
@@ -233,12 +235,17 @@ static const char *format_interval_type(struct arena *arena, int32_t modifier)
 const char *type_format(struct sql_context *context, uint32_t type, int32_t modifier)
 {
     struct arena *arena = context->arena;
+    const struct sql_hooks *hooks = context->hooks;
+    bool has_names = hooks != NULL && hooks->type_name != NULL;
+    if (has_names) type = type_declared(type, modifier);
+    modifier = modifier_declared(modifier);
     const struct type_info *info = type_info(type);
     if (info == NULL && type_is_array(type))
         return arena_printf(arena, "%s[]", type_format(context, type_element(type), modifier));
+    const char *name = has_names && type >= TYPE_CITEXT ? hooks->type_name(context, type) : NULL;
+    if (name != NULL) return modifier < 0 || info == NULL ? name : arena_printf(arena, "%s(%d)", name, modifier);
     if (info == NULL) {
         struct enum_type found;
-        const struct sql_hooks *hooks = context->hooks;
         bool known = type_is_enum(type) && hooks != NULL && hooks->find_enum != NULL &&
                      hooks->find_enum(context, type, &found);
         return known ? arena_strdup(arena, found.name) : "???";

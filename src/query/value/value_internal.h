@@ -15,6 +15,6 @@ bool array_format(struct sql_context *context, uint32_t type, struct value array
 bool array_receive(struct sql_context *context, uint32_t type, struct reader *in, struct value *out);
 bool array_send(struct sql_context *context, struct value array, struct buf *out);
 bool record_format(struct sql_context *context, struct value record, struct buf *out);
-bool record_send(struct sql_context *context, struct value record, struct buf *out);
+bool record_send(struct sql_context *context, uint32_t type, struct value record, struct buf *out);
 
 #endif

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "query/value/composite.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
@@ -91,6 +92,7 @@ static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, 
     }
     const struct type_io *io = type_io_of(type);
     if (io != NULL) return io->parse(context, type, text, out);
+    if (type_is_composite(type)) return composite_parse(context, type, text, out);
     if (type_is_enum(type)) return enum_parse(context, type, text, out);
     if (type_is_object_name(type)) return object_parse(context, type, text, out);
     if (type_is_array(type)) return array_parse(context, type, modifier, text, out);
@@ -102,8 +104,8 @@ bool value_from_text(struct sql_context *context, uint32_t type, int32_t modifie
 {
     if (text.n == 0) text = BYTES_LIT("");
     if (text.n > VALUE_BYTES_MAX) return value_check_size(context, text.n);
-    return sql_check_utf8(text, context->error) && parse(context, type, modifier, text, out) &&
-           (modifier < 0 || value_apply_modifier(context, type, modifier, CAST_ASSIGNMENT, *out, out));
+    return sql_check_utf8(text, context->error) && parse(context, type, modifier_declared(modifier), text, out) &&
+           (modifier == -1 || value_apply_modifier(context, type, modifier, CAST_ASSIGNMENT, *out, out));
 }
 
 bool value_to_text(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
@@ -247,6 +249,7 @@ static bool receive(struct sql_context *context, uint32_t type, struct reader *i
     const struct type_io *io = type_io_of(type);
     if (io != NULL && io->receive != NULL) return io->receive(context, type, in, out);
     if (io != NULL) return value_from_text(context, type, -1, reader_bytes(in, reader_left(in)), out);
+    if (type_is_composite(type)) return composite_receive(context, type, in, out);
     if (type_is_array(type)) return array_receive(context, type, in, out);
     if (type_representation(type) == REPR_INTEGER) {
         *out = value_int(reader_be32(in));
@@ -264,7 +267,7 @@ bool value_from_binary(struct sql_context *context, uint32_t type, int32_t modif
     if (!receive(context, type, &in, out)) return false;
     if (in.failed) return sql_fail(context->error, "08P01", "insufficient data left in message");
     if (!reader_done(&in)) return fail_binary(context, type);
-    return modifier < 0 || value_apply_modifier(context, type, modifier, CAST_ASSIGNMENT, *out, out);
+    return modifier == -1 || value_apply_modifier(context, type, modifier, CAST_ASSIGNMENT, *out, out);
 }
 
 bool value_to_binary(struct sql_context *context, uint32_t type, struct value value, struct buf *out)
@@ -313,7 +316,7 @@ bool value_to_binary(struct sql_context *context, uint32_t type, struct value va
     case REPR_FLOAT: return enum_format(context, type, value, out);
     case REPR_JSONB: buf_put_u8(out, WIRE_JSONB_VERSION); return jsonb_format(context, value_view(value), out);
     case REPR_ARRAY: return array_send(context, value, out);
-    case REPR_RECORD: return record_send(context, value, out);
+    case REPR_RECORD: return record_send(context, type, value, out);
     default: buf_put(out, value.p, value.n); return true;
     }
 }

@@ -55,7 +55,7 @@ void pg_put_description(struct pg_connection *connection, const struct sql_resul
         buf_put_be16(out, (uint16_t)column->column_number);
         buf_put_be32(out, column->type);
         buf_put_be16(out, (uint16_t)type_length(column->type));
-        buf_put_be32(out, (uint32_t)column->typmod);
+        buf_put_be32(out, (uint32_t)modifier_declared(column->typmod));
         buf_put_be16(out, is_binary(shape, i));
     }
     pg_message_end(out, begun);
