@@ -38,6 +38,9 @@ LARGE = {
                 "'1.' || repeat('0', 999) || '1'"],
     "json": [text for size in SIZES for text in documents(size)],
     "jsonb": [text for size in SIZES for text in documents(size)],
+    "bit": [f"1::bit({size})" for size in SIZES],
+    "int4multirange": [f"(SELECT range_agg(int4range(2 * i, 2 * i + 1)) FROM generate_series(1, {size // 24}) i)"
+                       for size in SIZES],
     "integer[]": [numbers(size) for size in SIZES] + ["ARRAY[10000000]"],
     "text[]": [numbers(size) for size in SIZES],
     "integer": ["30000", "100000000", "2147483647"],
@@ -53,9 +56,11 @@ SMALL = {
     "time without time zone": ["12:00"], "time with time zone": ["12:00+01"], "interval": ["1 us", "100000000 years"],
     "inet": ["::1/64"], "cidr": ["10.0.0.0/8"], "uuid": ["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"],
 }
+SMALL |= {"bit": ["1"], "int4range": ["[5,)"], "int4multirange": ["{[1,3),[7,)}"]}
 ELEMENTS = {"anyelement", "anycompatible", "anynonarray", '"any"'}
 ARRAYS = {"anyarray", "anycompatiblearray"}
-SAME_AS = {"character": "bpchar", "character varying": "text"}
+SAME_AS = {"character": "bpchar", "character varying": "text", "anyrange": "int4range",
+           "anymultirange": "int4multirange"}
 WAITS = re.compile("pg_sleep|pg_terminate_backend|pg_cancel_backend")  # or ends this session
 
 # Statements that are hard on the parser, the planner or the client's connection, each with the error that it must give.
@@ -101,7 +106,8 @@ def store_large_values(watched, cursor):
     for type_name, expressions in LARGE.items():
         for expression in expressions:
             table = f"large_{next(number)}"
-            query = f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} AS SELECT ({expression})::{type_name} AS v"
+            cast = "varbit" if type_name == "bit" else type_name  # "bit" means one bit
+            query = f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} AS SELECT ({expression})::{cast} AS v"
             assert sqlstate(watched, cursor, query, 60) == "00000", query
             stored.setdefault(type_name, []).append(f"(SELECT v FROM {table} /* {expression} */)")
     return stored
@@ -126,6 +132,7 @@ def templates(cursor):
 
 def arguments(chance, stored, types, all_large):
     element = chance.choice(["text", "integer"] if ARRAYS & set(types) else ["text", "numeric", "jsonb"])
+    element = "integer" if {"anyrange", "anymultirange"} & set(types) else element
     types = [element if t in ELEMENTS else element + "[]" if t in ARRAYS else SAME_AS.get(t, t) for t in types]
     sized = [position for position, t in enumerate(types) if t in stored]
     large = sized if all_large else chance.sample(sized, min(len(sized), 1))

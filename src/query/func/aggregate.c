@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
-#include "query/func/func_internal.h"
+#include "query/func/type_functions.h"
 #include "query/value/datetime.h"
 #include "query/value/numeric.h"
 
@@ -48,8 +48,6 @@ static const struct aggregate counter = {1, count_step, count_combine, count_fin
 
 /* ---- aggregates that fold values with an operation, which the variant names ---- */
 
-enum fold { FOLD_SUM, FOLD_MIN, FOLD_MAX, FOLD_AND, FOLD_OR, FOLD_XOR };
-
 static bool add(struct call *call, struct value a, struct value b, struct value *out)
 {
     uint32_t type = call->argument_types[0];
@@ -65,7 +63,9 @@ static bool fold_in(struct call *call, struct value *state, int64_t rows, struct
     struct value result = state[RESULT];
     bool first = state[ROWS].i == 0;
     state[ROWS].i += rows;
-    if (!first) {
+    if (!first && call->result_type == TYPE_BIT) {
+        if (!bits_combine(call->context, (enum fold)call->function->variant, result, value, &value)) return false;
+    } else if (!first) {
         switch ((enum fold)call->function->variant) {
         case FOLD_SUM:
             if (!add(call, result, value, &value)) return false;
@@ -155,7 +155,7 @@ static bool average_finish(struct call *call, const struct value *state, struct 
     return interval_scale(call->context, interval_of(state[RESULT]), (double)state[ROWS].i, true, out);
 }
 
-static const struct aggregate fold = {2, fold_step, fold_combine, fold_finish, fold_step_all};
+const struct aggregate folding = {2, fold_step, fold_combine, fold_finish, fold_step_all};
 static const struct aggregate exact_sum = {2, exact_sum_step, fold_combine, fold_finish, exact_sum_step_all};
 static const struct aggregate average = {2, fold_step, fold_combine, average_finish, fold_step_all};
 static const struct aggregate exact_average = {2, exact_sum_step, fold_combine, average_finish, exact_sum_step_all};
@@ -325,9 +325,9 @@ static bool mode_finish(struct call *call, const struct value *state, struct val
 static const struct aggregate percentile = {COLLECTED_STATE_COUNT, collect_step, NULL, percentile_finish};
 static const struct aggregate most_common = {COLLECTED_STATE_COUNT, collect_step, NULL, mode_finish};
 
-#define MIN_AND_MAX(type)                                          \
-    SQL_AGGREGATE("min", fold, type, (type), .variant = FOLD_MIN), \
-        SQL_AGGREGATE("max", fold, type, (type), .variant = FOLD_MAX)
+#define MIN_AND_MAX(type)                                             \
+    SQL_AGGREGATE("min", folding, type, (type), .variant = FOLD_MIN), \
+        SQL_AGGREGATE("max", folding, type, (type), .variant = FOLD_MAX)
 #define WINDOW(sql_name, which, result_type, ...)                                                      \
     {                                                                                                  \
         .name = (sql_name), .kind = FUNCTION_WINDOW, .flags = FUNCTION_TAKES_NULL, .variant = (which), \
@@ -344,9 +344,9 @@ const struct function aggregate_functions[] = {
     SQL_AGGREGATE("sum", exact_sum, TYPE_INT8, (TYPE_INT4), .variant = FOLD_SUM),
     SQL_AGGREGATE("sum", exact_sum, TYPE_NUMERIC, (TYPE_INT8), .variant = FOLD_SUM),
     SQL_AGGREGATE("sum", exact_sum, TYPE_NUMERIC, (TYPE_NUMERIC), .variant = FOLD_SUM),
-    SQL_AGGREGATE("sum", fold, TYPE_FLOAT4, (TYPE_FLOAT4), .variant = FOLD_SUM),
-    SQL_AGGREGATE("sum", fold, TYPE_FLOAT8, (TYPE_FLOAT8), .variant = FOLD_SUM),
-    SQL_AGGREGATE("sum", fold, TYPE_INTERVAL, (TYPE_INTERVAL), .variant = FOLD_SUM),
+    SQL_AGGREGATE("sum", folding, TYPE_FLOAT4, (TYPE_FLOAT4), .variant = FOLD_SUM),
+    SQL_AGGREGATE("sum", folding, TYPE_FLOAT8, (TYPE_FLOAT8), .variant = FOLD_SUM),
+    SQL_AGGREGATE("sum", folding, TYPE_INTERVAL, (TYPE_INTERVAL), .variant = FOLD_SUM),
     SQL_AGGREGATE("avg", exact_average, TYPE_NUMERIC, (TYPE_INT2), .variant = FOLD_SUM),
     SQL_AGGREGATE("avg", exact_average, TYPE_NUMERIC, (TYPE_INT4), .variant = FOLD_SUM),
     SQL_AGGREGATE("avg", exact_average, TYPE_NUMERIC, (TYPE_INT8), .variant = FOLD_SUM),
@@ -372,18 +372,18 @@ const struct function aggregate_functions[] = {
     MIN_AND_MAX(TYPE_INET),
     MIN_AND_MAX(TYPE_ANYARRAY),
     MIN_AND_MAX(TYPE_ANYENUM),
-    SQL_AGGREGATE("bool_and", fold, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_AND),
-    SQL_AGGREGATE("every", fold, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_AND),
-    SQL_AGGREGATE("bool_or", fold, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_OR),
-    SQL_AGGREGATE("bit_and", fold, TYPE_INT2, (TYPE_INT2), .variant = FOLD_AND),
-    SQL_AGGREGATE("bit_and", fold, TYPE_INT4, (TYPE_INT4), .variant = FOLD_AND),
-    SQL_AGGREGATE("bit_and", fold, TYPE_INT8, (TYPE_INT8), .variant = FOLD_AND),
-    SQL_AGGREGATE("bit_or", fold, TYPE_INT2, (TYPE_INT2), .variant = FOLD_OR),
-    SQL_AGGREGATE("bit_or", fold, TYPE_INT4, (TYPE_INT4), .variant = FOLD_OR),
-    SQL_AGGREGATE("bit_or", fold, TYPE_INT8, (TYPE_INT8), .variant = FOLD_OR),
-    SQL_AGGREGATE("bit_xor", fold, TYPE_INT2, (TYPE_INT2), .variant = FOLD_XOR),
-    SQL_AGGREGATE("bit_xor", fold, TYPE_INT4, (TYPE_INT4), .variant = FOLD_XOR),
-    SQL_AGGREGATE("bit_xor", fold, TYPE_INT8, (TYPE_INT8), .variant = FOLD_XOR),
+    SQL_AGGREGATE("bool_and", folding, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_AND),
+    SQL_AGGREGATE("every", folding, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_AND),
+    SQL_AGGREGATE("bool_or", folding, TYPE_BOOL, (TYPE_BOOL), .variant = FOLD_OR),
+    SQL_AGGREGATE("bit_and", folding, TYPE_INT2, (TYPE_INT2), .variant = FOLD_AND),
+    SQL_AGGREGATE("bit_and", folding, TYPE_INT4, (TYPE_INT4), .variant = FOLD_AND),
+    SQL_AGGREGATE("bit_and", folding, TYPE_INT8, (TYPE_INT8), .variant = FOLD_AND),
+    SQL_AGGREGATE("bit_or", folding, TYPE_INT2, (TYPE_INT2), .variant = FOLD_OR),
+    SQL_AGGREGATE("bit_or", folding, TYPE_INT4, (TYPE_INT4), .variant = FOLD_OR),
+    SQL_AGGREGATE("bit_or", folding, TYPE_INT8, (TYPE_INT8), .variant = FOLD_OR),
+    SQL_AGGREGATE("bit_xor", folding, TYPE_INT2, (TYPE_INT2), .variant = FOLD_XOR),
+    SQL_AGGREGATE("bit_xor", folding, TYPE_INT4, (TYPE_INT4), .variant = FOLD_XOR),
+    SQL_AGGREGATE("bit_xor", folding, TYPE_INT8, (TYPE_INT8), .variant = FOLD_XOR),
     SQL_AGGREGATE("string_agg", string_list, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT), .flags = FUNCTION_TAKES_NULL),
     SQL_AGGREGATE("string_agg", string_list, TYPE_BYTEA, (TYPE_BYTEA, TYPE_BYTEA), .flags = FUNCTION_TAKES_NULL),
     SQL_AGGREGATE("array_agg", array_list, TYPE_ANYARRAY, (TYPE_ANYNONARRAY), .flags = FUNCTION_TAKES_NULL),

@@ -1,6 +1,6 @@
 /* comparison.c - the six comparison operators of every ordered type.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/func/func_internal.h"
+#include "query/func/type_functions.h"
 #include "query/value/array.h"
 #include "query/value/row_types.h"
 
@@ -22,6 +22,15 @@ bool require_equality(struct sql_context *context, uint32_t type)
 static bool compare(struct call *call, const struct value *args, struct value *out)
 {
     return give(out, outcome(call->function->variant, value_compare(call->argument_types[0], args[0], args[1])));
+}
+
+bool compare_ordered(struct call *call, const struct value *args, struct value *out)
+{
+    static const int outcomes[] = {
+        [COMPARE_EQ] = IF_EQUAL,           [COMPARE_NE] = IF_LESS | IF_GREATER, [COMPARE_LT] = IF_LESS,
+        [COMPARE_LE] = IF_LESS | IF_EQUAL, [COMPARE_GT] = IF_GREATER,           [COMPARE_GE] = IF_GREATER | IF_EQUAL};
+    return give(
+        out, outcome(outcomes[call->function->comparison], value_compare(call->argument_types[0], args[0], args[1])));
 }
 
 static bool compare_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)

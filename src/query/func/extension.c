@@ -3,10 +3,14 @@
 #include "query/func/extension.h"
 
 #include "base/status.h"
+#include "query/func/type_functions.h"
 
 extern const struct function uuid_ossp_functions[];
 
 static const struct extension extensions[] = {
+    {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
+    {"hstore", "1.8", "data type for storing sets of (key, value) pairs", hstore_functions},
+    {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
     {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
 };
 

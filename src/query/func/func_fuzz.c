@@ -14,7 +14,7 @@ static bool cancel(struct sql_context *context) { return sql_fail(context->error
 
 static bool make_argument(struct sql_context *context, uint32_t type, struct bytes line, struct value *out)
 {
-    static const char *const plain[] = {"2", "2024-02-29 13:14:15.6", "{a,0}", "t"};
+    static const char *const plain[] = {"2", "2024-02-29 13:14:15.6", "{a,0}", "t", "a=>1"};
     if (value_from_text(context, type, -1, line, out)) return true;
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++)
         if (value_from_text(context, type, -1, bytes_str(plain[i]), out)) return true;

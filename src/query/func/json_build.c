@@ -8,6 +8,7 @@
 
 #include "query/func/func_internal.h"
 #include "query/value/datetime.h"
+#include "query/value/hstore.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
 
@@ -56,6 +57,10 @@ bool value_to_json(struct sql_context *context, uint32_t type, struct value valu
     if (out->n > VALUE_BYTES_MAX) return value_check_size(context, out->n);
     if (value.null || type == TYPE_BOOL) {
         buf_put_text(out, value.null ? "null" : value.i != 0 ? "true" : "false");
+        return true;
+    }
+    if (type == TYPE_HSTORE) {
+        hstore_put_json(value, false, out);
         return true;
     }
     if (type_is_row(type)) return put_record(context, value, out);

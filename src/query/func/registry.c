@@ -5,6 +5,7 @@
 #include "query/func/func_internal.h"
 #include "query/func/json_populate.h"
 #include "query/func/time_windows.h"
+#include "query/func/type_functions.h"
 
 extern const struct function privilege_functions[], partition_functions[];
 
@@ -36,6 +37,8 @@ static const struct function *const tables[] = {
     collated_functions,
     unicode_pattern_functions,
     json_populate_functions,
+    range_functions,
+    bit_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -132,12 +135,11 @@ bool function_is_unsupported(const char *name)
 {
     /* How the names of PostgreSQL's other functions begin. */
     static const char *const beginnings[] = {
-        "pg_",           "to_ts",         "ts_",       "plainto_", "phraseto_",   "websearch_",     "setweight",
-        "xml",           "xpath",         "lo_",       "txid_",    "jsonb_path_", "json_to_record", "jsonb_to_record",
-        "range_",        "int4range",     "int8range", "numrange", "tsrange",     "tstzrange",      "daterange",
-        "normalize",     "is_normalized", "unistr",    "to_ascii", "setseed",     "timeofday",      "parse_ident",
-        "jsonb_set_lax", "inet_",         "point",     "box",      "circle",      "polygon",        "query_to_",
-        "table_to_"};
+        "pg_",         "to_ts",         "ts_",           "plainto_", "phraseto_",   "websearch_",     "setweight",
+        "xml",         "xpath",         "lo_",           "txid_",    "jsonb_path_", "json_to_record", "jsonb_to_record",
+        "range_",      "normalize",     "is_normalized", "unistr",   "to_ascii",    "setseed",        "timeofday",
+        "parse_ident", "jsonb_set_lax", "inet_",         "point",    "box",         "circle",         "polygon",
+        "query_to_",   "table_to_"};
     for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++)
         if (strncmp(name, beginnings[i], strlen(beginnings[i])) == 0) return true;
     return false;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/func/extension.h"
 #include "query/func/func_internal.h"
+#include "query/value/range.h"
 
 enum { CANDIDATES_MAX = 96 };
 
@@ -16,7 +17,7 @@ struct search {
 
 /* What the polymorphic parameters of one candidate stand for; TYPE_NONE where no argument says. */
 struct binding {
-    uint32_t element, array, compatible;
+    uint32_t element, array, compatible, range;
 };
 
 static bool is_preferred(uint32_t type)
@@ -74,6 +75,11 @@ static bool bind_argument(struct binding *binding, uint32_t parameter, uint32_t 
     case TYPE_ANYNONARRAY: return !type_is_array(type) && bind_same(&binding->element, type);
     case TYPE_ANYENUM: return type_is_enum(type) && bind_same(&binding->element, type);
     case TYPE_ANYARRAY: return bind_same(&binding->element, type_element(type)) && bind_same(&binding->array, type);
+    case TYPE_ANYRANGE:
+    case TYPE_ANYMULTIRANGE:
+        return range_kind_of(type) != NULL && type_is_range(type) == (parameter == TYPE_ANYRANGE) &&
+               bind_same(&binding->range, range_kind_of(type)->range) &&
+               bind_same(&binding->element, range_kind_of(type)->element);
     case TYPE_ANYCOMPATIBLE: return widen(&binding->compatible, type);
     case TYPE_ANYCOMPATIBLEARRAY: return type_is_array(type) && widen(&binding->compatible, type_element(type));
     default: return cast_allowed(type, parameter, CAST_IMPLICIT);
@@ -89,6 +95,8 @@ static uint32_t bound_type(const struct binding *binding, uint32_t declared)
     case TYPE_ANYNONARRAY:
     case TYPE_ANYENUM: return binding->element;
     case TYPE_ANYARRAY: return binding->array != TYPE_NONE ? binding->array : type_array_of(binding->element);
+    case TYPE_ANYRANGE: return binding->range;
+    case TYPE_ANYMULTIRANGE: return binding->range != TYPE_NONE ? range_kind_of(binding->range)->multirange : TYPE_NONE;
     case TYPE_ANYCOMPATIBLE: return compatible;
     case TYPE_ANYCOMPATIBLEARRAY: return type_array_of(compatible);
     default: return declared;

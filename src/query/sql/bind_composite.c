@@ -114,6 +114,18 @@ static struct expr *assign_field(struct binder *binder, struct expr *old, PgQuer
                      field, name, bind_type_name(binder, old->type));
 }
 
+static struct expr *assign_key(struct binder *binder, struct expr *store, const PgQuery__Node *key, struct expr *value,
+                               const char *name)
+{
+    struct builder *builder = binder->builder;
+    struct expr *pair[] = {bind_require(binder, bind_expr(binder, key), TYPE_TEXT, "a subscript"),
+                           bind_assign(binder, value, TYPE_TEXT, -1, name)};
+    struct expr *before[] = {store, expr_constant(builder, TYPE_HSTORE, value_string(""))};
+    struct expr *added = bind_cast(binder, expr_node(builder, EXPR_ARRAY, TYPE_TEXT_ARRAY, pair, 2), TYPE_HSTORE, -1,
+                                   -1);
+    return bind_operator(binder, "||", expr_node(builder, EXPR_COALESCE, TYPE_HSTORE, before, 2), added, -1);
+}
+
 struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__Node **steps, size_t count,
                               struct expr *value, const char *name)
 {
@@ -124,6 +136,7 @@ struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__
         subscripts++;
     if (old->type == TYPE_JSONB || (subscripts < count && !NODE_IS(steps[subscripts], STRING)))
         return bind_unsupported(binder, -1, "assignment to a slice or to a part of a jsonb value");
+    if (old->type == TYPE_HSTORE && count == 1) return assign_key(binder, old, steps[0]->a_indices->uidx, value, name);
     if (!type_is_array(old->type))
         return bind_fail(binder, -1, "42804", "cannot subscript type %s because it does not support subscripting",
                          bind_type_name(binder, old->type));

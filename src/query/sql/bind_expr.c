@@ -31,7 +31,11 @@ static struct expr *bind_constant(struct binder *binder, const PgQuery__AConst *
             return bind_failed_at(binder, syntax->location);
         break;
     case PG_QUERY__A__CONST__VAL_SVAL: value = value_string(arena_strdup(binder->arena, syntax->sval->sval)); break;
-    case PG_QUERY__A__CONST__VAL_BSVAL: return bind_unsupported(binder, syntax->location, "type bit");
+    case PG_QUERY__A__CONST__VAL_BSVAL:
+        type = TYPE_BIT;
+        if (!value_from_text(&binder->builder->context, type, -1, bytes_str(syntax->bsval->bsval), &value))
+            return bind_failed_at(binder, syntax->location);
+        break;
     default: break;
     }
     return located(expr_constant(binder->builder, type, value), syntax->location);
@@ -303,6 +307,13 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
 {
     bool slice = false;
     for (size_t i = 0; i < count; i++) slice |= indices[i]->a_indices->is_slice != 0;
+    if (container->type == TYPE_HSTORE) {
+        if (slice || count != 1)
+            return bind_fail(binder, container->location, "0A000", "hstore allows only one subscript");
+        return bind_operator(
+            binder, "->", container,
+            bind_require(binder, bind_expr(binder, indices[0]->a_indices->uidx), TYPE_TEXT, "a subscript"), -1);
+    }
     if (container->type == TYPE_JSONB) {
         if (slice) return bind_fail(binder, container->location, "42804", "jsonb subscript does not support slices");
         struct expr_list path = {0};

@@ -263,6 +263,9 @@ struct expr *bind_routine_result(struct binder *binder, const struct plan_call *
 {
     struct expr *expr = expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count);
     const struct function_column *columns = call->resolved.function->columns;
+    if (expr != NULL && (call->resolved.function->flags & FUNCTION_ROUTINE) != 0)
+        expr->typmod = schema_object(&binder->builder->txn->names, (uint32_t)call->resolved.function->variant)
+                           ->routine->result_domain;
     if (expr == NULL || columns == NULL) return expr;
     struct record_shape *shape = ARENA_NEW(binder->arena, struct record_shape);
     while (columns[shape->count].name != NULL) shape->count++;

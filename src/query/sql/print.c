@@ -85,6 +85,8 @@ static const char *full_type_name(struct sql_context *context, uint32_t type, in
     /* `character` without a length would be read as character(1). */
     if (typmod == -1 && (type == TYPE_BPCHAR || type == type_array_of(TYPE_BPCHAR)))
         return type == TYPE_BPCHAR ? "bpchar" : "bpchar[]";
+    if (typmod == -1 && (type == TYPE_BIT || type == type_array_of(TYPE_BIT)))
+        return type == TYPE_BIT ? "\"bit\"" : "\"bit\"[]";
     uint32_t declared = type_declared(type, typmod), namespace_oid;
     const char *name;
     if (declared < TYPE_CITEXT || context->txn == NULL ||
@@ -240,7 +242,11 @@ void print_constant(struct printer *printer, const PgQuery__AConst *constant)
         break;
     case PG_QUERY__A__CONST__VAL_BOOLVAL: print_text(printer, constant->boolval->boolval ? "true" : "false"); break;
     case PG_QUERY__A__CONST__VAL_SVAL: print_string(printer, constant->sval->sval); break;
-    case PG_QUERY__A__CONST__VAL_BSVAL: print_unsupported(printer); break;
+    case PG_QUERY__A__CONST__VAL_BSVAL: /* the parser keeps the letter that stood before the quote */
+        if (printer->notes != NULL)
+            print_typed(printer, evaluated(printer, constant->bsval->bsval, TYPE_BIT, -1), TYPE_BIT, -1);
+        else buf_printf(&printer->out, "%c'%s'", constant->bsval->bsval[0], constant->bsval->bsval + 1);
+        break;
     default: print_text(printer, "NULL"); break;
     }
 }

@@ -30,6 +30,7 @@ static bool format_type(struct call *call, const struct value *args, struct valu
     uint32_t type = oid_of(args[0]);
     if (type == TYPE_BPCHAR && !args[1].null && args[1].i < 0)
         return give_text(out, "bpchar"); /* `character` means character(1) */
+    if (type == TYPE_BIT && !args[1].null && args[1].i < 0) return give_text(out, "\"bit\"");
     return give_text(out, type == TYPE_NONE ? "-"
                                             : type_format(call->context, type,
                                                           args[1].null ? -1 : modifier_declared((int32_t)args[1].i)));

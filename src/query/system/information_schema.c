@@ -113,6 +113,8 @@ static void set_precision(struct system_scan *scan, uint32_t type, int32_t modif
     } else if (type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR) {
         if (modifier >= 0) row_int(scan, "character_maximum_length", modifier - 4);
         row_int(scan, "character_octet_length", modifier >= 0 ? (modifier - 4) * 4 : 1 << 30);
+    } else if (type_category(type) == 'V') {
+        if (modifier >= 0) row_int(scan, "character_maximum_length", modifier);
     } else if (type_category(type) == 'D' || type == TYPE_INTERVAL) {
         row_int(scan, "datetime_precision", type == TYPE_DATE ? 0 : (modifier & 0xffff) > 6 ? 6 : modifier & 0xffff);
     }

@@ -10,6 +10,7 @@
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
+#include "query/value/range.h"
 
 static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace_oid, const struct relation *object)
 {
@@ -24,7 +25,12 @@ static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace
     row_int(scan, "typowner", owner_oid(scan->txn, NULL));
     row_int(scan, "typlen", length);
     row_int(scan, "typbyval", length > 0 && length <= 8);
-    row_char(scan, "typtype", is_enum ? 'e' : pseudo ? 'p' : 'b');
+    row_char(scan, "typtype",
+             is_enum                       ? 'e'
+             : pseudo                      ? 'p'
+             : type_is_range(type)         ? 'r'
+             : range_kind_of(type) != NULL ? 'm'
+                                           : 'b');
     row_char(scan, "typcategory", type_category(type));
     row_int(scan, "typispreferred", info != NULL && info->preferred);
     row_int(scan, "typisdefined", true);

@@ -153,7 +153,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(1247, pg_type) X(1255, pg_proc) X(2617, pg_operator) X(2605, pg_cast) X(2601, pg_am) X(3456, pg_collation) \
     X(1262, pg_database) X(1213, pg_tablespace) X(12001, pg_roles) X(12002, pg_user) X(12003, pg_settings) \
     X(12004, pg_timezone_names) X(12005, pg_tables) X(12006, pg_views) X(12007, pg_indexes) X(12008, pg_sequences) \
-    X(12009, pg_matviews) X(2618, pg_rewrite) X(1261, pg_auth_members) \
+    X(12009, pg_matviews) X(2618, pg_rewrite) X(1261, pg_auth_members) X(3541, pg_range) \
     X(12040, pg_stat_progress_copy) X(12041, pg_stat_progress_create_index)
 /* The catalogs of what Cairn does not have. */
 #define EMPTY_CATALOGS(X) \
@@ -162,7 +162,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(1417, pg_foreign_server) X(3118, pg_foreign_table) X(3394, pg_init_privs) \
     X(2995, pg_largeobject_metadata) X(2616, pg_opclass) \
     X(2753, pg_opfamily) X(3256, pg_policy) X(6104, pg_publication) \
-    X(6237, pg_publication_namespace) X(6106, pg_publication_rel) X(3541, pg_range) \
+    X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
     X(3381, pg_statistic_ext) X(6100, pg_subscription) X(3576, pg_transform) \
     X(3602, pg_ts_config) X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)

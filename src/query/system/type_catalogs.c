@@ -1,7 +1,22 @@
-/* type_catalogs.c - domains and row types in pg_type and pg_depend.
+/* type_catalogs.c - domains, row types and ranges in pg_type, pg_range and pg_depend.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/txn.h"
 #include "query/system/system_internal.h"
+#include "query/value/range.h"
+
+bool pg_range_rows(struct system_scan *scan)
+{
+    const struct type_info *info;
+    for (size_t i = 0; (info = type_info_at(i)) != NULL; i++) {
+        if (!type_is_range(info->oid)) continue;
+        row_begin(scan);
+        row_int(scan, "rngtypid", info->oid);
+        row_int(scan, "rngsubtype", range_kind_of(info->oid)->element);
+        row_int(scan, "rngmultitypid", range_kind_of(info->oid)->multirange);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
 
 void row_user_type(struct system_scan *scan, const struct relation *object)
 {
@@ -34,7 +49,7 @@ static const char *skip_token(const char *p)
 {
     const char *start = p;
     for (char quote = 0; *p != '\0'; p++) {
-        if (quote != 0) quote = *p == quote ? '\0' : quote;
+        if (quote != 0) quote = (char)(*p == quote ? '\0' : quote);
         else if (*p == '"' || *p == '\'') quote = *p;
         else if (!ascii_is_letter(*p) && !ascii_is_digit(*p) && strchr("_$.", *p) == NULL && (uint8_t)*p < 0x80) break;
     }

@@ -7,7 +7,8 @@
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
-#include "query/value/scalar.h"
+#include "query/value/range.h"
+#include "query/value/type_io.h"
 #include "query/value/value_internal.h"
 
 enum { NO_CAST = CAST_EXPLICIT + 1 };
@@ -28,7 +29,7 @@ static int number_rank(uint32_t type)
 
 static bool is_string(uint32_t type)
 {
-    return type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR || type == TYPE_NAME;
+    return type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR || type == TYPE_NAME || type == TYPE_CITEXT;
 }
 static bool is_oid(uint32_t type) { return type == TYPE_OID || type_is_object_name(type); }
 
@@ -70,6 +71,17 @@ static const struct {
     {TYPE_JSONB, TYPE_BOOL, CAST_EXPLICIT},
     {TYPE_CIDR, TYPE_INET, CAST_IMPLICIT},
     {TYPE_INET, TYPE_CIDR, CAST_ASSIGNMENT},
+    {TYPE_BIT, TYPE_VARBIT, CAST_IMPLICIT},
+    {TYPE_VARBIT, TYPE_BIT, CAST_IMPLICIT},
+    {TYPE_INT4, TYPE_BIT, CAST_EXPLICIT},
+    {TYPE_INT8, TYPE_BIT, CAST_EXPLICIT},
+    {TYPE_BIT, TYPE_INT4, CAST_EXPLICIT},
+    {TYPE_BIT, TYPE_INT8, CAST_EXPLICIT},
+    {TYPE_CITEXT, TYPE_BPCHAR, CAST_ASSIGNMENT},
+    {TYPE_CITEXT, TYPE_NAME, CAST_ASSIGNMENT},
+    {TYPE_TEXT_ARRAY, TYPE_HSTORE, CAST_EXPLICIT},
+    {TYPE_HSTORE, TYPE_JSON, CAST_EXPLICIT},
+    {TYPE_HSTORE, TYPE_JSONB, CAST_EXPLICIT},
 };
 
 static int weakest_context(uint32_t from, uint32_t to)
@@ -80,12 +92,15 @@ static int weakest_context(uint32_t from, uint32_t to)
     for (size_t i = 0; i < sizeof listed_casts / sizeof *listed_casts; i++)
         if (listed_casts[i].from == from && listed_casts[i].to == to) return listed_casts[i].where;
     if (type_is_row(from) && type_is_row(to)) return from == TYPE_RECORD || to == TYPE_RECORD ? CAST_IMPLICIT : NO_CAST;
-    if (is_string(to)) return is_string(from) ? CAST_IMPLICIT : CAST_ASSIGNMENT;
+    if (is_string(to)) return is_string(from) && to != TYPE_CITEXT ? CAST_IMPLICIT : CAST_ASSIGNMENT;
     if (is_string(from)) return CAST_EXPLICIT;
     if (is_oid(to) && (type_is_integer(from) || from == TYPE_OID || (is_oid(from) && to == TYPE_OID)))
         return CAST_IMPLICIT;
     if (is_oid(from) && (to == TYPE_INT4 || to == TYPE_INT8)) return CAST_ASSIGNMENT;
     if (from == TYPE_JSONB && number_rank(to) != 0) return CAST_EXPLICIT;
+    if (to == TYPE_VECTOR) return number_rank(type_element(from)) != 0 ? CAST_ASSIGNMENT : NO_CAST;
+    if (from == TYPE_VECTOR) return type_element(to) == TYPE_FLOAT4 ? CAST_IMPLICIT : NO_CAST;
+    if (type_is_range(from) && to == range_kind_of(from)->multirange) return CAST_EXPLICIT;
     if (type_is_array(from) && type_array_of(type_element(to)) == to && to != TYPE_NONE)
         return weakest_context(type_element(from), type_element(to));
     return NO_CAST;
@@ -102,13 +117,14 @@ bool cast_is_free(uint32_t from, uint32_t to)
     if (type_is_integer(from) && type_is_integer(to)) return number_rank(from) < number_rank(to);
     if (to == TYPE_TEXT || to == TYPE_VARCHAR)
         return from == TYPE_TEXT || from == TYPE_VARCHAR || from == TYPE_NAME || from == TYPE_CHAR;
+    if (from == TYPE_BIT || from == TYPE_VARBIT) return to == TYPE_BIT || to == TYPE_VARBIT;
     return (from == TYPE_FLOAT4 && to == TYPE_FLOAT8) || (from == TYPE_CIDR && to == TYPE_INET);
 }
 
 static bool text_depends_on_session(uint32_t type)
 {
-    return type_category(type) == 'D' || type == TYPE_INTERVAL || type_is_enum(type) || type_is_object_name(type) ||
-           type_is_array(type) || type_is_row(type);
+    return type_category(type) == 'D' || type_category(type) == 'R' || type == TYPE_INTERVAL || type_is_enum(type) ||
+           type_is_object_name(type) || type_is_array(type) || type_is_row(type);
 }
 
 bool cast_is_immutable(uint32_t from, uint32_t to)
@@ -253,6 +269,8 @@ static bool convert(struct sql_context *context, uint32_t from, uint32_t to, int
     if (weakest_context(from, to) == NO_CAST)
         return sql_fail(context->error, "42846", "cannot cast type %s to %s", type_format(context, from, -1),
                         type_format(context, to, -1));
+    const struct type_io *io = type_io_of(type_io_of(to) != NULL ? to : from);
+    if (io != NULL && io->convert != NULL) return io->convert(context, from, to, modifier, value, out);
     if (type_is_array(to)) return convert_array(context, to, -1, where, value, out);
     if (type_is_composite(to)) return composite_from_record(context, to, where, value, out);
     if (from == TYPE_JSONB) return convert_jsonb(context, to, value_view(value), out);
@@ -313,8 +331,11 @@ bool value_apply_modifier(struct sql_context *context, uint32_t type, int32_t mo
     case TYPE_TIMETZ:
         *out = timetz_value(round_to_precision(timetz_time(value), modifier), timetz_offset(value));
         return true;
-    default: return !type_is_array(type) || convert_array(context, type, modifier, where, value, out);
+    default: break;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL && io->fit != NULL) return io->fit(context, type, modifier, where == CAST_EXPLICIT, out);
+    return !type_is_array(type) || convert_array(context, type, modifier, where, value, out);
 }
 
 bool value_cast(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier, enum cast_context where,

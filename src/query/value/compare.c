@@ -4,10 +4,13 @@
 
 #include "base/hash.h"
 #include "query/value/array.h"
+#include "query/value/citext.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
+#include "query/value/range.h"
 #include "query/value/scalar.h"
+#include "query/value/vector.h"
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
 
@@ -57,7 +60,9 @@ int value_compare_as(enum representation representation, struct value a, struct 
     case REPR_JSONB: return jsonb_compare(value_view(a), value_view(b));
     case REPR_ARRAY: return compare_arrays(a, b);
     case REPR_RECORD: return compare_records(a, b);
-    default: break;
+    case REPR_CASELESS: return citext_compare(value_view(a), value_view(b));
+    case REPR_RANGE: return ranges_compare(a, b);
+    case REPR_VECTOR: return vector_compare(a, b);
     }
     return 0;
 }
@@ -103,7 +108,13 @@ uint64_t value_hash_as(enum representation representation, struct value value, u
         for (size_t i = 0; i < record_count(value); i++)
             seed = value_hash(record_type_at(value, i), record_at(value, i), seed);
         break;
-    default: break;
+    case REPR_CASELESS:
+        for (size_t at = 0; at < value.n;) seed = hash_word(citext_next(value_view(value), &at), seed);
+        break;
+    case REPR_RANGE: seed = ranges_hash(value, seed); break;
+    case REPR_VECTOR:
+        for (size_t i = 0; i < vector_count(value); i++) seed = hash_float(vector_at(value, i), seed);
+        break;
     }
     return hash_u64(seed);
 }

@@ -8,8 +8,7 @@
 bool row_type_find(struct sql_context *context, uint32_t type, struct row_type *out)
 {
     const struct sql_hooks *hooks = context->hooks;
-    if (hooks != NULL && hooks->find_row_type != NULL && hooks->find_row_type(context, type, out))
-        return true;
+    if (hooks != NULL && hooks->find_row_type != NULL && hooks->find_row_type(context, type, out)) return true;
     return sql_fail(context->error, "42704", "type with OID %u does not exist", type);
 }
 

@@ -3,10 +3,13 @@
 #include <math.h>
 
 #include "query/value/array.h"
+#include "query/value/citext.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/numeric.h"
+#include "query/value/range.h"
 #include "query/value/scalar.h"
+#include "query/value/vector.h"
 
 /* ---- keys ----
  *
@@ -19,6 +22,7 @@
  *   interval  0x80, then its span in 16 bytes
  *   array     0x80, the elements, 0x00, then the shape; a record likewise, without a shape
  *   a composite type: the keys of its fields and 0x00, written as bytes, so that it can be skipped without its definition
+ *   citext    its lower case, as bytes. A range (see ranges_put_key) and the floats of a vector are written as bytes too
  *   jsonb     0x80 + kind; then a string or number, or the count and each key and value
  * A descending key is the same with every bit inverted; NULL is not inverted. */
 enum { KEY_END = 0x00, KEY_NULL_FIRST = 0x01, KEY_PRESENT = 0x80, KEY_NULL_LAST = 0xfe };
@@ -102,6 +106,11 @@ static void put_key_fields(struct value record, struct buf *out)
     buf_put_u8(out, KEY_END);
 }
 
+static void put_key_floats(struct value vector, struct buf *out)
+{
+    for (size_t i = 0; i < vector_count(vector); i++) put_key_float(vector_at(vector, i), out);
+}
+
 static void put_key_wrapped(void (*put)(struct value value, struct buf *out), struct value value, struct buf *out)
 {
     struct buf inner = {0};
@@ -145,7 +154,9 @@ void value_encode_key(uint32_t type, struct value value, unsigned flags, struct 
         buf_put_u8(out, KEY_PRESENT);
         put_key_fields(value, out);
         break;
-    default: break;
+    case REPR_CASELESS: put_key_wrapped(citext_put_lower, value, out); break;
+    case REPR_RANGE: put_key_wrapped(ranges_put_key, value, out); break;
+    case REPR_VECTOR: put_key_wrapped(put_key_floats, value, out); break;
     }
     if ((flags & KEY_DESCENDING) != 0) invert_from(out, start);
 }

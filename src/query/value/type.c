@@ -35,6 +35,23 @@ static const struct type_info types[] = {
     {TYPE_RECORD, 2287, "record", "record", -1, 'P', false, REPR_RECORD},
     {TYPE_INET, 1041, "inet", "inet", -1, 'I', true, REPR_BYTES},
     {TYPE_CIDR, 651, "cidr", "cidr", -1, 'I', false, REPR_BYTES},
+    {TYPE_INT4RANGE, 3905, "int4range", "int4range", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_INT8RANGE, 3927, "int8range", "int8range", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_NUMRANGE, 3907, "numrange", "numrange", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_TSRANGE, 3909, "tsrange", "tsrange", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_TSTZRANGE, 3911, "tstzrange", "tstzrange", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_DATERANGE, 3913, "daterange", "daterange", -1, 'R', false, REPR_RANGE, &range_io},
+    {TYPE_INT4MULTIRANGE, 6150, "int4multirange", "int4multirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_INT8MULTIRANGE, 6157, "int8multirange", "int8multirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_NUMMULTIRANGE, 6151, "nummultirange", "nummultirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_TSMULTIRANGE, 6152, "tsmultirange", "tsmultirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_TSTZMULTIRANGE, 6153, "tstzmultirange", "tstzmultirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_DATEMULTIRANGE, 6155, "datemultirange", "datemultirange", -1, 'R', false, REPR_RANGE, &multirange_io},
+    {TYPE_BIT, 1561, "bit", "bit", -1, 'V', false, REPR_BYTES, &bit_io},
+    {TYPE_VARBIT, 1563, "varbit", "bit varying", -1, 'V', true, REPR_BYTES, &bit_io},
+    {TYPE_CITEXT, TYPE_CITEXT + 1, "citext", "citext", -1, 'S', false, REPR_CASELESS, &citext_io, "citext"},
+    {TYPE_HSTORE, TYPE_HSTORE + 1, "hstore", "hstore", -1, 'U', false, REPR_BYTES, &hstore_io, "hstore"},
+    {TYPE_VECTOR, TYPE_VECTOR + 1, "vector", "vector", -1, 'U', false, REPR_VECTOR, &vector_io, "vector"},
     {TYPE_INT2VECTOR, 1006, "int2vector", "int2vector", -1, 'A', false, REPR_ARRAY},
     {TYPE_OIDVECTOR, 1013, "oidvector", "oidvector", -1, 'A', false, REPR_ARRAY},
     {TYPE_REGPROC, 1008, "regproc", "regproc", 4, 'N', false, REPR_INTEGER},
@@ -60,6 +77,8 @@ static const struct type_info types[] = {
     {TYPE_ANYELEMENT, 0, "anyelement", "anyelement", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYNONARRAY, 0, "anynonarray", "anynonarray", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYENUM, 0, "anyenum", "anyenum", 4, 'P', false, REPR_FLOAT},
+    {TYPE_ANYRANGE, 0, "anyrange", "anyrange", -1, 'P', false, REPR_RANGE},
+    {TYPE_ANYMULTIRANGE, 0, "anymultirange", "anymultirange", -1, 'P', false, REPR_RANGE},
     {TYPE_ANYCOMPATIBLE, 0, "anycompatible", "anycompatible", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYCOMPATIBLEARRAY, 0, "anycompatiblearray", "anycompatiblearray", -1, 'P', false, REPR_ARRAY},
 };
@@ -94,15 +113,10 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {"bit",           "varbit",        "money",          "xml",
-                                          "tsvector",      "tsquery",       "point",          "line",
-                                          "lseg",          "box",           "path",           "polygon",
-                                          "circle",        "macaddr",       "macaddr8",       "jsonpath",
-                                          "int4range",     "int8range",     "numrange",       "tsrange",
-                                          "tstzrange",     "daterange",     "int4multirange", "int8multirange",
-                                          "nummultirange", "tsmultirange",  "tstzmultirange", "datemultirange",
-                                          "pg_lsn",        "pg_snapshot",   "txid_snapshot",  "xid8",
-                                          "regconfig",     "regdictionary", "regcollation"};
+    static const char *const missing[] = {
+        "money",  "xml",         "tsvector",      "tsquery", "point",     "line",          "lseg",
+        "box",    "path",        "polygon",       "circle",  "macaddr",   "macaddr8",      "jsonpath",
+        "pg_lsn", "pg_snapshot", "txid_snapshot", "xid8",    "regconfig", "regdictionary", "regcollation"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;
@@ -197,6 +211,13 @@ bool type_modifier(uint32_t type, const int32_t *numbers, size_t count, int32_t 
         if (count > 1 || numbers[0] != INTERVAL_ALL_FIELDS) *out = (numbers[0] & INTERVAL_ALL_FIELDS) << 16 | precision;
         return true;
     }
+    const struct type_io *io = type_io_of(type);
+    if (io != NULL && io->fit != NULL) {
+        *out = numbers[0];
+        return (count == 1 && *out >= 1 && *out <= io->modifier_max) ||
+               sql_fail(error, "22023", "length for type %s must be between 1 and %d", type_info(type)->name,
+                        io->modifier_max);
+    }
     bool is_string = type == TYPE_VARCHAR || type == TYPE_BPCHAR;
     if (!is_string && (type_category(type) != 'D' || type == TYPE_DATE)) {
         const struct type_info *info = type_info(type);
@@ -264,6 +285,9 @@ const char *type_format(struct sql_context *context, uint32_t type, int32_t modi
         const char *rest = strchr(info->sql_name, ' ');
         return arena_printf(arena, "%.*s(%d)%s", (int)(rest - info->sql_name), info->sql_name, modifier, rest);
     }
+    case TYPE_BIT:
+    case TYPE_VARBIT:
+    case TYPE_VECTOR: return arena_printf(arena, "%s(%d)", info->sql_name, modifier);
     case TYPE_INTERVAL: return format_interval_type(arena, modifier);
     default: return info->sql_name;
     }

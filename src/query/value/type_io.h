@@ -14,7 +14,15 @@ struct type_io {
     bool (*receive)(struct sql_context *context, uint32_t type, struct reader *in, struct value *out);
     bool (*send)(struct sql_context *context, uint32_t type, struct value value, struct buf *out);
     bool unordered; /* it has no = and < */
+    /* The casts from and to this type that cast.c lists, but for those of the string types. May be NULL. */
+    bool (*convert)(struct sql_context *context, uint32_t from, uint32_t to, int32_t modifier, struct value value,
+                    struct value *out);
+    /* Applies a modifier, which is one number from 1 to modifier_max. NULL: the type takes none. */
+    bool (*fit)(struct sql_context *context, uint32_t type, int32_t modifier, bool is_explicit, struct value *value);
+    int32_t modifier_max;
 };
+
+extern const struct type_io bit_io, citext_io, hstore_io, multirange_io, range_io, vector_io;
 
 static inline const struct type_io *type_io_of(uint32_t type)
 {

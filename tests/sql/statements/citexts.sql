@@ -1,0 +1,34 @@
+-- The extension citext. Its oid differs between the servers, so results are cast to text.
+SELECT 'a'::citext;
+CREATE EXTENSION citext;
+CREATE DOMAIN email AS citext CHECK (VALUE ~ '^[a-z]+@');
+CREATE TABLE users (name citext PRIMARY KEY, mail email UNIQUE, tags citext[]);
+INSERT INTO users VALUES ('Ann', 'Ann@X.org', '{A,b}'), ('bob', 'BOB@x.org', NULL), ('Cy'::text, NULL, '{}');
+INSERT INTO users VALUES ('ANN');
+INSERT INTO users VALUES ('dan', 'bob@X.ORG');
+INSERT INTO users VALUES ('dan', '@');
+INSERT INTO users VALUES ('BOB') ON CONFLICT (name) DO UPDATE SET tags = '{x}' RETURNING name::text;
+SELECT name::text, name = 'aNN', name = 'aNN'::text, name = 'aNN'::varchar, name < 'B', name IN ('BOB', 'cY'), 'a' = ANY (tags), tags @> '{B}' FROM users ORDER BY users.name;
+SELECT name::text FROM users WHERE mail = 'ann@x.ORG' OR name > 'BOB' ORDER BY 1;
+SELECT name::text FROM users WHERE name LIKE 'B%';
+SELECT name::text FROM users WHERE name::text = 'ann' OR name::text LIKE 'B%';
+SELECT name NOT LIKE 'A_N', name ~ '^c', name !~ 'O'::text, name SIMILAR TO 'a%', length(name), upper(name), name || '!' FROM users ORDER BY name;
+SELECT min(name)::text, max(name)::text, (SELECT count(DISTINCT x) FROM unnest('{a,A,b}'::citext[]) x) FROM users;
+SELECT count(*) FROM users JOIN unnest('{ANN,BOB,x}'::citext[]) x ON x = name;
+SELECT strpos(x, 'B'), replace(x, 'ab', '-'), split_part(x, 'B', 2), translate(x, 'a', 'z'), regexp_replace(x, 'A', '', 'g'), regexp_replace(x, 'A', '', 'c'),
+  regexp_match(x, 'B(.)'), regexp_split_to_array(x, 'b'), (SELECT count(*) FROM regexp_matches(x, 'a', 'g')) FROM CAST('aAbXABy' AS citext) x;
+CREATE TABLE posts (author citext REFERENCES users ON UPDATE CASCADE CHECK (author <> 'CY'));
+INSERT INTO posts VALUES ('ANN');
+INSERT INTO posts VALUES ('cy');
+DELETE FROM users WHERE name = 'ann';
+SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'users'::regclass AND attnum > 0 ORDER BY attnum;
+SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'posts'::regclass ORDER BY 1;
+SELECT data_type::text, udt_schema::text, udt_name::text FROM information_schema.columns WHERE table_schema = 'citexts' AND table_name = 'posts';
+SELECT typname, typcategory, typnamespace::regnamespace::text FROM pg_type WHERE typname LIKE '%citext' ORDER BY 1;
+CREATE TABLE plain (word text UNIQUE);
+INSERT INTO plain VALUES ('a'), ('A');
+ALTER TABLE plain ALTER word TYPE citext;
+DROP EXTENSION citext;
+DROP EXTENSION citext CASCADE;
+SELECT * FROM users;
+SELECT count(*) FROM pg_type WHERE typname LIKE '%citext';
