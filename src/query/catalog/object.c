@@ -10,6 +10,7 @@
 #include "data/data.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
+#include "query/catalog/row_security.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
  * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
@@ -270,13 +271,16 @@ static void transfer_text_fields(struct transfer *transfer, struct relation *obj
 
 static bool has_grants(const struct relation *object)
 {
-    return object->grant_count > 0 || object->foreign_keys_disabled || object->row_security;
+    return object->grant_count > 0 || object->foreign_keys_disabled || object->row_security ||
+           object->forces_row_security || object->view_options != 0;
 }
 
 static void transfer_grants(struct transfer *transfer, struct relation *object)
 {
     NUMBER(object->foreign_keys_disabled);
     NUMBER(object->row_security);
+    NUMBER(object->forces_row_security);
+    NUMBER(object->view_options);
     ARRAY(object->grants, object->grant_count);
     for (size_t i = 0; i < object->grant_count; i++) {
         NUMBER(object->grants[i].role_id);
@@ -376,6 +380,20 @@ static void transfer_partitioning(struct transfer *transfer, struct relation *ta
     TEXT(bound->shown);
 }
 
+static bool is_policy(const struct relation *object) { return object->kind == OBJECT_POLICY; }
+
+static void transfer_policy(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->policy = ARENA_NEW(transfer->arena, struct row_policy);
+    struct row_policy *policy = object->policy;
+    NUMBER(policy->command);
+    NUMBER(policy->restrictive);
+    NUMBER(policy->has_part[POLICY_USING]);
+    NUMBER(policy->has_part[POLICY_CHECK]);
+    ARRAY(policy->roles, policy->role_count);
+    for (size_t i = 0; i < policy->role_count; i++) TEXT(policy->roles[i]);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -387,6 +405,7 @@ static const struct section {
     {'f', is_routine, transfer_routine},
     {'T', has_triggers, transfer_triggers},
     {'p', has_partitioning, transfer_partitioning},
+    {'P', is_policy, transfer_policy},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -3,6 +3,7 @@
 #include "query/catalog/privileges.h"
 
 #include "query/catalog/cql_names.h"
+#include "query/catalog/row_security.h"
 #include "query/catalog/txn.h"
 
 static const struct access *access_of(const struct sql_txn *txn) { return data_access(txn->engine->options.data); }
@@ -183,22 +184,36 @@ static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
     return schema != NULL && schema_find_relation(&txn->names, schema, CQL_KEYSPACE_RELATION) != NULL;
 }
 
-static bool passes_row_security(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
-    return !relation->row_security || (held(txn, relation) & MAY_ADMINISTER) != 0 ||
-           sql_fail(err, "42501",
-                    "table \"%s\" has row-level security, and no policy lets this user see or change its rows",
-                    relation->name);
+    if (!table->row_security || !privileges_are_enforced(txn)) return false;
+    unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
+                                                     : held(txn, table);
+    return (privileges & MAY_ADMINISTER) == 0;
+}
+
+static bool fail_row_security(const struct relation *table, struct sql_error *err)
+{
+    return sql_fail(err, "42501",
+                    "permission denied: table \"%s\" has row-level security, which only SQL queries apply",
+                    table->name);
 }
 
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err)
 {
+    return privileges_check_grants(txn, relation, privileges, err) &&
+           (!privileges_under_policies(txn, relation) || fail_row_security(relation, err));
+}
+
+bool privileges_check_grants(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
+                             struct sql_error *err)
+{
     if (!privileges_are_enforced(txn)) return true;
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(txn, relation, err);
     if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && holds_cql_rows(txn, relation))
         return privileges_check_database(txn, MAY_ADMINISTER, err);
-    if (privileges != 0 && !passes_row_security(txn, relation, err)) return false;
+    if (relation->continuous.state_id != 0 && !row_security_check_sources(txn, relation, err)) return false;
     if ((held(txn, relation) & privileges) == privileges) return true;
     const char *kind = relation->kind == OBJECT_VIEW       ? "view"
                        : relation->kind == OBJECT_SEQUENCE ? "sequence"
@@ -219,7 +234,7 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
-    if (!passes_row_security(txn, relation, err)) return false;
+    if (relation->row_security && (held(txn, relation) & MAY_ADMINISTER) == 0) return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
     if ((stored_for(txn, relation, data_principal(txn->data).role_id) & any) != 0)
         return privileges_check_database(txn, MAY_CONNECT, err);
@@ -240,7 +255,7 @@ bool privileges_check_query(struct sql_txn *txn, const struct query_description 
                           (used->updated ? MAY_UPDATE : 0u) | (used->deleted ? MAY_DELETE : 0u);
         if (used->written && !used->inserted && !used->deleted) needed |= MAY_UPDATE; /* also to lock rows */
         if (used->updated) needed |= MAY_READ;
-        if (!privileges_check_relation(txn, used->relation, needed, err)) return false;
+        if (!privileges_check_grants(txn, used->relation, needed, err)) return false;
     }
     return true;
 }

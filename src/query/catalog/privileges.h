@@ -17,6 +17,12 @@ bool privileges_check_open(struct sql_txn *txn, const struct relation *relation,
 bool privileges_check(struct sql_txn *txn, struct access_object object, unsigned privileges, struct sql_error *err);
 bool privileges_check_database(struct sql_txn *txn, unsigned privileges, struct sql_error *err);
 bool privileges_check_cluster(struct sql_txn *txn, unsigned privileges, struct sql_error *err);
+/* Whether the table has row-level security, and the current user is not exempt from it. */
+bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table);
+/* For a caller that applies policies, or touches no row. */
+bool privileges_check_grants(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
+                             struct sql_error *err);
+/* Also fails if the user is under the table's policies. */
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err);
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);

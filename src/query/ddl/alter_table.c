@@ -3,6 +3,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
 #include "query/storage/cached_table.h"
@@ -364,6 +365,14 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
 {
     if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
     bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
+    if (sets_options && found->kind == OBJECT_VIEW) {
+        struct relation *view = ddl_edit(ddl, found->oid);
+        const PgQuery__List *options = command->def->list;
+        return view != NULL &&
+               view_apply_options(ddl, view, options->items, options->n_items,
+                                  command->subtype == COMMAND(ResetRelOptions)) &&
+               ddl_store(ddl, view);
+    }
     if ((sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
         return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
                         ddl_kind_name(relation_shown_kind(found)), found->name);
@@ -394,9 +403,12 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
     case COMMAND(SetLogged):
     case COMMAND(SetUnLogged): return true; /* every table is logged */
-    case COMMAND(NoForceRowSecurity):
     case COMMAND(DropCluster):
     case COMMAND(DropOids): return true; /* no table has these */
+    case COMMAND(ForceRowSecurity):
+    case COMMAND(NoForceRowSecurity):
+        table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);
+        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
     case COMMAND(EnableRowSecurity):
     case COMMAND(DisableRowSecurity):
         table->row_security = command->subtype == COMMAND(EnableRowSecurity);

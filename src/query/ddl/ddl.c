@@ -7,6 +7,7 @@
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
+#include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
 #include "session/gate/gate.h"
@@ -84,6 +85,7 @@ const char *ddl_kind_name(enum object_kind kind)
     case OBJECT_ENUM:
     case OBJECT_DOMAIN:
     case OBJECT_COMPOSITE: return "type";
+    case OBJECT_POLICY: return "policy";
     case OBJECT_COLLATION: return "collation";
     case OBJECT_ROUTINE: return "function";
     case OBJECT_EXTENSION: return "extension";
@@ -392,7 +394,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         PgQuery__Node__NodeCase node;
         const char *name;
     } names[] = {
-        {PG_QUERY__NODE__NODE_CREATE_POLICY_STMT, "row-level security (CREATE POLICY)"},
         {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
         {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
@@ -420,6 +421,7 @@ static bool defines_collation(const PgQuery__Node *node)
 static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
     if (defines_collation(node)) return "CREATE COLLATION";
+    if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
@@ -468,6 +470,7 @@ static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *nod
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
+    if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_STMT: return create_table(ddl, node->create_stmt);

@@ -6,6 +6,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
 #include "query/sql/bind.h"
@@ -325,7 +326,8 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         ddl->examined = other;
         if (!named && !text_names_object(ddl, other->view_sql, object, &named)) return false;
         if (other->namespace_oid == object->oid || (named && ddl_object(ddl, other->oid) != NULL)) {
-            if (!may_cascade(ddl, describe(ddl, object), describe(ddl, other), other->oid) ||
+            uint32_t owner_oid = other->kind == OBJECT_POLICY ? other->namespace_oid : other->oid;
+            if (!may_cascade(ddl, describe(ddl, object), describe(ddl, other), owner_oid) ||
                 !drop_object(ddl, other->oid))
                 return false;
             continue;
@@ -347,8 +349,8 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
         return sql_fail(ddl->err, "55006", "cannot DROP TABLE \"%s\" because it has pending trigger events",
                         object->name);
     buf_put(&ddl->dropping, &oid, sizeof oid);
-    return lock_for_drop(ddl, object) && partitions_before_drop(ddl, object) && drop_dependents(ddl, object) &&
-           catalog_remove(ddl->txn, object, ddl->err) &&
+    return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
+           drop_dependents(ddl, object) && catalog_remove(ddl->txn, object, ddl->err) &&
            (object->kind != OBJECT_TABLE || drop_owned_sequences(ddl, oid, 0));
 }
 

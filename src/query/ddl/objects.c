@@ -6,6 +6,7 @@
 #include "query/catalog/privileges.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/policy.h"
 #include "query/ddl/types.h"
 
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
@@ -80,14 +81,17 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
     if (view == NULL) return false;
     view->view_sql = object_text(view, text);
-    return set_view_columns(ddl, view, node, description) && view_set_dependencies(ddl, view, description) &&
+    view->view_options = node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION ? VIEW_CHECK_LOCAL
+                         : node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__CASCADED_CHECK_OPTION
+                             ? VIEW_CHECK_CASCADED
+                             : 0;
+    return view_apply_options(ddl, view, node->options, node->n_options, false) &&
+           set_view_columns(ddl, view, node, description) && view_set_dependencies(ddl, view, description) &&
            ddl_store(ddl, view);
 }
 
 bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node)
 {
-    if (node->n_options > 0 || node->with_check_option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION)
-        return sql_unsupported(ddl->err, "an option of a view");
     if (!statement_is_query(node->query)) return sql_fail(ddl->err, "0A000", "views must not contain SELECT INTO");
     struct query *query;
     if (!query_prepare(ddl->txn, node->query, &(struct query_options){.no_parameters = true, .describe_only = true},

@@ -155,7 +155,7 @@ static bool modify_start(struct exec_operator *op)
     unsigned event = plan->kind == PLAN_INSERT   ? TRIGGER_INSERT
                      : plan->kind == PLAN_UPDATE ? TRIGGER_UPDATE
                                                  : TRIGGER_DELETE;
-    return table_writer_open(txn, target->relation, &state->writer, exec_error(op)) &&
+    return table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op)) &&
            triggers_begin(txn, target->relation, event, target->assigned, exec_error(op)) &&
            (plan->on_conflict != CONFLICT_UPDATE ||
             triggers_begin(txn, target->relation, TRIGGER_UPDATE, target->assigned, exec_error(op)));

@@ -45,7 +45,8 @@ void execution_init(struct execution *execution, struct sql_txn *txn, const stru
     };
     exec_memory_init(execution);
     const struct plan *top = plan->root;
-    execution->counted_change = top->kind == PLAN_MAP ? top->inputs[0] : top;
+    while (top->kind == PLAN_MAP) top = top->inputs[0];
+    execution->counted_change = top;
 }
 
 void execution_deinit(struct execution *execution)

@@ -7,38 +7,19 @@
 #include "query/func/time_windows.h"
 #include "query/func/type_functions.h"
 
-extern const struct function privilege_functions[], partition_functions[];
+extern const struct function privilege_functions[], partition_functions[], policy_functions[];
 
 static const struct function *const tables[] = {
-    comparison_functions,
-    arithmetic_functions,
-    aggregate_functions,
-    statistics_functions,
-    math_functions,
-    numeric_math_functions,
-    text_functions,
-    binary_functions,
-    pattern_functions,
-    datetime_functions,
-    datetime_field_functions,
-    array_functions,
-    json_read_functions,
-    json_build_functions,
-    datetime_format_functions,
-    number_format_functions,
-    misc_functions,
-    cast_functions,
-    system_functions,
-    session_functions,
-    cql_functions,
-    time_window_functions,
-    privilege_functions,
-    partition_functions,
-    collated_functions,
-    unicode_pattern_functions,
-    json_populate_functions,
-    range_functions,
-    bit_functions,
+    comparison_functions,    arithmetic_functions,     aggregate_functions,
+    statistics_functions,    math_functions,           numeric_math_functions,
+    text_functions,          binary_functions,         pattern_functions,
+    datetime_functions,      datetime_field_functions, array_functions,
+    json_read_functions,     json_build_functions,     datetime_format_functions,
+    number_format_functions, misc_functions,           cast_functions,
+    system_functions,        session_functions,        cql_functions,
+    time_window_functions,   privilege_functions,      partition_functions,
+    policy_functions,        collated_functions,       unicode_pattern_functions,
+    json_populate_functions, range_functions,          bit_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 

@@ -349,6 +349,7 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal)
 {
+    conditions = conditions_with_barrier(planner->builder, logical, conditions);
     struct request request = {planner, logical, conditions, join_keys, goal};
     const struct relation *relation = logical->scan->relation;
     struct path best = {.scan = *logical->scan}, path;

@@ -148,4 +148,9 @@ struct plan *plan_distribute(struct planner *planner, struct plan *physical);
 struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal);
 
+/* ---- barrier.c ---- */
+
+/* What a scan must check: its barrier, if it has one, and these conditions. */
+struct expr_list conditions_with_barrier(struct builder *builder, const struct plan *scan, struct expr_list conditions);
+
 #endif

@@ -10,7 +10,9 @@
 #include "query/files/export.h"
 #include "query/format/copy_format.h"
 #include "query/session/session_internal.h"
+#include "query/sql/parse.h"
 #include "query/storage/triggers.h"
+#include "query/value/scalar.h"
 
 enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
 
@@ -505,11 +507,11 @@ static bool copy_to(struct copy *copy, struct portal *query, struct sql_error *e
     return copy->to_files ? copy_to_files(copy, query, err) : copy_to_client(copy, query, err);
 }
 
-static bool copy_query(struct copy *copy, const struct portal *portal, struct sql_error *err)
+static bool copy_query(struct copy *copy, const struct portal *portal, PgQuery__Node *node, struct sql_error *err)
 {
     struct sql_session *session = copy->session;
     struct portal *query;
-    if (!utility_inner_portal(session, portal, copy->node->query, NULL, &query, err)) return false;
+    if (!utility_inner_portal(session, portal, node, NULL, &query, err)) return false;
     copy->column_count = query->shape.column_count;
     copy->names = ARENA_ARRAY(&session->txn->arena, const char *, copy->column_count);
     copy->positions = ARENA_ARRAY(&session->txn->arena, int, copy->column_count);
@@ -523,7 +525,28 @@ static bool copy_query(struct copy *copy, const struct portal *portal, struct sq
     return ok;
 }
 
-static bool copy_table(struct copy *copy, struct sql_error *err)
+/* Only a query applies policies. */
+static bool copy_visible_rows(struct copy *copy, const struct portal *portal, struct sql_error *err)
+{
+    struct sql_txn *txn = copy->session->txn;
+    PgQuery__ParseResult *parsed;
+    if (copy->node->is_from) return sql_fail(err, "0A000", "COPY FROM not supported with row-level security");
+    if (!choose_columns(copy, err)) return false;
+    struct buf text = {0};
+    buf_put_text(&text, "SELECT ");
+    for (size_t i = 0; i < copy->column_count; i++) {
+        if (i > 0) buf_put_u8(&text, ',');
+        sql_quote_identifier(bytes_str(copy->names[i]), &text);
+    }
+    buf_put_text(&text, " FROM t");
+    bool ok = sql_parse(buf_view(&text), &txn->arena, &parsed, err);
+    buf_deinit(&text);
+    if (!ok) return false;
+    parsed->stmts[0]->stmt->select_stmt->from_clause[0]->range_var = copy->node->relation;
+    return copy_query(copy, portal, parsed->stmts[0]->stmt, err);
+}
+
+static bool copy_table(struct copy *copy, const struct portal *portal, struct sql_error *err)
 {
     if (!catalog_refresh(copy->session->txn, err) ||
         !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err))
@@ -533,6 +556,7 @@ static bool copy_table(struct copy *copy, struct sql_error *err)
                       copy->table->name);
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
     }
+    if (privileges_under_policies(copy->session->txn, copy->table)) return copy_visible_rows(copy, portal, err);
     return privileges_check_relation(copy->session->txn, copy->table, copy->node->is_from ? MAY_INSERT : MAY_READ,
                                      err) &&
            choose_columns(copy, err) && (copy->node->is_from ? copy_from_client(copy, err) : copy_to(copy, NULL, err));
@@ -546,8 +570,8 @@ bool copy_run(struct sql_session *session, struct portal *portal, struct sql_err
         sql_unsupported(err, "COPY from a file, or with a program, on the server");
         return sql_hint(err, "Use psql's \\copy, or for the cluster's files INSERT ... SELECT * FROM read_csv(path).");
     }
-    bool ok = read_options(&copy, err) &&
-              (copy.node->query != NULL ? copy_query(&copy, portal, err) : copy_table(&copy, err));
+    bool ok = read_options(&copy, err) && (copy.node->query != NULL ? copy_query(&copy, portal, copy.node->query, err)
+                                                                    : copy_table(&copy, portal, err));
     arena_deinit(&copy.scratch);
     snprintf(portal->tag, sizeof portal->tag, "COPY %" PRIu64, copy.row_count);
     return ok;

@@ -38,7 +38,7 @@ struct plan {
     struct query *query;
     struct schema_view *view;      /* the last one that it was found to fit */
     struct schema_lookups lookups; /* that planning made */
-    uint64_t settings_hash, statistics_epoch, made_ns;
+    uint64_t settings_hash, policies_hash, statistics_epoch, made_ns;
     bool self_checking; /* its one table's guard tells if the plan is out of date, so the view needs no refresh first */
 };
 

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "query/catalog/row_security.h"
 #include "query/session/session_internal.h"
 #include "query/sql/qualified.h"
 #include "query/sql/variables.h"
@@ -191,7 +192,7 @@ static bool plan_is_usable(struct sql_session *session, struct plan *plan)
 {
     if (plan->settings_hash != plan_settings_hash(session) || !plan_fits_view(session, plan)) return false;
     const struct query_description *description = query_describe(plan->query);
-    if (description->reads_files) return false;
+    if (description->reads_files || plan->policies_hash != row_security_hash(session->txn, description)) return false;
     if (description->point || (description->dependency_count == 0 && description->kind == QUERY_SELECT)) return true;
     return description->kind != QUERY_EXPLAIN && plan->statistics_epoch == session->txn->database->statistics_epoch &&
            sql_txn_clock_ns(session->txn) < plan->made_ns + PLAN_LIFE_NS;
@@ -232,6 +233,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
                           .view = schema_view_ref(session->txn->names.view),
                           .lookups = lookups,
                           .settings_hash = plan_settings_hash(session),
+                          .policies_hash = row_security_hash(session->txn, description),
                           .statistics_epoch = session->txn->database->statistics_epoch,
                           .made_ns = sql_txn_clock_ns(session->txn)};
     plan->self_checking = !session->txn->names.shadowable && description->kind != QUERY_EXPLAIN &&

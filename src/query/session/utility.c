@@ -359,11 +359,11 @@ static bool run_discard(struct sql_session *session, struct portal *portal, PgQu
 static bool may_lock(struct sql_txn *txn, const struct relation *table, int mode, struct sql_error *err)
 {
     struct sql_error ignored;
-    if (mode == LOCK_MODE_ACCESS_SHARE) return privileges_check_relation(txn, table, MAY_READ, err);
-    if (mode < LOCK_MODE_SHARE && (privileges_check_relation(txn, table, MAY_INSERT, &ignored) ||
-                                   privileges_check_relation(txn, table, MAY_DELETE, &ignored)))
+    if (mode == LOCK_MODE_ACCESS_SHARE) return privileges_check_grants(txn, table, MAY_READ, err);
+    if (mode < LOCK_MODE_SHARE && (privileges_check_grants(txn, table, MAY_INSERT, &ignored) ||
+                                   privileges_check_grants(txn, table, MAY_DELETE, &ignored)))
         return true;
-    return privileges_check_relation(txn, table, MAY_UPDATE, err);
+    return privileges_check_grants(txn, table, MAY_UPDATE, err);
 }
 
 /* ACCESS SHARE and ACCESS EXCLUSIVE meet at the table's definition. A transaction that cannot write needs no lock: what it

@@ -50,7 +50,7 @@ struct query_dependency *bind_depend_on(struct binder *binder, const struct rela
         statement->dependencies[at].relation = relation;
         statement->dependencies[at].used_columns = ARENA_ARRAY(binder->arena, bool, relation->column_count);
     }
-    statement->dependencies[at].direct |= binder->view_depth == 0;
+    statement->dependencies[at].direct |= binder->view_depth == binder->invoker_depth;
     return &statement->dependencies[at];
 }
 
@@ -121,6 +121,7 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     }
     struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
     binder.variables = options->variables;
+    binder.enforces_policies = !options->describe_only;
     struct bound_query query;
     if (!bind_query(&binder, node, (struct select_options){0}, &query) || builder->failed) return false;
     for (size_t i = 0; i < out->description.parameter_count; i++)

@@ -3,6 +3,7 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/bind_collation.h"
+#include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/variables.h"
 
@@ -159,11 +160,15 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     struct scope *enclosing = binder->scope;
     PgQuery__ParseResult *parsed;
     struct bound_query query;
+    unsigned invoker_depth = binder->invoker_depth;
     binder->scope = NULL;
     binder->view_depth++;
+    if (binder->enforces_policies && (view->view_options & VIEW_SECURITY_INVOKER) != 0)
+        binder->invoker_depth = binder->view_depth;
     bool ok = sql_parse(bytes_str(view->view_sql), binder->arena, &parsed, binder->builder->error) &&
               bind_query(binder, parsed->stmts[0]->stmt, (struct select_options){lock}, &query) &&
               (view->kind != OBJECT_VIRTUAL || fit_system_view(binder, view, &query));
+    binder->invoker_depth = invoker_depth;
     binder->view_depth--;
     binder->scope = enclosing;
     if (!ok) {
@@ -177,7 +182,11 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     for (size_t i = 0; i < view->column_count; i++)
         item->columns.items[i] = (struct named_column){view->columns[i].name, query.results.items[i].value, view,
                                                        (int)i, .used = &used[i]};
-    return query.plan;
+    if (!binder->enforces_policies || (view->view_options & VIEW_SECURITY_BARRIER) == 0) return query.plan;
+    struct plan fence = {.kind = PLAN_LIMIT}; /* no condition moves below a LIMIT */
+    for (size_t i = 0; i < 2; i++)
+        expr_list_add(binder->builder, &fence.exprs, expr_constant(binder->builder, TYPE_INT8, value_null()));
+    return plan_make(binder->builder, &fence, query.plan, NULL);
 }
 
 static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeVar *syntax, struct from_item **out)
@@ -198,6 +207,8 @@ static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeV
         } else {
             item = *out = bind_relation_item(binder, item->relation, alias);
             plan = bind_scan(binder, item);
+            if (plan != NULL) bind_hide_rows(binder, item, POLICY_SELECT);
+            if (binder->builder->failed) return NULL;
             if (plan != NULL && !syntax->inh && relation_is_partitioned(item->relation)) /* ONLY */
                 plan = plan_filter(binder->builder, plan, expr_constant(binder->builder, TYPE_BOOL, value_bool(false)));
         }

@@ -3,6 +3,7 @@
  *
  * The join of source and target is computed once, as a WITH query would be. Each of its rows gives the number of the first WHEN
  * clause that applies, the target's key, and the whole new row. An ordinary DELETE, UPDATE and INSERT then each take theirs. */
+#include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
 
 #define COMMAND(kind) PG_QUERY__CMD_TYPE__CMD_##kind
@@ -51,7 +52,13 @@ static bool bind_when(struct binder *binder, struct merge *merge, const PgQuery_
     if (!ok) return false;
     for (size_t i = 0; syntax->command_type == COMMAND(UPDATE) && i < syntax->n_target_list; i++)
         merge->assigned[relation_find_column(visible.relation, syntax->target_list[i]->res_target->name)] = true;
-    expr_list_add(builder, &merge->choice, expr_combine(builder, EXPR_AND, conditions));
+    struct expr_list requirements = {0};
+    if (syntax->command_type == COMMAND(UPDATE) || syntax->command_type == COMMAND(DELETE))
+        bind_require_old_row(binder, merge->table,
+                             syntax->command_type == COMMAND(UPDATE) ? POLICY_UPDATE : POLICY_DELETE, false,
+                             &requirements);
+    expr_list_add(builder, &merge->choice,
+                  bind_in_order(binder, conditions, bind_in_order(binder, requirements, NULL)));
     expr_list_add(builder, &merge->choice, number(binder, index));
     return true;
 }
@@ -116,17 +123,28 @@ static struct plan *bind_action(struct binder *binder, const struct merge *merge
                                   : command == COMMAND(UPDATE) ? PLAN_UPDATE
                                                                : PLAN_INSERT,
                           .target_count = 1};
-    struct column_list own = bind_result_ids(binder, bind_relation_item(binder, relation, merge->table->name)->columns);
+    const struct from_item *table = bind_relation_item(binder, relation, merge->table->name);
+    struct column_list own = bind_result_ids(binder, table->columns);
+    struct expr_list requirements = {0};
+    if (change.kind != PLAN_DELETE)
+        bind_require_new_row(binder, table, change.kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_INSERT,
+                             change.kind == PLAN_UPDATE, &requirements);
     *(change.kind == PLAN_INSERT ? &change.produces : &target.columns) = own;
     if (change.kind != PLAN_INSERT) column_list_add(binder->arena, &target.columns, scan.produces.ids[RESULT_KEY]);
     for (size_t i = 0; change.kind != PLAN_DELETE && i < relation->column_count; i++)
         expr_list_add(builder, &change.exprs, expr_column(builder, scan.produces.ids[RESULT_ROW + i]));
+    if (change.kind == PLAN_UPDATE && requirements.count > 0) { /* an UPDATE gives only columns that its input has */
+        struct plan blanks = {.kind = PLAN_MAP, .produces = bind_result_ids(binder, table->columns)};
+        for (size_t i = 0; i < relation->column_count; i++)
+            expr_list_add(builder, &blanks.exprs, expr_constant(builder, relation->columns[i].type, value_null()));
+        input = plan_make(builder, &blanks, input, NULL);
+    }
     change.targets = arena_copy(binder->arena, &target, sizeof target);
     struct query_dependency *changed = bind_depend_on(binder, relation);
     *(change.kind == PLAN_DELETE   ? &changed->deleted
       : change.kind == PLAN_UPDATE ? &changed->updated
                                    : &changed->inserted) = true;
-    return plan_make(builder, &change, input, NULL);
+    return bind_checked_change(binder, plan_make(builder, &change, input, NULL), requirements);
 }
 
 static void add_action(struct binder *binder, struct plan *plan)
@@ -163,6 +181,7 @@ static bool bind_merge_in_scope(struct binder *binder, const PgQuery__MergeStmt 
         if (binder->scope->items[i]->name != NULL && strcmp(binder->scope->items[i]->name, merge.table->name) == 0)
             return bind_false(binder, -1, "42712", "name \"%s\" specified more than once", merge.table->name);
     scope_add_item(binder, merge.table);
+    bind_hide_rows(binder, merge.table, POLICY_SELECT);
     merge.key = expr_column(builder, scan->produces.ids[scan->produces.count - 1]);
     merge.assigned = ARENA_ARRAY(binder->arena, bool, merge.table->relation->column_count + 1);
     merge.rows = ARENA_ARRAY(binder->arena, struct expr_list, syntax->n_merge_when_clauses);

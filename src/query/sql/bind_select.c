@@ -1,6 +1,7 @@
 /* bind_select.c - SELECT, VALUES and set operations, with ORDER BY, DISTINCT, LIMIT and FOR UPDATE.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/sql/bind_collation.h"
+#include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
 
 /* Sort keys, with the target that each refers to. */
@@ -328,10 +329,12 @@ static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax,
             : clause->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitError ? ROW_NOWAIT
                                                                                : ROW_WAIT};
         bind_depend_on(binder, item->relation)->written = binder->statement->description.writes = true;
+        if (lock->target_count == 1 && scope->join_conditions.count != 0)
+            lock->filter = expr_combine(binder->builder, EXPR_AND, scope->join_conditions);
+        bind_hide_rows(binder, item, POLICY_UPDATE);
+        lock->filter = bind_recheck(binder, item, lock->filter);
     }
-    if (lock->target_count != 0 && scope->join_conditions.count != 0)
-        lock->filter = expr_combine(binder->builder, EXPR_AND, scope->join_conditions);
-    return true;
+    return !binder->builder->failed;
 }
 
 static struct expr *bind_row_count(struct binder *binder, const PgQuery__Node *node, const char *clause)

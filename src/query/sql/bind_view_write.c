@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The statement changes the table. The names in it are the view's, and stand for expressions over the table's columns. */
+#include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
 
 static void *not_updatable(struct binder *binder, const struct relation *view, const char *action)
@@ -18,6 +19,19 @@ static bool is_simple(const PgQuery__SelectStmt *select)
     return select->n_from_clause == 1 && NODE_IS(select->from_clause[0], RANGE_VAR) && select->with_clause == NULL &&
            select->n_distinct_clause == 0 && select->n_group_clause == 0 && select->having_clause == NULL &&
            select->limit_count == NULL && select->limit_offset == NULL;
+}
+
+/* The view's own condition, if it has one, is the last of view_conditions. */
+static void apply_options(struct binder *binder, const struct relation *view, struct from_item *table,
+                          bool has_condition)
+{
+    for (size_t i = 0; i < table->view_conditions.count; i++) {
+        struct expr *condition = table->view_conditions.items[i];
+        bool own = has_condition && i + 1 == table->view_conditions.count;
+        if ((view->view_options & VIEW_CHECK_CASCADED) != 0 || (own && (view->view_options & VIEW_CHECK_LOCAL) != 0))
+            expr_list_add(binder->builder, &table->view_checks, bind_view_requirement(binder, view, condition));
+    }
+    if ((view->view_options & VIEW_SECURITY_BARRIER) != 0) table->view_barriers = table->view_conditions;
 }
 
 /* In a scope of its own, which has the view's one FROM item. */
@@ -42,6 +56,8 @@ static struct from_item *bind_definition(struct binder *binder, const struct rel
         return not_updatable(binder, view, action);
     if (select->where_clause != NULL)
         expr_list_add(binder->builder, &table->view_conditions, bind_condition(binder, select->where_clause, "WHERE"));
+    if (binder->builder->failed) return NULL;
+    apply_options(binder, view, table, select->where_clause != NULL);
     shown->relation = view;
     shown->columns.count = view->column_count;
     for (size_t i = 0; i < view->column_count; i++)

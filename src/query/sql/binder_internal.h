@@ -43,7 +43,6 @@ struct from_item {
     struct expr_list view_conditions;
     struct expr_list view_barriers; /* those of the conditions that security_barrier covers */
     struct expr_list view_checks;   /* what CHECK OPTION requires of a new row */
-    size_t checked_conditions;      /* how many of view_conditions those cover from the first on */
     const char *alias;              /* its name, also after the alias of a join has hidden that */
 
     /* Set by the printer: its name and those of its columns, of which the first listed_count follow the alias. */

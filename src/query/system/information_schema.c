@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "query/catalog/privileges.h"
+#include "query/catalog/row_security.h"
 #include "query/catalog/txn.h"
 #include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
@@ -85,7 +86,10 @@ bool standard_views_rows(struct system_scan *scan)
         row_begin(scan);
         SET_IDENTITY(scan, "table", object->namespace_oid, object->name);
         row_text(scan, "view_definition", view_definition(&scan->context, object, false));
-        row_text(scan, "check_option", "NONE");
+        row_text(scan, "check_option",
+                 (object->view_options & VIEW_CHECK_LOCAL) != 0      ? "LOCAL"
+                 : (object->view_options & VIEW_CHECK_CASCADED) != 0 ? "CASCADED"
+                                                                     : "NONE");
         row_text(scan, "is_updatable", "NO");
         row_text(scan, "is_insertable_into", "NO");
         row_text(scan, "is_trigger_updatable", "NO");

@@ -7,6 +7,7 @@
 #include "query/func/support.h"
 #include "query/sql/bind.h"
 #include "query/system/collation_catalogs.h"
+#include "query/system/policy_catalogs.h"
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
@@ -98,6 +99,8 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relispartition", partition_parent_oid(object) != 0);
         if (partition_parent_oid(object) != 0) row_text(scan, "relpartbound", object->partitioning->bound.shown);
         row_int(scan, "relrowsecurity", object->row_security);
+        row_int(scan, "relforcerowsecurity", object->forces_row_security);
+        row_view_options(scan, object);
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", object->trigger_count > 0 || map_get(&with_foreign_keys, object->oid) != NULL);
@@ -381,7 +384,7 @@ static void add_column_dependencies(struct system_scan *scan, const struct relat
 
 static bool has_rule(const struct relation *object)
 {
-    return object->kind != OBJECT_VIRTUAL && object->view_sql != NULL;
+    return object->kind != OBJECT_VIRTUAL && object->kind != OBJECT_POLICY && object->view_sql != NULL;
 }
 
 /* In PostgreSQL, a view's query is its rule _RETURN. Here the rule has the oid of its view. */
@@ -437,6 +440,11 @@ bool pg_depend_rows(struct system_scan *scan)
             add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
                            (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
         if (object->kind == OBJECT_COLLATION) continue;
+        for (size_t i = 0; object->kind == OBJECT_POLICY && i < object->depends_on_count; i++)
+            add_dependency(scan, (struct address){OID_PG_POLICY, object->oid, 0},
+                           (struct address){OID_PG_CLASS, object->depends_on[i], 0},
+                           object->depends_on[i] == object->namespace_oid ? 'a' : 'n');
+        if (object->kind == OBJECT_POLICY) continue;
         add_routine_dependencies(scan, object);
         if (object->kind == OBJECT_ROUTINE) continue;
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
@@ -485,6 +493,7 @@ bool pg_description_rows(struct system_scan *scan)
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE
+                           : object->kind == OBJECT_POLICY    ? OID_PG_POLICY
                            : object->kind == OBJECT_COLLATION ? OID_PG_COLLATION
                            : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
                            : object->kind == OBJECT_ROUTINE   ? OID_PG_PROC

@@ -31,4 +31,3 @@ ALTER TABLE seats ALTER line SET (n_distinct = 1), ENABLE ROW LEVEL SECURITY;
 SELECT relrowsecurity, (SELECT count(*) FROM seats) FROM pg_class WHERE oid = 'seats'::regclass;
 -- refused
 CREATE TABLE deferred_primary (id int PRIMARY KEY DEFERRABLE);
-ALTER TABLE seats FORCE ROW LEVEL SECURITY;

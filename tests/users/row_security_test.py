@@ -1,0 +1,112 @@
+#!/usr/bin/python3
+"""A policy holds on every way to a table's rows, for a user who has logged in, on each of three nodes."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import os
+
+import botocore.config
+import botocore.exceptions
+import botocore.session
+import psycopg2
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from secure_cluster import CAIRN, Client, password_of, run
+
+
+def policies_hold_in_sql(root, ann):
+    for query in ("SELECT body FROM notes", "SELECT body FROM all_notes", "COPY notes (body) TO STDOUT",
+                  "COPY (SELECT body FROM notes) TO STDOUT", "SELECT body FROM notes WHERE body::int > 0",
+                  "SELECT max(body) FROM notes JOIN generate_series(1, 99) n ON n = id"):
+        assert ann.psql(query) == "7\n", (query, ann.psql(query))
+    assert "0A000" in ann.psql("COPY notes FROM STDIN")
+    assert "42501" in ann.psql("UPDATE all_notes SET owner = 'bob'")
+    assert "42501" in ann.psql("SELECT * FROM note_counts")
+    assert ann.psql("COPY notes (body) TO '/exports/notes.csv' (FORMAT csv)") == "COPY 1\n"
+    assert root.http("GET", "/exports/notes.csv") == (200, b"7\n")
+
+
+def a_plan_follows_memberships(root, ann):
+    with contextlib.closing(psycopg2.connect(host=ann.node.host, port=ann.node.port, dbname="cairn", user="ann",
+                                             password=ann.password)) as connection:
+        connection.autocommit = True
+        cursor = connection.cursor()
+        cursor.execute("PREPARE one AS SELECT body FROM notes WHERE id = 2")
+
+        def rows():
+            cursor.execute("EXECUTE one")
+            return cursor.fetchall()
+
+        assert rows() == []
+        root.psql("GRANT auditors TO ann")
+        wait_until(lambda: rows() == [("secret",)], "the role's policy applies")
+        root.psql("REVOKE auditors FROM ann")
+        wait_until(lambda: rows() == [], "the role's policy has stopped applying")
+        root.psql("CREATE POLICY open ON notes USING (true)")
+        assert rows() == [("secret",)]
+        root.psql("DROP POLICY open ON notes")
+        assert rows() == []
+
+
+def another_protocol_is_closed(root):
+    def client_of(user):
+        key = root.manage("key", name=user)
+        return botocore.session.Session().create_client(
+            "dynamodb", "us-east-1", endpoint_url=f"http://{root.node.address}", aws_access_key_id=key["key"],
+            aws_secret_access_key=key["secret"], config=botocore.config.Config(proxies={}))
+
+    admin, ann, item = client_of("root"), client_of("ann"), {"k": {"S": "a"}}
+    admin.create_table(TableName="items", KeySchema=[{"AttributeName": "k", "KeyType": "HASH"}],
+                       AttributeDefinitions=[{"AttributeName": "k", "AttributeType": "S"}],
+                       BillingMode="PAY_PER_REQUEST")
+    table = root.psql("SELECT oid::regclass FROM pg_class WHERE relname = 'items'").strip()
+    assert root.psql(f"GRANT ALL ON {table} TO ann") == "GRANT\n"
+    ann.put_item(TableName="items", Item=item)
+    assert root.psql(f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY") == "ALTER TABLE\n"
+    for call, arguments in ((ann.scan, {}), (ann.get_item, {"Key": item}), (ann.put_item, {"Item": item})):
+        try:
+            raise AssertionError(call(TableName="items", **arguments))
+        except botocore.exceptions.ClientError as error:
+            assert "AccessDenied" in str(error), error
+    assert admin.scan(TableName="items")["Count"] == 1
+
+
+def a_dump_has_the_policies(root):
+    def dump(database):
+        target = f"host={root.node.host} port={root.node.port} user=root dbname={database}"
+        text = run("pg_dump", "--no-owner", "--no-acl", "-s", "-t", "notes", target, PGPASSWORD=root.password)
+        return "\n".join(line for line in text.splitlines() if not line.startswith(("\\", "--")))
+
+    root.psql("CREATE DATABASE restored")
+    assert "ERROR" not in root.psql(dump("cairn"), database="restored")
+    assert dump("restored") == dump("cairn") and "FOR SELECT TO auditors USING (true)" in dump("cairn")
+    assert "ENABLE ROW LEVEL SECURITY" in dump("cairn")
+
+
+def main():
+    with Cluster(CAIRN, 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+        Client(cluster.nodes[0], None).cairn("user", "create", "root", "--role", "admin", "--password-stdin",
+                                             stdin=password_of("root"))
+        root = Client(cluster.nodes[0], "root").wait_known()
+        assert root.http("PUT", "/exports")[0] == 200
+        done = root.psql(
+            "CREATE TABLE notes (id int PRIMARY KEY, owner text, body text)",
+            "INSERT INTO notes SELECT n, 'bob', 'secret' FROM generate_series(2, 99) n UNION SELECT 1, 'ann', '7'",
+            "CREATE VIEW all_notes AS SELECT * FROM notes",
+            "CREATE MATERIALIZED VIEW note_counts WITH (continuous) AS SELECT body, count(*) FROM notes GROUP BY 1",
+            "CREATE ROLE auditors", "ALTER TABLE notes ENABLE ROW LEVEL SECURITY",
+            "CREATE POLICY own ON notes USING (owner = current_user)",
+            "CREATE POLICY audit ON notes FOR SELECT TO auditors USING (true)",
+            f"CREATE USER ann PASSWORD '{password_of('ann')}'", "GRANT ALL ON notes, all_notes, note_counts TO ann")
+        assert "ERROR" not in done, done
+        root.manage("grant", name="ann", level="write", bucket="exports")
+        for node in cluster.nodes:
+            ann = Client(node, "ann").wait_known()
+            wait_until(lambda: ann.http("PUT", "/exports/probe", b"")[0] == 200, "the last grant is known")
+            policies_hold_in_sql(root, ann)
+            root.http("DELETE", "/exports/notes.csv")
+        a_plan_follows_memberships(root, ann)
+        another_protocol_is_closed(root)
+        a_dump_has_the_policies(root)
+
+
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+main()
