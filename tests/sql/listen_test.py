@@ -2,7 +2,9 @@
 """What one session does to others, on three nodes and on PostgreSQL alike: NOTIFY, activity, locks, settings."""
 # SPDX-License-Identifier: Apache-2.0
 import select
+import subprocess
 import sys
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -115,6 +117,29 @@ def check_template(ports):
     assert run(made, "SELECT count(*) FROM u") == run(connect(ports[0], "model"), "SELECT count(*) FROM t") == [(5000,)]
 
 
+def check_exported_snapshot(ports):
+    exporter, importer = connect(ports[0], "made"), connect(ports[1], "made")
+    [(name,)] = run(exporter, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_export_snapshot()")
+    run(importer, "DELETE FROM u")
+    for statement, outcome in ((f"SET TRANSACTION SNAPSHOT '{name}'; SELECT count(*) FROM u", [(5000,)]),
+                               (f"SELECT 1; SET TRANSACTION SNAPSHOT '{name}'", "25001"),
+                               ("SET TRANSACTION SNAPSHOT 'FFFFFFFFFFFFFFFF-1'", "22023"),
+                               ("SELECT count(*) FROM u", [(0,)])):
+        assert run(importer, f"BEGIN ISOLATION LEVEL REPEATABLE READ; {statement}") == outcome, statement
+        run(importer, "ROLLBACK")
+    if len(set(ports)) > 1:  # PostgreSQL, which is one server, allows writes
+        run(importer, f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{name}'")
+        assert run(importer, "DELETE FROM t") == "25006"
+        run(importer, "ROLLBACK")
+    exporter.close()
+    with tempfile.TemporaryDirectory() as directory:
+        target = f"--dbname=host=127.0.0.1 port={ports[2]} user=cairn dbname="
+        subprocess.run(["pg_dump", "--jobs=2", "-Fd", "-f", directory, target + "made"], check=True)
+        run(importer, "CREATE DATABASE again")
+        subprocess.run(["pg_restore", "--jobs=2", target + "again", directory], check=True)
+    assert run(connect(ports[0], "again"), "SELECT count(*) FROM t") == [(5001,)]
+
+
 def check_waiting_writers(ports):
     """The second of two transactions waits for the first, and then sees its rows."""
     first, second = connect(ports[0]), connect(ports[1])
@@ -159,6 +184,7 @@ def main():
             check_activity(ports)
             check_stored_settings(ports)
             check_template(ports)
+            check_exported_snapshot(ports)
             check_waiting_writers(ports)
         listener = connect(cluster.nodes[0].port)
         run(listener, "LISTEN at_shutdown")

@@ -82,7 +82,7 @@ bool sql_txn_check_writable(struct sql_txn *txn, const char *command, struct sql
 {
     if (!txn->settings->read_only && !txn->historic) return true;
     sql_error_set(err, "25006", "cannot execute %s in a read-only transaction", command);
-    return txn->historic ? sql_hint(err, "RESET cairn.as_of to write again.") : false;
+    return txn->historic ? sql_hint(err, "cairn.as_of and SET TRANSACTION SNAPSHOT allow only reading.") : false;
 }
 
 bool sql_txn_check_alone(struct sql_txn *txn, const char *command, struct sql_error *err)

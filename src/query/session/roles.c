@@ -310,7 +310,11 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
 {
     struct policy_change change = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE};
     statement->tag = node->is_grant ? "GRANT" : "REVOKE";
-    if (node->grant_option) return sql_unsupported(statement->err, "GRANT OPTION");
+    if (node->grant_option && !node->is_grant)
+        return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err);
+    if (node->grant_option)
+        sql_txn_notice(statement->session->txn, "WARNING", "01007",
+                       "the grant option was not granted: only administrators can grant privileges");
     if (is_held_by_all(node))
         return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
                (node->is_grant || sql_unsupported(statement->err, "REVOKE on a function, a type or a language"));

@@ -237,6 +237,7 @@ const struct function session_functions[] = {
     SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), .flags = STABLE),
     SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("pg_export_snapshot", transaction_export_snapshot, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
     SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
     SQL_FUNCTION("pg_notify", listen_pg_notify, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),

@@ -2,9 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include <inttypes.h>
+#include <stdlib.h>
+
 #include "base/mutation.h"
 #include "data/snapshot.h"
 #include "query/ddl/ddl.h"
+#include "query/func/func.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 
@@ -46,6 +50,8 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     struct txn_options options = {.isolation = levels[session->settings.isolation]};
     session->txn->historic = session->settings.as_of[0] != 0;
     if (session->txn->historic && !read_as_of(session, &options.as_of, err)) return false;
+    if (session->transaction.imported_snapshot != 0) options.as_of = session->transaction.imported_snapshot;
+    session->txn->historic = options.as_of != 0;
     txn_begin(session->txn->data, options);
     /* Savepoints that were set before the first statement mark the transaction's beginning. */
     for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)
@@ -59,6 +65,33 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     /* A placed table may have been dropped since. */
     if (!catalog_refresh(session->txn, err) || view == session->txn->names.view) return false;
     return storage_snapshot_all(session->txn, err);
+}
+
+/* A snapshot's name is its timestamp, at which any session may read, as with cairn.as_of. */
+bool transaction_export_snapshot(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    if (txn_snapshot_time(txn->data) == 0 && !storage_snapshot_all(txn, call->context->error)) return false;
+    *out = value_string(arena_printf(call->context->arena, "%016" PRIX64 "-1", (uint64_t)txn_snapshot_time(txn->data)));
+    return true;
+}
+
+bool transaction_import_snapshot(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    enum { DIGITS = 16, CLOCKS_APART_MS = 1000 };
+    if (session->settings.transaction_started)
+        return sql_fail(err, "25001", "SET TRANSACTION SNAPSHOT must be called before any query");
+    if (session->settings.isolation == SQL_READ_COMMITTED)
+        return sql_fail(err, "0A000",
+                        "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ");
+    hlc_t time = strspn(name, "0123456789ABCDEF") == DIGITS && strcmp(name + DIGITS, "-1") == 0
+                     ? strtoull(name, NULL, 16)
+                     : 0;
+    if (time == 0 ||
+        time > hlc_from_ms((uint64_t)(sql_txn_clock_us(session->txn) + SQL_EPOCH_UNIX_US) / 1000 + CLOCKS_APART_MS))
+        return sql_fail(err, "22023", "invalid snapshot identifier: \"%.64s\"", name);
+    session->transaction.imported_snapshot = time;
+    return true;
 }
 
 /* Leaves the session's own part of the transaction open: its block, settings and portals. */

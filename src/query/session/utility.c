@@ -99,7 +99,8 @@ static bool run_set(struct sql_session *session, struct portal *portal, const Pg
         return true;
     }
     if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI) {
-        if (strcmp(node->name, "TRANSACTION SNAPSHOT") == 0) return sql_unsupported(err, "SET TRANSACTION SNAPSHOT");
+        if (strcmp(node->name, "TRANSACTION SNAPSHOT") == 0)
+            return transaction_import_snapshot(session, node->args[0]->a_const->sval->sval, err);
         bool as_default = strcmp(node->name, "TRANSACTION") != 0;
         if (!as_default) warn_outside_block(session, "SET TRANSACTION");
         return transaction_set_modes(session, node->args, node->n_args, as_default, err);

@@ -3,6 +3,7 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/bind_collation.h"
+#include "query/sql/bind_declared.h"
 #include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/variables.h"
@@ -286,11 +287,21 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         struct plan *plan = (bind_is_stream(syntax) ? bind_stream : bind_files)(binder, syntax, item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
     }
+    int32_t *typmods = NULL;
     for (size_t i = 0; i < syntax->n_functions; i++) {
         const PgQuery__List *function = syntax->functions[i]->list;
-        if (syntax->n_coldeflist != 0 || NODE_IS(function->items[1], LIST))
-            return bind_unsupported(binder, -1, "a column definition list for a function");
+        if (NODE_IS(function->items[1], LIST) ||
+            (syntax->n_coldeflist != 0 && (syntax->n_functions > 1 || syntax->ordinality)))
+            return bind_unsupported(binder, -1, "a column definition list in ROWS FROM or WITH ORDINALITY");
         if (i == 0) item->name = arena_strdup(binder->arena, bind_result_name(function->items[0]));
+        if (syntax->n_coldeflist != 0) {
+            struct clause clause = scope->clause;
+            named_columns_add(binder, &item->columns,
+                              (struct named_column){.value = bind_declared_record(binder, syntax, &typmods)});
+            scope->clause = clause;
+            if (builder->failed) return NULL;
+            break;
+        }
         const char *scalar_name = syntax->n_functions == 1 && syntax->alias != NULL ? syntax->alias->aliasname : NULL;
         size_t sets_before = scope->sets.count;
         if (!bind_from_function(binder, function->items[0], scalar_name, &item->columns)) return NULL;
@@ -314,8 +325,9 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         for (size_t i = 0; i < shape->count; i++)
             named_columns_add(binder, &item->columns,
                               (struct named_column){shape->names[i], bind_field(binder, row, i)});
+        for (size_t i = 0; typmods != NULL && i < shape->count; i++) item->columns.items[i].value->typmod = typmods[i];
     }
-    item->is_scalar = item->columns.count == 1 && !syntax->ordinality;
+    item->is_scalar = typmods == NULL && item->columns.count == 1 && !syntax->ordinality;
     for (size_t i = 0; i < item->columns.count; i++) {
         struct named_column *column = &item->columns.items[i];
         column->value = expr_column(builder, plan_mapper_add(&mapper, column->value, column->name));

@@ -128,6 +128,9 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
     static const char *const lacking[] = {"ctid", "xmin", "xmax", "cmin", "cmax"};
     if (item != NULL && item->relation != NULL) {
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
+        if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
+            strcmp(binder->scope->clause.name, "RETURNING") != 0)
+            return expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
         if (strcmp(name, "tableoid") == 0 && relation_is_partitioned(item->relation)) {
             if (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0)
                 return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");

@@ -4,6 +4,7 @@
  * The statement changes the table. The names in it are the view's, and stand for expressions over the table's columns. */
 #include "query/sql/bind_policy.h"
 #include "query/sql/binder_internal.h"
+#include "query/sql/updatable.h"
 
 static void *not_updatable(struct binder *binder, const struct relation *view, const char *action)
 {
@@ -104,4 +105,24 @@ void bind_note_view_write(struct binder *binder, const struct from_item *table, 
     view->written = true;
     view->scanned |= kind != PLAN_INSERT;
     *(kind == PLAN_INSERT ? &view->inserted : kind == PLAN_UPDATE ? &view->updated : &view->deleted) = true;
+}
+
+unsigned relation_updatable_events(const struct sql_context *context, const struct relation *relation, int position)
+{
+    const unsigned all = UPDATABLE_UPDATE | UPDATABLE_INSERT | UPDATABLE_DELETE;
+    if (relation->kind != OBJECT_VIEW) return relation_shown_kind(relation) == OBJECT_TABLE ? all : 0;
+    struct arena arena = {0};
+    struct sql_error ignored;
+    struct builder builder;
+    struct bound_statement statement = {0};
+    struct binder binder = {&builder, &arena, .statement = &statement, .no_parameters = true, .no_files = true};
+    builder_init(&builder, context, &arena, &ignored);
+    const struct from_item *table = bind_written_view(&binder, relation, relation->name, "change");
+    unsigned events = table != NULL && table->view != NULL ? UPDATABLE_DELETE : 0;
+    for (size_t i = 0; events == UPDATABLE_DELETE && i < relation->column_count; i++) {
+        builder.failed = false;
+        if ((position < 0 || (size_t)position == i) && bind_view_column(&binder, table, i) >= 0) events = all;
+    }
+    arena_deinit(&arena);
+    return events;
 }

@@ -164,7 +164,8 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     const struct notes *notes = printer->notes;
     /* The arguments of these are options, and the columns of files are known only from the files. */
     bool is_source = bind_reads_files(syntax) || bind_is_stream(syntax);
-    if (note != NULL && !is_source) note->item->listed_count = note->item->columns.count;
+    if (note != NULL && !is_source)
+        note->item->listed_count = syntax->n_coldeflist != 0 ? 0 : note->item->columns.count;
     if (syntax->lateral) print_text(printer, "LATERAL ");
     if (syntax->is_rowsfrom) print_text(printer, "ROWS FROM(");
     if (is_source) printer->notes = NULL;

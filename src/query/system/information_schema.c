@@ -5,6 +5,7 @@
 #include "query/catalog/privileges.h"
 #include "query/catalog/row_security.h"
 #include "query/catalog/txn.h"
+#include "query/sql/updatable.h"
 #include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
 #include "query/value/numeric.h"
@@ -60,6 +61,11 @@ static bool is_table_or_view(const struct relation *object)
            relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW;
 }
 
+static bool can_be_written(struct system_scan *scan, const struct relation *relation, int position)
+{
+    return (relation_updatable_events(&scan->context, relation, position) & UPDATABLE_UPDATE) != 0;
+}
+
 bool standard_tables_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++) {
@@ -71,7 +77,7 @@ bool standard_tables_rows(struct system_scan *scan)
                  object->kind != OBJECT_TABLE ? "VIEW"
                  : object->temporary          ? "LOCAL TEMPORARY"
                                               : "BASE TABLE");
-        row_text(scan, "is_insertable_into", yes_or_no(object->kind == OBJECT_TABLE));
+        row_text(scan, "is_insertable_into", yes_or_no(can_be_written(scan, object, -1)));
         row_text(scan, "is_typed", "NO");
         row_end(scan);
     }
@@ -90,8 +96,8 @@ bool standard_views_rows(struct system_scan *scan)
                  (object->view_options & VIEW_CHECK_LOCAL) != 0      ? "LOCAL"
                  : (object->view_options & VIEW_CHECK_CASCADED) != 0 ? "CASCADED"
                                                                      : "NONE");
-        row_text(scan, "is_updatable", "NO");
-        row_text(scan, "is_insertable_into", "NO");
+        row_text(scan, "is_updatable", yes_or_no(can_be_written(scan, object, -1)));
+        row_text(scan, "is_insertable_into", yes_or_no(can_be_written(scan, object, -1)));
         row_text(scan, "is_trigger_updatable", "NO");
         row_text(scan, "is_trigger_deletable", "NO");
         row_text(scan, "is_trigger_insertable_into", "NO");
@@ -164,7 +170,7 @@ static void add_column(struct system_scan *scan, const struct relation *table, c
     set_identity_column(scan, column);
     row_text(scan, "is_self_referencing", "NO");
     row_text(scan, "is_generated", generated ? "ALWAYS" : "NEVER");
-    row_text(scan, "is_updatable", yes_or_no(table->kind == OBJECT_TABLE));
+    row_text(scan, "is_updatable", yes_or_no(can_be_written(scan, table, (int)(column - table->columns))));
     row_end(scan);
 }
 

@@ -1,4 +1,4 @@
-/* policy_catalogs.c - pg_policy, row_security_active, and the options of views.
+/* policy_catalogs.c - pg_policy, row_security_active, and what a view allows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/system/policy_catalogs.h"
 
@@ -6,6 +6,7 @@
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/sql/print.h"
+#include "query/sql/updatable.h"
 
 /* PostgreSQL shows a policy's columns without the table's name, except in subqueries. The parser has bounded the depth. */
 static void unqualify_columns(ProtobufCMessage *message)
@@ -96,8 +97,22 @@ static bool is_active(struct call *call, const struct value *args, struct value 
     return give(out, value_bool(table != NULL && privileges_under_policies(call->context->txn, table)));
 }
 
+static bool is_updatable(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *relation = schema_object(&call->context->txn->names, (uint32_t)args[0].i);
+    if (call->result_type == TYPE_INT4)
+        return give(out, value_int(relation != NULL ? relation_updatable_events(call->context, relation, -1) : 0));
+    int position = relation != NULL ? relation_column_by_number(relation, (int16_t)args[1].i) : -1;
+    return give(out, value_bool(position >= 0 && (relation_updatable_events(call->context, relation, position) &
+                                                  UPDATABLE_UPDATE) != 0));
+}
+
 const struct function policy_functions[] = {
     SQL_FUNCTION("row_security_active", is_active, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("row_security_active", is_active, TYPE_BOOL, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_relation_is_updatable", is_updatable, TYPE_INT4, (TYPE_REGCLASS, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_column_is_updatable", is_updatable, TYPE_BOOL, (TYPE_REGCLASS, TYPE_INT2, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     {NULL},
 };

@@ -1,0 +1,11 @@
+/* bind_declared.h - a function in FROM with a column definition list.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_SQL_BIND_DECLARED_H
+#define CAIRN_QUERY_SQL_BIND_DECLARED_H
+
+#include "query/sql/binder_internal.h"
+
+/* The item's one call, as a record that has the declared columns as its shape. `out_typmods` gets one for each. */
+struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFunction *syntax, int32_t **out_typmods);
+
+#endif
