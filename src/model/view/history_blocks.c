@@ -12,7 +12,7 @@
 
 static void set_row(struct buf *out, struct bytes row, enum space space)
 {
-    ASSERT(row.n >= HISTORY_KEY_MIN);
+    ASSERT(row.p != NULL && row.n >= HISTORY_KEY_MIN);
     buf_clear(out);
     buf_put_bytes(out, row);
     out->p[HISTORY_SPACE_AT] = (uint8_t)space;
