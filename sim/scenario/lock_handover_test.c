@@ -181,6 +181,56 @@ static void test_locks_outlast_each_change_and_end_with_their_transaction(void *
 #endif
 }
 
+/* ---- a queue that lines up anew ---- */
+
+static void lock_first(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    OK(lock_key(a, "a", DATA_UPDATE, 0));
+}
+
+static void release_first(struct actor *a) { txn_abort(a->s); }
+
+static unsigned refused_waiters;
+
+static void wait_in_line(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    refused_waiters += lock_key(a, "a", DATA_UPDATE, 0) != ST_OK;
+    txn_abort(a->s);
+}
+
+static bool waiters_outlast_each_change(uint64_t seed)
+{
+    struct rig g;
+    struct actor holder = {0}, waiters[WORKERS] = {0};
+    uint32_t table = start(&g, seed);
+    refused_waiters = 0;
+    actor_run(&g, CLIENT_NODE, &holder, lock_first);
+    for (size_t i = 0; i < WORKERS; i++) {
+        actor_start(&g, CLIENT_NODE, &waiters[i], wait_in_line);
+        world_run(g.w, 170 * NS_PER_MS);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
+        world_run(g.w, 2 * NS_PER_S);
+        changes[i](&g, table);
+    }
+    actor_run(&g, CLIENT_NODE, &holder, release_first);
+    for (size_t i = 0; i < WORKERS; i++) actor_wait(&waiters[i]);
+    rig_deinit(&g);
+    return refused_waiters == 0;
+}
+
+static void test_a_queue_in_a_new_order_is_no_deadlock(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(waiters_outlast_each_change(seed));
+#ifdef CAIRN_MUTATIONS
+    uint64_t seed = 1;
+    while (seed <= 20 && !caught("deadlock_not_confirmed", waiters_outlast_each_change, seed)) seed++;
+    assert_in_range(seed, 1, 20);
+#endif
+}
+
 /* ---- many short ones, on the same rows ---- */
 
 static struct {
@@ -334,6 +384,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_locks_outlast_each_change_and_end_with_their_transaction),
+        cmocka_unit_test(test_a_queue_in_a_new_order_is_no_deadlock),
         cmocka_unit_test(test_no_transaction_fails_or_waits_for_a_lease),
         cmocka_unit_test(test_the_holder_of_an_advisory_lock_is_told_before_another_gets_it),
         cmocka_unit_test(test_planned_changes_neither_end_nor_stall_advisory_locks),

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/advisory.h"
 #include "data/data_internal.h"
 
@@ -35,6 +36,8 @@ static void results_keep(struct buf *results, struct buf *result)
 struct lock_wait {
     uint64_t since_ns; /* 0: it has not had to wait */
     bool queued;       /* a leader may have it in a queue */
+    bool suspects;     /* it has had a probe of its own back, and has sent a new one */
+    uint64_t node_id;  /* that answered last, as in struct receipt */
 };
 
 static void begin_wait(struct txn *t)
@@ -59,7 +62,10 @@ static enum status check_lock_timeout(struct data_session *s, struct lock_wait *
     return ST_OK;
 }
 
-/* A leader has answered VERDICT_LOCKED after holding the request for a while. ST_OK: ask again. */
+/* A leader has answered VERDICT_LOCKED after holding the request for a while. ST_OK: ask again.
+ *
+ * One probe that comes back does not prove a cycle. Waiters line up anew after a change of leaders or a split, so the transaction
+ * ahead may still carry a probe from when it stood behind. It cannot have a probe that was sent since, under the same leader. */
 static enum status still_locked(struct data_session *s, const struct call *c, struct lock_wait *wait, uint64_t asked_ns,
                                 struct error *err)
 {
@@ -68,12 +74,22 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct txn_probes heard, passed_on = {0};
     wait->queued = true;
     txn_probes_get(&in, &heard);
+    uint64_t own = 0; /* the wait that its own probe names */
     for (uint32_t i = 0; i < heard.count; i++) {
-        if (heard.at[i].owner == t->owner && heard.at[i].wait == t->waiter.wait)
-            return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
+        if (heard.at[i].owner == t->owner) own = heard.at[i].wait;
         if (heard.at[i].owner > t->owner) txn_probes_add(&passed_on, heard.at[i]);
     }
-    bool changed = passed_on.count != t->waiter.probes.count ||
+    bool came_back = own == t->waiter.wait;
+    /* A cycle goes on bringing the old probe until it brings the new one. */
+    if (own == 0 || wait->node_id != c->request.consistency.got.node_id) wait->suspects = false;
+    wait->node_id = c->request.consistency.got.node_id;
+    if (came_back && (wait->suspects || MUTATION("deadlock_not_confirmed")))
+        return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
+    if (came_back) {
+        t->waiter.wait = ++t->waits;
+        wait->suspects = true;
+    }
+    bool changed = came_back || passed_on.count != t->waiter.probes.count ||
                    memcmp(passed_on.at, t->waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
     t->waiter.probes = passed_on;
     if (changed) heartbeat_send(t);
