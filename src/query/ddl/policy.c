@@ -27,7 +27,7 @@ static bool find_policy(struct ddl *ddl, const PgQuery__RangeVar *table_name, co
     const struct relation *table;
     *out = NULL;
     if (!ddl_find(ddl, table_name, 0, missing_ok, &table)) return false;
-    if (table == NULL) return true;
+    if (table == NULL) return missing_ok;
     *out = policy_named(ddl, table, name);
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "policy \"%s\" for relation \"%s\" does not exist, skipping", name,

@@ -114,6 +114,7 @@ static struct plan *bind_action(struct binder *binder, const struct merge *merge
             binder->arena, &scan.produces,
             builder_add_column(builder, (struct column_info){info->name, NULL, info->type, info->typmod, info->shape}));
     }
+    ASSERT(scan.produces.ids != NULL);
     decisions->references++;
     struct plan *input = plan_filter(builder, plan_make(builder, &scan, NULL, NULL),
                                      equals(binder, expr_column(builder, scan.produces.ids[RESULT_COMMAND]), command));

@@ -166,7 +166,10 @@ static bool route(struct router *router, const struct value *row, const struct r
 static bool writer_of(struct router *router, const struct relation *table, struct table_writer **out,
                       struct sql_error *err)
 {
-    if (table == NULL) return sql_txn_stale(router->txn, err);
+    if (table == NULL) {
+        sql_txn_stale(router->txn, err);
+        return false;
+    }
     *out = map_get(&router->writers, table->oid);
     if (*out != NULL) return true;
     if (!table_writer_open_authorized(router->txn, table, out, err)) return false;

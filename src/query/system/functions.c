@@ -351,6 +351,21 @@ static bool is_other_temporary_schema(struct call *call, const struct value *arg
 static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
 static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
 
+/* Only the properties of order. An INCLUDE column has none. */
+static bool index_column_has_property(struct call *call, const struct value *args, struct value *out)
+{
+    static const char *const properties[] = {"asc", "desc", "nulls_first", "nulls_last"};
+    const struct relation *table;
+    const struct index *index = schema_index(&call->context->txn->names, (uint32_t)args[0].i, &table);
+    if (index == NULL || args[1].i < 1 || (size_t)args[1].i > index->key_count) return give(out, value_null());
+    const struct index_key *key = &index->keys[args[1].i - 1];
+    const bool held[] = {!key->descending, key->descending, key->nulls_first, !key->nulls_first};
+    for (size_t i = 0; i < ARRAY_COUNT(properties); i++)
+        if (bytes_equal(value_view(args[2]), bytes_str(properties[i])))
+            return give(out, value_bool(index->method == INDEX_BTREE && held[i]));
+    return sql_unsupported(call->context->error, "this property of an index column");
+}
+
 const struct function system_functions[] = {
     SQL_FUNCTION("format_type", format_type, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_SESSION),
@@ -400,6 +415,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("to_regtype", to_object, TYPE_REGTYPE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regnamespace", to_object, TYPE_REGNAMESPACE, (TYPE_TEXT),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_index_column_has_property", index_column_has_property, TYPE_BOOL,
+                 (TYPE_REGCLASS, TYPE_INT4, TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regprocedure", to_object, TYPE_REGPROCEDURE, (TYPE_TEXT),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("to_regproc", to_object, TYPE_REGPROC, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),

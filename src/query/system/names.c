@@ -137,12 +137,19 @@ static bool has_parameters(const struct function *function, const uint32_t *type
            memcmp(function->parameters, types, count * sizeof *types) == 0;
 }
 
+/* Rails finds the array types by this function. Cairn has no type cstring, so the signature is known only as a whole. */
+static const char array_in_signature[] = "array_in(cstring,oid,integer)";
+
 /* Reads `name(type, type)`. */
 static bool find_procedure(struct sql_context *context, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
     size_t count = 0, open = 0, start = 0, depth = 0, at = 0;
+    if (bytes_equal(text, bytes_str(array_in_signature))) {
+        *out = OID_ARRAY_IN;
+        return true;
+    }
     for (bool quoted = false; at < text.n && (start == 0 || depth > 0); at++) {
         quoted ^= text.p[at] == '"';
         if (!quoted && text.p[at] == '(' && depth++ == 0) start = (open = at) + 1;
@@ -214,6 +221,7 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
     }
     if (routine_by_oid(context, oid) != NULL)
         return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
+    if (oid == OID_ARRAY_IN && type == TYPE_REGPROCEDURE) return array_in_signature;
     if (oid == OID_ARRAY_IN || oid == OID_ENUM_IN) return oid == OID_ARRAY_IN ? "array_in" : "enum_in";
     const struct function *function = oid >= OID_FIRST_FUNCTION ? function_at(oid - OID_FIRST_FUNCTION) : NULL;
     if (function == NULL || type != TYPE_REGPROCEDURE) return function != NULL ? function->name : NULL;

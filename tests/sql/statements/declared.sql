@@ -31,3 +31,7 @@ UPDATE twins SET n = 4 WHERE ctid = ANY (ARRAY(SELECT ctid FROM twins ORDER BY n
 INSERT INTO twins SELECT * FROM twins;
 DELETE FROM twins WHERE ctid NOT IN (SELECT DISTINCT ON (n) ctid FROM twins);
 SELECT * FROM twins ORDER BY 1;
+-- What Rails and PostGraphile ask.
+SELECT typname, typinput::regprocedure::text FROM pg_type WHERE typinput = 'array_in(cstring,oid,integer)'::regprocedure AND oid IN (23, 1007);
+CREATE INDEX ordered ON batches (id DESC, (id + 1) NULLS FIRST) INCLUDE (items);
+SELECT n, pg_index_column_has_property('ordered', n, 'asc'), pg_index_column_has_property('ordered', n, 'nulls_first') FROM generate_series(0, 4) n;
