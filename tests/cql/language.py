@@ -236,6 +236,14 @@ def check_schema_changes(session: Any) -> None:
             (ConfigurationException, "one data center",
              "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'mars': 1}")):
         fails(kind, words, session.execute, text)
+    clock = session.cluster.timestamp_generator
+    for timestamp in 1, clock() * 1000:  # chosen by the application
+        session.cluster.timestamp_generator = lambda: timestamp
+        fails(InvalidRequest, "timestamp", session.execute, "INSERT INTO moving (key) VALUES (1)")
+        same(rows(session, "SELECT count(*) FROM moving"), [(0,)])
+    session.cluster.timestamp_generator = lambda: clock() - 12 * 3600 * 10**6  # a wrong clock
+    session.execute("INSERT INTO moving (key) VALUES (1)")
+    session.cluster.timestamp_generator = clock
     session.execute("DROP TABLE moving")
 
 

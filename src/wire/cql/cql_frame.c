@@ -57,7 +57,6 @@ static void read_values(struct arena *arena, struct reader *in, bool named, stru
     }
 }
 
-/* The client's timestamp is passed over: the log orders writes. */
 static void read_parameters(struct arena *arena, struct reader *in, struct cql_message *message)
 {
     message->consistency = reader_be16(in);
@@ -68,7 +67,8 @@ static void read_parameters(struct arena *arena, struct reader *in, struct cql_m
     if (flags & HAS_PAGE_SIZE) message->page_size = (int32_t)reader_be32(in);
     if (flags & HAS_PAGING_STATE) message->paging_state = read_value(in);
     if (flags & HAS_SERIAL) reader_be16(in);
-    if (flags & HAS_TIMESTAMP) reader_be64(in);
+    message->has_timestamp = flags & HAS_TIMESTAMP;
+    if (message->has_timestamp) message->timestamp_us = (int64_t)reader_be64(in);
     if (message->consistency > CONSISTENCY_LOCAL_ONE) in->failed = true;
 }
 

@@ -57,6 +57,8 @@ struct cql_message {
     enum batch_kind batch;
     unsigned consistency;
     int32_t page_size; /* 0 or less: no paging */
+    bool has_timestamp;
+    int64_t timestamp_us; /* since 1970 */
     struct bytes paging_state;
     struct bytes token; /* of AUTH_RESPONSE */
     unsigned events;    /* of REGISTER */

@@ -48,8 +48,7 @@ struct cql_request {
     struct sql_txn *txn;
     struct sql_context context; /* has `arena` */
     enum cql_write write;
-    struct buf plans;    /* the prepared plans that it holds */
-    struct bytes resume; /* of a long range deletion: where its next transaction goes on; else null */
+    struct buf plans; /* the prepared plans that it holds */
 };
 
 /* A bound statement with its values. */

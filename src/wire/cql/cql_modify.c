@@ -12,7 +12,7 @@
 #include "query/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
-enum { RANGE_ROWS_PER_COMMIT = 10000 };
+#define TIMESTAMP_SLACK_S (24 * 3600) /* a client's clock may be this wrong, as with a mistaken time zone */
 
 struct named_row {
     const struct cql_table *table;
@@ -500,33 +500,27 @@ static bool delete_batch(struct writing *writing, struct mutation *mutation, str
     return true;
 }
 
-/* A lone deletion of one range commits after every RANGE_ROWS_PER_COMMIT rows, so that it needs no memory for the rest. */
-static bool delete_scanned(struct writing *writing, struct mutation *mutation, struct cql_span span,
-                           struct bytes resume)
+static bool delete_scanned(struct writing *writing, struct mutation *mutation, struct cql_span span)
 {
     struct cql_request *request = writing->request;
     const struct cql_table *table = mutation->statement->table;
-    bool in_steps = !writing->batch && mutation->spans.count == (size_t)1 + writing->row_count, ok = true, inside;
+    bool ok = true, inside;
     struct arena scratch = {0};
     const struct named_row *end = row_from(writing, table, span.high);
     for (struct named_row *named = row_from(writing, table, span.low); ok && named < end; named++) {
         ok = lies_in_range(mutation, &scratch, named->row.cells, &inside);
         if (ok && inside) clear_row(named);
     }
-    if (resume.p != NULL) span.low = resume;
     struct table_scan *scan = NULL;
     struct table_writer *writer = NULL;
     embedded_set_reads(request->txn, EMBEDDED_SNAPSHOT);
     ok = ok &&
          cql_open_scan(request, table, (struct cql_spans){&span, 1}, (struct table_scan_options){0}, CQL_NULL, &scan) &&
          table_writer_open(request->txn, table->relation, &writer, writing->err);
-    for (size_t count = 1, total = 0; ok && count > 0 && request->resume.p == NULL; arena_reset(&scratch)) {
+    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
         const struct table_row *rows;
         ok = table_scan_next(scan, &rows, &count, writing->err) &&
              delete_batch(writing, mutation, writer, rows, count, &scratch);
-        total += ok ? count : 0;
-        if (ok && in_steps && total >= RANGE_ROWS_PER_COMMIT)
-            request->resume = cql_copy(&request->arena, value_view(rows[count - 1].values[STORED_POSITION]));
     }
     ok = ok && table_writer_finish(writer, writing->err);
     table_writer_close(writer);
@@ -537,26 +531,24 @@ static bool delete_scanned(struct writing *writing, struct mutation *mutation, s
 
 /* A batch that has changed one of the rows since the scan may also have added some, and must not be deleted in part. So
  * the range is scanned again; that ends soon, as the rows stay locked. */
-static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span, struct bytes resume)
+static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span)
 {
     do {
         writing->overtaken = false;
         txn_statement(sql_txn_data(writing->request->txn));
-        if (!delete_scanned(writing, mutation, span, resume)) return false;
-    } while (writing->overtaken && writing->request->resume.p == NULL);
+        if (!delete_scanned(writing, mutation, span)) return false;
+    } while (writing->overtaken);
     return true;
 }
 
 static bool apply(struct writing *writing)
 {
-    struct bytes resume = writing->request->resume;
-    writing->request->resume = CQL_NULL;
     for (struct mutation *mutation = writing->mutations; mutation < writing->mutations + writing->mutation_count;
          mutation++) {
         for (const struct cql_span *span = mutation->spans.at; span < mutation->spans.at + mutation->spans.count;
              span++)
             if (span->single ? !change_row(writing, mutation, row_from(writing, mutation->statement->table, span->low))
-                             : !delete_range(writing, mutation, *span, resume))
+                             : !delete_range(writing, mutation, *span))
                 return false;
         if (writing->batch) fiber_yield();
     }
@@ -566,6 +558,20 @@ static bool apply(struct writing *writing)
         if (!store_rows(writing, &writing->rows[first], count)) return false;
     }
     return true;
+}
+
+/* The log orders writes, which agrees with a timestamp that a driver takes from its clock. One that the application has chosen asks
+ * for another order, like USING TIMESTAMP. Cassandra, too, ignores it for counters and conditions. */
+static bool check_timestamp(const struct writing *writing)
+{
+    const struct cql_message *message = &writing->request->message;
+    if (!message->has_timestamp || writing->request->write != WRITES_ROWS || writing->mutation_count == 0) return true;
+    int64_t ahead_s = message->timestamp_us / 1000000 - writing->mutations[0].scope.now;
+    return (ahead_s >= -TIMESTAMP_SLACK_S && ahead_s <= TIMESTAMP_SLACK_S) ||
+           sql_fail(
+               writing->err, "0A000",
+               "A timestamp that is more than a day from the cluster's time is not supported: writes take effect in the "
+               "order of their commits");
 }
 
 bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
@@ -581,7 +587,8 @@ bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_
     request->write = conditional                                            ? WRITES_CONDITIONALLY
                      : count > 0 && calls[0].statement->table->has_counters ? WRITES_COUNTERS
                                                                             : WRITES_ROWS;
-    if ((conditional && !check_one_partition(&writing)) || !name_rows(&writing)) return false;
+    if (!check_timestamp(&writing) || (conditional && !check_one_partition(&writing)) || !name_rows(&writing))
+        return false;
     embedded_set_reads(request->txn, EMBEDDED_LATEST);
     for (size_t first = 0, rows; first < writing.row_count; first += rows) {
         rows = rows_of_one_table(&writing, first);

@@ -420,11 +420,10 @@ static bool run_queries(struct cql_request *request)
     return run_batch(request, message->batch, calls, message->query_count);
 }
 
-/* One request may take several transactions, and each of those several attempts. */
+/* A request may take several attempts. */
 struct attempt {
     struct cql_request *request;
     struct arena_mark start;
-    struct buf resume; /* as the last commit left it */
 };
 
 static bool run_attempt(void *ctx, struct sql_error *err)
@@ -433,7 +432,6 @@ static bool run_attempt(void *ctx, struct sql_error *err)
     struct cql_request *request = attempt->request;
     release_plans(request);
     arena_release(&request->arena, attempt->start);
-    request->resume = attempt->resume.n != 0 ? buf_view(&attempt->resume) : CQL_NULL;
     cql_frame_begin(&request->output, request->message.stream, OPCODE_RESULT);
     return request->message.opcode == OPCODE_PREPARE ? prepare(request) : run_queries(request);
 }
@@ -473,15 +471,7 @@ bool cql_run_request(struct cql_request *request, struct sql_error *err)
     request->context.heavy = sql_txn_context(request->txn)->heavy;
     heavy_charge(&request->context, &request->arena);
     struct attempt attempt = {request, arena_mark(&request->arena)};
-    bool ok;
-    while ((ok = embedded_run(request->txn, run_attempt, &attempt, err)) && request->resume.p != NULL) {
-        buf_clear(&attempt.resume);
-        buf_put_bytes(&attempt.resume, request->resume);
-    }
-    if (!ok && attempt.resume.n != 0)
-        sql_error_set(err, "40003", "Only some of the rows were deleted: %s",
-                      arena_strdup(&request->arena, err->message));
-    buf_deinit(&attempt.resume);
+    bool ok = embedded_run(request->txn, run_attempt, &attempt, err);
     release_plans(request);
     buf_deinit(&request->plans);
     embedded_give(&server->sessions, request->txn);

@@ -1,4 +1,4 @@
-"""A wide partition is read in pages and deleted in steps, and expired rows give their space back."""
+"""A wide partition is read in pages and deleted at one instant, and expired rows give their space back."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 from pathlib import Path
@@ -23,7 +23,12 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
             batch.add(insert, (file, line, ttl))
         session.execute(batch)
     same([line for line, in session.execute("SELECT line FROM logs.lines WHERE file = 1")], list(range(ROWS)))
-    session.execute("DELETE FROM logs.lines WHERE file = 1 AND line > 1")
+    deletion = session.execute_async("DELETE FROM logs.lines WHERE file = 1 AND line > 1")
+    first = [(2,)]
+    while first == [(2,)]:
+        first = list(session.execute("SELECT line FROM logs.lines WHERE file = 1 AND line > 1 LIMIT 1"))
+    same(first, [])
+    deletion.result()
     same(list(session.execute("SELECT line FROM logs.lines WHERE file = 1")), [(0,), (1,)])
 
     for step in range(1, 200):  # a batch that races a deletion is there whole or not at all
