@@ -214,7 +214,7 @@ static void write_key_serializably(struct actor *a)
     end_transaction(a);
 }
 
-static bool commits_are_in_order(const char *planted)
+static bool commits_are_in_order(const char *planted, unsigned first_node, void (*write)(struct actor *a))
 {
     struct rig g;
     struct actor first = {0}, second = {0};
@@ -222,9 +222,9 @@ static bool commits_are_in_order(const char *planted)
     set_clock_ahead(&g, 2);
     mutation_set(planted);
     key = key_led_by(&g, 2);
-    actor_run(&g, 2, &first, write_key_serializably);
+    actor_run(&g, first_node, &first, write);
     key = key_led_by(&g, 1);
-    actor_run(&g, 1, &second, write_key_serializably);
+    actor_run(&g, 1, &second, write);
     mutation_set(NULL);
     bool in_order = data_token(first.s) < data_token(second.s);
     rig_deinit(&g);
@@ -234,9 +234,17 @@ static bool commits_are_in_order(const char *planted)
 /* So no timestamp lies between them the wrong way round, and no snapshot can hold the second alone. */
 static void test_serializable_commits_are_stamped_in_the_order_of_real_time(void **state)
 {
-    assert_true(commits_are_in_order(NULL));
+    assert_true(commits_are_in_order(NULL, 2, write_key_serializably));
 #ifdef CAIRN_MUTATIONS
-    assert_false(commits_are_in_order("serializable_commit_not_ordered"));
+    assert_false(commits_are_in_order("serializable_commit_not_ordered", 2, write_key_serializably));
+#endif
+}
+
+static void test_commits_through_one_node_are_stamped_in_order_at_any_level(void **state)
+{
+    assert_true(commits_are_in_order(NULL, 1, write_key));
+#ifdef CAIRN_MUTATIONS
+    assert_false(commits_are_in_order("commits_of_a_node_not_ordered", 1, write_key));
 #endif
 }
 
@@ -363,6 +371,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_other_partitions_add_few_requests),
+        cmocka_unit_test(test_commits_through_one_node_are_stamped_in_order_at_any_level),
         cmocka_unit_test(test_a_partition_that_is_down_fails_only_its_readers),
         cmocka_unit_test(test_a_snapshot_holds_the_commit_of_a_fast_clock),
         cmocka_unit_test(test_a_read_where_the_snapshot_did_not_ask_is_a_conflict),

@@ -177,6 +177,7 @@ static inline struct txn_address table_address(const struct table_ref *table, co
 struct call {
     struct request request; /* append the rest of the op to its body */
     uint32_t rows;
+    bool repartitioned; /* so it was not sent */
     /* After calls_run. With ST_OK, `answer` points into `result`. A read that is in an intent's way has VERDICT_BLOCKED. */
     enum status status;
     struct txn_answer answer;
@@ -247,6 +248,7 @@ bool snapshot_missed_leaders(const struct txn *t); /* whether the next function 
 enum status snapshot_check_answer(const struct txn *t, const struct call *c, struct error *err);
 /* Before a commit: raises the token of a SERIALIZABLE transaction above all commits that were acknowledged before it began. */
 enum status snapshot_order_commit(struct data_session *s, struct error *err);
+void snapshot_share_time(struct data_session *s);
 void snapshot_forget_doubts(struct txn *t, hlc_t below); /* of its snapshots below a time */
 
 /* ---- guarded.c ---- */

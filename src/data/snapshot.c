@@ -20,6 +20,7 @@
 #include "data/rounds.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
+#include "replica/txn/node_time.h"
 
 #define FUTURE_MS 1000u          /* how far as_of may be ahead of this node's clock */
 #define SURVEY_NS (2 * NS_PER_S) /* for a partition's answer in the second way: enough for an election */
@@ -255,6 +256,19 @@ static enum status ask_nodes(struct data_session *s, const uint32_t *tables, siz
     if (st == ST_OK && (doubts.surveyed || doubts.unraised.n != 0)) t->doubts = mem_copy(&doubts, sizeof doubts);
     else doubts_deinit(&doubts);
     return st;
+}
+
+static bool shares_node_time(const struct data_session *s)
+{
+    const struct buf *tables = &s->txn->tables;
+    return tables->n != 0 && BUF_ITEMS(*tables, struct table_ref)[0].internal &&
+           data_snapshots_cover_all_tables(s->data) && !MUTATION("commits_of_a_node_not_ordered");
+}
+
+/* Before and after a commit, at any level. So it is stamped above all that this node has acknowledged or logged, without a message. */
+void snapshot_share_time(struct data_session *s)
+{
+    if (shares_node_time(s)) data_see(s, node_time_raise(s->data->options.time, s->token));
 }
 
 /* A snapshot's round does this too. With it, the timestamps of SERIALIZABLE transactions are in the order of real time, so no

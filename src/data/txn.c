@@ -482,7 +482,9 @@ static enum status commit(struct data_session *s, struct error *err)
 enum status txn_commit(struct data_session *s, struct error *err)
 {
     ASSERT(s->txn != NULL);
+    if (s->txn->wrote) snapshot_share_time(s);
     enum status st = commit(s, err);
+    if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
     uint32_t announced = st == ST_OK ? s->txn->announces : 0;
     if (st == ST_OUTCOME_UNKNOWN) s->data->stats.unknown++;
     else if (st != ST_OK) s->data->stats.aborts[cause_of(st)]++;
