@@ -41,6 +41,9 @@ struct gate {
     struct list answered;                  /* flights, by queue */
     struct env_timer tick;                 /* runs while there are requests */
     bool stopped;
+    /* It has heard from the metadata leader since the node started. Until then the cluster may have given this node up, and what
+     * its replicas hold may have been declared lost. So all reads go to leaders. */
+    bool in_touch;
     uint64_t id_next, life;
     struct map attempts; /* target << 1 | bulk → how many were sent there by that lane */
     struct rng rng;

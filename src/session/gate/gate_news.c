@@ -31,6 +31,7 @@ bool gate_knows_leader(const struct gate *g, uint32_t table, const struct point 
 void gate_leader(struct gate *g, uint64_t partition_id, uint64_t leader_store, uint64_t term, bool own)
 {
     struct place *p = gate_place(g, partition_id);
+    if (leader_store != 0 && (!own || partition_id == PARTITION_META)) g->in_touch = true;
     if (term < p->term || (term == p->term && p->own && !own)) return;
     bool same_term = p->term == term;
     /* A replica that has not yet heard of a leader in this term may never: it may have just left its group. Meta knows better. */

@@ -193,7 +193,7 @@ void flight_dispatch(struct flight *f)
         return;
     }
     if (r->attempts++ != 0) look_again(f);
-    f->near = f->near || flight_wants_any_copy(f);
+    f->near = g->in_touch && (f->near || flight_wants_any_copy(f));
     f->asked = f->place->partition_id;
     f->target = f->near ? gate_choose_near(g, f->place) : 0;
     f->near = f->target != 0;
