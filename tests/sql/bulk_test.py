@@ -167,6 +167,47 @@ class BulkTest(unittest.TestCase):
         self.sql.copy(table, Pipe(range(10), lambda: other.copy(table, range(10, ROWS))))
         self.expect_rows(table, range(ROWS))
 
+    def test_others_get_an_error_or_the_right_answer(self):
+        """A load gives the table new storage, which the definitions that other nodes have cached do not name."""
+        other = Session(0)
+        self.addCleanup(other.connection.close)
+
+        def after_load(before, after, kind="kind int"):
+            table = self.table(kind=kind)
+            other(f"SELECT FROM {table}")
+            other(before.format(table))
+            self.sql.copy(table, range(ROWS))
+            try:
+                rows = other(after.format(table))
+                other("COMMIT")
+                return rows
+            except psycopg2.Error as error:
+                other("ROLLBACK")
+                return error.pgcode
+
+        count, fresh = "SELECT count(*) FROM {}", "SELECT 1"
+        self.assertEqual(after_load(fresh, count), [(ROWS,)])
+        self.assertEqual(after_load(fresh, "SELECT id FROM {} WHERE name = -5"), [(5,)])
+        self.assertEqual(after_load(fresh, "INSERT INTO {} VALUES (5)"), "23505")
+        self.assertEqual(after_load(fresh, "DELETE FROM {} WHERE id = 5 RETURNING id"), [(5,)])
+        self.assertIn(after_load(f"BEGIN; {count}", count), ([(ROWS,)], "40001"))
+        self.assertIn(after_load(f"BEGIN; {count}", "INSERT INTO {} VALUES (-1, -5)"), ("23505", "40001"))
+        self.assertIn(after_load(f"BEGIN ISOLATION LEVEL REPEATABLE READ; {count}", count), ([(0,)], "40001"))
+        self.sql("CREATE TABLE sorts (id int PRIMARY KEY); INSERT INTO sorts SELECT generate_series(0, 6)")
+        for before in fresh, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE sorts":
+            other("DELETE FROM sorts WHERE id = -1")
+            self.assertIn(after_load(before, "DELETE FROM sorts WHERE id = 3", "kind int REFERENCES sorts"),
+                          ("23503", "40001"))
+            self.sql(f"DROP TABLE t{BulkTest.count}")
+
+        # Write skew: each side finds empty the table that the other fills.
+        loaded, guard = self.table(), self.table()
+        other(f"BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM {loaded}")
+        self.sql("SET default_transaction_isolation = serializable")
+        self.sql(f"""INSERT INTO {loaded} SELECT i, -i, 0, repeat('x', 40) FROM generate_series(1, {ROWS}) i
+                     WHERE NOT EXISTS (SELECT FROM {guard})""")
+        self.expect_error("40001", other, f"INSERT INTO {guard} VALUES (1); COMMIT")
+
     def test_progress_is_seen_from_other_nodes(self):
         table, watcher = self.table(), Session(0)
         copying = ("SELECT relid::regclass::text FROM pg_stat_progress_copy "
