@@ -58,36 +58,221 @@ static void test_receipt_of_a_read(void **state)
 #endif
 }
 
-/* A transaction that is slow on its way meets partitions that have begun to refuse transactions. */
-static bool served_while_a_repartition_begins(uint64_t seed)
+/* A slow read meets a write, and by its next attempt the table has no transactions. */
+static bool served_while_transactions_end(uint64_t seed)
 {
-    static const char *const replies[] = {"OK", "1 2 3 4", "4"};
-    bool good = true;
-    for (unsigned slow = 0; slow < NODES; slow++) {
-        struct console *client = &d.at[slow], *admin = &d.at[(slow + 1) % NODES];
-        desk_init(&d, seed, 6);
-        slow_links_from(slow, 10 * LINK_NS);
-        console_send(admin, "TABLE REPARTITION default partitions 4", 1);
-        for (unsigned round = 0; round < 3; round++) {
-            console_ask(client, "MSET a 1 b 2 c 3 d 4\r\nMGET a b c d\r\nDEL a b c d", 3);
-            for (size_t i = 0; i < ARRAY_COUNT(replies); i++) good &= strcmp(client->replies[i], replies[i]) == 0;
+    desk_init(&d, seed, 6);
+    desk_expect(&d, 0, "MSET a 1 b 2 c 3 d 4", "OK");
+    slow_links_from(0, 10 * LINK_NS);
+    console_send(&d.at[0], "MGET a b c d", 1);
+    console_send(&d.at[1], "TABLE ALTER default replication primary:sync", 1);
+    while (!d.at[0].answered) desk_expect(&d, 2, "SET a 1\r\nSET b 2", "OK");
+    bool good = strcmp(console_wait(&d.at[0]), "1 2 3 4") == 0;
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_losing_transactions(void **state)
+{
+    assert_true(served_while_transactions_end(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("fanout_needs_transactions", served_while_transactions_end, 1));
+#endif
+}
+
+/* Whether a reply to MGET has one value for all keys, from `least` on; an absent key has 0. */
+static bool is_uniform(const char *reply, unsigned long least, unsigned long *out)
+{
+    char *rest;
+    *out = strtoul(reply, &rest, 10);
+    for (unsigned i = 1; i < 6; i++)
+        if (strtoul(rest, &rest, 10) != *out) return false;
+    return *out >= least;
+}
+
+struct crossing {
+    struct console writer, reader, mover, admin;
+    unsigned long sent, acknowledged, before_read;
+    unsigned moves, added, moved, failures;
+    bool good;
+};
+
+/* Each client sends its next command as soon as it has a reply, so that commits are under way at every step of a repartition. */
+static void keep_busy(struct crossing *x)
+{
+    char command[200];
+    unsigned long seen, n = x->sent + 1;
+    if (x->writer.answered) {
+        if (strcmp(x->writer.replies[0], "OK") == 0) x->acknowledged = x->sent;
+        else x->failures++;
+        snprintf(command, sizeof command, "MSET a %lu b %lu c %lu d %lu e %lu f %lu", n, n, n, n, n, n);
+        console_send(&x->writer, command, 1);
+        x->sent = n;
+    }
+    if (x->reader.answered) {
+        if (x->reader.replies[0][0] > '9') x->failures++;
+        else x->good &= is_uniform(x->reader.replies[0], x->before_read, &seen);
+        x->before_read = x->acknowledged;
+        console_send(&x->reader, "MGET a b c d e f", 1);
+    }
+    if (x->mover.answered) { /* each member is written once, so no later write hides a lost one */
+        x->added += x->moves != 0 && strcmp(x->mover.replies[0], "1") == 0;
+        x->moved += x->moves != 0 && strcmp(x->mover.replies[1], "1") == 0;
+        snprintf(command, sizeof command, "SADD from m%u\r\nSMOVE from to m%u", x->moves, x->moves);
+        console_send(&x->mover, command, 2);
+        x->moves++;
+    }
+}
+
+/* Cuts a node off for long enough that leaders change, and that its commits are recovered by others. */
+static void isolate_for_a_while(struct crossing *x, unsigned node)
+{
+    struct sim_server *servers = d.g.c->servers;
+    for (unsigned i = 1; i < NODES; i++) net_cut_both(servers[node].machine, servers[(node + i) % NODES].machine);
+    for (unsigned steps = 0; steps < 40; steps++) {
+        keep_busy(x);
+        world_run(d.g.w, 100 * NS_PER_MS);
+    }
+    for (unsigned i = 1; i < NODES; i++) net_heal_both(servers[node].machine, servers[(node + i) % NODES].machine);
+}
+
+/* Even seeds have faults, and with them commands may fail. */
+static bool atomic_during_repartitions(uint64_t seed)
+{
+    static const char *const changes[] = {"partitions 5", "partitioning range", "partitioning hash partitions 7",
+                                          "partitions 2"};
+    static struct crossing x;
+    struct console *clients[] = {&x.writer, &x.reader, &x.mover, &x.admin};
+    static const char *const hosts[] = {"w1", "w2", "w3", "w4"};
+    char command[100];
+    unsigned long seen;
+    desk_init(&d, seed, 1);
+    x = (struct crossing){.good = true, .sent = 1};
+    desk_expect(&d, 0, "TABLE CREATE t partitions 6", "OK");
+    for (size_t i = 0; i < ARRAY_COUNT(clients); i++)
+        console_init(clients[i], d.g.w, hosts[i], d.g.c->servers[(i + seed) % NODES].address);
+    desk_run(&d, 10);
+    for (size_t i = 0; i < ARRAY_COUNT(clients); i++)
+        assert_string_equal(console_ask(clients[i], "TABLE USE t", 1), "OK");
+    console_ask(&x.writer, "MSET a 1 b 1 c 1 d 1 e 1 f 1", 1);
+    console_ask(&x.reader, "MGET a b c d e f", 1);
+    for (size_t i = 0; i < ARRAY_COUNT(changes); i++) {
+        uint32_t rows = desk_table(&d, "t")->rows;
+        snprintf(command, sizeof command, "TABLE REPARTITION t %s", changes[i]);
+        console_send(&x.admin, command, 1);
+        struct rng *rng = world_rng(d.g.w);
+        uint64_t fault_at = seed % 2 == 0 ? rng_between(rng, 20, 300) : UINT64_MAX;
+        for (unsigned steps = 0, after = 0; after < 100; steps++) {
+            assert_true(steps < 100000);
+            if (steps == fault_at) isolate_for_a_while(&x, (unsigned)rng_below(rng, NODES));
+            keep_busy(&x);
+            world_run(d.g.w, NS_PER_MS / 2);
+            after += desk_table(&d, "t")->rows != rows;
         }
-        assert_string_equal(console_wait(admin), "OK");
+        while (catalog_successor(cluster_catalog(d.g.c), desk_table(&d, "t")) != NULL) desk_run(&d, 1);
+    }
+    x.good &= is_uniform(console_ask(&x.admin, "MGET a b c d e f", 1), x.acknowledged, &seen);
+    unsigned long from = strtoul(console_ask(&x.admin, "SCARD from", 1), NULL, 10);
+    unsigned long to = strtoul(console_ask(&x.admin, "SCARD to", 1), NULL, 10);
+    x.good &= strcmp(console_ask(&x.admin, "SINTERCARD 2 from to", 1), "0") == 0 && to >= x.moved &&
+              from + to >= x.added;
+    rig_deinit(&d.g);
+    return x.good && (seed % 2 == 0 || (x.failures == 0 && to == x.moves));
+}
+
+static void test_repartition(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(atomic_during_repartitions(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("commit_not_noted", atomic_during_repartitions, 3));
+    assert_true(caught("giver_closes_with_records", atomic_during_repartitions, 1));
+#endif
+}
+
+/* The watched key came and went in the old partitions, of which the new ones know nothing. EXEC comes at each moment of the cutover. */
+static bool watch_fails_across_a_cutover(uint64_t seed)
+{
+    bool good = true, done = false;
+    for (uint64_t delay_ns = 0; !done; delay_ns += 4 * NS_PER_MS) {
+        desk_init(&d, seed, 2);
+        desk_expect(&d, 0, "WATCH gone", "OK");
+        desk_expect(&d, 1, "SET gone 1\r\nDEL gone", "1");
+        desk_expect(&d, 0, "MULTI\r\nMSET a 1 b 1", "QUEUED");
+        console_send(&d.at[1], "TABLE REPARTITION default partitions 3", 1);
+        while (replica_on(&d.g.c->servers[0], PARTITION_META + 1)->counters.handover.transactions < HANDOVER_TXN_PAUSED)
+            world_run(d.g.w, NS_PER_MS / 10);
+        world_run(d.g.w, delay_ns);
+        done = desk_table(&d, "default")->rows != TABLE_DEFAULT;
+        console_ask(&d.at[0], "EXEC", 1);
+        good &= strcmp(console_ask(&d.at[2], "EXISTS a b", 1), "0") == 0;
         rig_deinit(&d.g);
     }
     return good;
 }
 
-static void test_repartition(void **state)
+static void test_watch_across_a_cutover(void **state)
 {
-    assert_true(served_while_a_repartition_begins(1));
+    assert_true(watch_fails_across_a_cutover(1));
 #ifdef CAIRN_MUTATIONS
-    assert_true(caught("fanout_needs_transactions", served_while_a_repartition_begins, 1));
+    assert_true(caught("watch_outlives_its_partitions", watch_fails_across_a_cutover, 1));
+#endif
+}
+
+/* Without the transaction, the slow link would let the reader see some of the keys before the others. */
+static void test_beside_a_salted_key(void **state)
+{
+    unsigned long seen;
+    desk_init(&d, 1, 6);
+    desk_expect(&d, 0, "INCR hot\r\nTABLE SALT default hot", "OK");
+    desk_run(&d, 10);
+    desk_expect(&d, 0, "MSET a 1 b 1 c 1 d 1 e 1 f 1", "OK");
+    slow_links_from(0, 10 * LINK_NS);
+    console_send(&d.at[0], "MSET a 2 b 2 c 2 d 2 e 2 f 2", 1);
+    while (!d.at[0].answered) assert_true(is_uniform(console_ask(&d.at[1], "MGET a b c d e f", 1), 1, &seen));
+    desk_expect(&d, 0, "MSET a 3 hot 3", "ERR not executed");
+    desk_expect(&d, 0, "DEL a b c d e f", "6");
+    rig_deinit(&d.g);
+}
+
+/* A RENAME from the last partition to the first comes at each moment of a flush. Whichever is first, nothing is left. */
+static bool flush_is_atomic(uint64_t seed)
+{
+    bool good = true;
+    desk_init(&d, seed, 6);
+    assert_true(key_slot(BYTES_LIT("a")) > SLOTS / 6 * 5 && key_slot(BYTES_LIT("b")) < SLOTS / 3);
+    slow_links_from(0, LINK_NS);
+    for (uint64_t delay_ns = 0; delay_ns < 12 * LINK_NS; delay_ns += LINK_NS / 2) {
+        desk_expect(&d, 1, "SET a old", "OK");
+        console_send(&d.at[0], delay_ns % LINK_NS == 0 ? "FLUSHDB" : "FLUSHALL", 1);
+        world_run(d.g.w, delay_ns);
+        console_ask(&d.at[1], "RENAME a b", 1);
+        assert_string_equal(console_wait(&d.at[0]), "OK");
+        good &= strcmp(console_ask(&d.at[2], "DEL a b", 1), "0") == 0;
+    }
+    /* The hold of a node that dies ends by itself. */
+    console_send(&d.at[0], "FLUSHDB", 1);
+    world_run(d.g.w, 3 * LINK_NS);
+    server_crash(&d.g.c->servers[0], SIM_KILL);
+    desk_expect(&d, 1, "SET a new", "OK");
+    desk_expect(&d, 1, "TABLE CREATE m replication multi replicas 2 db 1", "OK");
+    desk_expect(&d, 1, "FLUSHALL", "ERR not executed");
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_flush(void **state)
+{
+    assert_true(flush_is_atomic(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("flush_holds_nobody", flush_is_atomic, 1));
 #endif
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_receipt_of_a_read), cmocka_unit_test(test_repartition)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_receipt_of_a_read),      cmocka_unit_test(test_repartition),
+        cmocka_unit_test(test_watch_across_a_cutover), cmocka_unit_test(test_losing_transactions),
+        cmocka_unit_test(test_beside_a_salted_key),    cmocka_unit_test(test_flush)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

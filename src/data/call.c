@@ -93,7 +93,8 @@ void calls_run(struct data *d, struct call *calls, size_t count)
     struct call_group group = {.fiber = fiber_current()};
     ASSERT(group.fiber != NULL);
     for (struct call *c = calls; c < calls + count; c++) {
-        if (table_is_gone(d, c)) c->status = error_set(&c->request.err, ST_NOT_FOUND, "the table was repartitioned");
+        c->repartitioned = table_is_gone(d, c);
+        if (c->repartitioned) c->status = error_set(&c->request.err, ST_NOT_FOUND, "the table was repartitioned");
         else submit(d, c, &group);
     }
     wait_for_group(&group);
@@ -143,6 +144,7 @@ void call_send(struct data *d, struct call *c) { call_send_up_to(d, c, &c->reque
 
 enum status call_error(const struct call *c, struct error *err)
 {
+    if (c->repartitioned) return error_set(err, ST_CONFLICT, "the table was repartitioned during the transaction");
     if (c->status != ST_OK) return error_set(err, c->status, "%s", c->request.err.text);
     switch (c->answer.verdict) {
     case VERDICT_CONFLICT:

@@ -1,6 +1,7 @@
 /* run.c - ops of the key-value model through the data API: alone, in a transaction, or by callback.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
@@ -74,6 +75,7 @@ enum status data_run_lock(struct data_session *s, uint32_t table_id, const struc
 
 struct lone_op {
     uint32_t table;
+    uint32_t watched_rows; /* of the table when the op's keys were watched; 0: none were */
     struct op op;
     struct buf *result;
     size_t result_began;
@@ -86,13 +88,19 @@ static enum status attempt_lone_op(struct data_session *s, void *ctx, struct err
     struct lone_op *lone = ctx;
     s->txn->optimistic = lone->attempts++ == 0;
     lone->result->n = lone->result_began;
+    const struct catalog_table *t = gate_table(s->data->gate, lone->table);
+    if (lone->watched_rows != 0 && t != NULL && t->rows != lone->watched_rows &&
+        !MUTATION("watch_outlives_its_partitions")) {
+        result_nil_array(lone->result); /* the versions that the former partitions gave mean nothing here */
+        return ST_OK;
+    }
     return run_in_transaction(s, lone->table, lone->op, lone->result, err);
 }
 
-static enum status run_atomically(struct data_session *s, uint32_t table, struct op op, struct buf *out_result,
-                                  struct error *err)
+static enum status run_atomically(struct data_session *s, uint32_t table, uint32_t watched_rows, struct op op,
+                                  struct buf *out_result, struct error *err)
 {
-    struct lone_op lone = {table, op, out_result, out_result->n};
+    struct lone_op lone = {table, watched_rows, op, out_result, out_result->n};
     enum status st = txn_run(s, TXN_READ_COMMITTED, attempt_lone_op, &lone, err);
     if (st != ST_OK) out_result->n = lone.result_began;
     return st;
@@ -125,7 +133,7 @@ static enum status run_alone(struct data_session *s, uint32_t table, struct op o
     struct key_places places = {.by = t != NULL ? definition_keys_by(&t->is) : (struct partitioner){0}};
     op_keys(&op, place_key, &places);
     if (!places.any) return error_set(err, ST_INVALID, "the op names no key");
-    if (t == NULL || places.apart || is_dealt(places.by)) return run_atomically(s, table, op, out_result, err);
+    if (t == NULL || places.apart || is_dealt(places.by)) return run_atomically(s, table, 0, op, out_result, err);
     bool reads = op.flags & OP_READ;
     struct request r = {.kind = reads ? REQUEST_READ : REQUEST_WRITE,
                         .table = table,
@@ -209,12 +217,13 @@ static void run_submitted(void *ctx)
     struct error err = {0};
     mem_free(ctx);
     submitted_begin(s, r);
-    enum status st = run_atomically(s, r->table, op, &result, &err);
+    enum status st = run_atomically(s, r->table, r->of_rows, op, &result, &err);
     submitted_end(s, r, st, &err, buf_view(&result));
     data_session_close(s);
     buf_deinit(&result);
 }
 
+/* A request with watched keys names in of_rows the partitions that gave their versions. */
 void data_submit(struct data *d, struct request *r)
 {
     if (r->opcode == KV_MSET) mset_submit(d, r);

@@ -27,7 +27,8 @@ enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, 
     if (definition_replication(&t->is) == REPLICATION_PRIMARY) kind = "has primary replication";
     else if (t->is.by.kind == EVERYWHERE) kind = "is a multi-master table";
     else if (keys_have_parts(t->is.by)) kind = "spreads each key over its partitions";
-    else if (catalog_successor(gate_catalog(d->gate), t) != NULL) kind = "is being repartitioned";
+    else if (gate_cluster_version(d->gate) < CLUSTER_VERSION_3 && catalog_successor(gate_catalog(d->gate), t) != NULL)
+        kind = "is being repartitioned";
     if (kind != NULL)
         return error_set(err, ST_UNSUPPORTED, "table '%s' %s, so it cannot take part in a transaction", t->is.name,
                          kind);

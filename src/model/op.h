@@ -78,8 +78,15 @@ enum handover_state {
     HANDOVER_OPEN, /* a successor that serves whoever comes; till it is certain that it is one, nothing expires by itself */
     HANDOVER_STATES,
 };
+/* What becomes of transactions meanwhile. All but the first are from cluster version 3 on. */
+enum handover_transactions {
+    HANDOVER_TXN_REFUSED, /* HANDOVER waits until the partition has no records */
+    HANDOVER_TXN_SERVED,  /* what they write is noted like any change */
+    HANDOVER_TXN_PAUSED,  /* those that have begun to commit can end; all other ops get a conflict */
+    HANDOVER_TXN_DRAINED, /* the same, and HANDOVER waits until the partition has no records */
+};
 struct handover {
-    uint8_t state;
+    uint8_t state : 4, transactions : 2;
     struct partitioner by; /* the successor's */
     uint32_t to;           /* … and what its rows begin with */
     uint64_t run;          /* of who drives it: an older one has no say */

@@ -33,6 +33,11 @@ static bool is_bulk_step(const struct op *op, const struct txn_header *header)
     return (op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_RESOLVE) && header->flags & TXN_FLAG_BULK;
 }
 
+static bool writes_unnoted(uint16_t opcode)
+{
+    return opcode == TXN_OP_RUN || opcode == TXN_OP_IMPORT || txn_op_erases(opcode);
+}
+
 static enum status dispatch(struct txn_run *run, uint16_t opcode)
 {
     switch (opcode) { /* these finish what has begun, whatever else happens to the partition */
@@ -45,7 +50,10 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     if (opcode == TXN_OP_HELD_TIME) return txn_op_held_time(run);
     if (opcode == TXN_OP_EXPORT && handover_serves(&run->kv.view->counters->handover)) return txn_op_export(run);
     if (opcode == TXN_OP_IMPORT && run->kv.view->counters->handover.state == HANDOVER_NONE) return txn_op_import(run);
-    if (run->kv.view->counters->handover.state != HANDOVER_NONE || is_dealt(run->kv.view->by))
+    const struct handover *h = &run->kv.view->counters->handover;
+    if (h->transactions >= HANDOVER_TXN_PAUSED) return txn_verdict(run, VERDICT_CONFLICT, 0);
+    bool served = h->transactions == HANDOVER_TXN_SERVED && handover_serves(h) && !writes_unnoted(opcode);
+    if ((h->state != HANDOVER_NONE && !served) || is_dealt(run->kv.view->by))
         return txn_refuse(run, "a table has no transactions while it is being repartitioned");
     switch (opcode) {
     case TXN_OP_READ:
@@ -64,6 +72,23 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     }
 }
 
+/* In a partition that gives its keys away, the keys that a commit writes have to be given again. */
+static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
+{
+    struct op_view *base = run->kv.view;
+    struct note_writer writer;
+    if ((opcode != TXN_OP_COMMIT && opcode != TXN_OP_RESOLVE) || !handover_notes(&base->counters->handover) ||
+        MUTATION("commit_not_noted"))
+        return dispatch(run, opcode);
+    note_writer_init(&writer, base);
+    run->kv.view = &writer.view;
+    enum status st = dispatch(run, opcode);
+    run->kv.view = base;
+    if (writer.status != ST_OK) st = writer.status;
+    note_writer_deinit(&writer);
+    return st;
+}
+
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
     if ((op->opcode < TXN_OP_READ || op->opcode >= TXN_OP_END) && !txn_op_erases(op->opcode)) return ST_VERSION;
@@ -75,7 +100,7 @@ static enum status txn_model_run(const struct op *op, struct op_view *view, stru
         st = txn_malformed(&run);
     else if (!op_here(view, &run.header.at)) st = ST_STALE;
     else if (view->budget != NULL && is_bulk_step(op, &run.header)) st = ST_TOO_LARGE;
-    else st = dispatch(&run, op->opcode);
+    else st = dispatch_noting(&run, op->opcode);
     /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
     if (st == ST_LOCKED && txn_op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
     if (st == ST_OK) txn_answer_put(run.verdict, run.number, buf_view(&run.rest), out);
@@ -234,7 +259,8 @@ static enum status check_intents(struct op_view *view, struct intents *intents, 
 enum status txn_check_plain(const struct op *op, struct op_view *view)
 {
     struct plain_keys keys = {.view = view};
-    if (op->opcode == KV_HANDOVER) return ST_LOCKED; /* records are not handed over */
+    if (op->opcode == KV_HANDOVER) /* records are not handed over */
+        return handover_awaits_records(op->body) ? ST_LOCKED : ST_OK;
     if (view->put == NULL && MUTATION("txn_reader_ignores_intents")) return ST_OK;
     if (reads_all_keys(op->opcode)) intents_add(&keys.intents, ALL_KEYS);
     else op_keys(op, add_plain_key, &keys);

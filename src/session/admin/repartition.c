@@ -10,6 +10,8 @@
  *             a pass
  *   PROBE     the catalog, as CONFIRM: how long does it take to commit?
  *   CATCH_UP  one pass of all givers at once. With PROBE it rehearses the cutover, which begins only if it would be quick enough
+ *   PAUSE, DRAIN, LAST_PASS   givers that serve transactions refuse new ones, which try again; each answers once it has no
+ *             records, so a commit is noted in all of its partitions or in none; then a pass gives what was written meanwhile
  *   CLOSE     givers: CLOSED. Clients wait
  *   REST      each giver gives what is noted still, until there is nothing
  *   OPEN      takers: OPEN, at a time above all that the givers did
@@ -22,7 +24,6 @@
  *
  * CLOSE, REST and OPEN have half of the pause that is allowed. When that is over, or anything fails, the givers are reopened at once
  * under a higher run, which fences what is still under way. The other half is for CHANGE, TELL and the clients' retries.
- *
  * UNDO, after it was given up: givers: NONE, their notes are forgotten, and the takers are dropped.
  *
  * A multi table's partitions are its replicas. One that takes over has each record taken by all replicas of the key's set. One that gives has
@@ -32,6 +33,7 @@
  * The takers of a round-robin table are its places, and each has its share of every record (model/kv_deal.h). */
 #include "session/admin/repartition.h"
 
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -50,6 +52,7 @@
 #define REOPENED_NS   (500 * NS_PER_MS)
 #define LULL_NS       (50 * NS_PER_MS)
 #define TELL_NS       (300 * NS_PER_MS) /* for an answer: nobody waits for a partition that is down while others are closed */
+#define DRAIN_NS      NS_PER_S          /* for an answer while transactions are paused, at least */
 #define BEHIND_NS     (10 * NS_PER_S) /* so long a giver is behind its clients before the table says so */
 #define FINAL_COMMITS 4 /* once the cutover can't be aborted: CHANGE, TELL, a client's refused write and its retry */
 #define QUIET_TRIES   8 /* cutovers put off before the table says why it waits */
@@ -65,6 +68,9 @@ enum step {
     STEP_COPY,
     STEP_PROBE,
     STEP_CATCH_UP,
+    STEP_PAUSE,
+    STEP_DRAIN,
+    STEP_LAST_PASS,
     STEP_CLOSE,
     STEP_REST,
     STEP_OPEN,
@@ -114,6 +120,7 @@ struct table_keys {
     uint32_t table, successor, givers_rows, takers_rows;
     struct partitioner from, by; /* the givers', the takers' */
     bool registers;              /* conflicts paxos */
+    bool transacts;              /* the partitions can serve transactions meanwhile: from cluster version 3 */
     bool shown_all;              /* siblings: no value may be left out */
     uint64_t term, run;
     enum step step;
@@ -151,6 +158,7 @@ static void go(struct table_keys *k);
 /* Outside of the cutover nobody is in a hurry, and on slow machines a short timeout would fail each try. */
 static uint64_t timeout_of(const struct table_keys *k, uint16_t opcode)
 {
+    if (k->step == STEP_PAUSE || k->step == STEP_DRAIN) return MAX(DRAIN_NS, 2 * k->driver->pause_max_ns);
     bool hurries = (k->step >= STEP_CLOSE && k->step <= STEP_TELL) || MUTATION("repartition_always_hurries");
     return opcode == KV_HANDOVER && hurries ? MAX(TELL_NS, k->driver->pause_max_ns / 2) : 0;
 }
@@ -215,10 +223,22 @@ static void round_answered(struct request *r)
     go(k);
 }
 
+static enum handover_transactions transactions_in(const struct table_keys *k, uint32_t rows, enum handover_state state)
+{
+    if (!k->transacts || is_dealt(rows == k->givers_rows ? k->from : k->by)) return HANDOVER_TXN_REFUSED;
+    if (k->step == STEP_DRAIN && !MUTATION("giver_closes_with_records")) return HANDOVER_TXN_DRAINED;
+    bool serves = state <= HANDOVER_GIVEN || state == HANDOVER_OPEN;
+    return serves && k->step != STEP_PAUSE ? HANDOVER_TXN_SERVED : HANDOVER_TXN_PAUSED;
+}
+
 static void tell(struct table_keys *k, struct call *c, uint32_t rows, const struct point *at, enum handover_state state,
                  hlc_t above, void (*done)(struct request *r))
 {
-    struct handover h = {.state = (uint8_t)state, .by = k->by, .to = k->takers_rows, .run = k->run};
+    struct handover h = {.state = state & 15,
+                         .transactions = transactions_in(k, rows, state) & 3,
+                         .by = k->by,
+                         .to = k->takers_rows,
+                         .run = k->run};
     kv_build_handover(&new_body(c, k)->request.body, &h, above);
     submit(c, rows, at, KV_HANDOVER, done);
 }
@@ -530,7 +550,8 @@ static bool is_last_pass(const struct giver *g)
 {
     switch (g->call.job->step) {
     case STEP_COPY: return g->pass <= LITTLE || g->pass >= g->last_pass; /* at this pace it gets no smaller */
-    case STEP_CATCH_UP: return true;
+    case STEP_CATCH_UP:
+    case STEP_LAST_PASS: return true;
     default: return is_drained(g);
     }
 }
@@ -690,7 +711,7 @@ static void enter(struct table_keys *k, enum step step)
     k->step = step;
     k->next = 0;
     k->entered_ns = now_of(k);
-    if (step == STEP_COPY || step == STEP_CATCH_UP || step == STEP_REST) again(k);
+    if (step == STEP_COPY || step == STEP_CATCH_UP || step == STEP_LAST_PASS || step == STEP_REST) again(k);
 }
 
 static void wait(struct table_keys *k, uint64_t ns)
@@ -709,6 +730,7 @@ static void restart(struct table_keys *k)
         free_takes(&k->givers[i]);
     }
     k->failed = k->closed = false; /* if CHANGE failed, only the catalog knows who has the keys: CONFIRM asks it */
+    if (k->step >= STEP_PAUSE && k->step <= STEP_LAST_PASS) put_off(k);
     next_run(k);
     if (k->left || k->step >= STEP_UNDO) k->next = 0;
     else enter(k, STEP_CONFIRM);
@@ -722,7 +744,7 @@ static enum step judge_rehearsal(struct table_keys *k)
     uint64_t before = k->catch_up_ns;
     k->catch_up_ns = now_of(k) - k->entered_ns;
     k->needed_ns = 2 * MAX(k->catch_up_ns + k->probe_ns, FINAL_COMMITS * k->probe_ns);
-    if (k->needed_ns <= k->driver->pause_max_ns) return STEP_CLOSE;
+    if (k->needed_ns <= k->driver->pause_max_ns) return k->transacts && !is_dealt(k->from) ? STEP_PAUSE : STEP_CLOSE;
     if (k->catch_up_ns < before - before / 4) return STEP_PROBE; /* the backlog shrinks */
     put_off(k);
     return STEP_COPY;
@@ -770,7 +792,9 @@ static bool advance(struct table_keys *k)
     switch (k->step) {
     case STEP_CONFIRM:
     case STEP_PROBE: done = recorded(k, REPARTITION_FILLING); break;
-    case STEP_NOTE: done = told_givers(k, HANDOVER_NOTING); break;
+    case STEP_NOTE:
+    case STEP_PAUSE:
+    case STEP_DRAIN: done = told_givers(k, HANDOVER_NOTING); break;
     case STEP_BEGIN: done = told_takers(k, HANDOVER_TAKING, 0); break;
     case STEP_COPY:
         done = gave_all(k);
@@ -780,6 +804,7 @@ static bool advance(struct table_keys *k)
         return false;
     case STEP_CLOSE: done = told_givers(k, HANDOVER_CLOSED); break;
     case STEP_CATCH_UP:
+    case STEP_LAST_PASS:
     case STEP_REST: done = gave_all(k); break;
     case STEP_OPEN: done = told_takers(k, HANDOVER_OPEN, k->closed_ts); break;
     case STEP_CHANGE: done = recorded(k, REPARTITION_DONE); break;
@@ -889,6 +914,7 @@ static void begin(struct repartitioner *d, const struct catalog *c, const struct
     k->by = taker->is.by;
     k->registers = definition_agrees(&giver->is);
     k->shown_all = giver->is.conflicts == CONFLICTS_SIBLINGS;
+    k->transacts = gate_cluster_version(d->gate) >= CLUSTER_VERSION_3;
     k->term = d->term;
     next_run(k);
     env_timer_init(gate_loop(d->gate), &k->deadline, on_deadline);

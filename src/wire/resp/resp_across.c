@@ -12,11 +12,18 @@ bool resp_has_transactions(const struct resp_conn *c)
     return data != NULL && !c->salt.any && data_has_transactions(data, c->table);
 }
 
-bool resp_crosses_slots(const struct resp_conn *c)
+static bool is_redirected(const struct resp_conn *c)
 {
     const struct resp_door_config *config = &c->door->config;
-    bool redirected = (config->redirects || c->capa_redirect) && c->table == config->table;
-    return !redirected && resp_has_transactions(c);
+    return (config->redirects || c->capa_redirect) && c->table == config->table;
+}
+
+bool resp_crosses_slots(const struct resp_conn *c) { return !is_redirected(c) && resp_has_transactions(c); }
+
+bool resp_joins_whole_keys(const struct resp_conn *c)
+{
+    struct data *data = c->door->config.data;
+    return !is_redirected(c) && data != NULL && data_has_transactions(data, c->table);
 }
 
 struct across {

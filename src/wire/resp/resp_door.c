@@ -7,6 +7,7 @@
 #include "model/kv/kv.h"
 #include "session/multi/multi.h"
 #include "table/place.h"
+#include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/resp_peers.h"
@@ -97,7 +98,7 @@ void resp_door_stop(struct resp_door *d)
     }
 }
 
-static void wake_held(struct resp_door *d)
+void resp_door_wake_held(struct resp_door *d)
 {
     for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
         struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
@@ -109,7 +110,7 @@ void resp_door_pause(struct resp_door *d, uint64_t until_ns, bool all)
 {
     d->pause_ns = until_ns == 0 ? 0 : MAX(d->pause_ns, until_ns);
     d->pause_all = until_ns != 0 && (d->pause_all || all);
-    if (until_ns == 0) wake_held(d);
+    if (until_ns == 0) resp_door_wake_held(d);
 }
 
 void resp_door_tick(struct resp_door *d)
@@ -120,6 +121,7 @@ void resp_door_tick(struct resp_door *d)
         next = list_next(&d->late, k);
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));
     }
+    resp_flush_tick(d);
     resp_memory_tick(d);
     resp_stats_tick(d);
 }
@@ -134,6 +136,7 @@ void resp_door_free(struct resp_door *d)
     resp_pubsub_free(d);
     resp_scripts_free(d->scripts);
     map_deinit(&d->askings);
+    buf_deinit(&d->flush_leases);
     while (d->cmds != NULL) {
         struct resp_cmd *cmd = d->cmds;
         d->cmds = cmd->next;

@@ -6,6 +6,7 @@
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_across.h"
+#include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_notify.h"
@@ -193,6 +194,13 @@ static bool paused(const struct resp_conn *c, const struct command *command)
     return d->pause_all || writes;
 }
 
+static bool waits_for_flush(const struct resp_conn *c, const struct command *command)
+{
+    if (!resp_flush_holds(c)) return false;
+    return c->txn != NULL ? strcmp(command->name, "exec") == 0
+                          : command->scope != SCOPE_DOOR || command->key_first == 1;
+}
+
 /* May it add to its table? IF is what stands behind its THEN. */
 static bool may_grow(const struct command *command, const struct bytes *argv, size_t argc)
 {
@@ -340,7 +348,7 @@ static bool execute_data(struct resp_conn *c, const struct command *command, con
     if (!resp_conn_quiet(c)) return false;
     if (c->session.replication == REPLICATION_PAXOS && resp_multi_scan(c, command, argv, argc)) return true;
     if (command->scope == SCOPE_ALL) resp_job_all(c, command, argv, argc);
-    else resp_job_fanout(c, command, argv, argc, wants_transaction(c, command, level) && resp_crosses_slots(c));
+    else resp_job_fanout(c, command, argv, argc, wants_transaction(c, command, level) && resp_joins_whole_keys(c));
     return true;
 }
 
@@ -365,7 +373,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     enum resp_admission admission = resp_access_admit(c, command, argv, argc);
     if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;
     if (c->subscriber != NULL && resp_pubsub_refuses(c, command)) return true;
-    c->held = paused(c, command);
+    c->held = paused(c, command) || waits_for_flush(c, command);
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;

@@ -115,7 +115,11 @@ struct resp_door {
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
     bool pause_all;
+    struct buf flush_leases; /* resp_flush.c: the flushes that hold commands back */
 };
+
+/* Lets the connections whose next command was held back try again. */
+void resp_door_wake_held(struct resp_door *d);
 
 struct resp_txn;
 struct resp_block;
@@ -172,6 +176,7 @@ struct resp_conn {
     bool reply_off, reply_skip, reply_skip_next;
     bool readonly, capa_redirect;
     bool more_input;     /* another command has arrived behind the one that is being executed */
+    bool flushing;       /* its barrier is a flush that holds others back */
     bool capa_unordered; /* its commands on different slots may overtake each other */
     struct resp_parser parser;
     struct buf room; /* for the op of a large command, prepared while that arrives (base/large.h) */

@@ -12,6 +12,7 @@
 #include "model/result.h"
 #include "table/place.h"
 #include "wire/resp/resp_cursor.h"
+#include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/spread/resp_dealt.h"
 #include "wire/resp/spread/resp_salt.h"
@@ -241,7 +242,7 @@ static bool fanout_transaction(struct fanout *f, struct request *r)
     return true;
 }
 
-/* A repartition, or a change of replication, can begin before this node hears of it. These commands work on all tables. */
+/* A table can lose its transactions before this node hears of it. These commands work on all tables. */
 static bool fanout_missed(struct resp_job *j, size_t number)
 {
     if (!j->no_transactions || MUTATION("fanout_needs_transactions")) return false;
@@ -419,8 +420,9 @@ struct all {
     struct buf results; /* KEYS: the keys' results; SCAN, RANDOMKEY: the result */
     int64_t cursor;     /* FLUSH: within the partition; in an ordered table: */
     struct buf from;
-    bool all_tables; /* FLUSHALL */
-    bool led_only;   /* as a node of Redis Cluster: partitions that another node leads are left out */
+    struct flush_hold *hold; /* FLUSH; may be NULL */
+    bool all_tables;         /* FLUSHALL */
+    bool led_only;           /* as a node of Redis Cluster: partitions that another node leads are left out */
     bool done;
 };
 
@@ -519,7 +521,7 @@ static bool all_part(struct resp_job *j, struct request *r)
     struct all *a = (struct all *)j;
     struct resp_door *d = j->door;
     struct span span;
-    if (a->again && j->running != 0) return false;
+    if (j->waiting || (a->again && j->running != 0)) return false;
     if (a->again) begin_again(a);
     if (j->stop) return false;
     if (a->led_only && !a->done) go_to_led(a);
@@ -642,12 +644,33 @@ static void all_reply(struct resp_job *j, struct buf *out, int proto)
 static void all_free(struct resp_job *j)
 {
     struct all *a = (struct all *)j;
+    flush_hold_free(a->hold);
     buf_deinit(&a->body);
     buf_deinit(&a->results);
     buf_deinit(&a->from);
     mem_free(a->spans);
     mem_free(a->rest);
     mem_free(a);
+}
+
+static void flush_when_held(void *all, bool quiet)
+{
+    struct resp_job *j = all;
+    if (!quiet) resp_job_fail(j, ST_UNAVAILABLE, "writes on the table that were under way did not end in time");
+    resp_job_resume(j, false);
+}
+
+/* Multi-master tables cannot be flushed. FLUSHALL passes over them, unless clients know one as a database. True: the error is written. */
+static bool has_multi_master_database(struct resp_conn *c)
+{
+    const struct catalog_table *t;
+    for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;) {
+        if (t->is.by.kind != EVERYWHERE || t->is.database == TABLE_NO_DATABASE) continue;
+        resp_put_errorf(resp_conn_out(c), "ERR not executed: table '%s' is multi-master, and cannot be flushed",
+                        t->is.name);
+        return true;
+    }
+    return false;
 }
 
 void resp_job_all(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
@@ -661,6 +684,7 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     buf_deinit(&error);
     a->all_tables = strcmp(command->name, "flushall") == 0;
     if (st == ST_OK && a->op.opcode == KV_FLUSH && resp_salt_refuses_flush(c, a->all_tables)) st = ST_DENIED;
+    if (st == ST_OK && a->all_tables && has_multi_master_database(c)) st = ST_DENIED;
     struct resp_cmd *cmd = st == ST_OK ? resp_conn_barrier(c, command, !(a->op.flags & OP_READ)) : NULL;
     if (cmd == NULL) {
         all_free(&a->job);
@@ -694,6 +718,8 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     a->job.result = all_result;
     a->job.reply = all_reply;
     a->job.free = all_free;
+    if (a->op.opcode == KV_FLUSH) a->hold = flush_hold_new(cmd, a->all_tables ? 0 : c->table, flush_when_held, a);
+    a->job.waiting = a->hold != NULL;
     resp_job_start(&a->job, cmd, width);
 }
 

@@ -21,6 +21,7 @@ static void (*const answerers[PEERS_QUESTIONS])(struct resp_door *d, struct read
     [PEERS_SCRIPT_FLUSH] = script_answer_flush,
     [PEERS_SCRIPT_KILL] = script_answer_kill,
     [PEERS_MONITOR_WANTED] = stats_answer_monitor_wanted,
+    [PEERS_FLUSH_HOLD] = flush_answer_hold,
     [PEERS_STATS] = stats_answer,
     [PEERS_STATS_RESET] = stats_answer_reset,
     [PEERS_SLOWLOG] = stats_answer_slowlog,

@@ -25,6 +25,7 @@ enum peers_question {
     PEERS_SCRIPT_FLUSH,
     PEERS_SCRIPT_KILL,
     PEERS_MONITOR_WANTED,
+    PEERS_FLUSH_HOLD,  /* from cluster version 3 */
     PEERS_CLUSTER_END, /* those below stay on the node */
     PEERS_STATS,
     PEERS_STATS_RESET,
@@ -46,6 +47,7 @@ PEERS_ANSWER(script_answer_exists);
 PEERS_ANSWER(script_answer_flush);
 PEERS_ANSWER(script_answer_kill);
 PEERS_ANSWER(stats_answer_monitor_wanted);
+PEERS_ANSWER(flush_answer_hold);
 PEERS_ANSWER(stats_answer);
 PEERS_ANSWER(stats_answer_reset);
 PEERS_ANSWER(stats_answer_slowlog);

@@ -272,6 +272,7 @@ struct exec {
     struct resp_txn txn; /* taken over from the connection */
     struct buf body;
     struct point at;
+    uint32_t watch_rows; /* as the connection's; 0: nothing is watched */
     bool evaluate, aborted;
     bool may_ask_again, asks_again; /* see watches_absent_key */
     struct buf results;
@@ -284,6 +285,7 @@ static bool exec_part(struct resp_job *j, struct request *r)
     e->asks_again = false;
     r->kind = REQUEST_WRITE;
     r->at = e->at;
+    if (j->across) r->of_rows = e->watch_rows;
     r->opcode = KV_MULTI;
     r->op_flags = e->evaluate ? OP_EVALUATE : 0;
     if (e->txn.once_ms != 0) {
@@ -446,6 +448,7 @@ static struct exec *exec_new(struct resp_conn *c)
     e->txn = *t;
     e->at = point_of_txn(c);
     e->job.table = t->ops != 0 ? c->table : c->watch_table;
+    e->watch_rows = c->watch_count != 0 ? c->watch_rows : 0;
     exec_build(c, e);
     bool doubtful = t->ifs == 0 && e->job.table == c->table && watches_absent_key(c) && resp_has_transactions(c);
     e->job.across = crosses_slots(c) || (doubtful && t->once_ms != 0); /* an id keeps the first outcome */
@@ -498,6 +501,9 @@ static enum status exec_program(struct resp_program *p, void *ctx, struct buf *o
     struct exec *e = ctx;
     struct reader watched = {0};
     struct buf reply = {0};
+    const struct catalog_table *t = gate_table(p->door->gate, p->table);
+    e->aborted = e->watch_rows != 0 && t != NULL && t->rows != e->watch_rows; /* repartitioned since the last attempt */
+    if (e->aborted) return ST_OK;
     enum status st = lock_keys(p, e);
     if (st == ST_OK) st = resp_program_op(p, KV_MULTI, 0, buf_view(&e->body), &watched);
     e->aborted = st == ST_OK && reader_u8(&watched) == 'N';

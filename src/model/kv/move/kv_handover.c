@@ -13,16 +13,38 @@
 #include "model/kv/multi/kv_merge.h"
 #include "model/kv/stream/kv_stream.h"
 
-#define ROWS_MAX   512 /* heads or notes in one GIVE */
-#define SEEKS_MAX  256
-#define BACK_BYTES (256u << 10) /* of streams and outlines that one TAKE goes through (kv_deal_take) */
+#define ROWS_MAX           512 /* heads or notes in one GIVE */
+#define SEEKS_MAX          256
+#define BACK_BYTES         (256u << 10) /* of streams and outlines that one TAKE goes through (kv_deal_take) */
 
 /* A replica of a multi table that had lost its disk, and has begun anew. */
-#define FORGOT     "STALE it does not note what changes: have it do so, and begin again"
+#define FORGOT             "STALE it does not note what changes: have it do so, and begin again"
+
+#define TRANSACTIONS_SHIFT 4 /* in the byte of the state */
+
+static uint8_t state_byte(const struct handover *h)
+{
+    return (uint8_t)(h->state | h->transactions << TRANSACTIONS_SHIFT);
+}
+
+static bool state_get(struct reader *r, struct handover *out)
+{
+    unsigned byte = reader_u8(r), state = byte % (1u << TRANSACTIONS_SHIFT), transactions = byte >> TRANSACTIONS_SHIFT;
+    *out = (struct handover){.state = state & 15, .transactions = transactions & 3};
+    return state < HANDOVER_STATES && transactions <= HANDOVER_TXN_DRAINED;
+}
+
+bool handover_awaits_records(struct bytes body)
+{
+    struct reader in = reader_of(body);
+    struct handover h;
+    return !state_get(&in, &h) || (h.transactions != HANDOVER_TXN_SERVED && h.transactions != HANDOVER_TXN_PAUSED) ||
+           (h.state == HANDOVER_CLOSED && !MUTATION("giver_closes_with_records"));
+}
 
 void kv_build_handover(struct buf *body, const struct handover *h, hlc_t above)
 {
-    buf_put_u8(body, h->state);
+    buf_put_u8(body, state_byte(h));
     buf_put_u8(body, h->by.kind);
     buf_put_u16(body, h->by.argument);
     buf_put_u32(body, h->to);
@@ -80,7 +102,7 @@ static void show_key(struct bytes key, char out[POINT_TEXT_MAX])
 
 void handover_put(const struct handover *h, struct buf *out)
 {
-    buf_put_u8(out, h->state);
+    buf_put_u8(out, state_byte(h));
     buf_put_varint(out, h->run); /* for ever: what comes late from an older one is refused */
     if (h->state == HANDOVER_NONE) return;
     buf_put_u8(out, h->by.kind);
@@ -90,12 +112,13 @@ void handover_put(const struct handover *h, struct buf *out)
 
 bool handover_get(struct reader *r, struct handover *out)
 {
-    *out = (struct handover){.state = reader_u8(r), .run = reader_varint(r)};
-    if (out->state == HANDOVER_NONE) return !r->failed;
+    bool known = state_get(r, out);
+    out->run = reader_varint(r);
+    if (out->state == HANDOVER_NONE) return known && !r->failed;
     out->by.kind = reader_u8(r);
     out->by.argument = reader_u16(r);
     out->to = reader_u32(r);
-    return !r->failed && out->state < HANDOVER_STATES;
+    return known && !r->failed;
 }
 
 void handover_refuse(const struct handover *h, struct buf *out)
@@ -113,13 +136,14 @@ static bool is_stale(struct kv_run *run, uint64_t driver)
 enum status kv_op_handover(struct kv_run *run)
 {
     struct op_view *v = run->view;
-    struct handover *is = &v->counters->handover, next = {.state = reader_u8(&run->body)};
+    struct handover *is = &v->counters->handover, next;
+    bool known = state_get(&run->body, &next);
     next.by.kind = reader_u8(&run->body);
     next.by.argument = reader_u16(&run->body);
     next.to = reader_u32(&run->body);
     next.run = reader_u64(&run->body);
     hlc_t above = reader_u64(&run->body);
-    if (!reader_done(&run->body) || next.state >= HANDOVER_STATES) return kv_malformed(run);
+    if (!reader_done(&run->body) || !known) return kv_malformed(run);
     if (is_stale(run, next.run)) return ST_OK;
     if (v->ts <= above) return kv_int(run, 0);
     if (next.state == HANDOVER_CLOSED && is->state == HANDOVER_NONE) return kv_error(run, FORGOT);
@@ -293,6 +317,7 @@ void note_writer_init(struct note_writer *w, struct op_view *base)
     w->view.scan = writer_scan;
     w->view.put = writer_put;
     w->view.del = writer_del;
+    w->view.del_range = NULL; /* each row has to be noted */
 }
 
 void note_writer_deinit(struct note_writer *w)

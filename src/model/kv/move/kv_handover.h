@@ -5,6 +5,7 @@
  *            its keys away as records, and serves nothing any more once others have them; the others take records in.
  * Ops:       HANDOVER  state u8 (enum handover_state), partitioner u8, u16, rows u32 (what the successor's rows begin with), run u64,
  *                      above u64              array: the state, the op's time. 0: not yet, for its time is not above `above`.
+ *                                             The state's byte has enum handover_transactions in bits 4 and 5.
  *                                             Who was GIVEN or CLOSED and is told NOTING is GIVEN: it goes on where it was
  *            GIVE      noted u8, bytes_max u64, cursor…        array: bulk cursor to go on (empty: it has come round), array of
  *                                                              records, array of notes that are done with once these are taken,
@@ -55,6 +56,8 @@ void handover_group_note(struct buf *out, const struct op_view *v, const struct 
                          uint64_t number);
 
 void kv_build_handover(struct buf *body, const struct handover *h, hlc_t above);
+/* Of such a body: whether the op has to wait while the partition has records of transactions. */
+bool handover_awaits_records(struct bytes body);
 void kv_build_give(struct buf *body, bool noted, uint64_t bytes_max, struct bytes cursor);
 /* Followed by `count` lp notes or records. */
 void kv_build_forget(struct buf *body, uint64_t run, uint64_t count);
@@ -83,6 +86,10 @@ void note_writer_deinit(struct note_writer *w);
 static inline bool handover_serves(const struct handover *h)
 {
     return h->state <= HANDOVER_GIVEN || h->state == HANDOVER_OPEN;
+}
+static inline bool handover_notes(const struct handover *h)
+{
+    return h->state == HANDOVER_NOTING || h->state == HANDOVER_GIVEN;
 }
 /* The notes of the elements of a key that had this incarnation there: [lo, hi). */
 void handover_notes_of(const struct op_view *v, const struct point *at, uint64_t incarnation, struct buf *lo,
