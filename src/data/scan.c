@@ -5,6 +5,7 @@
  * it, a bounded number for each call of data_next. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/cursors.h"
 #include "data/data_internal.h"
 
 #define FIRST_PAGE_ROWS 256u
@@ -256,31 +257,29 @@ static bool take_ahead(struct data_cursor *c, struct call *call)
     return fits;
 }
 
-static enum status ask_for_page(struct data_session *s, struct data_cursor *c, bool loose, struct error *err)
+/* Leaves the cursor without a page if it has to ask again. */
+static enum status take_answer(struct data_session *s, struct data_cursor *c, bool loose, struct call *call,
+                               struct error *err)
 {
-    struct call call;
     hlc_t read_ts = read_time(c, loose);
-    build_request(s, c, loose, &call);
-    if (!take_ahead(c, &call)) calls_run(s->data, &call, 1);
-    enum txn_verdict verdict = call.status == ST_OK ? call.answer.verdict : VERDICT_COUNT;
+    enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
     enum status st = ST_OK;
     if (verdict == VERDICT_OK) {
-        data_see(s, call.answer.number);
-        if (c->txn->options.as_of != 0) call_count_read(c->session, &call);
-        if (read_ts != 0) st = snapshot_check_answer(c->txn, &call, err);
-        if (st == ST_OK) st = take_page(c, &call, err);
+        data_see(s, call->answer.number);
+        if (c->txn->options.as_of != 0) call_count_read(c->session, call);
+        if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
+        if (st == ST_OK) st = take_page(c, call, err);
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
-        st = guards_refresh(s, &c->table, call.answer.number, err);
+        st = guards_refresh(s, &c->table, call->answer.number, err);
     } else if (verdict != VERDICT_BLOCKED) {
-        st = call_error(&call, err);
+        st = call_error(call, err);
     }
-    call_deinit(&call);
     return st;
 }
 
 /* `s` is the session that has the cursor's transaction. */
-static enum status fetch_page(struct data_session *s, struct data_cursor *c, struct error *err)
+static enum status prepare_request(struct data_session *s, struct data_cursor *c, bool *out_loose, struct error *err)
 {
     enum status st = txn_table(c->txn, c->table_id, &c->table, err);
     if (st == ST_OK) st = session_permit(s, c->table_id, TABLE_READ, err);
@@ -291,7 +290,53 @@ static enum status fetch_page(struct data_session *s, struct data_cursor *c, str
         if (c->snapshot == 0 || c->snapshot == c->txn->options.as_of) st = txn_need_snapshot(s, &c->table, err);
         heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
     }
-    return st == ST_OK ? ask_for_page(s, c, loose, err) : st;
+    *out_loose = loose;
+    return st;
+}
+
+static enum status fetch_page(struct data_session *s, struct data_cursor *c, struct error *err)
+{
+    bool loose;
+    enum status st = prepare_request(s, c, &loose, err);
+    if (st != ST_OK) return st;
+    struct call call;
+    build_request(s, c, loose, &call);
+    if (!take_ahead(c, &call)) calls_run(s->data, &call, 1);
+    st = take_answer(s, c, loose, &call, err);
+    call_deinit(&call);
+    return st;
+}
+
+bool data_cursor_is_ready(const struct data_cursor *c) { return c->in_page || c->exhausted; }
+
+/* Each cursor sends the request that data_next would send, and treats the answer in the same way. */
+enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err)
+{
+    if (count < 2 || cursors[0]->own_session != NULL || cursors[0]->txn == NULL) return ST_OK;
+    struct data_session *s = cursors[0]->session;
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    struct asker {
+        struct data_cursor *cursor;
+        bool loose;
+    } *askers = mem_alloc(count * sizeof *askers);
+    size_t asked = 0;
+    enum status st = data_yield(s, err);
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        struct data_cursor *c = askers[asked].cursor = cursors[i];
+        ASSERT(c->session == s && c->page.n == 0);
+        if (c->exhausted) continue;
+        st = prepare_request(s, c, &askers[asked].loose, err);
+        if (st == ST_OK) build_request(s, c, askers[asked].loose, &calls[asked]);
+        asked += st == ST_OK;
+    }
+    if (st == ST_OK) calls_run(s->data, calls, asked);
+    for (size_t i = 0; i < asked; i++) {
+        if (st == ST_OK) st = take_answer(s, askers[i].cursor, askers[i].loose, &calls[i], err);
+        call_deinit(&calls[i]);
+    }
+    mem_free(calls);
+    mem_free(askers);
+    return txn_end_call(s, false, st, err);
 }
 
 /* ---- merging ---- */

@@ -48,7 +48,8 @@ class Generator:
         values = [", ".join([str(row)] + [self.literal(kind, 0 if f"({column}," in key else 0.15)
                                           for column, kind in columns[1:]])
                   for row in self.random.sample(range(rows), rows)]
-        return statements + ([f"INSERT INTO {name} VALUES ({'), ('.join(values)})"] if rows else [])
+        statements += [f"INSERT INTO {name} VALUES ({'), ('.join(values)})"] if rows else []
+        return statements + ([f"ANALYZE {name}"] if self.chance(0.7) else [])
 
     def column(self, kind: str, scope: list[Column]) -> str:
         return self.pick(*[name for name, its_kind in scope if its_kind == kind] or [self.literal(kind)])
@@ -213,6 +214,37 @@ class Generator:
         return (f"{query} ORDER BY 1{direction}{self.pick('', '', '', ' NULLS FIRST', ' NULLS LAST')}, "
                 f"2{self.pick(direction, direction, ' DESC')}, 3 LIMIT {self.pick('1', '2', '3', '20', '150')}")
 
+    def lookups(self) -> str:
+        """A query that may look up rows of the largest table for each row of another."""
+        source, outer = self.table(small=self.chance(0.7))
+        large, alias = self.tables[-1], self.alias()
+        table, inner = f"{large.name} {alias}", [(f"{alias}.{name}", kind) for name, kind in large.columns]
+        key, number, left = self.column("int", inner), self.column("int", inner), self.column("int", outer)
+        key = self.pick(key, inner[0][0])
+        link = self.pick(f"{key} = {left}", f"{key} = {left}", f"{key} BETWEEN {left} AND {left} + 1",
+                         f"({key} = {left} OR {self.column('text', inner)} = {self.column('text', outer)})",
+                         f"{key} = {left} AND {number} > {self.column('int', outer)}",
+                         f"{key} IN ({left}, {self.value('int', outer, 1)})")
+        link += f" AND {self.condition(self.random.choice([inner, inner + outer]), 1)}" if self.chance(0.4) else ""
+        where = self.pick("true", f"{outer[0][0]} < {self.literal('int')}", f"{outer[0][0]} = {self.literal('int')}",
+                          self.condition(outer, 0))
+        join, first, other = self.pick("JOIN", "LEFT JOIN"), outer[0][0], self.condition(outer, 0)
+        exists = f"{self.pick('', '', 'NOT ')}EXISTS (SELECT FROM {table} WHERE {link})"
+        return self.pick(
+            f"SELECT {first}, count({key}), sum({number}) FROM {source} {join} {table} ON {link} WHERE {where} "
+            "GROUP BY 1",
+            f"SELECT {first}, (SELECT {self.aggregate('int', inner)} FROM {table} WHERE {link}) FROM {source} "
+            f"WHERE {where}",
+            f"SELECT {first}, v.* FROM {source} {join} LATERAL (SELECT {number} AS n, {inner[0][0]} FROM {table} "
+            f"WHERE {link} ORDER BY 1{self.pick('', ' DESC')}, 2 LIMIT 2) v ON true WHERE {where}",
+            f"SELECT {first}, v.* FROM {source} {join} (SELECT {key} AS k, count(*), max({number}) FROM {table} "
+            f"GROUP BY 1) v ON v.k = {left} WHERE {where}",
+            f"SELECT {first} FROM {source} WHERE {where} AND {self.pick(exists, f'({other} OR {exists})')}",
+            f"SELECT {first}, CASE WHEN {other} THEN {exists} END FROM {source} WHERE {where}",
+            f"SELECT {first} FROM {source} WHERE {where} AND {left} IN (SELECT {key} FROM {table} "
+            f"WHERE {self.condition(inner, 0)})",
+            f"SELECT {inner[0][0]} FROM {table} WHERE EXISTS (SELECT FROM {source} WHERE {link} AND {where})")
+
     def change(self) -> str:
         target, scope = self.table(small=self.chance(0.7))
         where = self.condition(scope, 2)
@@ -227,4 +259,6 @@ class Generator:
             return self.change()
         if self.chance(0.3):
             return self.first_rows()
+        if self.chance(0.3):
+            return self.lookups()
         return self.query([self.pick("int", "int", "text") for _ in range(self.random.randint(1, 3))], 2, [])

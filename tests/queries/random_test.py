@@ -38,6 +38,20 @@ def random_settings(generator, distributed):
     return ";".join(f"SET {name} = '{value}'" for name, value in settings.items())
 
 
+def ask_with_parameters(cairn, sql, ordered):
+    """Sends the statement's literals as the parameters of a prepared statement."""
+    values = []
+
+    def take(match):
+        values.append(match[0])
+        return f"(${len(values)}::{'text' if match[0][0] == chr(39) or 'text' in match[0] else 'int'})"
+
+    text = re.sub(r"\(-?\d\)|NULL::\w+|'\w*'::text|'\w*%'", take, sql)
+    prepared = ask(cairn, f"DEALLOCATE ALL; PREPARE p AS {text}")
+    arguments = f"({', '.join(values)})" if values else ""
+    return prepared if prepared.sqlstate else ask(cairn, f"EXECUTE p{arguments}", ordered)
+
+
 def compare_seed(seed, postgres, cairn, distributed, after_loading):
     generator = Generator(seed)
     setup = [f"CREATE SCHEMA seed{seed}", f"SET search_path = seed{seed}"]
@@ -61,11 +75,12 @@ def compare_seed(seed, postgres, cairn, distributed, after_loading):
         answered += expected.sqlstate is None
         settings = random_settings(generator, distributed)
         assert not ask(cairn, settings).sqlstate
-        got = ask(cairn, sql, ordered)
+        prepares = generator.chance(0.3)
+        got = (ask_with_parameters if prepares else ask)(cairn, sql, ordered)
         if got.sqlstate == "53200" and "64kB" in settings:  # windows, kept subqueries and changed rows do not spill
             got = ask(cairn, f"RESET cairn.statement_memory; {sql}", ordered)
         if got != expected:
-            report(f"-- seed {seed}: {settings}\n{sql}", expected, got)
+            report(f"-- seed {seed}{', with parameters' * prepares}: {settings}\n{sql}", expected, got)
             differences += 1
     assert answered > STATEMENTS_PER_SEED * 0.9, f"seed {seed}: PostgreSQL answered only {answered} statements"
     return differences

@@ -70,4 +70,39 @@ SHAPES = [
           ORDER BY 1 DESC, 2 LIMIT 20"""),
     Shape("a view's subquery below LIMIT", """SELECT * FROM (SELECT *, (SELECT count(*) FROM orders
           WHERE user_id = u.id) FROM users u) v ORDER BY since LIMIT 5""", 1100),
+    Shape("a page after a pair", "SELECT * FROM orders WHERE (created, id) > ($1, $2) ORDER BY created, id LIMIT 20",
+          parameters=(b"900", b"5000")),
+    Shape("LIKE $1", "SELECT * FROM users WHERE email LIKE $1", parameters=(b"u777@%",)),
+    Shape("an optional filter", "SELECT * FROM orders WHERE ($1::int IS NULL OR user_id = $1) AND "
+          "($2::text IS NULL OR note = $2)", parameters=(b"7", None)),
+    Shape("a partial index for $1", "SELECT id FROM orders WHERE total = $1 ORDER BY note LIMIT 5", parameters=(b"5",)),
+    Shape("a rare value", "SELECT * FROM orders o JOIN users u ON u.id = o.user_id WHERE status = $1",
+          parameters=(b"open",)),
+    Shape("a short range in a join", "SELECT * FROM orders o JOIN users u ON u.id = o.user_id WHERE created < $1",
+          parameters=(b"5",)),
+    Shape("a bound from the clock", """SELECT * FROM orders o JOIN users u ON u.id = o.user_id
+          WHERE created < 5 + (now() IS NULL)::int"""),
+    Shape("a join on a range", """SELECT u.id, o.id FROM users u
+          JOIN orders o ON o.created BETWEEN u.since AND u.since + 1 WHERE u.id <= 20"""),
+    Shape("a join on OR", """SELECT u.id, o.id FROM users u
+          LEFT JOIN orders o ON o.user_id = u.id OR o.id = u.since WHERE u.id <= 10"""),
+    Shape("a join with a grouped subquery", """SELECT * FROM users u
+          JOIN (SELECT user_id, sum(total) FROM orders GROUP BY 1) s ON s.user_id = u.id WHERE u.id <= 10"""),
+    Shape("EXISTS finds the rows", """SELECT * FROM orders o
+          WHERE EXISTS (SELECT FROM users WHERE id = o.user_id AND email = 'u7@example.com')"""),
+    Shape("IN checks a few rows",
+          "SELECT * FROM users WHERE id < 10 AND since IN (SELECT id FROM orders WHERE total > 9)"),
+    Shape("OR EXISTS", """SELECT * FROM users u
+          WHERE since = 14 OR EXISTS (SELECT FROM orders WHERE user_id = u.id AND status = 'open')""", 1100),
+    Shape("a count for each of 100 rows",
+          "SELECT id, (SELECT count(*) FROM orders WHERE user_id = u.id) FROM users u WHERE id <= 100", 1100),
+    Shape("a look-up for each of 100 rows",
+          "SELECT id, (SELECT email FROM users WHERE id = o.user_id) FROM orders o WHERE id <= 100"),
+    Shape("the latest 3 for each of 100 rows", """SELECT u.id, o.* FROM users u, LATERAL (SELECT * FROM orders
+          WHERE user_id = u.id ORDER BY created DESC, id DESC LIMIT 3) o WHERE u.id <= 100""", 400),
+    Shape("the children of 100 rows",
+          "SELECT * FROM users u JOIN orders o ON o.user_id = u.id WHERE u.id <= 100", 1100),
+    Shape("a count for every row",
+          "SELECT max((SELECT count(*) FROM orders WHERE user_id = u.id)) FROM users u", 11000),
+    Shape("a count from an index", "SELECT count(*), max(id) FROM orders WHERE created < 250", 1000),
 ]

@@ -27,6 +27,11 @@ struct join_state {
     size_t unmatched_position;
     size_t ask;
     struct spill_parts parts;
+    /* Of a lateral join, whose `left` is one row of this batch. */
+    struct batch lateral_batch;
+    const struct value **lateral_row;
+    struct outer_rows outer_rows;
+    struct outer_snapshot filled_for;
 };
 
 /* Rows of the result, or candidates for it. A right row of NO_ROW marks the end of a left row's candidates. */
@@ -70,6 +75,7 @@ static bool join_start(struct exec_operator *op)
     state->filled &= plan->inputs[1]->outer.count == 0 && !plan->inputs[1]->is_volatile && !keeps_right(plan);
     for (size_t k = 0; k < state->key_count; k++) state->filled &= plan->exprs.items[2 * k + 1]->columns.count == 0;
     state->left.count = state->left_row = state->unmatched_position = state->ask = 0;
+    state->outer_rows.row = state->outer_rows.count = 0;
     state->left_ended = false;
     return true;
 }
@@ -177,14 +183,52 @@ static bool next_part(struct join_state *state, bool *out_found)
     return true;
 }
 
-static void pass_left_row(struct join_state *state)
+/* Takes the left rows by the batch, so that the right side's scans can look ahead. */
+static bool next_lateral_batch(struct join_state *state)
 {
-    const struct plan *plan = state->base.plan;
-    struct column_list layout = plan->inputs[0]->layout;
-    for (size_t c = 0; c < layout.count; c++)
-        if (column_set_has(plan->inputs[1]->outer, layout.ids[c]))
-            exec_evaluator(&state->base)->outer[layout.ids[c]] = state->left.columns[c][0];
-    exec_rewind(state->base.execution, plan->inputs[1]);
+    struct exec_operator *op = &state->base;
+    const struct plan *left = op->plan->inputs[0], *right = op->plan->inputs[1];
+    struct outer_rows *rows = &state->outer_rows;
+    if (rows->values == NULL) {
+        struct arena *arena = op->execution->arena;
+        rows->columns = column_set_minus(arena, right->outer, column_set_minus(arena, right->outer, left->outputs));
+        rows->values = ARENA_ARRAY(arena, const struct value *, rows->columns.count + 1);
+        state->lateral_row = ARENA_ARRAY(arena, const struct value *, state->left_width);
+    }
+    if (!pull_left(state, op->plan->is_volatile ? 1 : state->ask, &state->lateral_batch)) return false;
+    *rows = (struct outer_rows){rows->columns, rows->values, 0, state->lateral_batch.count,
+                                ++exec_evaluator(op)->outer_batches};
+    for (size_t c = 0; c < rows->columns.count && rows->count != 0; c++)
+        ((const struct value **)rows->values)[c] =
+            state->lateral_batch.columns[column_list_find(left->layout, rows->columns.ids[c])];
+    return true;
+}
+
+static bool next_lateral_row(struct join_state *state)
+{
+    struct outer_rows *rows = &state->outer_rows;
+    if (++rows->row >= rows->count && !next_lateral_batch(state)) return false;
+    state->left = (struct batch){state->lateral_row, rows->count != 0};
+    for (size_t c = 0; c < state->left_width && rows->count != 0; c++)
+        state->left.columns[c] = state->lateral_batch.columns[c] + rows->row;
+    return true;
+}
+
+static bool fill_for_left_row(struct join_state *state)
+{
+    struct execution *execution = state->base.execution;
+    struct evaluator *evaluator = &execution->evaluator;
+    const struct plan *right = state->base.plan->inputs[1];
+    const struct outer_rows *rows = &state->outer_rows, *enclosing = evaluator->outer_rows;
+    for (size_t c = 0; c < rows->columns.count; c++)
+        evaluator->outer[rows->columns.ids[c]] = rows->values[c][rows->row];
+    bool changed = outer_snapshot_update(execution, &state->filled_for, right->outer);
+    if (state->filled && !changed && !right->is_volatile) return true;
+    exec_rewind(execution, right);
+    evaluator->outer_rows = rows;
+    bool ok = fill_right(state);
+    evaluator->outer_rows = enclosing;
+    return ok;
 }
 
 static bool next_left_batch(struct join_state *state, size_t wanted)
@@ -192,7 +236,8 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     state->ask = state->ask == 0 ? wanted : MAX(wanted, exec_ask_more(plan, state->ask));
-    if (!pull_left(state, plan->method == JOIN_LATERAL ? 1 : state->ask, &state->left)) return false;
+    if (!(plan->method == JOIN_LATERAL ? next_lateral_row(state) : pull_left(state, state->ask, &state->left)))
+        return false;
     state->left_row = 0;
     state->candidate = NO_ROW;
     state->row_matched = false;
@@ -203,7 +248,7 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     if (!eval_keys(state, 0, &state->left, &state->left_arena, state->left_keys)) return false;
     if (plan->method == JOIN_LOOKUP)
         scan_set_join_keys(op->execution, plan->inputs[1], state->left_keys, state->left.count);
-    if (plan->method == JOIN_LATERAL) pass_left_row(state);
+    if (plan->method == JOIN_LATERAL) return fill_for_left_row(state);
     return (plan->method == JOIN_HASH && state->filled) || fill_right(state);
 }
 

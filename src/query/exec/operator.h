@@ -195,6 +195,8 @@ bool exec_finish_cte(struct execution *execution, const struct cte *cte); /* run
 /* The values of LIMIT and OFFSET; -1 for no limit. */
 bool exec_limit_values(struct exec_operator *op, int64_t *out_count, int64_t *out_offset);
 
+bool values_are_identical(struct value a, struct value b); /* stricter than equality: 1.0 is not 1.00 */
+
 /* The values of some outer columns when a result was computed, to tell whether it still holds. */
 struct outer_snapshot {
     struct row_table *values;

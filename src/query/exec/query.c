@@ -99,8 +99,30 @@ static void describe_explain(struct query *query)
     description->column_count = 1;
 }
 
+bool sql_error_is_of_values(const struct sql_error *error)
+{
+    static const char *const others[] = {"08", "25", "40", "53", "55", "57", "58", "72", "XX"};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (strncmp(error->sqlstate, others[i], 2) == 0) return false;
+    return true;
+}
+
+static bool take_values(struct builder *builder, const struct query_description *description,
+                        const struct query_values *values)
+{
+    size_t count = description->parameter_count;
+    bool same = count == values->description->parameter_count;
+    struct value *copies = ARENA_ARRAY(builder->arena, struct value, count);
+    for (size_t i = 0; same && i < count; i++) {
+        same = description->parameter_types[i] == values->description->parameter_types[i];
+        copies[i] = value_copy(builder->arena, values->parameters[i]);
+    }
+    builder->parameters = copies;
+    return same || sql_fail(builder->error, "42804", "the parameters changed while the statement was planned");
+}
+
 static bool prepare(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
-                    struct query *query)
+                    const struct query_values *values, struct query *query)
 {
     struct bound_statement *statement = &query->statement;
     bool explains = node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT;
@@ -111,6 +133,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
     if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
         return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
     if (!bind_statement(builder, node, options, statement)) return false;
+    if (values != NULL && !take_values(builder, &statement->description, values)) return false;
     if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
                                                 statement->modifying_cte_count, &query->plan))
         return false;
@@ -125,12 +148,23 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
 bool query_prepare(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
                    struct query **out, struct sql_error *err)
 {
+    return query_prepare_for(txn, statement, options, NULL, out, err);
+}
+
+bool query_wants_values(const struct query *query)
+{
+    return query->plan.wants_values && query->description.parameter_count != 0 && !query->description.reads_files;
+}
+
+bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
+                       const struct query_values *values, struct query **out, struct sql_error *err)
+{
     struct query *query = mem_zalloc(sizeof *query);
     query->references = 1;
     arena_init(&query->arena, PREPARE_BYTES_MAX);
     struct builder builder;
     builder_init(&builder, &txn->context, &query->arena, err);
-    if (!prepare(&builder, statement, options, query)) {
+    if (!prepare(&builder, statement, options, values, query)) {
         query_unref(query);
         return false;
     }

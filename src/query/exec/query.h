@@ -22,6 +22,17 @@ bool statement_is_query(const PgQuery__Node *node); /* the same, but false for N
 /* Ignores a SELECT's INTO clause: that is the caller's. An error's position is a byte offset in the parsed text. */
 bool query_prepare(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
                    struct query **out, struct sql_error *err);
+/* Whether the query might get a much better plan from query_prepare_for. */
+bool query_wants_values(const struct query *query);
+struct query_values {
+    const struct query_description *description; /* of the same statement, prepared without values */
+    const struct value *parameters;
+};
+/* Whether computing an expression caused the error, and not the transaction or the cluster. */
+bool sql_error_is_of_values(const struct sql_error *error);
+/* As query_prepare, but for one run. */
+bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
+                       const struct query_values *values, struct query **out, struct sql_error *err);
 const struct query_description *query_describe(const struct query *query);
 size_t query_size_bytes(const struct query *query);
 struct query *query_ref(struct query *query);

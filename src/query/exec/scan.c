@@ -4,7 +4,7 @@
 #include "data/data.h"
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
-#include "query/exec/operator.h"
+#include "query/exec/lookahead.h"
 #include "query/storage/cached_table.h"
 #include "query/value/array.h"
 
@@ -12,6 +12,7 @@ struct scan_state {
     struct exec_operator base;
     struct table_scan *scan;
     bool opened;
+    struct lookahead ahead;
     const struct table_row *rows; /* from storage, not yet given */
     size_t row_count;
     const struct value **join_keys;
@@ -29,7 +30,7 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
     exec_rewind(execution, scan);
 }
 
-static void scan_close(struct exec_operator *op)
+static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
     table_scan_close(state->scan);
@@ -40,10 +41,16 @@ static void scan_close(struct exec_operator *op)
     state->columns = NULL;
 }
 
+static void scan_close(struct exec_operator *op)
+{
+    end_run(op);
+    lookahead_clear(&((struct scan_state *)op)->ahead);
+}
+
 static bool scan_start(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
-    scan_close(op);
+    end_run(op);
     state->opened = false;
     state->row_count = 0;
     return true;
@@ -109,10 +116,10 @@ static bool order_ranges(struct exec_operator *op, struct table_range *ranges, s
     return true;
 }
 
-/* Leaves state->scan NULL if no row can match. */
-static bool open_scan(struct scan_state *state, size_t wanted)
+/* Gives NULL if no row can match, or if it has opened the column cache instead. */
+static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
-    struct exec_operator *op = &state->base;
+    struct scan_state *state = (struct scan_state *)op;
     const struct scan *scan = op->plan->scan;
     struct table_scan_options options = {scan->relation,
                                          scan->index,
@@ -121,14 +128,15 @@ static bool open_scan(struct scan_state *state, size_t wanted)
                                          .rows_hint = wanted < BATCH_ROWS ? wanted : 0,
                                          .will_lock = scan->will_lock,
                                          .will_delete = scan->will_delete,
-                                         .authorized = true};
+                                         .authorized = true,
+                                         .index_only = true};
     struct value low = {0}, high = {0}, *tuples;
     struct table_share share;
     if (op->plan->shared && op->execution->task != NULL) {
         share = exec_distribution(op->execution)->share_of_scan(op->execution->task, scan, &op->scratch);
         options.share = &share;
     }
-    state->opened = true;
+    *out = NULL;
     if (scan_is_cached(scan) && options.rows_hint == 0) {
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));
@@ -155,7 +163,7 @@ static bool open_scan(struct scan_state *state, size_t wanted)
         options.ranges = ranges;
         options.range_count = count;
     }
-    return table_scan_open(exec_evaluator(op)->txn, &options, &state->scan, exec_error(op));
+    return table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op));
 }
 
 static void take_rows(struct scan_state *state, size_t count, struct batch *out)
@@ -199,14 +207,15 @@ static bool read_rows(struct scan_state *state)
 static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct scan_state *state = (struct scan_state *)op;
-    if (!state->opened && !open_scan(state, wanted)) return false;
+    if (!state->opened && !lookahead_open(op, &state->ahead, open_scan, wanted, &state->scan)) return false;
+    state->opened = true;
     for (; state->scan != NULL || state->cached != NULL; wanted = exec_ask_more(op->plan, wanted)) {
         if (state->row_count == 0) {
             if (!read_rows(state)) return false;
             if (op->execution->counts != NULL) op->execution->counts[op->plan->number].rows_read += state->row_count;
         }
         if (state->row_count == 0) {
-            scan_close(op);
+            end_run(op);
             break;
         }
         (state->cached != NULL ? take_cached_rows : take_rows)(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count),

@@ -12,7 +12,7 @@ struct subquery_run {
     struct value result;              /* of the kinds that have no operands */
 };
 
-static bool identical(struct value a, struct value b)
+bool values_are_identical(struct value a, struct value b)
 {
     if (a.null || b.null) return a.null == b.null;
     return a.n != 0 || b.n != 0 ? bytes_equal(value_view(a), value_view(b)) : a.i == b.i && a.scale == b.scale;
@@ -24,7 +24,7 @@ bool outer_snapshot_update(struct execution *execution, struct outer_snapshot *s
     struct row_table *values = snapshot->values;
     bool changed = values->count == 0;
     for (size_t i = 0; i < columns.count && !changed; i++)
-        changed = !identical(values->rows[i][0], execution->evaluator.outer[columns.ids[i]]);
+        changed = !values_are_identical(values->rows[i][0], execution->evaluator.outer[columns.ids[i]]);
     if (!changed) return false;
     values->count = 0;
     arena_reset(&values->arena);

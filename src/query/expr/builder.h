@@ -39,6 +39,7 @@ struct builder {
     struct column_info *columns; /* by id; the array moves when it grows */
     size_t column_count;
     unsigned steps;
+    const struct value *parameters; /* if set, expr_simplify puts these values in their place */
 };
 
 void builder_init(struct builder *builder, const struct sql_context *context, struct arena *arena,

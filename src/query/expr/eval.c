@@ -295,8 +295,17 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
     }
     struct value *row = new_column(evaluator, expr->arg_count);
     evaluator->context.too_heavy = may_stop ? &too_heavy : NULL;
+    const struct outer_rows *enclosing = evaluator->outer_rows;
+    struct outer_rows outer = {.count = c->count};
+    if (expr->kind == EXPR_SUBQUERY) {
+        outer.columns = expr->subquery->outer;
+        outer.values = c->args + expr->subquery->operand_count;
+        outer.batch = ++evaluator->outer_batches;
+        evaluator->outer_rows = &outer;
+    }
     for (; ok && c->next < c->count; c->next++) {
         size_t bytes = 0;
+        outer.row = c->next;
         for (size_t a = 0; a < expr->arg_count; a++) {
             row[a] = c->args[a][c->next];
             bytes += row[a].n;
@@ -307,6 +316,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
         if (ok && (bytes += c->out[c->next].n) >= 256) ok = evaluator_work(evaluator, bytes / BYTES_PER_WORK);
     }
     evaluator->context.too_heavy = NULL;
+    evaluator->outer_rows = enclosing;
     if (keeps_state) evaluator->sites[expr->slot] = call.cache;
     return ok || too_heavy;
 }

@@ -16,6 +16,14 @@ struct batch {
     size_t count;
 };
 
+/* The rows for which a correlated plan runs, one after another: values[c][row] is that of columns.ids[c]. */
+struct outer_rows {
+    struct column_set columns;
+    const struct value *const *values;
+    size_t row, count;
+    uint64_t batch; /* tells these rows from all others of the statement */
+};
+
 struct evaluator {
     struct sql_txn *txn;
     struct sql_context context;
@@ -25,6 +33,8 @@ struct evaluator {
     struct arena *site_arena;
     bool (*run_subquery)(struct evaluator *evaluator, const struct subquery *subquery, const struct value *arguments,
                          struct value *out);
+    const struct outer_rows *outer_rows; /* of the innermost correlated plan that is running, or NULL */
+    uint64_t outer_batches;              /* so far */
     const struct value **locals;
     size_t work; /* since the last poll */
 };

@@ -132,8 +132,9 @@ static struct expr *simplify_arguments(struct builder *builder, struct expr *exp
 struct expr *expr_simplify(struct builder *builder, struct expr *expr)
 {
     switch (expr->kind) {
-    case EXPR_CONSTANT:
     case EXPR_PARAMETER:
+        return builder->parameters != NULL ? constant_like(builder, expr, builder->parameters[expr->number]) : expr;
+    case EXPR_CONSTANT:
     case EXPR_COLUMN:
     case EXPR_INPUT:
     case EXPR_LOCAL: return expr;

@@ -8,8 +8,9 @@
 #include "query/catalog/placement.h"
 #include "query/plan/planner_internal.h"
 
-#define COST_INDEXED_ROW  3.0  /* an entry of a secondary index, and then its row */
-#define COST_RANGE_LOOKUP 60.0 /* a scan for one row of a join, which opens an iterator of its own */
+#define COST_INDEXED_ROW  3.0   /* an entry of a secondary index, and then its row */
+#define COST_RANGE_LOOKUP 30.0  /* a scan for one row of a join, which opens an iterator of its own */
+#define ROWS_WORTH_VALUES 200.0 /* reading fewer costs less than planning again */
 
 struct request {
     struct planner *planner;
@@ -101,25 +102,16 @@ static bool match_equal_key(const struct request *request, struct expr *key, str
     return false;
 }
 
-/* key LIKE 'abc%' lies from 'abc' up to 'abd'. */
 static bool match_prefix(const struct request *request, const struct expr *condition, struct expr *key,
                          struct scan *scan)
 {
-    if (condition->kind != EXPR_CALL || strcmp(condition->function->name, "~~") != 0 ||
-        condition->args[1]->kind != EXPR_CONSTANT || condition->args[1]->type != TYPE_TEXT ||
-        type_representation(key->type) != REPR_BYTES || !is_key(request, condition->args[0], key))
-        return false;
     struct builder *builder = request->planner->builder;
-    struct bytes pattern = value_view(condition->args[1]->value);
-    size_t length = 0;
-    while (length < pattern.n && pattern.p[length] != '%' && pattern.p[length] != '_' && pattern.p[length] != '\\')
-        length++;
-    if (length == 0) return false;
-    uint8_t *after = arena_copy(builder->arena, pattern.p, length);
-    after[length - 1]++; /* UTF-8 has no byte 0xff */
-    scan->low = expr_constant(builder, TYPE_TEXT, value_bytes(bytes_of(pattern.p, length)));
-    scan->high = expr_constant(builder, after[length - 1] < 0x80 ? TYPE_TEXT : TYPE_BYTEA,
-                               value_bytes(bytes_of(after, length)));
+    struct bytes low, high;
+    if (!like_prefix_bounds(builder, condition, &low, &high) || type_representation(key->type) != REPR_BYTES ||
+        !is_key(request, condition->args[0], key))
+        return false;
+    scan->low = expr_constant(builder, TYPE_TEXT, value_bytes(low));
+    scan->high = expr_constant(builder, high.p[high.n - 1] < 0x80 ? TYPE_TEXT : TYPE_BYTEA, value_bytes(high));
     scan->low_inclusive = true;
     return true;
 }
@@ -346,6 +338,43 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     return plan;
 }
 
+/* ---- parameters ---- */
+
+static bool is_in_index(const struct request *request, const struct expr *condition, bool as_predicate)
+{
+    const struct scan *scan = request->logical->scan;
+    for (size_t i = 0; i < scan->relation->index_count; i++) {
+        const struct index_exprs *exprs = &scan->index_exprs[i];
+        if (exprs->predicate != NULL && column_set_overlaps(exprs->predicate->columns, condition->columns)) return true;
+        for (size_t k = 0; k < scan->relation->indexes[i].key_count && !as_predicate; k++)
+            if (column_set_overlaps(exprs->keys[k]->columns, condition->columns)) return true;
+    }
+    return false;
+}
+
+/* Notes whether the plan could be much better if the values of the parameters were known. */
+static void note_parameters(const struct request *request, const struct path *best)
+{
+    struct planner *planner = request->planner;
+    if (estimate_table_rows(planner, best->scan.relation) < ROWS_WORTH_VALUES) return;
+    bool reads_many = best->rows_read >= ROWS_WORTH_VALUES;
+    for (size_t i = 0; i < request->conditions.count; i++) {
+        struct expr *condition = request->conditions.items[i];
+        if ((condition->flags & EXPR_LATE) == 0) continue;
+        bool equal = (condition->kind == EXPR_CALL || condition->kind == EXPR_ANY) &&
+                     condition->function->comparison == COMPARE_EQ;
+        bool plain = equal && (condition->args[0]->columns.count == 0 || condition->args[1]->columns.count == 0) &&
+                     ((condition->args[0]->flags & EXPR_LATE) == 0 || condition->args[0]->columns.count == 0);
+        bool skewed = plain && estimate_is_skewed(planner, condition->args[condition->args[0]->columns.count == 0],
+                                                  request->logical->outputs);
+        bool guessed = skewed || (!plain && reads_many);
+        bool narrows_rows = best->scan.index != NULL && best->scan.index->primary &&
+                            expr_list_has(planner->builder, best->used, condition);
+        planner->guessed |= guessed;
+        planner->wants_values |= !narrows_rows && (guessed || reads_many) && is_in_index(request, condition, !guessed);
+    }
+}
+
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal)
 {
@@ -374,6 +403,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         estimate_path(&request, &path, rows);
         if (path.cost < best.cost) best = path;
     }
+    if (join_keys.count == 0) note_parameters(&request, &best);
     if (join_keys.count == 0) return plan_of_path(&request, &best, rows);
     return best.uses_join ? plan_of_path(&request, &best, fmin(rows, best.rows_read)) : NULL;
 }

@@ -260,7 +260,7 @@ struct plan *optimize_groups(struct planner *planner, const struct plan *logical
 /* ---- windows ---- */
 
 /* How many rows can pass conditions such as `row_number() OVER (ORDER BY x) <= 20`; -1 if they do not say. */
-static int64_t numbered_rows_max(const struct plan *window, struct expr_list conditions)
+static int64_t numbered_rows_max(struct planner *planner, const struct plan *window, struct expr_list conditions)
 {
     int64_t least = -1;
     for (size_t i = 0; i < 2 * conditions.count && window->partition_count == 0; i++) {
@@ -272,8 +272,9 @@ static int64_t numbered_rows_max(const struct plan *window, struct expr_list con
             continue;
         const struct expr *number = condition->args[side], *bound = condition->args[1 - side];
         int at = number->kind == EXPR_COLUMN ? column_list_find(window->produces, number->number) : -1;
-        if (at < 0 || !is_window_function(&window->calls[at], WINDOW_ROW_NUMBER) || bound->kind != EXPR_CONSTANT ||
-            bound->value.null || type_representation(bound->type) != REPR_INTEGER)
+        if (at < 0 || !is_window_function(&window->calls[at], WINDOW_ROW_NUMBER)) continue;
+        planner->wants_values |= (bound->flags & EXPR_LATE) != 0;
+        if (bound->kind != EXPR_CONSTANT || bound->value.null || type_representation(bound->type) != REPR_INTEGER)
             continue;
         if (least < 0 || bound->value.i < least) least = MAX(bound->value.i, 0);
     }
@@ -284,7 +285,7 @@ struct plan *optimize_window(struct planner *planner, const struct plan *logical
                              struct goal goal)
 {
     struct builder *builder = planner->builder;
-    int64_t rows_max = numbered_rows_max(logical, *conditions);
+    int64_t rows_max = numbered_rows_max(planner, logical, *conditions);
     struct goal wish = goal_before(planner, goal, *conditions, logical->outputs);
     wish = goal_prefix(wish, common_keys(builder, goal.order, logical->keys));
     if (rows_max >= 0) wish = (struct goal){.rows = fmax(1, (double)rows_max)};

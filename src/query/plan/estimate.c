@@ -3,18 +3,21 @@
 #include <math.h>
 
 #include "query/catalog/txn.h"
+#include "query/expr/eval.h"
 #include "query/plan/planner_internal.h"
 #include "query/value/array.h"
 #include "query/value/distribution.h"
 
-#define TABLE_ROWS_MIN   10.0 /* a table that is empty now will not stay so while its plans are cached */
-#define DEFAULT_DISTINCT 200.0
-#define DEFAULT_LIST     10.0
-#define RANGE_FRACTION   0.3
-#define OTHER_FRACTION   0.25
-#define UNSEEN_FRACTION  0.0001 /* of rows may have a value that the sample lacks */
-#define BEYOND_FRACTION  0.001  /* of rows may lie beyond the sample's least or greatest value */
-#define LIST_ITEMS_MAX   100    /* of a longer list, the values are not looked at */
+#define TABLE_ROWS_MIN        10.0 /* a table that is empty now will not stay so while its plans are cached */
+#define DEFAULT_DISTINCT      200.0
+#define DEFAULT_LIST          10.0
+#define RANGE_FRACTION        0.3
+#define BETWEEN_FRACTION      0.005 /* lie between two bounds that are not known */
+#define PAIRED_CONDITIONS_MAX 32
+#define OTHER_FRACTION        0.25
+#define UNSEEN_FRACTION       0.0001 /* of rows may have a value that the sample lacks */
+#define BEYOND_FRACTION       0.001  /* of rows may lie beyond the sample's least or greatest value */
+#define LIST_ITEMS_MAX        100    /* of a longer list, the values are not looked at */
 
 double estimate_clamp(double rows) { return fmin(fmax(rows, 1), 1e30); }
 
@@ -92,6 +95,28 @@ static const struct column_statistics *sampled_column(struct planner *planner, s
     return all != NULL && all[column->position].distribution.n != 0 ? &all[column->position] : NULL;
 }
 
+bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct column_set own)
+{
+    const struct column_statistics *column = sampled_column(planner, expr, own);
+    if (column == NULL) return false;
+    double least, greatest;
+    return distribution_extremes(column->distribution, column->distinct, expr_strip_casts(expr)->type, &least,
+                                 &greatest) &&
+           greatest > 0.01 && greatest > 20 * least;
+}
+
+/* A constant, or the present value of something like `now() - interval '1 day'`; else NULL. */
+static const struct expr *value_for_estimate(struct builder *builder, const struct expr *expr)
+{
+    if (expr->kind == EXPR_CONSTANT) return expr;
+    if (expr->flags != EXPR_STABLE || expr->columns.count != 0 || !expr_is_shippable(builder, expr)) return NULL;
+    struct sql_error ignored;
+    struct evaluator evaluator = {.txn = builder->txn, .context = builder->context};
+    struct value value;
+    evaluator.context.error = &ignored;
+    return expr_eval_once(&evaluator, expr, builder->arena, &value) ? expr_constant(builder, expr->type, value) : NULL;
+}
+
 /* A condition, read as `column OP constant`. */
 struct restriction {
     const struct column_statistics *column;
@@ -107,8 +132,8 @@ static bool as_restriction(struct planner *planner, const struct expr *expr, str
                                                COMPARE_GE,   COMPARE_LT, COMPARE_LE};
     enum comparison comparison = expr_comparison(expr);
     for (size_t side = 0; side < 2 && comparison != COMPARE_NONE; side++) {
-        const struct expr *constant = expr->args[1 - side];
-        if (constant->kind != EXPR_CONSTANT || constant->value.null) continue;
+        const struct expr *constant = value_for_estimate(planner->builder, expr->args[1 - side]);
+        if (constant == NULL || constant->value.null) continue;
         *out = (struct restriction){sampled_column(planner, expr->args[side], own),
                                     expr_strip_casts(expr->args[side])->number,
                                     side == 0 ? comparison : mirrored[comparison], constant};
@@ -169,6 +194,36 @@ static double range_fraction(struct value_range range)
     return fmax((range.to - range.from) * (1 - range.column->null_fraction), least);
 }
 
+bool like_prefix_bounds(struct builder *builder, const struct expr *condition, struct bytes *out_low,
+                        struct bytes *out_high)
+{
+    if (condition->kind != EXPR_CALL || strcmp(condition->function->name, "~~") != 0 ||
+        condition->args[1]->kind != EXPR_CONSTANT || condition->args[1]->type != TYPE_TEXT)
+        return false;
+    struct bytes pattern = value_view(condition->args[1]->value);
+    size_t length = 0;
+    while (length < pattern.n && pattern.p[length] != '%' && pattern.p[length] != '_' && pattern.p[length] != '\\')
+        length++;
+    if (length == 0) return false;
+    uint8_t *after = arena_copy(builder->arena, pattern.p, length);
+    after[length - 1]++; /* UTF-8 has no byte 0xff */
+    *out_low = bytes_of(pattern.p, length);
+    *out_high = bytes_of(after, length);
+    return true;
+}
+
+/* Of `column LIKE 'abc%'`; -1 for any other condition. */
+static double prefix_fraction(struct planner *planner, const struct expr *like, struct column_set own)
+{
+    struct bytes low, high;
+    if (!like_prefix_bounds(planner->builder, like, &low, &high)) return -1;
+    struct value_range range = {sampled_column(planner, like->args[0], own)};
+    if (range.column == NULL) return -1;
+    range.from = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(low), false);
+    range.to = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(high), false);
+    return range.from < 0 || range.to < 0 ? -1 : range_fraction(range);
+}
+
 /* ---- conditions ---- */
 
 static double equal_fraction(struct planner *planner, const struct expr *comparison, struct column_set own)
@@ -190,6 +245,32 @@ static double list_length(const struct expr *array)
     return array->kind == EXPR_ARRAY ? (double)array->arg_count : DEFAULT_LIST;
 }
 
+/* Whether these are a lower and an upper bound of the same expression, in this order. */
+static bool are_bounds(struct builder *builder, const struct expr *lower, const struct expr *upper)
+{
+    const struct expr *bounded[2];
+    for (size_t i = 0; i < 2; i++) {
+        const struct expr *bound = i == 0 ? lower : upper;
+        enum comparison comparison = expr_comparison(bound);
+        if (comparison == COMPARE_NONE || comparison == COMPARE_EQ || comparison == COMPARE_NE) return false;
+        bool first_is_greater = comparison == COMPARE_GT || comparison == COMPARE_GE;
+        bounded[i] = bound->args[first_is_greater == (i == 0) ? 0 : 1];
+    }
+    return bounded[0]->columns.count != 0 && expr_equal(builder, bounded[0], bounded[1]);
+}
+
+/* For a condition that the statistics can't place: whether another such bounds the same expression from above. */
+static bool begins_unknown_range(struct planner *planner, struct expr *const *conditions, size_t count, size_t lower,
+                                 struct column_set own)
+{
+    struct value_range known;
+    for (size_t i = 0; i < count && count <= PAIRED_CONDITIONS_MAX; i++)
+        if (i != lower && are_bounds(planner->builder, conditions[lower], conditions[i]) &&
+            !as_value_range(planner, conditions[i], own, &known))
+            return true;
+    return false;
+}
+
 typedef double fraction_fn(struct planner *planner, const struct expr *expr, struct column_set own);
 
 /* Conditions count as independent, except for the bounds of one column. */
@@ -201,7 +282,9 @@ static double fraction_of_all(struct planner *planner, struct expr *const *condi
     double result = 1;
     for (size_t i = 0; i < count; i++) {
         if (!as_value_range(planner, conditions[i], own, &bound)) {
-            result *= fraction_of_one(planner, conditions[i], own);
+            result *= begins_unknown_range(planner, conditions, count, i, own)
+                          ? BETWEEN_FRACTION / RANGE_FRACTION
+                          : fraction_of_one(planner, conditions[i], own);
             continue;
         }
         size_t k = 0;
@@ -240,7 +323,10 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     default: return 0.5;
     }
     switch (expr->function->comparison) {
-    case COMPARE_NONE: return expr->function->name[0] == '!' ? 1 - OTHER_FRACTION : OTHER_FRACTION;
+    case COMPARE_NONE:
+        result = prefix_fraction(planner, expr, own);
+        if (result >= 0) return result;
+        return expr->function->name[0] == '!' ? 1 - OTHER_FRACTION : OTHER_FRACTION;
     case COMPARE_EQ: return equal_fraction(planner, expr, own);
     case COMPARE_NE:
         result = 1 - equal_fraction(planner, expr, own);

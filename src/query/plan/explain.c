@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "query/catalog/covering.h"
 #include "query/plan/split_source.h"
 
 struct printer {
@@ -79,7 +80,8 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
     const struct scan *scan = plan->scan;
     for (size_t i = 0; scan->index == NULL && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);
     end_property(printer, "Partition Key");
-    for (size_t i = 0; scan->index != NULL && i < scan->key_count; i++)
+    if (scan->index == NULL) return;
+    for (size_t i = 0; i < scan->key_count; i++)
         add_index_condition(printer, plan, i, relations[scan->keys[i].kind], scan->keys[i].value,
                             scan->keys[i].kind == SCAN_KEY_ANY ? ")" : "");
     if (scan->low != NULL)
@@ -167,6 +169,8 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     switch (plan->kind) {
     case PLAN_SCAN:
         if (scan_is_cached(plan->scan)) return "Cached Scan";
+        if (index_covers(plan->scan->relation, plan->scan->index, plan->scan->wanted))
+            return plan->scan->backward ? "Index Only Scan Backward" : "Index Only Scan";
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
     case PLAN_SOURCE: return plan->source->class->name;
     case PLAN_VALUES: return plan->produces.count == 0 ? "Result" : "Values Scan";

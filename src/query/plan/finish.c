@@ -10,6 +10,7 @@ struct finisher {
     int *slot_of; /* by column id, for the operator at hand: 1 + the slot, or 0 for an outer column */
     size_t slot_count, scan_count;
     bool has_point_scan;
+    double runs; /* of the query at hand */
 };
 
 static struct plan *finish(struct finisher *finisher, struct plan *plan, struct column_set required);
@@ -50,8 +51,12 @@ static struct expr *finish_subquery(void *context, struct expr *expr)
     if ((expr->flags & EXPR_HAS_SUBQUERY) == 0) return expr;
     if (subquery == NULL || subquery->finished != NULL) return NULL;
     struct goal goal = {.rows = subquery->kind == SUBQUERY_EXISTS ? 1 : 0};
+    double enclosing_runs = finisher->runs, runs = finisher->planner.runs;
+    finisher->runs = subquery->outer.count != 0 ? runs : 1;
     struct plan *physical = optimize(&finisher->planner, subquery->plan, (struct expr_list){0}, goal);
     subquery->finished = finish_query(finisher, physical, subquery->results, &subquery->result_slots);
+    finisher->runs = enclosing_runs;
+    finisher->planner.runs = runs;
     struct finished_plan *out = finisher->out;
     out->subqueries = arena_grow(finisher->builder->arena, out->subqueries, out->subquery_count, sizeof subquery);
     subquery->number = out->subquery_count;
@@ -62,15 +67,37 @@ static struct expr *finish_subquery(void *context, struct expr *expr)
 /* What an operator needs of its inputs. */
 struct needs {
     struct finisher *finisher;
+    const struct plan *plan;
     struct column_list columns;
 };
+
+/* For about how many rows one run of the operator computes its subqueries. Those in a filter come last. */
+static double subquery_rows(struct planner *planner, const struct plan *plan)
+{
+    if (plan->target_count != 0 && plan->filter != NULL) return 1; /* checked only for a row that has changed */
+    if (plan->kind != PLAN_SCAN && plan->kind != PLAN_JOIN && plan->kind != PLAN_FILTER)
+        return plan->input_count != 0 ? rows_taken(plan->inputs[0]) : 1;
+    struct expr_list all = {0}, last = {0};
+    expr_split(planner->builder, EXPR_AND, plan->filter, &all);
+    for (size_t i = 0; i < all.count; i++)
+        if ((all.items[i]->flags & EXPR_HAS_SUBQUERY) != 0) expr_list_add(planner->builder, &last, all.items[i]);
+    if (plan->once) return 1;
+    double rows = goal_before(planner, (struct goal){.rows = rows_taken(plan)}, last, plan->outputs).rows;
+    return MIN(rows, plan->cost / (plan->kind == PLAN_SCAN ? 1 : COST_OPERATOR));
+}
 
 static void prepare_expr(void *context, struct expr **place)
 {
     struct needs *needs = context;
     struct builder *builder = needs->finisher->builder;
     *place = expr_simplify(builder, *place);
-    if (((*place)->flags & EXPR_HAS_SUBQUERY) != 0) expr_rewrite(builder, *place, finish_subquery, needs->finisher);
+    if (((*place)->flags & EXPR_HAS_SUBQUERY) != 0) {
+        struct planner *planner = &needs->finisher->planner;
+        planner->runs = needs->finisher->runs * subquery_rows(planner, needs->plan);
+        if (planner->runs >= RUNS_WORTH_KEEPING) *place = expr_rewrite(builder, *place, hash_existence, planner);
+        expr_rewrite(builder, *place, finish_subquery, needs->finisher);
+        planner->runs = 0;
+    }
     column_list_add_all(builder->arena, &needs->columns, (*place)->columns.ids, (*place)->columns.count);
 }
 
@@ -124,7 +151,7 @@ static void drop_unused_columns(struct builder *builder, struct plan *plan, stru
 static struct column_set needed_of_inputs(struct finisher *finisher, struct plan *plan, struct column_set required)
 {
     struct arena *arena = finisher->builder->arena;
-    struct needs needs = {finisher};
+    struct needs needs = {finisher, plan};
     if (plan_passes_columns(plan)) column_list_add_all(arena, &needs.columns, required.ids, required.count);
     plan_each_expr(plan, prepare_expr, &needs);
     if (plan->kind == PLAN_JOIN)
@@ -215,7 +242,7 @@ bool plan_finish(struct builder *builder, const struct plan *logical, struct col
                  struct cte *const *always_run, size_t always_run_count, struct finished_plan *out)
 {
     *out = (struct finished_plan){0};
-    struct finisher finisher = {{builder, sql_txn_query_settings(builder->txn)}, builder, out};
+    struct finisher finisher = {{builder, sql_txn_query_settings(builder->txn)}, builder, out, .runs = 1};
     struct plan *physical = optimize(&finisher.planner, logical, (struct expr_list){0}, (struct goal){0});
     out->root = finish_query(&finisher, physical, results, &out->result_slots);
     for (size_t i = 0; i < always_run_count; i++) finish_cte(&finisher, always_run[i]);
@@ -224,6 +251,7 @@ bool plan_finish(struct builder *builder, const struct plan *logical, struct col
         below = below->inputs[0];
     out->point = below->kind == PLAN_SCAN && finisher.scan_count == 1 && finisher.has_point_scan &&
                  out->subquery_count == 0 && out->cte_count == 0;
+    out->wants_values = finisher.planner.wants_values || (finisher.planner.guessed && finisher.scan_count > 1);
     return !builder->failed;
 }
 

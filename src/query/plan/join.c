@@ -5,6 +5,13 @@
 #include "query/plan/planner_internal.h"
 
 #define UNMATCHED_FRACTION_MIN 0.001
+#define LATERALS_MAX           4 /* of one side */
+
+struct lateral_plan {
+    struct expr_list conditions;
+    struct plan *plan;
+    struct lateral_plan *next;
+};
 
 /* Which argument of a condition is a key of the right side, equal to something of the left; or -1. */
 static int right_key_of(const struct expr *condition, struct column_set left, struct column_set right)
@@ -90,9 +97,58 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     choice->cost = cost;
 }
 
+/* The right side for one left row, with these conditions of the join inside it. NULL if enough have been tried. */
+static struct plan *plan_for_left_row(struct planner *planner, enum join_kind kind, struct join_side *right,
+                                      struct expr_list pushed)
+{
+    struct builder *builder = planner->builder;
+    size_t count = 0;
+    for (struct lateral_plan *known = right->laterals; known != NULL; known = known->next, count++)
+        if (known->conditions.count == pushed.count &&
+            memcmp(known->conditions.items, pushed.items, pushed.count * sizeof *pushed.items) == 0)
+            return known->plan;
+    if (count == LATERALS_MAX || (right->logical->kind != PLAN_SCAN && !may_plan_again(planner))) return NULL;
+    struct expr_list conditions = {right->conditions.items, right->conditions.count};
+    expr_list_add_all(builder, &conditions, pushed);
+    bool one_is_enough = kind == JOIN_SEMI || kind == JOIN_ANTI, no_kept_rows = planner->no_kept_rows;
+    planner->no_kept_rows = true;
+    struct plan *plan = optimize(planner, right->logical, conditions, (struct goal){.rows = one_is_enough});
+    planner->no_kept_rows = no_kept_rows;
+    struct lateral_plan lateral = {pushed, one_is_enough ? limit_rows(planner, plan, 1) : plan, right->laterals};
+    right->laterals = arena_copy(builder->arena, &lateral, sizeof lateral);
+    planner->laterals++;
+    return lateral.plan;
+}
+
+/* Runs the right side for each left row. That serves what a lookup join can't: ranges, OR, and subqueries in FROM. */
+static void consider_lateral(struct planner *planner, enum join_kind kind, double left_rows, struct join_side *right,
+                             struct expr_list conditions, struct join_choice *choice)
+{
+    const struct plan *logical = right->logical;
+    bool one_is_enough = kind == JOIN_SEMI || kind == JOIN_ANTI;
+    if (left_rows * (COST_RUN + COST_ROUND_TRIP) >= choice->cost || logical->kind == PLAN_VALUES ||
+        logical->is_volatile || right->physical->is_volatile || planner->settings->nested_loop_disabled ||
+        (logical->kind == PLAN_SCAN &&
+         (logical->scan->relation->index_count == 0 || (choice->rest.count == 0 && !one_is_enough))))
+        return;
+    struct expr_list pushed = {0}, rest = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        bool moves = column_set_overlaps(conditions.items[i]->columns, logical->outputs) &&
+                     (conditions.items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+        expr_list_add(planner->builder, moves ? &pushed : &rest, conditions.items[i]);
+    }
+    if (pushed.count == 0 || (one_is_enough && rest.count != 0)) return;
+    struct plan *each = plan_for_left_row(planner, kind, right, pushed);
+    /* The left side may have many more rows than expected, so a run must read only a small part of the right. */
+    if (each == NULL || each->cost * 4 > right->physical->cost) return;
+    double cost = left_rows * (COST_RUN + each->cost);
+    if (cost < choice->cost)
+        *choice = (struct join_choice){JOIN_LATERAL,         .rest = rest, .right = each,
+                                       .rows = choice->rows, .cost = cost, .fanout = choice->fanout};
+}
+
 struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
-                               struct column_set left_columns, const struct join_side *right,
-                               struct expr_list conditions)
+                               struct column_set left_columns, struct join_side *right, struct expr_list conditions)
 {
     struct builder *builder = planner->builder;
     struct join_choice choice = {JOIN_HASH, .right = right->physical};
@@ -127,11 +183,12 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
         if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
     }
     choice.cost += pairs * COST_OPERATOR;
+    if (!lateral && kind != JOIN_FULL) consider_lateral(planner, kind, left_rows, right, conditions, &choice);
     return choice;
 }
 
 struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,
-                                     struct column_set left_columns, const struct join_side *right,
+                                     struct column_set left_columns, struct join_side *right,
                                      struct expr_list conditions)
 {
     struct join_choice choice = choose_join(planner, kind, rows_taken(left), left_columns, right, conditions);

@@ -8,8 +8,10 @@
 
 #include "query/plan/planner_internal.h"
 
-#define SEARCH_BUDGET    2000 /* about how many joins are estimated, beyond those of the first order */
-#define EARLY_FIRSTS_MAX 4    /* tables that are tried as the first below a LIMIT without an order */
+#define SEARCH_BUDGET       2000 /* about how many joins are estimated, beyond those of the first order */
+#define EARLY_FIRSTS_MAX    4    /* tables that are tried as the first below a LIMIT without an order */
+#define FLEXIBLE_MAX        4
+#define COST_WORTH_FLIPPING 500.0
 
 struct member {
     struct join_side side;
@@ -42,6 +44,9 @@ struct region {
     struct existence *existences;
     size_t existence_count;
     struct expr_list last; /* conditions that name no member */
+    /* Some subqueries can be joined in two forms: as a semi join, or as a member that has their distinct rows. */
+    size_t flexible_count;
+    uint32_t flipped; /* a bit for each of them that takes the form which it was not written in */
 };
 
 static void add_member(struct region *region, const struct plan *logical)
@@ -85,17 +90,6 @@ static void gather(struct region *region, const struct plan *logical, bool top)
 
 /* ---- subqueries ---- */
 
-/* False if a projection has been merged into the expression, so that the subquery's plan can't be used by itself. */
-static bool passes_columns_as_they_are(const struct expr *expr)
-{
-    const struct subquery *subquery = expr->subquery;
-    for (size_t i = 0; i < subquery->outer.count; i++) {
-        const struct expr *arg = expr->args[subquery->operand_count + i];
-        if (arg->kind != EXPR_COLUMN || arg->number != subquery->outer.ids[i]) return false;
-    }
-    return true;
-}
-
 /* The conditions `operand = result` of an IN; false if it is no plain equality. */
 static bool membership_conditions(struct builder *builder, const struct expr *expr, struct expr_list *out)
 {
@@ -108,24 +102,24 @@ static bool membership_conditions(struct builder *builder, const struct expr *ex
     return true;
 }
 
-/* Without the operators at its top that don't change whether there is a row. */
-static const struct plan *strip_for_existence(const struct plan *plan)
+static bool takes_other_form(struct region *region)
 {
-    for (;; plan = plan->inputs[0]) {
-        bool harmless_limit = plan->kind == PLAN_LIMIT && expr_is_null(plan->exprs.items[1]);
-        if (harmless_limit) {
-            const struct expr *count = expr_strip_casts(plan->exprs.items[0]);
-            harmless_limit = count->kind == EXPR_CONSTANT && count->type != TYPE_NUMERIC &&
-                             (count->value.null || count->value.i > 0);
-        }
-        if (!harmless_limit && plan->kind != PLAN_MAP && plan->kind != PLAN_SORT && plan->kind != PLAN_UNIQUE)
-            return plan;
-    }
+    return region->flexible_count < FLEXIBLE_MAX && (region->flipped >> region->flexible_count++ & 1) != 0;
+}
+
+static void add_semi_join(struct region *region, enum join_kind kind, const struct plan *inner,
+                          struct expr_list conditions)
+{
+    struct builder *builder = region->planner->builder;
+    region->existences = arena_grow(builder->arena, region->existences, region->existence_count,
+                                    sizeof *region->existences);
+    region->existences[region->existence_count++] = (struct existence){kind, inner,
+                                                                       expr_combine(builder, EXPR_AND, conditions)};
 }
 
 /* A correlated subquery becomes a semi or anti join if only its WHERE names the outer query. */
 static bool add_existence(struct region *region, enum join_kind kind, const struct plan *plan,
-                          struct expr_list conditions)
+                          struct expr_list conditions, struct expr_list *out_conditions)
 {
     struct builder *builder = region->planner->builder;
     if (plan->kind != PLAN_FILTER || column_set_overlaps(plan->inputs[0]->outer, region->columns)) return false;
@@ -138,10 +132,14 @@ static bool add_existence(struct region *region, enum join_kind kind, const stru
                    column_set_overlaps(condition->columns, plan->outputs);
     }
     if (!has_key) return false;
-    region->existences = arena_grow(builder->arena, region->existences, region->existence_count,
-                                    sizeof *region->existences);
-    region->existences[region->existence_count++] = (struct existence){kind, plan->inputs[0],
-                                                                       expr_combine(builder, EXPR_AND, conditions)};
+    struct membership in;
+    if (kind == JOIN_SEMI && !column_set_overlaps(plan->outputs, region->columns) &&
+        as_membership(builder, plan->inputs[0], conditions, region->columns, &in) && takes_other_form(region)) {
+        add_member(region, plan_unique(builder, in.plan, in.columns));
+        expr_list_add_all(builder, out_conditions, in.equalities);
+    } else {
+        add_semi_join(region, kind, plan->inputs[0], conditions);
+    }
     return true;
 }
 
@@ -157,11 +155,16 @@ static bool join_subquery(struct region *region, const struct expr *condition, s
     const struct subquery *subquery = expr->subquery;
     struct expr_list equalities = {0};
     if (subquery->kind == SUBQUERY_EXISTS)
-        return add_existence(region, negated ? JOIN_ANTI : JOIN_SEMI, strip_for_existence(subquery->plan), equalities);
+        return add_existence(region, negated ? JOIN_ANTI : JOIN_SEMI, strip_for_existence(subquery->plan), equalities,
+                             out_conditions);
     if (subquery->kind != SUBQUERY_ANY || negated || !membership_conditions(builder, expr, &equalities)) return false;
     if (column_set_overlaps(subquery->outer, region->columns))
-        return add_existence(region, JOIN_SEMI, subquery->plan, equalities);
+        return add_existence(region, JOIN_SEMI, subquery->plan, equalities, out_conditions);
     if (column_set_overlaps(subquery->plan->outputs, region->columns)) return false; /* the same subquery twice */
+    if (takes_other_form(region)) {
+        add_semi_join(region, JOIN_SEMI, subquery->plan, equalities);
+        return true;
+    }
     add_member(region, plan_unique(builder, subquery->plan, subquery->results));
     expr_list_add_all(builder, out_conditions, equalities);
     return true;
@@ -265,11 +268,11 @@ static struct outcome try_order(struct region *region, size_t first, struct outc
     start_from(region, first);
     for (size_t step = 1; step < region->member_count && builder_step(builder); step++) {
         struct arena_mark mark = arena_mark(builder->arena);
-        size_t known_tables = region->planner->table_count;
+        size_t remembered = region->planner->table_count + region->planner->laterals;
         struct join_choice choice = {0};
         region->members[next_member(region, start.rows, &choice)].joined = true;
         start = (struct outcome){choice.rows, start.cost + choice.cost};
-        if (region->planner->table_count == known_tables) arena_release(builder->arena, mark);
+        if (region->planner->table_count + region->planner->laterals == remembered) arena_release(builder->arena, mark);
     }
     return start;
 }
@@ -334,8 +337,9 @@ static struct plan *order_members(struct region *region, struct goal goal)
     struct column_list firsts = {0};
     for (size_t m = 0; m < region->member_count; m++) {
         struct member *member = &region->members[m];
-        member->side.physical = optimize(region->planner, member->side.logical, member->side.conditions,
-                                         (struct goal){0});
+        if (member->side.physical == NULL)
+            member->side.physical = optimize(region->planner, member->side.logical, member->side.conditions,
+                                             (struct goal){0});
         member->others = column_set_minus(builder->arena, region->columns, member->side.logical->outputs);
         member->needs = members_naming(region, member->side.logical->outer);
         if (member->needs.count == 0) column_list_add(builder->arena, &firsts, (int)m);
@@ -386,12 +390,13 @@ static struct plan *apply_existences(struct region *region, struct plan *plan)
     return plan;
 }
 
-struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                  struct goal goal)
+static struct plan *plan_region(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                struct goal goal, uint32_t flipped, size_t *out_flexible_count)
 {
-    struct region region = {planner, .conditions = {conditions.items, conditions.count}};
+    struct region region = {planner, .conditions = {conditions.items, conditions.count}, .flipped = flipped};
     gather(&region, logical, true);
     distribute_conditions(&region);
+    *out_flexible_count = region.flexible_count;
     if (planner->builder->failed) return plan_one_row(planner->builder);
     struct plan *joined = join_members(&region, goal), *plan = apply_existences(&region, joined);
     if (joined->skipped != 0 && plan->rows < joined->rows / 2 && may_plan_again(planner)) {
@@ -399,4 +404,19 @@ struct plan *optimize_inner_joins(struct planner *planner, const struct plan *lo
         plan = apply_existences(&region, join_members(&region, goal));
     }
     return apply_conditions(planner, plan, region.last);
+}
+
+struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal)
+{
+    size_t flexible_count;
+    uint32_t flipped = 0;
+    struct plan *best = plan_region(planner, logical, conditions, goal, flipped, &flexible_count);
+    for (size_t i = 0; i < flexible_count && best->cost > COST_WORTH_FLIPPING && may_plan_again(planner); i++) {
+        struct plan *other = plan_region(planner, logical, conditions, goal, flipped | 1u << i, &flexible_count);
+        if (other->cost >= best->cost / 2) continue;
+        best = other;
+        flipped |= 1u << i;
+    }
+    return best;
 }

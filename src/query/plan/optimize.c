@@ -78,7 +78,8 @@ struct plan *apply_conditions(struct planner *planner, struct plan *physical, st
         expr_list_add(builder, fixed ? &once : &each, condition);
     }
     struct plan *plan = NULL;
-    if (physical->outer.count == 0 && !physical->is_volatile && has_outer_columns(each, physical->outputs)) {
+    if (!planner->no_kept_rows && physical->outer.count == 0 && !physical->is_volatile &&
+        has_outer_columns(each, physical->outputs)) {
         split_correlated(builder, each, physical->outputs, &correlated, &local);
         plan = probe_kept_rows(planner, add_filter(planner, physical, local, false), correlated);
     }
@@ -134,12 +135,17 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
         struct plan *scans = scan_alternatives(planner, logical, conditions, i, direct->cost);
         if (scans != NULL) return scans;
     }
-    if (direct->outer.count == 0 || uses_outer_key(direct->scan)) return direct;
+    if (direct->outer.count == 0 || planner->no_kept_rows) return direct;
+    bool indexed = uses_outer_key(direct->scan);
+    if (indexed && (planner->runs < RUNS_WORTH_KEEPING || goal.rows != 0 || goal.order.count != 0)) return direct;
     struct expr_list correlated = {0}, local = {0};
     split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
-    struct plan *probe = probe_kept_rows(planner, plan_scan(planner, logical, local, no_conditions, no_goal),
-                                         correlated);
-    return probe != NULL ? probe : direct;
+    struct plan *kept = plan_scan(planner, logical, local, no_conditions, no_goal);
+    struct plan *probe = probe_kept_rows(planner, kept, correlated);
+    if (probe == NULL || !indexed) return probe != NULL ? probe : direct;
+    bool keeps = probe->exprs.count != 0 && fits_in_memory(planner, kept->rows) &&
+                 kept->cost + kept->rows * COST_KEPT_ROW + planner->runs * probe->cost < planner->runs * direct->cost;
+    return keeps ? probe : direct;
 }
 
 /* ---- moving expressions below the operator that computes their columns ---- */
@@ -193,7 +199,7 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
     }
     struct goal wish = goal_before(planner, goal, above, logical->outputs);
     wish.order.items = ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count);
-    for (size_t i = 0; i < wish.order.count; i++) {
+    for (size_t i = 0; i < MIN(wish.order.count, goal.order.count); i++) {
         wish.order.items[i] = goal.order.items[i];
         wish.order.items[i].column = substitute(builder, goal.order.items[i].column, logical->produces,
                                                 logical->exprs.items);

@@ -17,7 +17,8 @@ struct finished_plan {
     struct cte **ctes; /* those that are not merged into the query that reads them */
     size_t cte_count;
     size_t operator_count, site_count;
-    bool point; /* it reads one row by its primary key, and nothing else */
+    bool point;        /* it reads one row by its primary key, and nothing else */
+    bool wants_values; /* it might be much better if it were made for the values of its parameters */
 };
 
 /* The `always_run` WITH queries are planned even if nothing reads them. */

@@ -9,11 +9,14 @@
 #include "query/plan/planner.h"
 
 /* Costs count rows read in order from storage. */
-#define COST_ROUND_TRIP 20.0
-#define COST_KEY_FETCH  3.0 /* one of many whole keys that are fetched together */
-#define COST_OPERATOR   0.1 /* a row that passes an operator */
-#define COST_KEPT_ROW   0.3 /* a row that is hashed or sorted */
-#define COST_DISABLED   1e10
+#define COST_ROUND_TRIP    20.0
+#define COST_KEY_FETCH     3.0  /* one of many whole keys that are fetched together */
+#define COST_OPERATOR      0.1  /* a row that passes an operator */
+#define COST_KEPT_ROW      0.3  /* a row that is hashed or sorted */
+#define COST_RUN           20.0 /* one run of a correlated plan, besides what its operators cost */
+#define COST_DISABLED      1e10
+
+#define RUNS_WORTH_KEEPING 200 /* a subquery that runs less often is left to its index */
 
 struct known_table {
     const struct relation *relation;
@@ -25,7 +28,12 @@ struct planner {
     const struct query_settings *settings;
     struct known_table *tables;
     size_t table_count;
-    size_t attempts; /* how often a part of the statement was planned in a further way */
+    size_t attempts;   /* how often a part of the statement was planned in a further way */
+    size_t laterals;   /* plans that join sides have remembered */
+    double runs;       /* how often the subquery that is being planned will run; 0 if not known */
+    bool no_kept_rows; /* a correlated plan may not keep a table between runs, whose filling its cost leaves out */
+    bool guessed;      /* an estimate depends on a parameter's value */
+    bool wants_values; /* and so may the choice of an index */
 };
 
 /* What a parent would like of its input. */
@@ -86,6 +94,11 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
 double estimate_clamp(double rows);
+/* `x LIKE 'abc%'` lies from 'abc' up to 'abd'. False for any other condition. */
+bool like_prefix_bounds(struct builder *builder, const struct expr *condition, struct bytes *out_low,
+                        struct bytes *out_high);
+/* Whether a few of the column's values are much more common than the others. */
+bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct column_set own);
 static inline double rows_taken(const struct plan *plan) { return estimate_clamp(plan->rows * (1 - plan->skipped)); }
 
 /* ---- access.c ---- */
@@ -102,6 +115,7 @@ struct join_side {
     const struct plan *logical;
     struct expr_list conditions;
     struct plan *physical;
+    struct lateral_plan *laterals; /* its plans for one left row, by the conditions of the join */
 };
 
 struct join_choice {
@@ -114,17 +128,36 @@ struct join_choice {
 
 /* `left_columns` may include columns of tables that are joined later. */
 struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
-                               struct column_set left_columns, const struct join_side *right,
-                               struct expr_list conditions);
+                               struct column_set left_columns, struct join_side *right, struct expr_list conditions);
 /* The same for a left side of which only the first rows may be taken. */
 struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,
-                                     struct column_set left_columns, const struct join_side *right,
+                                     struct column_set left_columns, struct join_side *right,
                                      struct expr_list conditions);
 /* With `keep_order` the rows come in the order of the left side. */
 struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
                        bool keep_order);
 struct plan *optimize_outer_join(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                  struct goal goal);
+
+/* ---- membership.c ---- */
+
+bool fits_in_memory(const struct planner *planner, double rows); /* of an operator that can't spill */
+/* False if a projection has been merged into a subquery's expression, so that its plan can't be used by itself. */
+bool passes_columns_as_they_are(const struct expr *expr);
+/* Without the operators at its top that don't change whether there is a row. */
+const struct plan *strip_for_existence(const struct plan *plan);
+
+struct membership {
+    struct plan *plan; /* it names no outer column */
+    struct column_list columns;
+    struct expr_list equalities; /* `outer column = column`, for each of those */
+};
+
+/* Reads `EXISTS (SELECT FROM inner WHERE conditions)` as an IN. False if it is none. */
+bool as_membership(struct builder *builder, const struct plan *inner, struct expr_list conditions,
+                   struct column_set outer, struct membership *out);
+/* For expr_rewrite, with the planner. An EXISTS that would run too often becomes an IN, which is hashed. */
+struct expr *hash_existence(void *context, struct expr *expr);
 
 /* ---- phases.c ---- */
 

@@ -270,12 +270,16 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
 {
     const struct query_description *description = query_describe(portal->plan->query);
     if (!privileges_check_query(session->txn, description, err)) return false;
+    struct variable_source *variables = portal->variables;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)) ||
         !prepare_storage(session, description, err))
         return false;
+    struct query *query;
+    if (!portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
-    portal->cursor = query_open(session->txn, portal->plan->query, portal->parameters);
+    portal->cursor = query_open(session->txn, query, portal->parameters);
+    query_unref(query);
     portal->state = PORTAL_RUNNING;
     if (!next_batch(portal, err)) return false;
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;

@@ -199,6 +199,9 @@ bool statement_get(struct sql_session *session, struct bytes text, const uint32_
 /* A plan for the session's view; the caller gets a reference. */
 bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
                     struct plan **out, struct sql_error *err);
+/* A reference to the query that a portal should run: that of its plan, or one planned for its parameters' values. */
+bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
+                  struct query **out, struct sql_error *err);
 /* Whether planning in the session's view would find the same objects. */
 bool plan_fits_view(struct sql_session *session, struct plan *plan);
 void plan_unref(struct plan *plan);

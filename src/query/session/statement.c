@@ -245,6 +245,36 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     return true;
 }
 
+static bool plan_is_current(const struct sql_session *session, const struct plan *plan)
+{
+    return plan->view == session->txn->names.view && plan->settings_hash == plan_settings_hash(session);
+}
+
+bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
+                  struct query **out, struct sql_error *err)
+{
+    const struct statement *statement = portal->statement;
+    struct query *own = NULL;
+    if (query_wants_values(portal->plan->query) && plan_is_current(session, portal->plan)) {
+        struct query_options options = {.parameter_types = statement->declared_types,
+                                        .parameter_count = statement->declared_count,
+                                        .variables = variables};
+        struct query_values values = {query_describe(portal->plan->query), portal->parameters};
+        struct sql_error error;
+        session->engine->stats.plans++;
+        /* A value may make an expression fail that the run never computes. The run decides. */
+        if (!query_prepare_for(session->txn, statement->node, &options, &values, &own, &error) &&
+            !sql_error_is_of_values(&error)) {
+            *err = error;
+            return false;
+        }
+    }
+    /* With the same schema and settings it has the same result and dependencies, and the portal's plan keeps them alive. */
+    *out = query_ref(own != NULL && plan_is_current(session, portal->plan) ? own : portal->plan->query);
+    query_unref(own);
+    return true;
+}
+
 uint64_t result_shape_hash(const struct query_description *description)
 {
     uint64_t hash = 1;

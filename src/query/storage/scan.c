@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "data/changes.h"
+#include "data/cursors.h"
+#include "query/catalog/covering.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/buckets.h"
@@ -9,11 +11,24 @@
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
 
+enum {
+    STARTED_SPANS_MAX = 128, /* whose first pages are asked for together */
+    STARTED_PAGE_ROWS = 64,
+    STARTED_BYTES_MAX = 8 << 20, /* of the rows that table_scans_start fetches */
+};
+
+/* Keys and values of the table or of an index. */
+struct entries {
+    struct data_row *items;
+    size_t count;
+};
+
 /* The keys that one struct table_range stands for. */
 struct span {
     struct data_range range;
-    bool single;      /* range.lo alone */
-    bool all_buckets; /* of a hashed or local index; otherwise the one that the range names */
+    bool single;                /* range.lo alone */
+    bool all_buckets;           /* of a hashed or local index; otherwise the one that the range names */
+    struct data_cursor *cursor; /* if it was opened before the scan reached it */
 };
 
 struct virtual_rows {
@@ -25,10 +40,11 @@ struct virtual_rows {
 struct table_scan {
     struct sql_txn *txn;
     const struct relation *relation;
-    bool through_index;  /* the spans hold index entries, not rows */
-    enum data_lock lock; /* taken as whole primary keys are read */
-    bool placed;         /* the spans hold the stored keys of a placed table */
-    uint32_t table;      /* that has the spans; 0 until the first read */
+    bool through_index;           /* the spans hold index entries, not rows */
+    const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
+    enum data_lock lock;          /* taken as whole primary keys are read */
+    bool placed;                  /* the spans hold the stored keys of a placed table */
+    uint32_t table;               /* that has the spans; 0 until the first read */
     const bool *wanted;
     unsigned flags;
     size_t rows_hint;
@@ -36,6 +52,8 @@ struct table_scan {
 
     struct span *spans;
     size_t span_count, span_capacity, next_span;
+    size_t opened_spans;    /* those from next_span up to here have their cursors */
+    struct entries started; /* read by table_scans_start, and not yet given */
     struct data_cursor *cursor;
     struct bucket_scan buckets; /* for a hashed or local index; otherwise its index is NULL */
     struct bucket_cursor *bucket_cursor;
@@ -176,6 +194,7 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->txn = txn;
     scan->relation = relation;
     scan->through_index = options->index != NULL && !options->index->primary;
+    if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
     if (options->will_lock && !scan->through_index) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
@@ -246,6 +265,7 @@ void table_scan_close(struct table_scan *scan)
     if (scan == NULL) return;
     routed_scan_close(scan->routed);
     data_cursor_close(scan->cursor);
+    for (size_t i = scan->next_span; i < scan->opened_spans; i++) data_cursor_close(scan->spans[i].cursor);
     bucket_cursor_close(scan->bucket_cursor);
     buf_deinit(&scan->computed.rows);
     arena_deinit(&scan->arena);
@@ -278,12 +298,6 @@ static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 }
 
 /* ---- rows that are stored ---- */
-
-/* Keys and values of the table or of an index. */
-struct entries {
-    struct data_row *items;
-    size_t count;
-};
 
 /* Replaces each value by that of its key, and leaves out the keys that are absent. */
 static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lock lock, unsigned flags,
@@ -335,23 +349,45 @@ static bool next_in_buckets(struct table_scan *scan, struct entries *out, struct
     return true;
 }
 
-/* May give no entries although there are more. */
-static bool next_entries(struct table_scan *scan, struct entries *out, struct sql_error *err)
+static struct data_cursor *open_next_span(struct table_scan *scan, size_t expected_rows)
+{
+    struct sql_txn *txn = scan->txn;
+    struct span *span = &scan->spans[scan->opened_spans++];
+    return span->cursor = data_scan(txn->data, scan->placed ? scan->table : txn->database->table, span->range,
+                                    storage_read_flags(txn, scan->flags), expected_rows);
+}
+
+/* Opens the next span, and with it some that follow. A scan that may soon be stopped begins with one. */
+static bool open_spans(struct table_scan *scan, struct sql_error *err)
+{
+    struct data_cursor *cursors[STARTED_SPANS_MAX];
+    size_t count = MIN(scan->span_count - scan->next_span, (size_t)STARTED_SPANS_MAX), opened = 0;
+    if (scan->rows_hint != 0) count = MIN(count, 3 * scan->next_span + 1);
+    size_t expected_rows = scan->rows_hint == 0 && scan->span_count > 8 ? STARTED_PAGE_ROWS : scan->rows_hint;
+    scan->opened_spans = scan->next_span;
+    while (opened < count && !scan->spans[scan->opened_spans].single)
+        cursors[opened++] = open_next_span(scan, expected_rows);
+    return sql_txn_ok(scan->txn, data_cursors_start(cursors, opened, &scan->txn->data_error), err);
+}
+
+/* At most `room`. It may give none although there are more. */
+static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
 {
     struct sql_txn *txn = scan->txn;
     if (scan->table == 0 && !table_attach(txn, scan->relation, &scan->table, err)) return false;
     if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
     if (scan->buckets.index != NULL) return next_in_buckets(scan, out, err);
-    if (scan->cursor == NULL)
-        scan->cursor = data_scan(txn->data, scan->placed ? scan->table : txn->database->table,
-                                 scan->spans[scan->next_span].range, storage_read_flags(txn, scan->flags),
-                                 scan->rows_hint);
+    if (scan->cursor == NULL) {
+        if (scan->next_span >= scan->opened_spans && !open_spans(scan, err)) return false;
+        scan->cursor = scan->spans[scan->next_span].cursor;
+        scan->spans[scan->next_span].cursor = NULL;
+    }
     if (scan->page_left == 0) {
         if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
             return false;
         txn->schema_checked = true;
     }
-    size_t count = MIN(scan->page_left, (size_t)TABLE_BATCH_ROWS);
+    size_t count = MIN(scan->page_left, room);
     *out = (struct entries){.count = count};
     if (count == 0) {
         data_cursor_close(scan->cursor);
@@ -379,11 +415,155 @@ struct bytes storage_row_key(struct arena *arena, const struct relation *table, 
     return bytes_of(key, PREFIX_BYTES + entry_value.n);
 }
 
-static bool follow_index_entries(struct table_scan *scan, struct entries *entries, struct sql_error *err)
+static bool has_entries_at_hand(const struct table_scan *scan)
+{
+    if (scan->next_span >= scan->opened_spans) return false;
+    return scan->page_left != 0 ||
+           data_cursor_is_ready(scan->cursor != NULL ? scan->cursor : scan->spans[scan->next_span].cursor);
+}
+
+/* Adds the entries of further spans that have been read already, so that all their rows are fetched together. */
+static bool gather_entries(struct table_scan *scan, struct entries *entries, struct sql_error *err)
+{
+    struct arena *arena = &scan->batch_arena;
+    struct entries all = {0};
+    for (struct entries more = *entries;;) {
+        for (size_t i = 0; i < more.count; i++) { /* their page goes with its cursor */
+            all.items = arena_grow(arena, all.items, all.count, sizeof *all.items);
+            all.items[all.count++] = (struct data_row){arena_bytes(arena, more.items[i].key),
+                                                       arena_bytes(arena, more.items[i].value), more.items[i].version};
+        }
+        if (all.count == TABLE_BATCH_ROWS || !has_entries_at_hand(scan)) break;
+        if (!next_entries(scan, TABLE_BATCH_ROWS - all.count, &more, err)) return false;
+    }
+    *entries = all;
+    return true;
+}
+
+static bool follows_entries(const struct table_scan *scan) { return scan->through_index && scan->covering == NULL; }
+
+static void name_rows(struct table_scan *scan, struct entries *entries)
 {
     for (size_t i = 0; i < entries->count; i++)
         entries->items[i].key = storage_row_key(&scan->batch_arena, scan->relation, entries->items[i].value);
-    return fetch(scan, entries, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, err);
+}
+
+static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    arena_reset(&scan->batch_arena);
+    if (!next_entries(scan, TABLE_BATCH_ROWS, out, err)) return false;
+    if (!follows_entries(scan)) return true;
+    if (scan->next_span + 1 < scan->opened_spans && !gather_entries(scan, out, err)) return false;
+    name_rows(scan, out);
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, err);
+}
+
+/* ---- scans that start together ---- */
+
+/* As fetch, for the `started` entries of several scans. */
+static bool fetch_started(struct table_scan *const *scans, size_t count, unsigned flags, size_t *bytes,
+                          struct sql_error *err)
+{
+    struct arena *arena = &scans[0]->batch_arena;
+    size_t total = 0;
+    for (size_t s = 0; s < count; s++) total += scans[s]->started.count;
+    if (total == 0) return true;
+    struct bytes *keys = arena_alloc(arena, total * sizeof *keys), *key = keys;
+    struct data_value *found = arena_alloc(arena, total * sizeof *found);
+    for (size_t s = 0; s < count; s++)
+        for (size_t i = 0; i < scans[s]->started.count; i++) *key++ = scans[s]->started.items[i].key;
+    if (!storage_get(scans[0]->txn, keys, total, DATA_NO_LOCK, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found,
+                     err))
+        return false;
+    for (size_t s = 0; s < count; s++) {
+        struct entries *entries = &scans[s]->started;
+        size_t kept = 0;
+        for (size_t i = 0; i < entries->count; i++, found++) {
+            if (!found->found) continue;
+            entries->items[kept++] = (struct data_row){
+                entries->items[i].key, arena_bytes(&scans[s]->batch_arena, found->value), found->version};
+            *bytes += found->value.n;
+        }
+        entries->count = kept;
+    }
+    return true;
+}
+
+static bool start_single_keys(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    size_t bytes = 0;
+    for (size_t s = 0; s < count; s++) {
+        struct data_row entry = {scans[s]->spans[scans[s]->next_span++].range.lo};
+        scans[s]->started = (struct entries){arena_copy(&scans[s]->batch_arena, &entry, sizeof entry), 1};
+    }
+    if (!fetch_started(scans, count, scans[0]->flags, &bytes, err)) return false;
+    if (!follows_entries(scans[0])) return true;
+    for (size_t s = 0; s < count; s++) name_rows(scans[s], &scans[s]->started);
+    return fetch_started(scans, count, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err);
+}
+
+static bool start_ranges(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    struct data_cursor *cursors[STARTED_SPANS_MAX];
+    size_t hint = scans[0]->rows_hint, bytes = 0;
+    for (size_t s = 0; s < count; s++) cursors[s] = open_next_span(scans[s], hint != 0 ? hint : STARTED_PAGE_ROWS);
+    if (!sql_txn_ok(scans[0]->txn, data_cursors_start(cursors, count, &scans[0]->txn->data_error), err)) return false;
+    for (size_t first = 0, end = 0; follows_entries(scans[0]) && first < count && bytes < STARTED_BYTES_MAX;
+         first = end) {
+        for (size_t total = 0; end < count && total < TABLE_BATCH_ROWS; end++) {
+            struct table_scan *scan = scans[end];
+            if (has_entries_at_hand(scan) && !next_entries(scan, TABLE_BATCH_ROWS, &scan->started, err)) return false;
+            name_rows(scan, &scan->started);
+            total += scan->started.count;
+        }
+        if (!fetch_started(scans + first, end - first, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err))
+            return false;
+    }
+    return true;
+}
+
+bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    struct table_scan *alike[STARTED_SPANS_MAX];
+    size_t alike_count = 0;
+    for (size_t s = 0; s < count && alike_count < STARTED_SPANS_MAX; s++) {
+        struct table_scan *scan = scans[s];
+        if (scan == NULL || scan->span_count != 1 || scan->lock != DATA_NO_LOCK ||
+            (scan->buckets.index != NULL && !scan->spans[0].single) ||
+            (alike_count != 0 && scan->spans[0].single != alike[0]->spans[0].single))
+            continue;
+        ASSERT(scan->table == 0);
+        if (!table_attach(scan->txn, scan->relation, &scan->table, err)) return false;
+        alike[alike_count++] = scan;
+    }
+    return alike_count == 0 || (alike[0]->spans[0].single ? start_single_keys : start_ranges)(alike, alike_count, err);
+}
+
+/* ---- giving rows ---- */
+
+static bool decode_keys(struct table_scan *scan, const struct index *index, struct bytes encoded, size_t head_bytes,
+                        struct value *values)
+{
+    struct reader in = reader_of(encoded);
+    reader_bytes(&in, head_bytes);
+    for (size_t k = 0; index != NULL && k < index->key_count && index_key_gives_column(&index->keys[k]); k++)
+        value_decode_key(&scan->batch_arena, index->keys[k].type, index_key_flags(&index->keys[k]), &in,
+                         &values[index->keys[k].column]);
+    return !in.failed;
+}
+
+static bool decode_entry(struct table_scan *scan, const struct data_row *entry, struct table_row *out,
+                         struct sql_error *err)
+{
+    const struct relation *table = scan->relation;
+    out->key = storage_row_key(&scan->batch_arena, table, entry->value);
+    out->values = arena_alloc(&scan->batch_arena, table->column_count * sizeof *out->values);
+    for (size_t c = 0; c < table->column_count; c++) out->values[c] = value_null();
+    size_t hash_bytes = table->placement.kind == PLACED_BY_HASH ? 2 : 0;
+    return (decode_keys(scan, scan->covering, entry->key, PREFIX_BYTES + bucket_head_bytes(scan->covering),
+                        out->values) &&
+            decode_keys(scan, relation_primary(table), entry->value, hash_bytes, out->values)) ||
+           sql_fail(err, "XX002", "an entry of index \"%s\" is corrupt", scan->covering->name);
 }
 
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
@@ -398,16 +578,16 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
         scan->next_computed += *out_count;
         return true;
     }
-    struct entries entries = {0};
-    while (entries.count == 0 && scan->next_span < scan->span_count) {
-        arena_reset(&scan->batch_arena);
-        if (!next_entries(scan, &entries, err)) return false;
-        if (scan->through_index && entries.count > 0 && !follow_index_entries(scan, &entries, err)) return false;
-    }
+    struct entries entries = scan->started;
+    scan->started.count = 0;
+    while (entries.count == 0 && scan->next_span < scan->span_count)
+        if (!next_rows(scan, &entries, err)) return false;
     struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
     for (size_t i = 0; i < entries.count; i++) {
         rows[i].key = entries.items[i].key;
-        if (!row_decode(scan->relation, entries.items[i].value, scan->wanted, &scan->batch_arena, &rows[i].values, err))
+        if (!(scan->covering != NULL ? decode_entry(scan, &entries.items[i], &rows[i], err)
+                                     : row_decode(scan->relation, entries.items[i].value, scan->wanted,
+                                                  &scan->batch_arena, &rows[i].values, err)))
             return false;
     }
     *out_rows = rows;

@@ -53,6 +53,7 @@ struct table_scan_options {
     bool authorized;
     const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read, as index entries name them */
     size_t row_key_count;
+    bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/covering.h) */
 };
 
 struct table_scan;
@@ -63,6 +64,8 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
 /* The next rows, at most TABLE_BATCH_ROWS, valid until the next call. *out_count is 0 at the end. */
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err);
+/* Reads the first rows of several new scans of one index, with the round trips of one. A scan may be NULL. */
+bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err);
 void table_scan_close(struct table_scan *scan); /* NULL is fine */
 enum { TABLE_BATCH_ROWS = 1024 };
 

@@ -139,7 +139,7 @@ double distribution_build(uint32_t type, struct sampled_value *values, size_t co
 
 struct common_values {
     size_t count;
-    double total;
+    double total, least, greatest;
     double wanted; /* the part of the value that was asked for; -1 if it is not among them */
 };
 
@@ -147,11 +147,13 @@ struct common_values {
 static bool read_common_values(struct reader *in, uint32_t type, uint64_t wanted_hash, struct common_values *out)
 {
     if (reader_u8(in) != type_representation(type)) return false;
-    *out = (struct common_values){.count = reader_u8(in), .wanted = -1};
+    *out = (struct common_values){.count = reader_u8(in), .least = 1, .wanted = -1};
     for (size_t i = 0; i < out->count; i++) {
         uint64_t hash = reader_u64(in);
         double part = fmin((double)reader_varint(in) / MILLION, 1);
         out->total += part;
+        out->least = fmin(out->least, part);
+        out->greatest = fmax(out->greatest, part);
         if (hash == wanted_hash) out->wanted = part;
     }
     return !in->failed;
@@ -164,6 +166,19 @@ double distribution_equal(struct bytes summary, double distinct, uint32_t type, 
     if (!read_common_values(&in, type, value_hash(type, value, 0), &common)) return -1;
     if (common.wanted >= 0) return common.wanted;
     return fmax(1 - common.total, 0) / fmax(distinct - (double)common.count, 1);
+}
+
+bool distribution_extremes(struct bytes summary, double distinct, uint32_t type, double *out_least,
+                           double *out_greatest)
+{
+    struct reader in = reader_of(summary);
+    struct common_values common;
+    if (!read_common_values(&in, type, 0, &common) || common.count == 0) return false;
+    double others = distinct - (double)common.count;
+    /* If the sample has only common values, the table may still have rare ones. */
+    *out_least = fmin(common.least, others >= 1 ? fmax(1 - common.total, 0) / others : common.count == 1 ? 0 : 1);
+    *out_greatest = common.greatest;
+    return true;
 }
 
 /* A number that rises with the key, for keys that agree in their first `common` bytes. */

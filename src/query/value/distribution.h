@@ -28,5 +28,8 @@ double distribution_build(uint32_t type, struct sampled_value *values, size_t co
 /* Both give a fraction of the values that are not NULL, or -1 if the summary does not tell. `value` is not NULL. */
 double distribution_equal(struct bytes summary, double distinct, uint32_t type, struct value value);
 double distribution_below(struct bytes summary, uint32_t type, struct value value, bool or_equal);
+/* The fractions of the rarest and of the most common value. False if the summary does not tell. */
+bool distribution_extremes(struct bytes summary, double distinct, uint32_t type, double *out_least,
+                           double *out_greatest);
 
 #endif

@@ -1,0 +1,14 @@
+/* cursors.h - reads the first pages of several cursors (data.h) in one round trip.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_DATA_CURSORS_H
+#define CAIRN_DATA_CURSORS_H
+
+#include "data/data.h"
+
+/* The cursors belong to one session, and have not been read. It changes nothing in what data_next returns, and does
+ * nothing outside a transaction. Its errors are those of data_next. */
+enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err);
+/* Whether the cursor has a page, or has ended. Does not block. */
+bool data_cursor_is_ready(const struct data_cursor *c);
+
+#endif

@@ -1,0 +1,30 @@
+/* covering.c - whether an index's entries hold all the columns that a scan needs.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/covering.h"
+
+#include "query/value/type.h"
+
+bool index_key_gives_column(const struct index_key *key)
+{
+    enum representation representation = type_representation(key->type);
+    return key->column >= 0 && key->sort_locale == NULL &&
+           (representation == REPR_INTEGER || representation == REPR_BYTES);
+}
+
+/* Keys are decoded from the first on, up to one that does not give its column. */
+static bool gives_column(const struct index *index, size_t column)
+{
+    for (size_t k = 0; index != NULL && k < index->key_count && index_key_gives_column(&index->keys[k]); k++)
+        if ((size_t)index->keys[k].column == column) return true;
+    return false;
+}
+
+bool index_covers(const struct relation *table, const struct index *index, const bool *wanted)
+{
+    if (index == NULL || wanted == NULL || index->primary || index->local_id != 0 || index->inverted ||
+        index_is_of_elements(index))
+        return false;
+    for (size_t c = 0; c < table->column_count; c++)
+        if (wanted[c] && !gives_column(index, c) && !gives_column(relation_primary(table), c)) return false;
+    return true;
+}

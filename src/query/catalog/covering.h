@@ -1,0 +1,15 @@
+/* covering.h - which columns can be read from an index's entries, without their rows.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * An entry of a secondary index holds its keys and its row's primary key. Both are in the key encoding, which keeps
+ * the whole value of only some types. */
+#ifndef CAIRN_QUERY_CATALOG_COVERING_H
+#define CAIRN_QUERY_CATALOG_COVERING_H
+
+#include "query/catalog/schema.h"
+
+bool index_key_gives_column(const struct index_key *key);
+/* `wanted` has a flag for each column of the table. False for the primary key, and if `index` is NULL. */
+bool index_covers(const struct relation *table, const struct index *index, const bool *wanted);
+
+#endif
