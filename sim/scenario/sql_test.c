@@ -11,6 +11,7 @@ enum { CLIENTS = 7, ACCOUNTS = 12, PARENTS = 4, SEEDS = 2, HUNT_SEEDS = 30, FIRS
 static const char schema[] =
     "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL);"
     "CREATE INDEX IF NOT EXISTS by_balance ON account (balance);"
+    "CREATE INDEX IF NOT EXISTS by_terms ON account USING gin ((ARRAY[tag, balance]));"
     "CREATE TABLE IF NOT EXISTS parent (id int PRIMARY KEY, name int UNIQUE);"
     "CREATE TABLE IF NOT EXISTS child (id int PRIMARY KEY, parent int NOT NULL REFERENCES parent);"
     "CREATE INDEX IF NOT EXISTS by_parent ON child (parent);"
@@ -23,6 +24,8 @@ static const char audit[] =
     "SELECT 'by_balance differs from its table' WHERE (SELECT sum(id + 1) FROM account WHERE balance > -1000000) <> 78 UNION ALL "
     "SELECT 'by_tag differs from its table' "
     "  WHERE ARRAY(SELECT id FROM account WHERE tag < 5 ORDER BY 1) <> ARRAY(SELECT id FROM account WHERE tag + 0 < 5 ORDER BY 1) UNION ALL "
+    "SELECT 'by_terms differs from its table' WHERE ARRAY(SELECT id FROM account WHERE ARRAY[tag, balance] && '{0,1,2}' ORDER BY 1) "
+    "  <> ARRAY(SELECT id FROM account WHERE tag + 0 IN (0, 1, 2) OR balance + 0 IN (0, 1, 2) ORDER BY 1) UNION ALL "
     "SELECT 'a name is there twice' FROM parent GROUP BY name + 0 HAVING count(*) > 1 UNION ALL "
     "SELECT 'a child has no parent' FROM child WHERE parent + 0 NOT IN (SELECT id + 0 FROM parent) UNION ALL "
     "SELECT object || ': ' || problem FROM unnest('{account,parent,child}'::regclass[]) t, cairn.check_table(t) "
@@ -368,7 +371,7 @@ static void test_planted_bugs_are_found(void **state)
     static const char *const bugs[] = {"sql_index_entry_left",        "sql_unique_not_checked",
                                        "sql_parent_not_locked",       "sql_schema_not_guarded",
                                        "split_off_partition_skipped", "exchange_frame_loss_ignored",
-                                       "sql_replacement_not_filled"};
+                                       "sql_replacement_not_filled",  "sql_first_term_skipped"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++)
         hunt(bugs[i], strncmp(bugs[i], "sql_", 4) != 0 ? WORKLOAD_DISTRIBUTED : WORKLOAD_PLAIN);
 }

@@ -43,6 +43,10 @@ LARGE = {
                        for size in SIZES],
     "integer[]": [numbers(size) for size in SIZES] + ["ARRAY[10000000]"],
     "text[]": [numbers(size) for size in SIZES],
+    "tsvector": [f"to_tsvector('simple', array_to_string({numbers(size // 2)}, ' a '))" for size in SIZES],
+    "tsquery": [f"array_to_string({numbers(size // 2)}, '{operator}')"
+                for size in SIZES for operator in (":*|", "<->")],
+    "jsonpath": ["'$.**.** ? ($.** == $.**.**)'", "'$[' || repeat('0 to last,', 3000) || '0]'"],
     "integer": ["30000", "100000000", "2147483647"],
     "bigint": ["30000", "9223372036854775807"],
 }
@@ -54,6 +58,8 @@ SMALL = {
     "date": ["5000000-01-01"], "timestamp without time zone": ["290000-01-01"],
     "timestamp with time zone": ["2000-01-01"],
     "time without time zone": ["12:00"], "time with time zone": ["12:00+01"], "interval": ["1 us", "100000000 years"],
+    "regconfig": ["english"], "tsvector": ["a:1"], "tsquery": ["a", "!b <-> a:*"],
+    "jsonpath": ["$.**"], '"char"': ["a"],
     "inet": ["::1/64"], "cidr": ["10.0.0.0/8"], "uuid": ["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"],
 }
 SMALL |= {"bit": ["1"], "int4range": ["[5,)"], "int4multirange": ["{[1,3),[7,)}"]}
@@ -116,9 +122,9 @@ def store_large_values(watched, cursor):
 def templates(cursor):
     """Gives a name, a query with {} for each argument, and the argument types."""
     for name, kind, types in rows_of(cursor, "SELECT proname, prokind, pg_get_function_arguments(oid) FROM pg_proc "
-                                             "WHERE pronamespace = 11"):
+                                             "WHERE pronamespace IN (11, 2200)"):
         types = types.replace("VARIADIC ", "").split(", ") if types else []
-        call = f"pg_catalog.{name}({', '.join(['{}'] * len(types))})"
+        call = f"\"{name}\"({', '.join(['{}'] * len(types))})"
         if name.startswith("percentile") or name == "mode":
             call = f"{name}({'{}' * (len(types) - 1)}) WITHIN GROUP (ORDER BY {{}})"
         source = "" if kind == "f" else f"{' OVER ()' if kind == 'w' else ''} FROM generate_series(1, 20)"
@@ -161,6 +167,7 @@ def main(binary, calls="2", cpu_seconds="0.05", names=""):
         connection.autocommit = True
         cursor = connection.cursor()
         subprocess.run([binary, "bucket", "create", "out", "--address", watched.node.address], check=True)
+        cursor.execute("CREATE EXTENSION pg_trgm; CREATE EXTENSION pgcrypto; CREATE EXTENSION unaccent")
         cursor.execute("CREATE TYPE mood AS ENUM ('calm')")
         cursor.execute("CREATE TABLE few (k int PRIMARY KEY, v int)")
         cursor.execute("INSERT INTO few VALUES (1, 1), (2, 2)")

@@ -10,11 +10,14 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "query/value/value.h"
 
 enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
 
 enum setting_kind {
     KIND_FIXED,
+    KIND_FRACTION,
+    KIND_SEARCH_CONFIGURATION,
     KIND_TEXT,
     KIND_BOOL,
     KIND_INTEGER,
@@ -68,6 +71,7 @@ static const struct definition definitions[] = {
     {"default_statistics_target", KIND_INTEGER, "100", .min = 1, .max = 10000},
     {"default_table_access_method", KIND_TEXT, "heap", "heap"},
     {"default_tablespace", KIND_TEXT, "", "|pg_default"},
+    {"default_text_search_config", KIND_SEARCH_CONFIGURATION, "pg_catalog.english"},
     {"default_toast_compression", KIND_CHOICE, "pglz", "pglz|lz4"},
     {"default_transaction_deferrable", KIND_BOOL, "off"},
     {"default_transaction_isolation", KIND_CHOICE, "read committed", ISOLATION_LEVELS},
@@ -131,6 +135,9 @@ static const struct definition definitions[] = {
     {"parallel_setup_cost", KIND_TEXT, "1000"},
     {"parallel_tuple_cost", KIND_TEXT, "0.1"},
     {"password_encryption", KIND_TEXT, "scram-sha-256", "scram-sha-256"},
+    {"pg_trgm.similarity_threshold", KIND_FRACTION, "0.3"},
+    {"pg_trgm.strict_word_similarity_threshold", KIND_FRACTION, "0.5"},
+    {"pg_trgm.word_similarity_threshold", KIND_FRACTION, "0.6"},
     {"plan_cache_mode", KIND_CHOICE, "auto", "auto|force_generic_plan|force_custom_plan"},
     {"quote_all_identifiers", KIND_BOOL, "off", "off"},
     {"random_page_cost", KIND_TEXT, "4"},
@@ -396,6 +403,20 @@ static bool normalise_date_style(const struct definition *definition, struct tex
 }
 
 /* Points *value at its usual spelling, which may lie in `buffer`. */
+static bool normalise_typed(const struct definition *definition, const char *given, char *out, struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct sql_context context = {&arena, err};
+    bool is_fraction = definition->kind == KIND_FRACTION;
+    struct value value;
+    bool ok = value_from_text(&context, is_fraction ? TYPE_FLOAT8 : TYPE_REGCONFIG, -1, bytes_str(given), &value) &&
+              (!is_fraction || (value.f >= 0 && value.f <= 1));
+    if (ok && is_fraction) snprintf(out, NORMAL_BYTES, "%g", value.f);
+    else if (ok) snprintf(out, NORMAL_BYTES, "pg_catalog.%s", value_describe(&context, TYPE_REGCONFIG, value));
+    arena_deinit(&arena);
+    return ok || invalid_value(definition, given, err);
+}
+
 static bool normalise(const struct sql_settings *settings, const struct definition *definition, const char **value,
                       char *buffer, struct sql_error *err)
 {
@@ -410,6 +431,8 @@ static bool normalise(const struct sql_settings *settings, const struct definiti
     case KIND_MEMORY: return normalise_quantity(definition, given, buffer, err);
     case KIND_DATE_STYLE: return normalise_date_style(definition, settings->style, given, buffer, err);
     case KIND_CHOICE: return choose(definition->choices, given, buffer) || invalid_value(definition, given, err);
+    case KIND_FRACTION:
+    case KIND_SEARCH_CONFIGURATION: return normalise_typed(definition, given, buffer, err);
     case KIND_ZONE:
         if (!time_zone_find(bytes_str(given), &zone)) return invalid_value(definition, given, err);
         snprintf(buffer, NORMAL_BYTES, "%s", zone.name);

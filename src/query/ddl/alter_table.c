@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/index_method.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
@@ -114,7 +115,9 @@ static bool retype_index_keys(struct ddl *ddl, struct relation *table)
                 !row_expression_parse(ddl->txn, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
                 return false;
             key->type = key->column >= 0 ? table->columns[key->column].type : row_expression_describe(expression)->type;
-            if (!type_is_ordered(key->type))
+            if (table->indexes[i].method != INDEX_BTREE && !index_set_class(ddl, table, &table->indexes[i], key, NULL))
+                return false;
+            if (table->indexes[i].method == INDEX_BTREE && !type_is_ordered(key->type))
                 return sql_fail(ddl->err, "42704", "the new type can't be a key of index \"%s\"",
                                 table->indexes[i].name);
         }
@@ -213,8 +216,10 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     if (definition->raw_default == NULL && was->collation == column->collation &&
         (wider || (was->type == column->type && was->typmod == column->typmod)))
         return ddl_store(ddl, table);
-    for (size_t i = 0; i < table->index_count; i++)
+    for (size_t i = 0; i < table->index_count; i++) {
+        if (!table->indexes[i].unique) index_choose_layout(ddl, &table->indexes[i]);
         if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
+    }
     if (!table_rewrite(ddl, table, position, conversion) || !recheck_foreign_keys(ddl, table, table, position))
         return false;
     uint32_t next = 0;

@@ -225,6 +225,8 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
     if (index == NULL) return false;
     index->primary = from->primary;
     index->unique = from->unique;
+    index->method = from->method;
+    index->inverted = from->inverted;
     index->buckets = from->buckets; /* `local` is not copied, as the partitioning is not */
     index->nulls_not_distinct = from->nulls_not_distinct;
     index->predicate_sql = object_text(table, from->predicate_sql);

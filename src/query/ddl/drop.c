@@ -5,6 +5,7 @@
  * another locks that one, so a view that is refreshed after the dropped object was locked shows all its dependents. */
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/index_method.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
@@ -299,6 +300,7 @@ static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object,
     for (size_t i = 0; i < user->index_count; i++) {
         const struct index *index = &user->indexes[i];
         if (!text_names_object(ddl, index->predicate_sql, object, &named)) return false;
+        named = named || (object->kind == OBJECT_EXTENSION && index_needs_extension(ddl, index, object->name));
         for (size_t k = 0; k < index->key_count; k++) named = named || index->keys[k].collation == object->oid;
         for (size_t k = 0; !named && k < index->key_count; k++)
             if (!text_names_object(ddl, index->keys[k].expression_sql, object, &named)) return false;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/index_method.h"
 #include "query/ddl/partition_ddl.h"
 
 enum { ONLINE_ATTEMPTS_MAX = 30 };
@@ -21,7 +22,7 @@ static struct index_key *append_key(struct ddl *ddl, struct relation *table, str
     struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
     if (index->key_count == INDEX_KEYS_MAX) {
         sql_error_set(ddl->err, "54011", "cannot use more than %d columns in an index", INDEX_KEYS_MAX);
-    } else if (!type_is_ordered(type)) {
+    } else if (index->method == INDEX_BTREE && !type_is_ordered(type)) {
         sql_error_set(ddl->err, "42704", "data type %s has no default operator class for access method \"btree\"",
                       type_format(&context, type, -1));
     } else {
@@ -119,6 +120,7 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct index *index
     key->descending = element->ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
     key->nulls_first = element->nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST ||
                        (key->descending && element->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_LAST);
+    if (index->method != INDEX_BTREE) return index_set_class(ddl, table, index, key, element);
     if (element->n_opclass == 0) return true;
     const char *name = string_of(element->opclass[element->n_opclass - 1]), *suffix = strchr(name, '_');
     if (suffix == NULL || (strcmp(suffix, "_ops") != 0 && strcmp(suffix, "_pattern_ops") != 0))
@@ -138,6 +140,7 @@ static bool define_elements(struct ddl *ddl, struct index *index, const PgQuery_
 
 static bool define_index(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node)
 {
+    if (!index_set_method(ddl, index, node)) return false;
     index->unique = node->unique;
     index->nulls_not_distinct = node->nulls_not_distinct;
     for (size_t i = 0; i < node->n_index_params; i++)
@@ -157,6 +160,7 @@ static bool define_index(struct ddl *ddl, struct relation *table, struct index *
                                            : ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                              index_key_names(ddl, table, index), "idx");
     index->name = object_text(table, name);
+    index_choose_layout(ddl, index);
     return index_apply_options(ddl, table, index, node->options, node->n_options) && placement_check(ddl, table);
 }
 
@@ -224,8 +228,6 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
 {
     const struct relation *found;
     if (node->concurrent && !sql_txn_check_alone(ddl->txn, "CREATE INDEX CONCURRENTLY", ddl->err)) return false;
-    if (strcmp(node->access_method, "btree") != 0)
-        return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", node->access_method);
     if (*node->table_space != 0) return sql_unsupported(ddl->err, "TABLESPACE");
     if (!ddl_find(ddl, node->relation, 0, false, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);

@@ -5,6 +5,7 @@
 #include "query/catalog/placement.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/index_method.h"
 #include "query/value/array.h"
 #include "table/definition.h"
 
@@ -251,6 +252,7 @@ static bool read_index_option(struct ddl *ddl, struct index *index, PgQuery__Nod
         index->local_id = local ? index->oid : 0;
         return true;
     }
+    if (is_option_of_method(index, given->defname)) return true;
     if (strcmp(given->defname, "buckets") != 0) return ddl_check_storage_options(ddl, option, 1);
     const char *text = option_text(given, ddl->arena);
     uint64_t buckets;
@@ -273,6 +275,7 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
     if (index->buckets == 0 && index->local_id == 0) return true;
     if (index->buckets != 0 && index->local_id != 0)
         return sql_fail(ddl->err, "22023", "an index can have buckets or be local, but not both");
+    if (index->method != INDEX_BTREE) return sql_unsupported(ddl->err, "a hashed or local index of this method");
     if (index_is_of_elements(index)) return sql_unsupported(ddl->err, INDEX_OF_ELEMENTS " in a hashed or local index");
     if (index->primary) {
         sql_error_set(ddl->err, "0A000", "the options buckets and local are not supported for a primary key");

@@ -4,6 +4,7 @@
 #include "data/data.h"
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
+#include "query/exec/inverted.h"
 #include "query/exec/lookahead.h"
 #include "query/storage/cached_table.h"
 #include "query/value/array.h"
@@ -137,6 +138,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         options.share = &share;
     }
     *out = NULL;
+    if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
     if (scan_is_cached(scan) && options.rows_hint == 0) {
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));

@@ -244,7 +244,7 @@ struct rows_ahead {
     size_t count;
 };
 
-/* Pure, as the state of a function of text is only a position. */
+/* Pure, as only the position lasts from one batch to the next. */
 static bool compute_ahead(struct sql_context *context, void *ctx)
 {
     struct rows_ahead *ahead = ctx;

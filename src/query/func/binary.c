@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include "query/func/func_internal.h"
+#include "query/func/pgcrypto.h"
 
 enum { MD5_BITS = 128, BASE64_LINE_BYTES = 57 };
 
@@ -35,7 +36,7 @@ static void base64_encode(struct bytes data, struct buf *out)
     }
 }
 
-static bool base64_decode(struct call *call, struct bytes text, struct value *out)
+bool base64_decode(struct call *call, struct bytes text, struct value *out)
 {
     static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     uint8_t *data = arena_alloc(call->context->arena, text.n);

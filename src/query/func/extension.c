@@ -5,12 +5,18 @@
 #include "base/status.h"
 #include "query/func/type_functions.h"
 
+extern const struct function pgcrypto_functions[], trigram_functions[], unaccent_functions[];
 extern const struct function uuid_ossp_functions[];
 
 static const struct extension extensions[] = {
     {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
     {"hstore", "1.8", "data type for storing sets of (key, value) pairs", hstore_functions},
     {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
+    {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
+    {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
+    {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
+    {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
+    {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},
     {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
 };
 

@@ -30,7 +30,7 @@ static void check_result(const struct call *call, struct value result)
 
 static void try_function(struct sql_context *context, const struct function *function, const struct bytes *lines)
 {
-    struct value args[FUNCTION_PARAMETERS_MAX], row[2];
+    struct value args[FUNCTION_PARAMETERS_MAX], row[8];
     struct call call = {context,          function, function->parameters, function_parameter_count(function),
                         function->result, NULL,     context->arena};
     uint32_t types[FUNCTION_PARAMETERS_MAX];

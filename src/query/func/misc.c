@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "query/func/func_internal.h"
+#include "query/func/pgcrypto.h"
 #include "query/value/numeric.h"
 
 static bool cast(struct call *call, const struct value *args, struct value *out)
@@ -37,7 +38,7 @@ static bool version(struct call *call, const struct value *args, struct value *o
     return give(out, value_string("PostgreSQL 15.0 (Cairn " CAIRN_VERSION ") on x86_64-pc-linux-gnu, 64-bit"));
 }
 
-static bool random_uuid(struct call *call, const struct value *args, struct value *out)
+bool random_uuid(struct call *call, const struct value *args, struct value *out)
 {
     uint8_t *uuid = arena_alloc(call->context->arena, 16);
     if (!random_bytes(call->context, uuid, 16)) return false;

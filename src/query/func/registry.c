@@ -9,6 +9,9 @@
 
 extern const struct function privilege_functions[], partition_functions[], policy_functions[];
 
+/* Those of query/search, and their forms in query/system that read settings. */
+extern const struct function text_search_functions[], json_path_functions[], default_search_functions[];
+
 static const struct function *const tables[] = {
     comparison_functions,    arithmetic_functions,     aggregate_functions,
     statistics_functions,    math_functions,           numeric_math_functions,
@@ -20,6 +23,7 @@ static const struct function *const tables[] = {
     time_window_functions,   privilege_functions,      partition_functions,
     policy_functions,        collated_functions,       unicode_pattern_functions,
     json_populate_functions, range_functions,          bit_functions,
+    text_search_functions,   json_path_functions,      default_search_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -88,6 +92,11 @@ static const struct named_parameters {
     {"make_timestamp", {"year", "month", "mday", "hour", "min", "sec"}},
     {"make_timestamptz", {"year", "month", "mday", "hour", "min", "sec", "timezone"}},
     {"jsonb_set", {"jsonb_in", "path", "replacement", "create_if_missing"}, {[3] = "true"}},
+    {"jsonb_path_exists", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_match", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query_array", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query_first", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
 };
 
@@ -115,12 +124,35 @@ const char *function_parameter_default(const char *function, size_t position)
 bool function_is_unsupported(const char *name)
 {
     /* How the names of PostgreSQL's other functions begin. */
-    static const char *const beginnings[] = {
-        "pg_",         "to_ts",         "ts_",           "plainto_", "phraseto_",   "websearch_",     "setweight",
-        "xml",         "xpath",         "lo_",           "txid_",    "jsonb_path_", "json_to_record", "jsonb_to_record",
-        "range_",      "normalize",     "is_normalized", "unistr",   "to_ascii",    "setseed",        "timeofday",
-        "parse_ident", "jsonb_set_lax", "inet_",         "point",    "box",         "circle",         "polygon",
-        "query_to_",   "table_to_"};
+    static const char *const beginnings[] = {"pg_",
+                                             "tsvector_update_",
+                                             "pgp_",
+                                             "gin_",
+                                             "brin_",
+                                             "ts_",
+                                             "xml",
+                                             "xpath",
+                                             "lo_",
+                                             "txid_",
+                                             "jsonb_path_",
+                                             "json_to_record",
+                                             "jsonb_to_record",
+                                             "range_",
+                                             "normalize",
+                                             "is_normalized",
+                                             "unistr",
+                                             "to_ascii",
+                                             "setseed",
+                                             "timeofday",
+                                             "parse_ident",
+                                             "jsonb_set_lax",
+                                             "inet_",
+                                             "point",
+                                             "box",
+                                             "circle",
+                                             "polygon",
+                                             "query_to_",
+                                             "table_to_"};
     for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++)
         if (strncmp(name, beginnings[i], strlen(beginnings[i])) == 0) return true;
     return false;

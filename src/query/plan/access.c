@@ -6,11 +6,14 @@
 
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
+#include "query/plan/inverted.h"
 #include "query/plan/planner_internal.h"
 
-#define COST_INDEXED_ROW  3.0   /* an entry of a secondary index, and then its row */
-#define COST_RANGE_LOOKUP 30.0  /* a scan for one row of a join, which opens an iterator of its own */
-#define ROWS_WORTH_VALUES 200.0 /* reading fewer costs less than planning again */
+#define COST_INDEXED_ROW      3.0   /* an entry of a secondary index, and then its row */
+#define COST_RANGE_LOOKUP     30.0  /* a scan for one row of a join, which opens an iterator of its own */
+#define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
+/* Statistics know nothing of terms, and an index is made for searches that find little. */
+#define TERMS_SELECTIVITY_MAX 0.01
 
 struct request {
     struct planner *planner;
@@ -234,7 +237,8 @@ static bool match_index(const struct request *request, size_t position, struct p
     const struct scan *logical = request->logical->scan;
     const struct index *index = &logical->relation->indexes[position];
     const struct index_exprs *exprs = &logical->index_exprs[position];
-    if (!index->valid || index_is_of_elements(index) || !predicate_holds(request, exprs->predicate)) return false;
+    if (!index->valid || index->inverted || index_is_of_elements(index) || !predicate_holds(request, exprs->predicate))
+        return false;
     *path = (struct path){.scan = *logical, .single_values = true};
     path->scan.index = index;
     while (path->scan.key_count < index->key_count && match_equal_key(request, exprs->keys[path->scan.key_count], path))
@@ -273,6 +277,22 @@ static bool match_partition_key(const struct request *request, struct path *path
     return path->single_values;
 }
 
+static bool match_terms(const struct request *request, struct path *path)
+{
+    const struct scan *logical = request->logical->scan;
+    struct builder *builder = request->planner->builder;
+    bool *usable = NULL;
+    for (size_t i = 0; i < logical->relation->index_count && request->join_keys.count == 0; i++) {
+        const struct index *index = &logical->relation->indexes[i];
+        if (!index->inverted || !index->valid || !predicate_holds(request, logical->index_exprs[i].predicate)) continue;
+        if (usable == NULL) usable = ARENA_ARRAY(builder->arena, bool, logical->relation->index_count);
+        usable[i] = true;
+    }
+    if (usable == NULL) return false;
+    *path = (struct path){.scan = *logical};
+    return match_inverted(builder, request->logical, request->conditions, usable, &path->scan, &path->used);
+}
+
 static bool reads_one_row(const struct path *path)
 {
     return path->scan.index != NULL && path->scan.index->unique &&
@@ -300,16 +320,18 @@ static void estimate_path(const struct request *request, struct path *path, doub
     for (size_t k = 0; k < path->scan.key_count; k++)
         if (path->keys[k].kind == SCAN_KEY_JOIN)
             rows /= estimate_distinct(planner, request->join_keys.items[path->keys[k].join_key], table_rows);
+    bool inverted = path->scan.term_count != 0;
+    if (inverted) rows = fmin(rows, table_rows * TERMS_SELECTIVITY_MAX);
     path->rows_read = reads_one_row(path) ? 1 : estimate_clamp(rows);
-    double row_cost = index == NULL || index->primary ? 1 : COST_INDEXED_ROW;
+    double row_cost = !inverted && (index == NULL || index->primary) ? 1 : COST_INDEXED_ROW;
     path->cost = path->rows_read * row_cost;
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
     else path->cost += path->uses_join ? COST_RANGE_LOOKUP : COST_ROUND_TRIP;
     if (index != NULL) /* each bucket is asked in turn */
         path->cost += (placement_buckets_read(path->scan.relation, index, path->scan.key_count) - 1) * COST_ROUND_TRIP;
     /* A table that is small now may not stay so while the plan is cached, and a small index scan costs little. */
-    if (index == NULL) path->cost += 4 * COST_ROUND_TRIP;
-    if (index == NULL ? planner->settings->table_scan_disabled : planner->settings->index_scan_disabled)
+    if (index == NULL) path->cost += (inverted ? 1 : 4) * COST_ROUND_TRIP;
+    if (index == NULL && !inverted ? planner->settings->table_scan_disabled : planner->settings->index_scan_disabled)
         path->cost += COST_DISABLED;
     double taken = fmin(result_rows, rows_for_goal(request, path, result_rows));
     path->skipped = 1 - taken / result_rows;
@@ -326,7 +348,7 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     *plan->scan = path->scan;
     plan->scan->keys = arena_copy(builder->arena, path->keys, path->scan.key_count * sizeof *path->keys);
     plan->scan->point = reads_one_row(path) && path->scan.index->primary && !path->uses_join;
-    plan->scan->exact = request->conditions.count <= path->used.count;
+    plan->scan->exact = path->scan.term_count == 0 && request->conditions.count <= path->used.count;
     for (size_t i = 0; i < request->conditions.count && plan->scan->exact; i++)
         plan->scan->exact = expr_list_has(builder, path->used, request->conditions.items[i]);
     plan->filter = join_conditions(builder, request->conditions);
@@ -402,6 +424,11 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         if (!match_index(&request, i, &path)) continue;
         estimate_path(&request, &path, rows);
         if (path.cost < best.cost) best = path;
+    }
+    if (match_terms(&request, &path)) {
+        estimate_path(&request, &path,
+                      fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX)));
+        if (path.cost < best.cost) return plan_of_path(&request, &path, fmin(rows, path.rows_read));
     }
     if (join_keys.count == 0) note_parameters(&request, &best);
     if (join_keys.count == 0) return plan_of_path(&request, &best, rows);

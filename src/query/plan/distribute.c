@@ -76,6 +76,7 @@ static struct subtree spread_scan(struct planner *planner, struct plan *plan)
     struct subtree result = {plan, plan_copy(builder, plan), .work = plan->cost, .computes = plan->filter != NULL};
     result.spread->shared = true;
     const struct scan *scan = plan->scan;
+    if (scan != NULL && scan->term_count != 0) return (struct subtree){plan}; /* a search can't be divided */
     if (scan == NULL || (scan->index != NULL && !scan->index->primary)) return result;
     const struct placement *placement = &scan->relation->placement;
     result.everywhere = placement->replicas == PLACEMENT_ALL_NODES;

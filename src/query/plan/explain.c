@@ -71,6 +71,18 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
     buf_printf(&printer->text, "%s", end);
 }
 
+static void print_inverted_indexes(const struct scan *scan, struct buf *out)
+{
+    const char *before = " using ";
+    for (size_t i = 0; i < scan->relation->index_count; i++) {
+        size_t at = 0;
+        while (at < scan->term_count && scan->terms[at].index != &scan->relation->indexes[i]) at++;
+        if (at == scan->term_count) continue;
+        buf_printf(out, "%s%s", before, scan->relation->indexes[i].name);
+        before = ", ";
+    }
+}
+
 static void print_index_conditions(struct printer *printer, const struct plan *plan)
 {
     static const char *const relations[] = {[SCAN_KEY_EQUAL] = "= ",
@@ -169,6 +181,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     switch (plan->kind) {
     case PLAN_SCAN:
         if (scan_is_cached(plan->scan)) return "Cached Scan";
+        if (plan->scan->term_count != 0) return "Inverted Index Scan";
         if (index_covers(plan->scan->relation, plan->scan->index, plan->scan->wanted))
             return plan->scan->backward ? "Index Only Scan Backward" : "Index Only Scan";
         return plan->scan->index == NULL ? "Seq Scan" : plan->scan->backward ? "Index Scan Backward" : "Index Scan";
@@ -207,6 +220,7 @@ static void print_text_title(struct printer *printer, const struct plan *plan)
     const char *source = source_name(plan);
     buf_printf(out, "%s", operator_name(printer, plan));
     if (plan->scan != NULL && plan->scan->index != NULL) buf_printf(out, " using %s", plan->scan->index->name);
+    if (plan->scan != NULL) print_inverted_indexes(plan->scan, out);
     if (source != NULL) buf_printf(out, " on %s", source);
     if (plan->scan != NULL && strcmp(plan->scan->alias, plan->scan->relation->name) != 0)
         buf_printf(out, " %s", plan->scan->alias);

@@ -90,6 +90,8 @@ static bool uses_outer_key(const struct scan *scan)
 {
     for (size_t i = 0; i < scan->key_count; i++)
         if (scan->keys[i].value != NULL && scan->keys[i].value->columns.count != 0) return true;
+    for (size_t i = 0; i < scan->term_count; i++)
+        if (scan->terms[i].value != NULL && scan->terms[i].value->columns.count != 0) return true;
     return (scan->low != NULL && scan->low->columns.count != 0) ||
            (scan->high != NULL && scan->high->columns.count != 0);
 }
@@ -114,7 +116,7 @@ static struct plan *scan_alternatives(struct planner *planner, const struct plan
                                                                           no_goal);
         model.rows += scan->rows;
         model.cost += scan->cost;
-        if (scan->scan->index == NULL || model.cost >= cost_max) return NULL;
+        if ((scan->scan->index == NULL && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
         for (size_t c = 0; c < model.produces.count; c++)
             expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
         expr_list_add(builder, &before,

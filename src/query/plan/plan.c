@@ -60,6 +60,8 @@ void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr 
     if (plan->scan == NULL) return;
     for (size_t i = 0; i < plan->scan->key_count; i++)
         if (plan->scan->keys[i].value != NULL) visit(context, &plan->scan->keys[i].value);
+    for (size_t i = 0; i < plan->scan->term_count; i++)
+        if (plan->scan->terms[i].value != NULL) visit(context, &plan->scan->terms[i].value);
     if (plan->scan->low != NULL) visit(context, &plan->scan->low);
     if (plan->scan->high != NULL) visit(context, &plan->scan->high);
 }
@@ -141,6 +143,7 @@ struct plan *plan_copy(struct builder *builder, const struct plan *plan)
     if (plan->source != NULL) copy->source = arena_copy(builder->arena, plan->source, sizeof *plan->source);
     if (plan->scan != NULL) {
         copy->scan = arena_copy(builder->arena, plan->scan, sizeof *plan->scan);
+        copy->scan->terms = copy_items(builder, plan->scan->terms, plan->scan->term_count, sizeof *plan->scan->terms);
         copy->scan->keys = copy_items(builder, plan->scan->keys, plan->scan->key_count, sizeof *plan->scan->keys);
     }
     return copy;

@@ -305,6 +305,7 @@ static const struct index *child_index(const struct reference *reference, size_t
         uint64_t used = 0;
         for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
             for (size_t i = 0; i < reference->count; i++) {
+                if (index->inverted || index->keys[k].sort_locale != NULL) break;
                 if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
                 uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];
                 if (type != parent_type &&

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "query/catalog/placement.h"
+#include "query/expr/builder.h"
+#include "query/storage/inverted.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -59,6 +61,28 @@ static bool prune(struct sql_txn *txn, const struct table_scan_options *options,
     return known;
 }
 
+/* The same search in a partition's own indexes. A term whose index the partition lacks finds all rows. */
+static struct term_search *search_of_partition(struct arena *arena, const struct term_search *search,
+                                               const struct relation *parent, const struct relation *partition)
+{
+    struct sql_error too_deep;
+    if (search == NULL || !sql_check_stack(&too_deep)) return NULL;
+    if (search->kind == SEARCH_SOME) {
+        struct search_builder some = {0};
+        for (size_t i = 0; i < search->count; i++)
+            search_add(arena, &some, search_of_partition(arena, search->children[i], parent, partition));
+        return search_of_some(arena, &some, search->needed);
+    }
+    const struct index *index = NULL;
+    for (size_t i = 0; i < parent->index_count; i++)
+        if (parent->indexes[i].storage_id == search->storage_id)
+            index = partition_index(partition, &parent->indexes[i]);
+    if (index == NULL) return NULL;
+    struct term_search *own = arena_copy(arena, search, sizeof *search);
+    own->storage_id = index->storage_id;
+    return own;
+}
+
 bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct routed_scan **out,
                       struct sql_error *err)
 {
@@ -66,7 +90,7 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
     struct routed_scan *scan = *out = mem_zalloc(sizeof *scan);
     struct map needed = {0};
     bool pruned = prune(txn, options, &needed), ok = true;
-    ASSERT(options->share == NULL && options->row_keys == NULL);
+    ASSERT(options->share == NULL);
     catalog_guard(txn, parent);
     for (size_t i = 0; ok && i < partition_count(parent); i++) {
         if (pruned && map_get(&needed, parent->partitioning->partitions[i]) == NULL) continue;
@@ -80,7 +104,10 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
             placement_leading_keys(part.table, own.index) > (own.range_count > 0 ? own.ranges[0].equal_count : 0))
             own.index = NULL;
         if (own.index == NULL) own.range_count = 0;
+        struct arena arena = {0};
+        own.search = ok ? search_of_partition(&arena, options->search, parent, part.table) : NULL;
         ok = ok && table_scan_open(txn, &own, &part.scan, err);
+        arena_deinit(&arena);
         if (ok) object_ref(part.table);
         if (ok) buf_put(&scan->parts, &part, sizeof part);
     }

@@ -7,6 +7,7 @@
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/buckets.h"
+#include "query/storage/inverted.h"
 #include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
@@ -55,6 +56,7 @@ struct table_scan {
     size_t opened_spans;    /* those from next_span up to here have their cursors */
     struct entries started; /* read by table_scans_start, and not yet given */
     struct data_cursor *cursor;
+    struct term_cursor *terms;  /* not NULL: it names the rows, and stands for the first span */
     struct bucket_scan buckets; /* for a hashed or local index; otherwise its index is NULL */
     struct bucket_cursor *bucket_cursor;
     const struct data_row *page; /* the rest of the cursor's last page */
@@ -257,7 +259,12 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     ASSERT(!txn->storage->streaming || relation->kind != OBJECT_TABLE ||
            relation->storage_id != txn->storage->streamed_id);
     *out = scan_open(txn, options, txn->run->read_latest ? DATA_LATEST : 0u);
-    return true;
+    if (options->search == NULL ||
+        term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err))
+        return true;
+    table_scan_close(*out);
+    *out = NULL;
+    return false;
 }
 
 void table_scan_close(struct table_scan *scan)
@@ -349,6 +356,20 @@ static bool next_in_buckets(struct table_scan *scan, struct entries *out, struct
     return true;
 }
 
+/* The batches grow, so that a LIMIT reads little. */
+static bool next_found_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    size_t wanted = scan->rows_hint != 0 ? MIN(scan->rows_hint, (size_t)TABLE_BATCH_ROWS) : TABLE_BATCH_ROWS;
+    scan->rows_hint = 2 * wanted;
+    *out = (struct entries){arena_alloc(&scan->batch_arena, wanted * sizeof *out->items)};
+    for (struct bytes key; out->count < wanted && scan->next_span < scan->span_count;) {
+        if (!term_cursor_next(scan->terms, &key, err)) return false;
+        if (key.p == NULL) scan->next_span = scan->span_count;
+        else out->items[out->count++].key = storage_row_key(&scan->batch_arena, scan->relation, key);
+    }
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags, err);
+}
+
 static struct data_cursor *open_next_span(struct table_scan *scan, size_t expected_rows)
 {
     struct sql_txn *txn = scan->txn;
@@ -375,6 +396,7 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
 {
     struct sql_txn *txn = scan->txn;
     if (scan->table == 0 && !table_attach(txn, scan->relation, &scan->table, err)) return false;
+    if (scan->terms != NULL) return next_found_rows(scan, out, err);
     if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
     if (scan->buckets.index != NULL) return next_in_buckets(scan, out, err);
     if (scan->cursor == NULL) {

@@ -54,6 +54,8 @@ struct table_scan_options {
     const struct bytes *row_keys; /* not NULL: in place of an index, the rows to read, as index entries name them */
     size_t row_key_count;
     bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/covering.h) */
+    /* Not NULL: of all rows, only those that it finds need to be read. Used only to open. */
+    const struct term_search *search;
 };
 
 struct table_scan;

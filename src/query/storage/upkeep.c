@@ -5,6 +5,7 @@
  * element of an array. Its first key is an expression that gives the array, and the key's type is that of the elements.
  * Its other keys are columns. It is never unique or partial, and the planner does not use it. */
 #include "base/mutation.h"
+#include "query/storage/inverted.h"
 #include "query/storage/storage_internal.h"
 #include "query/value/array.h"
 
@@ -51,6 +52,7 @@ bool row_entries(struct sql_txn *txn, const struct relation *table, const struct
     *out = (struct entry_list){0};
     if (row == NULL) return true;
     ASSERT(get_be32(row->key.p) == table->storage_id); /* invariant 1: the entries name a row of this table */
+    if (index->inverted) return inverted_entries(txn, table, index, row, &scratch->arena, out, err);
     if (index_is_of_elements(index)) return element_entries(txn, table, index, row, scratch, out, err);
     enum entry_kind kind;
     if (!index_entry(txn, table, index, row->values, row->key, &scratch->arena, &scratch->key, &kind, err))
@@ -72,11 +74,19 @@ struct upkeep {
     const struct index *index;
     bool row_stays;
     struct sql_error *err;
+    size_t changes;
 };
+
+/* One row can have millions of entries. */
+static bool count_change(struct upkeep *upkeep)
+{
+    return ++upkeep->changes % 1024 != 0 || sql_txn_poll(upkeep->txn, upkeep->err);
+}
 
 static bool remove_pending(void *ctx, const struct index_entry *entry)
 {
-    const struct upkeep *upkeep = ctx;
+    struct upkeep *upkeep = ctx;
+    if (!count_change(upkeep)) return false;
     /* While a unique index is not valid the table may hold duplicates, and the entry may belong to the other row. */
     if (entry->unique && !upkeep->index->valid) {
         struct data_value stored;
@@ -89,7 +99,8 @@ static bool remove_pending(void *ctx, const struct index_entry *entry)
 
 static bool add_pending(void *ctx, const struct index_entry *entry)
 {
-    const struct upkeep *upkeep = ctx;
+    struct upkeep *upkeep = ctx;
+    if (!count_change(upkeep)) return false;
     return pending_add(upkeep->txn, entry->key, entry->owner, entry->unique, upkeep->err);
 }
 

@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Stored SQL already has PostgreSQL's casts. It is printed again here for the reader's search_path and time zone. */
+#include "query/catalog/extensions.h"
+#include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/print.h"
@@ -105,21 +107,34 @@ static void put_columns(const char *before, const struct relation *table, const 
     buf_put_u8(out, ')');
 }
 
+static const char *class_name(struct sql_context *context, const struct index *index, const struct index_key *key)
+{
+    struct sql_names *names = &context->txn->names;
+    const char *name = quoted_name(context, key->operator_class);
+    struct index_class class;
+    if (!index_class_of(context->arena, index, key, &class) || class.extension == NULL ||
+        extension_is_in(names, class.extension, NULL))
+        return name;
+    const char *schema = extension_schema(names, class.extension);
+    return schema != NULL ? arena_printf(context->arena, "%s.%s", quoted_name(context, schema), name) : name;
+}
+
 const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
                              bool pretty)
 {
     struct buf text = {0};
-    buf_printf(&text, "CREATE %sINDEX %s ON %s%s USING btree (",
+    buf_printf(&text, "CREATE %sINDEX %s ON %s%s USING %s (",
                index->unique || index_deferrable_key(table, index) != NULL ? "UNIQUE " : "",
                quoted_name(context, index->name), relation_is_partitioned(table) ? "ONLY " : "",
                pretty ? system_object_name(context, TYPE_REGCLASS, table->oid)
-                      : qualified_name(context, table->namespace_oid, table->name));
+                      : qualified_name(context, table->namespace_oid, table->name),
+               index_methods[index->method].name);
     for (size_t i = 0; i < index->key_count; i++) {
         const struct index_key *key = &index->keys[i];
         buf_printf(&text, "%s%s", i > 0 ? ", " : "", index_key_definition(context, table, key, pretty));
         if (key->collation != 0 && (key->column < 0 || table->columns[key->column].collation != key->collation))
             buf_printf(&text, " COLLATE %s", collation_name(context, key->collation));
-        if (key->operator_class != NULL) buf_printf(&text, " %s", quoted_name(context, key->operator_class));
+        if (key->operator_class != NULL) buf_printf(&text, " %s", class_name(context, index, key));
         if (key->descending) buf_put_text(&text, " DESC");
         if (key->nulls_first != key->descending) buf_put_text(&text, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");
     }

@@ -1,6 +1,7 @@
 /* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
+#include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
@@ -112,7 +113,7 @@ bool pg_class_rows(struct system_scan *scan)
         for (size_t i = 0; i < object->index_count; i++) {
             const struct index *index = &object->indexes[i];
             begin_class(scan, object, index->oid, index->name);
-            row_int(scan, "relam", OID_BTREE);
+            row_int(scan, "relam", index_methods[index->method].oid);
             row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
             row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
             row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
@@ -214,10 +215,13 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     size_t keys = index->key_count, total = keys + index->included_count;
     struct value *numbers = ARENA_ARRAY(arena, struct value, total), *options = ARENA_ARRAY(arena, struct value, keys);
     struct value *collations = ARENA_ARRAY(arena, struct value, keys);
+    struct value *classes = ARENA_ARRAY(arena, struct value, keys);
     const char *expressions = NULL;
     for (size_t i = 0; i < keys; i++) {
         const struct index_key *key = &index->keys[i];
         options[i].i = (key->descending ? OPTION_DESCENDING : 0) | (key->nulls_first ? OPTION_NULLS_FIRST : 0);
+        struct index_class class;
+        classes[i].i = index_class_of(arena, index, key, &class) ? class.oid : 0;
         collations[i].i = key_collation(table, key);
         if (key->column >= 0) {
             numbers[i].i = table->columns[key->column].number;
@@ -241,7 +245,7 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     row_int(scan, "indislive", true);
     row_array(scan, "indkey", numbers, total);
     row_array(scan, "indcollation", collations, keys);
-    row_array(scan, "indclass", ARENA_ARRAY(arena, struct value, keys), keys);
+    row_array(scan, "indclass", classes, keys);
     row_array(scan, "indoption", options, keys);
     row_text(scan, "indexprs", expressions);
     if (index->predicate_sql != NULL)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "query/catalog/catalog.h"
+#include "query/catalog/operator_classes.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"
@@ -160,10 +161,10 @@ bool pg_cast_rows(struct system_scan *scan)
 
 bool pg_am_rows(struct system_scan *scan)
 {
-    for (int index = 0; index < 2; index++) {
+    for (size_t index = 0; index <= ARRAY_COUNT(index_methods); index++) {
         row_begin(scan);
-        row_int(scan, "oid", index ? OID_BTREE : OID_HEAP);
-        row_text(scan, "amname", index ? "btree" : "heap");
+        row_int(scan, "oid", index ? index_methods[index - 1].oid : OID_HEAP);
+        row_text(scan, "amname", index ? index_methods[index - 1].name : "heap");
         row_char(scan, "amtype", index ? 'i' : 't');
         row_end(scan);
     }

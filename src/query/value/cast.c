@@ -31,7 +31,10 @@ static bool is_string(uint32_t type)
 {
     return type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR || type == TYPE_NAME || type == TYPE_CITEXT;
 }
-static bool is_oid(uint32_t type) { return type == TYPE_OID || type_is_object_name(type); }
+static bool is_oid(uint32_t type)
+{
+    return type == TYPE_OID || type == TYPE_REGCONFIG || type == TYPE_REGDICTIONARY || type_is_object_name(type);
+}
 
 /* The casts that follow no rule. */
 static const struct {

@@ -6,6 +6,8 @@
 #include "query/value/numeric.h"
 #include "query/value/type_io.h"
 
+extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io; /* query/search */
+
 /* The most used types come first, because the table is searched in order. */
 static const struct type_info types[] = {
     {TYPE_INT4, 1007, "int4", "integer", 4, 'N', false, REPR_INTEGER},
@@ -62,6 +64,11 @@ static const struct type_info types[] = {
     {TYPE_REGTYPE, 2211, "regtype", "regtype", 4, 'N', false, REPR_INTEGER},
     {TYPE_REGNAMESPACE, 4090, "regnamespace", "regnamespace", 4, 'N', false, REPR_INTEGER},
     {TYPE_REGROLE, 4097, "regrole", "regrole", 4, 'N', false, REPR_INTEGER},
+    {TYPE_TSVECTOR, 3643, "tsvector", "tsvector", -1, 'U', false, REPR_BYTES, &tsvector_io},
+    {TYPE_TSQUERY, 3645, "tsquery", "tsquery", -1, 'U', false, REPR_BYTES, &tsquery_io},
+    {TYPE_REGCONFIG, 3735, "regconfig", "regconfig", 4, 'N', false, REPR_INTEGER, &regconfig_io},
+    {TYPE_REGDICTIONARY, 3770, "regdictionary", "regdictionary", 4, 'N', false, REPR_INTEGER, &regdictionary_io},
+    {TYPE_JSONPATH, 4073, "jsonpath", "jsonpath", -1, 'U', false, REPR_BYTES, &jsonpath_io},
     {TYPE_TID, 1010, "tid", "tid", 6, 'U', false, REPR_BYTES},
     {TYPE_XID, 1011, "xid", "xid", 4, 'U', false, REPR_INTEGER},
     {TYPE_CID, 1012, "cid", "cid", 4, 'U', false, REPR_INTEGER},
@@ -113,10 +120,9 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {
-        "money",  "xml",         "tsvector",      "tsquery", "point",     "line",          "lseg",
-        "box",    "path",        "polygon",       "circle",  "macaddr",   "macaddr8",      "jsonpath",
-        "pg_lsn", "pg_snapshot", "txid_snapshot", "xid8",    "regconfig", "regdictionary", "regcollation"};
+    static const char *const missing[] = {"money",       "xml",           "point",  "line",        "lseg",     "box",
+                                          "path",        "polygon",       "circle", "macaddr",     "macaddr8", "pg_lsn",
+                                          "pg_snapshot", "txid_snapshot", "xid8",   "regcollation"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;

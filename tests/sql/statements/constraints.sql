@@ -94,5 +94,3 @@ INSERT INTO twin SELECT id FROM shifted;
 UPDATE shifted SET id = id + 1;
 SELECT * FROM follower WHERE p <> id + 1;
 SELECT min(p), max(p), count(*) FROM twin;
--- refused
-CREATE INDEX ON word USING gin (w);

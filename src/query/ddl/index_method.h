@@ -1,0 +1,18 @@
+/* index_method.h - CREATE INDEX ... USING a method other than btree.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_QUERY_DDL_INDEX_METHOD_H
+#define CAIRN_QUERY_DDL_INDEX_METHOD_H
+
+#include "query/ddl/ddl_internal.h"
+
+/* Sets the method of a new index, before it has keys. */
+bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__IndexStmt *node);
+/* Checks a key's operator class, and stores it unless it is the default. `element` is NULL if the key's type has changed. */
+bool index_set_class(struct ddl *ddl, struct relation *table, const struct index *index, struct index_key *key,
+                     const PgQuery__IndexElem *element);
+/* Decides from its keys whether the index is inverted. */
+void index_choose_layout(struct ddl *ddl, struct index *index);
+bool index_needs_extension(struct ddl *ddl, const struct index *index, const char *extension);
+bool is_option_of_method(const struct index *index, const char *name); /* one that tunes what Cairn does not have */
+
+#endif

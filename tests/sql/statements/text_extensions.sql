@@ -1,0 +1,30 @@
+-- one session
+SELECT similarity('a', 'b');
+CREATE EXTENSION pg_trgm;
+CREATE EXTENSION unaccent;
+CREATE EXTENSION pgcrypto;
+SELECT show_trgm('Two words, 2 Éléphants 日本'), show_trgm(''), show_limit();
+SELECT a, b, similarity(a, b), word_similarity(a, b), strict_word_similarity(a, b), a % b, a <% b, a %> b, a <<% b, a %>> b, a <-> b, a <<-> b, a <->> b, a <<<-> b, a <->>> b FROM unnest(ARRAY['word', 'two words', 'Wörter', '', 'sword of the word words']) a, unnest(ARRAY['word', 'a two-word sword or two', 'wörterbuch']) b ORDER BY 1, 2;
+SET pg_trgm.similarity_threshold = 0.9;
+SELECT 'word' % 'words', set_limit(0.5), 'word' % 'words';
+SET pg_trgm.word_similarity_threshold = 2;
+SELECT unaccent('Hôtel Ærøskøbing Łódź straße Œuvre ёж Ελλάδα й 日本 – “x” ©'), unaccent('unaccent', U&'e\0301'), unaccent('unaccent'::regdictionary, 'É');
+SELECT a, encode(digest('abc', a), 'hex'), encode(hmac('abc', 'key', a), 'hex'), encode(hmac(''::bytea, '', a), 'hex') FROM unnest(ARRAY['md5', 'sha1', 'sha224', 'SHA256', 'sha384', 'sha512']) a;
+SELECT digest('abc', 'nothing');
+SELECT crypt('pässword', s) FROM unnest(ARRAY['$2a$06$RQiOJ.3ELirrXwxIZY8q0O', '$1$Szzz0yzz', 'NB', '_J9..j2zz']) s;
+SELECT crypt('a', h) = h, crypt('b', h) = h, length(h) FROM (SELECT crypt('a', gen_salt(k)) h FROM unnest(ARRAY['bf', 'md5', 'des', 'xdes']) k) hashes;
+SELECT left(gen_salt('bf', 8), 7), length(gen_random_bytes(9)), length(text_extensions.gen_random_uuid()::text);
+SELECT gen_salt('bf', 40);
+SELECT gen_random_bytes(0);
+SELECT crypt('a', '');
+SELECT encode(encrypt('secret', 'key', 'aes'), 'hex'), encode(encrypt_iv('0123456789abcdef', '0123456789abcdefg', 'iv', 'aes-cbc/pad:none'), 'hex'), encode(decrypt(encrypt('secret', 'key', 'aes-ecb'), 'key', 'aes-ecb'), 'escape');
+SELECT decrypt('0123456789abcdef', 'key', 'aes');
+SELECT pgp_sym_decrypt(pgp_sym_encrypt('sécret', 'key'), 'key'), length(pgp_sym_decrypt_bytea(dearmor(armor(pgp_sym_encrypt_bytea(repeat('a', 300000)::bytea, 'key', 'cipher-algo=aes256, compress-algo=1'))), 'key')), armor('abc');
+SELECT pgp_sym_decrypt(pgp_sym_encrypt('secret', 'key'), 'other');
+SELECT pgp_sym_decrypt(pgp_sym_encrypt_bytea('secret', 'key'), 'key');
+SELECT dearmor(replace(armor('abc'), 'YWJj', 'YWJk'));
+DROP EXTENSION pg_trgm, unaccent;
+-- refused
+SELECT encrypt('a', 'key', 'bf');
+SELECT pgp_pub_encrypt('a', 'b'::bytea);
+DROP TEXT SEARCH DICTIONARY unaccent;
