@@ -12,10 +12,11 @@
 /* These numbers are stored. */
 enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS };
 
+/* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */
 struct default_entry {
     uint32_t scope;            /* the oid of a schema for privileges, of a database for a setting; 0: all */
     struct stored_grant grant; /* its role is the grantee, or the role whose setting it is; role_name "": all roles */
-    char object_kind;          /* of privileges: OBJECT_TABLE or OBJECT_SEQUENCE */
+    char object_kind;          /* of privileges: OBJECT_TABLE, OBJECT_SEQUENCE or OBJECT_ROUTINE */
     const char *name;          /* of the role that creates the objects, or of the setting */
     const char *value;         /* of the setting; "" for privileges */
 };

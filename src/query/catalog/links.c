@@ -107,6 +107,7 @@ static void add_routines(struct buf *out, const struct relation *object)
     add_id(out, LINK_USES, type_object(type_declared(routine->result, routine->result_domain)));
     add_id(out, LINK_USES, routine->step_oid);
     add_id(out, LINK_USES, routine->final_oid);
+    add_id(out, LINK_USES, type_object(routine->state_type));
     for (size_t i = 0; i < routine->parameter_count; i++) {
         add_id(out, LINK_USES, type_object(type_declared(routine->parameters[i].type, routine->parameters[i].domain)));
         add_words(out, routine->parameters[i].default_sql);

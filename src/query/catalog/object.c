@@ -324,6 +324,7 @@ static void transfer_routine(struct transfer *transfer, struct relation *object)
     }
     TEXT(routine->owner);
     NUMBER(routine->owner_role);
+    NUMBER(routine->restricted);
     NUMBER(routine->step_oid);
     NUMBER(routine->final_oid);
     NUMBER(routine->state_type);

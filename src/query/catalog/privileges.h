@@ -9,6 +9,9 @@
 #include "data/access/access.h"
 #include "query/catalog/description.h"
 
+/* The privilege in the grants of a routine. The administrators of its database have it without one. */
+enum { MAY_EXECUTE = MAY_ADMINISTER };
+
 /* Opens the database to the transaction, if its principal may connect. */
 bool privileges_connect(struct sql_txn *txn, struct sql_error *err);
 /* Storage asks this for each table that it opens, whatever the protocol. A writer may read, as it must find the rows that
@@ -26,6 +29,7 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err);
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
+bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err);
 bool privileges_check_nextval(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err);
 /* May the user read or write it in any way? Everybody may read the system's relations. */
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation);

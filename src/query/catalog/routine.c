@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/routine.h"
 
+#include "query/catalog/txn.h"
+
 bool type_is_polymorphic(uint32_t type)
 {
     return type == TYPE_ANYELEMENT || type == TYPE_ANYARRAY || type == TYPE_ANYNONARRAY || type == TYPE_ANYENUM ||
@@ -58,6 +60,22 @@ const struct function_column *routine_result_columns(struct sql_names *names, co
         columns[count++].type = routine_actual_type(routine, parameter->type, argument_types);
     }
     return count > (routine->is_procedure ? 0 : 1) ? columns : NULL;
+}
+
+bool routine_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call)
+{
+    struct function *function = (struct function *)call->function;
+    function->kind = routine->returns_set ? FUNCTION_SET : FUNCTION_SCALAR;
+    function->flags |= FUNCTION_SESSION | (routine->strict ? 0u : FUNCTION_TAKES_NULL) |
+                       (routine->volatility == ROUTINE_VOLATILE ? FUNCTION_VOLATILE
+                        : routine->volatility == ROUTINE_STABLE ? FUNCTION_STABLE
+                                                                : 0u);
+    function->scalar = routine_call;
+    function->next = routine_next;
+    function->columns = routine_result_columns(&context->txn->names, routine, call->argument_types, context->arena);
+    call->result_type = routine_actual_type(routine, routine->result, call->argument_types);
+    return call->result_type != TYPE_NONE ||
+           sql_fail(context->error, "42804", "could not determine polymorphic type because input has type unknown");
 }
 
 const char *routine_signature(struct sql_context *context, const struct relation *object)

@@ -45,6 +45,7 @@ struct routine {
     size_t setting_count;
     const char *owner; /* who created it, as whom SECURITY DEFINER runs */
     uint64_t owner_role;
+    bool restricted; /* PUBLIC may not call it: only administrators, and the roles in its object's grants */
 
     /* Of an aggregate; else step_oid is 0. */
     uint32_t step_oid, final_oid, state_type;
@@ -75,6 +76,9 @@ const struct function_column *routine_result_columns(struct sql_names *names, co
                                                      const uint32_t *argument_types, struct arena *arena);
 const char *routine_signature(struct sql_context *context, const struct relation *object); /* "f(integer)" */
 
+/* Completes a call that has been resolved to the routine, which is no aggregate. */
+bool routine_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call);
+
 /* The routines of this name: in the namespace, or if that is NULL in those of search_path, in that order. */
 const struct relation *const *schema_find_routines(struct sql_names *names, struct arena *arena,
                                                    const char *namespace_name, const char *name, size_t *out_count);
@@ -97,7 +101,7 @@ enum trigger_state { TRIGGER_ON_ORIGIN = 'O', TRIGGER_DISABLED = 'D', TRIGGER_ON
 struct trigger {
     uint32_t oid;
     const char *name, *comment;
-    uint32_t routine_oid;
+    uint32_t routine_oid; /* below OID_FIRST_USER: see built_in_trigger_named */
     unsigned type;
     enum trigger_state state;
     int16_t *column_numbers; /* UPDATE OF */
@@ -132,6 +136,13 @@ bool routine_next(struct call *call, const struct value *arguments, struct set_s
 /* *out_row is what a BEFORE ROW trigger has returned, in the arena; NULL if the row is to be left alone. */
 bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
                   struct sql_error *err);
+/* Finds the transition or final function of an aggregate: the routine `oid`, or if that is 0 any function of the name. */
+bool aggregate_find_function(struct sql_context *context, uint32_t oid, const char *schema, const char *name,
+                             const uint32_t *types, size_t count, struct resolved_call *out);
+bool aggregate_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call);
+/* The trigger functions that are written in C. They have PostgreSQL's oids. */
+uint32_t built_in_trigger_named(const char *name); /* or 0 */
+const char *built_in_trigger_name(uint32_t oid);   /* or NULL */
 /* Checks the syntax of a body, and the names and types of one in SQL. */
 bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
 /* The text of the body in a running CREATE FUNCTION that has RETURN or BEGIN ATOMIC. It lies in the arena. */

@@ -1,9 +1,11 @@
-/* create_routine.c - CREATE FUNCTION and CREATE PROCEDURE.
+/* create_routine.c - CREATE FUNCTION and CREATE PROCEDURE, and what CREATE AGGREGATE shares with them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/mutation.h"
 #include "query/catalog/links.h"
+#include "query/ddl/grants.h"
 #include "query/ddl/routine.h"
 #include "query/value/scalar.h"
 
@@ -61,7 +63,7 @@ static bool check_parameter(struct ddl *ddl, const struct routine *routine, cons
            invalid(ddl, "only input parameters can have default values");
 }
 
-static bool add_parameter(struct ddl *ddl, struct relation *object, const PgQuery__FunctionParameter *node)
+bool routine_add_parameter(struct ddl *ddl, struct relation *object, const PgQuery__FunctionParameter *node)
 {
     struct routine *routine = object->routine;
     if (routine->parameter_count == FUNCTION_ARGUMENTS_MAX)
@@ -236,7 +238,7 @@ bool routine_store(struct ddl *ddl, struct relation *object)
     const struct routine *routine = object->routine;
     if (routine->rows != NULL && !routine->returns_set)
         return sql_fail(ddl->err, "22023", "ROWS is not applicable when function does not return a set");
-    if (!lock_used(ddl, routine->result_relation) ||
+    if (!lock_used(ddl, routine->result_relation) || !lock_used(ddl, routine->step_oid) || !lock_used(ddl, routine->final_oid) || !lock_used(ddl, type_object(routine->state_type)) ||
         !lock_used(ddl, type_object(type_declared(routine->result, routine->result_domain))))
         return false;
     for (size_t i = 0; i < routine->parameter_count; i++)
@@ -246,7 +248,7 @@ bool routine_store(struct ddl *ddl, struct relation *object)
     if (!catalog_refresh(ddl->txn, ddl->err)) return false;
     size_t count;
     const struct relation *const *users = schema_dependents(&ddl->txn->names, ddl->arena, object, &count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !MUTATION("sql_old_routine_runs"); i++) {
         if (users[i]->kind != OBJECT_TABLE || users[i]->view_sql != NULL) continue;
         struct relation *table = ddl_edit(ddl, users[i]->oid);
         if (table == NULL || !ddl_store(ddl, table)) return false;
@@ -257,7 +259,7 @@ bool routine_store(struct ddl *ddl, struct relation *object)
 /* What calls the old routine must mean the same with the new one. */
 static bool check_replacement(struct ddl *ddl, const struct routine *old, const struct routine *new)
 {
-    if (old->is_procedure != new->is_procedure || old->step_oid != 0)
+    if (old->is_procedure != new->is_procedure || (old->step_oid != 0) != (new->step_oid != 0))
         return sql_fail(ddl->err, "42809", "cannot change routine kind");
     const struct function_column *a = routine_result_columns(&ddl->txn->names, old, NULL, ddl->arena),
                                  *b = routine_result_columns(&ddl->txn->names, new, NULL, ddl->arena);
@@ -279,7 +281,7 @@ static bool check_replacement(struct ddl *ddl, const struct routine *old, const 
     return true;
 }
 
-/* The new definition takes the oid, the owner and the comment of the old one. */
+/* The new definition takes the oid, the owner, the grants and the comment of the old one. */
 static bool take_place_of(struct ddl *ddl, struct relation *object, const struct relation *found)
 {
     const struct relation *old = ddl_edit(ddl, found->oid); /* it lives as long as the statement */
@@ -289,34 +291,50 @@ static bool take_place_of(struct ddl *ddl, struct relation *object, const struct
     object->comment = object_text(object, old->comment);
     routine->owner = object_text(object, old->routine->owner);
     routine->owner_role = old->routine->owner_role;
+    routine->restricted = old->routine->restricted;
+    object->grant_count = 0;
+    object->grants = NULL;
+    for (const struct stored_grant *grant = old->grants; grant != NULL && grant < old->grants + old->grant_count; grant++)
+        *OBJECT_APPEND(object, object->grants, object->grant_count) = (struct stored_grant){grant->role_id, object_text(object, grant->role_name), grant->privileges};
     return true;
+}
+
+struct relation *routine_new(struct ddl *ddl, PgQuery__Node *const *names, size_t count)
+{
+    PgQuery__RangeVar name = ddl_name_of(names, count);
+    uint32_t namespace_oid;
+    if (!ddl_require_version_3(ddl, "functions and procedures") || !ddl_creation_namespace(ddl, &name, &namespace_oid))
+        return NULL;
+    struct relation *object = ddl_new(ddl, OBJECT_ROUTINE, namespace_oid, name.relname);
+    if (object == NULL) return NULL;
+    object->routine = ARENA_NEW(object_arena(object), struct routine);
+    *object->routine = (struct routine){.volatility = ROUTINE_VOLATILE,
+                                        .parallel = 'u',
+                                        .owner = object_text(object, ddl->txn->names.user),
+                                        .owner_role = data_principal(ddl->txn->data).role_id};
+    return grants_take_routine_defaults(ddl, object) ? object : NULL;
+}
+
+bool routine_define(struct ddl *ddl, struct relation *object, bool replace)
+{
+    struct sql_names *names = &ddl->txn->names;
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    size_t count = routine_input_types(object->routine, types);
+    const struct relation *old = schema_find_routine(names, ddl->arena, schema_namespace_name(names, object->namespace_oid), object->name, types, count);
+    if (old != NULL && !replace)
+        return sql_fail(ddl->err, "42723", "function \"%s\" already exists with same argument types", object->name);
+    return (old == NULL || take_place_of(ddl, object, old)) && routine_store(ddl, object);
 }
 
 bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node)
 {
-    struct sql_txn *txn = ddl->txn;
-    PgQuery__RangeVar name = ddl_name_of(node->funcname, node->n_funcname);
-    uint32_t namespace_oid, types[FUNCTION_ARGUMENTS_MAX];
-    if (!ddl_require_version_3(ddl, "functions and procedures") || !ddl_creation_namespace(ddl, &name, &namespace_oid))
-        return false;
-    struct relation *object = ddl_new(ddl, OBJECT_ROUTINE, namespace_oid, name.relname);
+    struct relation *object = routine_new(ddl, node->funcname, node->n_funcname);
     if (object == NULL) return false;
-    struct routine *routine = object->routine = ARENA_NEW(object_arena(object), struct routine);
-    *routine = (struct routine){.is_procedure = node->is_procedure,
-                                .volatility = ROUTINE_VOLATILE,
-                                .parallel = 'u',
-                                .owner = object_text(object, txn->names.user),
-                                .owner_role = data_principal(txn->data).role_id};
+    object->routine->is_procedure = node->is_procedure;
     if (!apply_options(ddl, object, node)) return false;
     for (size_t i = 0; i < node->n_parameters; i++)
-        if (!add_parameter(ddl, object, node->parameters[i]->function_parameter)) return false;
-    if (!set_result(ddl, routine, node->return_type)) return false;
-    size_t count = routine_input_types(routine, types);
-    const struct relation *old = schema_find_routine(
-        &txn->names, ddl->arena, schema_namespace_name(&txn->names, namespace_oid), object->name, types, count);
-    if (old != NULL && !node->replace)
-        return sql_fail(ddl->err, "42723", "function \"%s\" already exists with same argument types", object->name);
-    if ((old != NULL && !take_place_of(ddl, object, old)) || !routine_store(ddl, object)) return false;
-    return strcmp(sql_settings_get(txn->settings, "check_function_bodies", NULL), "off") == 0 ||
-           routine_validate(txn, ddl_object(ddl, object->oid), ddl->err);
+        if (!routine_add_parameter(ddl, object, node->parameters[i]->function_parameter)) return false;
+    if (!set_result(ddl, object->routine, node->return_type) || !routine_define(ddl, object, node->replace)) return false;
+    return strcmp(sql_settings_get(ddl->txn->settings, "check_function_bodies", NULL), "off") == 0 ||
+           routine_validate(ddl->txn, ddl_object(ddl, object->oid), ddl->err);
 }

@@ -3,6 +3,7 @@
 #include "query/ddl/grants.h"
 
 #include "query/catalog/privileges.h"
+#include "query/catalog/routine.h"
 #include "query/ddl/ddl_internal.h"
 
 static size_t find_grant(const struct relation *object, struct stored_grant grant)
@@ -14,7 +15,7 @@ static size_t find_grant(const struct relation *object, struct stored_grant gran
     return at;
 }
 
-static void change_grant(struct relation *object, struct stored_grant grant, bool add)
+void grants_change(struct relation *object, struct stored_grant grant, bool add)
 {
     size_t at = find_grant(object, grant);
     if (at == object->grant_count) {
@@ -36,26 +37,37 @@ bool grants_change_stored(struct sql_txn *txn, uint32_t oid, struct stored_grant
         !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err))
         return false;
     struct relation *copy = object_copy(object);
-    change_grant(copy, grant, add);
+    grants_change(copy, grant, add);
     bool ok = catalog_store(txn, copy, err);
     object_unref(copy);
     return ok;
 }
 
-bool grants_take_defaults(struct ddl *ddl, struct relation *object)
+static bool take_defaults(struct ddl *ddl, struct relation *object)
 {
     struct default_list list;
-    if (object->temporary ||
-        (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE))
-        return true;
     if (!defaults_read(ddl->txn, DEFAULT_PRIVILEGES, false, &list, ddl->err)) return false;
     for (size_t i = 0; i < list.count; i++) {
         const struct default_entry *entry = &list.entries[i];
         if ((entry->scope == 0 || entry->scope == object->namespace_oid) &&
             strcmp(entry->name, sql_txn_user(ddl->txn)) == 0 &&
-            (entry->object_kind == OBJECT_SEQUENCE) == (object->kind == OBJECT_SEQUENCE) &&
+            entry->object_kind == (char)(object->kind == OBJECT_VIEW ? OBJECT_TABLE : object->kind) &&
             privileges_role_exists(ddl->txn, &entry->grant))
-            change_grant(object, entry->grant, true);
+            grants_change(object, entry->grant, true);
     }
+    return true;
+}
+
+bool grants_take_defaults(struct ddl *ddl, struct relation *object)
+{
+    return object->temporary || (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE) || take_defaults(ddl, object);
+}
+
+bool grants_take_routine_defaults(struct ddl *ddl, struct relation *object)
+{
+    struct stored_grant revoked = {0, "", MAY_EXECUTE}; /* see struct default_entry */
+    if (!take_defaults(ddl, object)) return false;
+    object->routine->restricted = find_grant(object, revoked) < object->grant_count;
+    grants_change(object, revoked, false);
     return true;
 }

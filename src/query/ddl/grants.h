@@ -11,5 +11,7 @@ struct ddl;
 bool grants_change_stored(struct sql_txn *txn, uint32_t oid, struct stored_grant grant, bool add,
                           struct sql_error *err);
 bool grants_take_defaults(struct ddl *ddl, struct relation *object); /* for a new one */
+bool grants_take_routine_defaults(struct ddl *ddl, struct relation *object);
+void grants_change(struct relation *object, struct stored_grant grant, bool add); /* of one that is being edited */
 
 #endif

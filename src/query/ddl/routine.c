@@ -1,6 +1,9 @@
-/* routine.c - ALTER, COMMENT and DROP of routines and triggers.
+/* routine.c - ALTER, COMMENT, GRANT and DROP of routines and triggers.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/routine.h"
+
+#include "query/catalog/privileges.h"
+#include "query/ddl/grants.h"
 
 static const char *word_of(PgQuery__ObjectType type)
 {
@@ -25,6 +28,8 @@ const char *routine_statement_tag(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT:
         return node->create_function_stmt->is_procedure ? "CREATE PROCEDURE" : "CREATE FUNCTION";
     case PG_QUERY__NODE__NODE_CREATE_TRIG_STMT: return "CREATE TRIGGER";
+    case PG_QUERY__NODE__NODE_DEFINE_STMT: return tag_for(ddl, "CREATE", node->define_stmt->kind);
+    case PG_QUERY__NODE__NODE_GRANT_STMT: return node->grant_stmt->is_grant ? "GRANT" : "REVOKE"; /* see roles_handles */
     case PG_QUERY__NODE__NODE_ALTER_FUNCTION_STMT: return tag_for(ddl, "ALTER", node->alter_function_stmt->objtype);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return tag_for(ddl, "ALTER", node->rename_stmt->rename_type);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT:
@@ -80,7 +85,7 @@ static bool find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuer
                sql_fail(ddl->err, "42883", "%s %s does not exist with these arguments", kind, name.relname);
     const struct routine *routine = (*out)->routine;
     if (type == OBJECT_TYPE(ROUTINE) || (routine->is_procedure == (type == OBJECT_TYPE(PROCEDURE)) &&
-                                         (routine->step_oid != 0) == (type == OBJECT_TYPE(AGGREGATE))))
+                                         (routine->step_oid != 0 || type != OBJECT_TYPE(AGGREGATE))))
         return true;
     return sql_fail(ddl->err, "42809", "%s is not a%s %s", routine_signature(&ddl->txn->context, *out),
                     *kind == 'a' ? "n" : "", kind);
@@ -118,6 +123,8 @@ static bool run_drop(struct ddl *ddl, const PgQuery__DropStmt *node)
         const struct relation *object;
         if (!find_routine(ddl, node->remove_type, node->objects[i]->object_with_args, node->missing_ok, &object))
             return false;
+        if (object != NULL && object->routine->step_oid != 0 && node->remove_type == OBJECT_TYPE(FUNCTION))
+            return sql_fail(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
         if (object != NULL) buf_put(&ddl->dropping, &object->oid, sizeof object->oid);
     }
     for (size_t i = 0, count = BUF_COUNT(ddl->dropping, uint32_t); i < count; i++)
@@ -141,6 +148,8 @@ static bool run_comment(struct ddl *ddl, const PgQuery__CommentStmt *node)
 static bool run_alter(struct ddl *ddl, const PgQuery__AlterFunctionStmt *node)
 {
     struct relation *object = edit_routine(ddl, node->objtype, node->func);
+    if (object != NULL && object->routine->step_oid != 0)
+        return sql_fail(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
     for (size_t i = 0; object != NULL && i < node->n_actions; i++)
         if (!routine_apply_option(ddl, object, node->actions[i]->def_elem)) return false;
     return object != NULL && routine_store(ddl, object);
@@ -199,12 +208,67 @@ static bool run_owner(struct ddl *ddl, const PgQuery__AlterOwnerStmt *node)
     return routine_store(ddl, object);
 }
 
+static bool grant_on(struct ddl *ddl, const PgQuery__GrantStmt *node, uint32_t oid)
+{
+    struct relation *object = ddl_edit(ddl, oid);
+    for (size_t i = 0; object != NULL && i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        const char *name = *grantee->rolename != 0 ? grantee->rolename : ddl->txn->names.user;
+        struct stored_grant grant = {privileges_role_id(ddl->txn, name), name, MAY_EXECUTE};
+        if (grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) object->routine->restricted = !node->is_grant;
+        else if (grant.role_id != 0) grants_change(object, grant, node->is_grant);
+        else if (strcmp(name, ddl->txn->names.user) != 0) return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
+    }
+    return object != NULL && routine_store(ddl, object);
+}
+
+static bool grant_in_schema(struct ddl *ddl, const PgQuery__GrantStmt *node, const char *schema)
+{
+    uint32_t namespace_oid = schema_find_namespace(&ddl->txn->names, schema), *oids = NULL;
+    size_t count, found = 0;
+    if (namespace_oid == 0) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", schema);
+    const struct relation *const *all = schema_objects(&ddl->txn->names, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (all[i]->routine == NULL || all[i]->namespace_oid != namespace_oid ||
+            (node->objtype != OBJECT_TYPE(ROUTINE) && all[i]->routine->is_procedure != (node->objtype == OBJECT_TYPE(PROCEDURE))))
+            continue;
+        oids = arena_grow(ddl->arena, oids, found, sizeof *oids);
+        oids[found++] = all[i]->oid;
+    }
+    for (size_t i = 0; i < found; i++)
+        if (!grant_on(ddl, node, oids[i])) return false;
+    return true;
+}
+
+static bool grant_on_named(struct ddl *ddl, const PgQuery__GrantStmt *node, const PgQuery__ObjectWithArgs *syntax)
+{
+    const struct relation *found;
+    if (find_routine(ddl, node->objtype, syntax, false, &found)) return grant_on(ddl, node, found->oid);
+    if (strcmp(ddl->err->sqlstate, "42883") != 0 || function_named(string_of(syntax->objname[syntax->n_objname - 1])) == NULL) return false;
+    return node->is_grant || sql_unsupported(ddl->err, "REVOKE on a built-in function");
+}
+
+static bool run_grant(struct ddl *ddl, const PgQuery__GrantStmt *node)
+{
+    if (node->grant_option) return sql_unsupported(ddl->err, "GRANT OPTION");
+    for (size_t i = 0; i < node->n_privileges; i++)
+        if (strcmp(node->privileges[i]->access_priv->priv_name, "execute") != 0)
+            return sql_fail(ddl->err, "0LP01", "invalid privilege type %s for a routine", node->privileges[i]->access_priv->priv_name);
+    bool ok = catalog_refresh(ddl->txn, ddl->err);
+    for (size_t i = 0; ok && i < node->n_objects; i++)
+        ok = NODE_IS(node->objects[i], STRING) ? grant_in_schema(ddl, node, string_of(node->objects[i]))
+                                               : grant_on_named(ddl, node, node->objects[i]->object_with_args);
+    return ok;
+}
+
 bool routine_statement_run(struct ddl *ddl, const PgQuery__Node *node)
 {
     const PgQuery__AlterObjectSchemaStmt *move = node->alter_object_schema_stmt;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT: return create_routine(ddl, node->create_function_stmt);
     case PG_QUERY__NODE__NODE_CREATE_TRIG_STMT: return create_trigger(ddl, node->create_trig_stmt);
+    case PG_QUERY__NODE__NODE_DEFINE_STMT: return create_aggregate(ddl, node->define_stmt);
+    case PG_QUERY__NODE__NODE_GRANT_STMT: return run_grant(ddl, node->grant_stmt);
     case PG_QUERY__NODE__NODE_ALTER_FUNCTION_STMT: return run_alter(ddl, node->alter_function_stmt);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return run_rename(ddl, node->rename_stmt);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT:
@@ -223,7 +287,7 @@ static bool routine_needs(struct ddl *ddl, const struct routine *routine, const 
     uint32_t oid = object->oid;
     *out = routine->result_relation == oid ||
            type_object(type_declared(routine->result, routine->result_domain)) == oid || routine->step_oid == oid ||
-           routine->final_oid == oid;
+           routine->final_oid == oid || type_object(routine->state_type) == oid;
     for (size_t i = 0; !*out && i < routine->parameter_count; i++) {
         if (!text_names_object(ddl, routine->parameters[i].default_sql, object, out)) return false;
         *out |= type_object(type_declared(routine->parameters[i].type, routine->parameters[i].domain)) == oid;

@@ -17,12 +17,19 @@ bool drop_routine_users(struct ddl *ddl, const struct relation *object, uint32_t
 /* ---- create_routine.c ---- */
 
 bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node);
+struct relation *routine_new(struct ddl *ddl, PgQuery__Node *const *names, size_t count); /* NULL: failed */
+bool routine_add_parameter(struct ddl *ddl, struct relation *object, const PgQuery__FunctionParameter *node);
+bool routine_define(struct ddl *ddl, struct relation *object, bool replace); /* stores what routine_new has begun */
 /* A type in a signature. For a table it gives TYPE_RECORD, and sets *out_relation, if that is not NULL. */
 bool routine_find_type(struct ddl *ddl, const PgQuery__TypeName *name, uint32_t *out, int32_t *out_domain,
                        uint32_t *out_relation);
 bool routine_apply_option(struct ddl *ddl, struct relation *object, const PgQuery__DefElem *option);
 /* Stores a routine that is new or edited, and the tables that use it. */
 bool routine_store(struct ddl *ddl, struct relation *object);
+
+/* ---- create_aggregate.c ---- */
+
+bool create_aggregate(struct ddl *ddl, const PgQuery__DefineStmt *node);
 
 /* ---- trigger.c ---- */
 

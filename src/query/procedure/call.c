@@ -1,6 +1,7 @@
 /* call.c - begins and ends the calls of functions, procedures, triggers and DO, and runs bodies in SQL.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "env/fiber.h"
@@ -52,6 +53,16 @@ void routine_session_free(struct sql_txn *txn)
     txn->routines = NULL;
 }
 
+/* The routine's own SET clause counts, although it is not yet in force. */
+static enum variable_conflict conflict_by_setting(const struct sql_txn *txn, const struct routine *routine)
+{
+    const char *name = "plpgsql.variable_conflict", *value = sql_settings_get(txn->settings, name, NULL);
+    for (size_t i = 0; i < routine->setting_count; i++)
+        if (strcmp(routine->settings[i].name, name) == 0) value = routine->settings[i].value;
+    if (value != NULL && strcasecmp(value, "use_column") == 0) return VARIABLE_CONFLICT_COLUMN;
+    return value != NULL && strcasecmp(value, "use_variable") == 0 ? VARIABLE_CONFLICT_VARIABLE : VARIABLE_CONFLICT_ERROR;
+}
+
 static struct compiled *compile(struct sql_txn *txn, const struct relation *object, const struct routine *routine,
                                 struct sql_error *err)
 {
@@ -66,6 +77,7 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
         return NULL;
     }
     if (routine->language == LANGUAGE_SQL) return compiled;
+    if (!program->names_conflict) program->conflict = conflict_by_setting(txn, routine);
     compiled->statement_count = program->text_count;
     compiled->statements = ARENA_ARRAY(&compiled->arena, statement_pointer, program->text_count);
     compiled->types = ARENA_ARRAY(&compiled->arena, struct full_type, program->variable_count);
@@ -240,7 +252,8 @@ static bool run_sql_body(struct routine_frame *frame)
         !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, frame->scratch, &value.type,
                          &value.value, frame->err))
         return false;
-    if (value.type != TYPE_NONE) return frame_add_result(frame, value);
+    if (value.type != TYPE_NONE)
+        return (frame->result_type.type == TYPE_VOID && value.type != TYPE_VOID) || frame_add_result(frame, value);
     for (size_t i = 0; i < compiled->statement_count; i++) {
         struct portal *portal = NULL;
         bool gives_result = i + 1 == compiled->statement_count && frame->result_type.type != TYPE_VOID;
@@ -391,11 +404,14 @@ static struct routine_frame *begin_call(struct call *call)
         return NULL;
     }
     struct compiled *compiled = find_compiled(context->txn, (uint32_t)call->function->variant, NULL, context->error);
-    if (compiled == NULL) return NULL;
+    if (compiled == NULL || !privileges_check_execute(context->txn, compiled->object, context->error)) {
+        compiled_unref(compiled);
+        return NULL;
+    }
     struct routine_frame *frame = frame_push(context->txn, compiled, context->error);
     frame->result_type = (struct full_type){call->result_type, compiled->routine->result_domain,
                                             layout_of_columns(call->function->columns, frame->scratch)};
-    if (call->result_type == TYPE_VOID) frame->result = value_string("");
+    if (call->result_type == TYPE_VOID && compiled->program.body != NULL) frame->result = value_string("");
     if (compiled->program.body != NULL && type_is_polymorphic(compiled->routine->result))
         frame->variables[compiled->program.first_special].is = frame->result_type;
     return frame;
@@ -471,8 +487,8 @@ static bool pass_trigger_variables(struct routine_frame *frame, const struct tri
 bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
                   struct sql_error *err)
 {
-    if (txn->session == NULL)
-        return sql_fail(err, "0A000", "the triggers of \"%s\" can only fire in a SQL session", call->table->name);
+    ASSERT(txn->session != NULL); /* storage has checked that */
+    if (call->trigger->routine_oid < OID_FIRST_USER) return built_in_trigger_fire(txn, call, arena, out_row, err);
     struct compiled *compiled = find_compiled(txn, call->trigger->routine_oid, call, err);
     if (compiled == NULL) return false;
     struct routine_frame *frame = frame_push(txn, compiled, err);
@@ -483,8 +499,10 @@ bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct a
     ok = ok && frame_run_body(frame);
     frame_pop(frame, arena, &row);
     if (!ok || arena == NULL) return ok;
-    *out_row = row.null ? NULL : ARENA_ARRAY(arena, struct value, call->table->column_count + 1);
-    for (size_t i = 0; !row.null && i < call->table->column_count; i++) (*out_row)[i] = record_at(row, i);
+    *out_row = NULL;
+    if (row.null) return true;
+    struct value *fields = *out_row = ARENA_ARRAY(arena, struct value, call->table->column_count + 1);
+    for (size_t i = 0; i < call->table->column_count; i++) fields[i] = record_at(row, i);
     return true;
 }
 
@@ -505,10 +523,10 @@ static bool check_final_statement(struct routine_frame *frame, const uint32_t *t
     const struct layout *layout = layout_of_columns(
         routine_result_columns(&frame->txn->names, routine, NULL, frame->scratch), frame->scratch);
     if (routine->result == TYPE_VOID || (count != SIZE_MAX && type_is_row(routine->result) &&
-                                         (layout == NULL || (count == 1 && type_is_row(types[0])))))
+                                         (layout == NULL || (count == 1 && types != NULL && type_is_row(types[0])))))
         return true;
     bool fits = count == (layout != NULL ? layout->shape.count : 1);
-    for (size_t i = 0; fits && i < count; i++) {
+    for (size_t i = 0; fits && types != NULL && i < count; i++) {
         uint32_t wanted = layout != NULL ? layout->shape.types[i] : routine->result;
         /* A literal in quotes, or NULL, is described as text. */
         fits = types[i] == wanted || types[i] == TYPE_TEXT || cast_allowed(types[i], wanted, CAST_ASSIGNMENT);

@@ -129,6 +129,11 @@ static inline void frame_set_found(struct routine_frame *frame, bool found)
     frame->variables[frame->compiled->program.found].value = value_bool(found);
 }
 
+/* ---- built_in_triggers.c ---- */
+
+bool built_in_trigger_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena,
+                           struct value **out_row, struct sql_error *err); /* as routine_fire */
+
 /* ---- interpret.c, raise.c, call.c ---- */
 
 bool frame_interpret(struct routine_frame *frame);

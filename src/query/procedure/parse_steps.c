@@ -245,9 +245,10 @@ static void parse_foreach(struct body_parser *parser, struct step *step)
     step->kind = STEP_FOREACH;
     step->into = body_targets(parser);
     if (body_accept(parser, "slice")) {
-        if (parser->token->kind == TOKEN_NUMBER)
-            step->slice = (int)MIN(strtoul(parser->body + parser->token++->start, NULL, 10), 100);
+        unsigned long slice = 0;
+        if (parser->token->kind == TOKEN_NUMBER) slice = strtoul(parser->body + parser->token++->start, NULL, 10);
         else body_unexpected(parser);
+        step->slice = (int)MIN(slice, 100);
     }
     body_expect(parser, "in");
     body_expect(parser, "array");

@@ -317,6 +317,7 @@ static void parse_options(struct body_parser *parser)
             continue;
         }
         body_expect(parser, "variable_conflict");
+        parser->program->names_conflict = true;
         if (token_among(parser->token, "use_variable")) parser->program->conflict = VARIABLE_CONFLICT_VARIABLE;
         if (token_among(parser->token, "use_column")) parser->program->conflict = VARIABLE_CONFLICT_COLUMN;
         body_expect(parser, "error use_variable use_column");

@@ -136,6 +136,7 @@ struct program {
     struct sql_text *texts;
     size_t text_count;
     enum variable_conflict conflict;
+    bool names_conflict; /* by #variable_conflict */
 };
 
 enum special_variable {

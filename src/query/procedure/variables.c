@@ -227,7 +227,7 @@ bool frame_convert(struct routine_frame *frame, struct typed_value from, struct 
         return value_cast(&frame->context, from.type, to.type, to.typmod, CAST_ASSIGNMENT, from.value, out);
     const char *text;
     return frame_to_text(frame, from, &text) &&
-           value_from_text(&frame->context, to.type, to.typmod, bytes_str(text), out);
+           (text == NULL || value_from_text(&frame->context, to.type, to.typmod, bytes_str(text), out));
 }
 
 /* ---- assigning ---- */

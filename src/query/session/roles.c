@@ -203,12 +203,17 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
     return true;
 }
 
-/* Whoever may connect may use all types and call all functions. */
+static bool is_on_routines(const PgQuery__GrantStmt *node)
+{
+    PgQuery__ObjectType type = node->objtype;
+    return type == OBJECT_TYPE(FUNCTION) || type == OBJECT_TYPE(PROCEDURE) || type == OBJECT_TYPE(ROUTINE);
+}
+
+/* Whoever may connect may use all types and languages. */
 static bool is_held_by_all(const PgQuery__GrantStmt *node)
 {
     PgQuery__ObjectType type = node->objtype;
-    return type == OBJECT_TYPE(FUNCTION) || type == OBJECT_TYPE(PROCEDURE) || type == OBJECT_TYPE(ROUTINE) ||
-           type == OBJECT_TYPE(TYPE) || type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(LANGUAGE);
+    return type == OBJECT_TYPE(TYPE) || type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(LANGUAGE);
 }
 
 /* Takes MAY_ADMINISTER out of a grant or revocation, with a warning where the grantee is then left without what was asked
@@ -317,7 +322,7 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
                        "the grant option was not granted: only administrators can grant privileges");
     if (is_held_by_all(node))
         return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
-               (node->is_grant || sql_unsupported(statement->err, "REVOKE on a function, a type or a language"));
+               (node->is_grant || sql_unsupported(statement->err, "REVOKE on a type or a language"));
     bool ok = privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
               read_privileges(statement, node, &change.privileges) &&
               catalog_refresh(statement->session->txn, statement->err);
@@ -327,12 +332,20 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
 
 /* ---- default privileges ---- */
 
+static bool restricts_routines(const struct default_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->entries[i].object_kind == OBJECT_ROUTINE && *list->entries[i].grant.role_name == 0) return true;
+    return false;
+}
+
 static bool change_defaults(struct role_statement *statement, const PgQuery__GrantStmt *node,
                             struct default_entry target, struct default_list *list)
 {
     struct sql_txn *txn = statement->session->txn;
-    unsigned asked;
-    if (!read_privileges(statement, node, &asked)) return false;
+    unsigned asked = MAY_EXECUTE;
+    bool of_routines = is_on_routines(node);
+    if (!of_routines && !read_privileges(statement, node, &asked)) return false;
     for (size_t i = 0; i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
@@ -340,9 +353,13 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
         target.grant = (struct stored_grant){privileges_role_id(txn, role), role};
         if (*role != 0 && target.grant.role_id == 0)
             return sql_fail(statement->err, "42704", "role \"%s\" does not exist", role);
-        unsigned privileges = grantable(statement, node, *role != 0 ? role : "public", asked);
+        bool inverted = of_routines && *role == 0; /* see struct default_entry */
+        if (inverted && target.scope != 0 && node->is_grant && restricts_routines(list))
+            return sql_unsupported(statement->err, "a default grant to PUBLIC on the functions of one schema");
+        if (inverted && target.scope != 0) continue; /* a schema's defaults only add to those of the database */
+        unsigned privileges = of_routines ? asked : grantable(statement, node, *role != 0 ? role : "public", asked);
         unsigned *held = &defaults_entry(txn, list, target)->grant.privileges;
-        *held = node->is_grant ? *held | privileges : *held & ~privileges;
+        *held = (node->is_grant != 0) != inverted ? *held | privileges : *held & ~privileges;
     }
     return true;
 }
@@ -358,7 +375,7 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
         !sql_txn_check_writable(txn, statement->tag, statement->err))
         return false;
     if (is_held_by_all(action) && action->is_grant) return true;
-    if (action->grant_option || (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE)))
+    if (action->grant_option || (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action)))
         return sql_unsupported(statement->err, "this kind of default privilege");
     for (size_t i = 0; i < node->n_options; i++)
         *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
@@ -366,7 +383,7 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
               : &creators) = node->options[i]->def_elem->arg->list;
     if (!catalog_refresh(txn, statement->err) || !defaults_read(txn, DEFAULT_PRIVILEGES, true, &list, statement->err))
         return false;
-    struct default_entry target = {.object_kind = action->objtype == OBJECT_TYPE(TABLE) ? OBJECT_TABLE
+    struct default_entry target = {.object_kind = action->objtype == OBJECT_TYPE(TABLE) ? OBJECT_TABLE : is_on_routines(action) ? OBJECT_ROUTINE
                                                                                         : OBJECT_SEQUENCE};
     for (size_t s = 0; s < (schemas != NULL ? schemas->n_items : 1); s++) {
         if (schemas != NULL &&
@@ -389,7 +406,7 @@ bool roles_handles(const PgQuery__Node *node)
            node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT ||
-           node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT;
+           (node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT && !is_on_routines(node->grant_stmt)); /* that is DDL */
 }
 
 static bool read_statement(struct role_statement *statement, const PgQuery__Node *node)

@@ -264,7 +264,7 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     for (size_t i = 0; call->distinct && i < arguments.count; i++) {
         if (arguments.items[i]->type == TYPE_UNKNOWN) continue;
         if (!bind_check_ordered(binder, arguments.items[i], "an equality operator")) return false;
-        if (strcmp(call->resolved.function->name, "count") == 0) {
+        if ((call->resolved.function->flags & FUNCTION_ROUTINE) == 0 && strcmp(call->resolved.function->name, "count") == 0) {
             call->args.items[i] = bind_key(binder, arguments.items[i], KEY_FOR_EQUALITY);
             if (call->args.items[i] != NULL) call->resolved.argument_types[i] = call->args.items[i]->type;
         } else if (bind_check_deterministic(binder, arguments.items[i], "DISTINCT in this aggregate")) {
@@ -401,7 +401,8 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");
         if (call->filter == NULL) return NULL;
     }
-    const char *name = call->resolved.function->name;
+    bool is_routine = (call->resolved.function->flags & FUNCTION_ROUTINE) != 0;
+    const char *name = is_routine ? "" : call->resolved.function->name;
     if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {
         uint32_t type = call->resolved.result_type, collation = call->args.items[0]->collation;
         bool keyed;
@@ -420,7 +421,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (strcmp(call->resolved.function->name, "cairn.documents") == 0)
         binder->statement->description.reads_documents = true;
     if (call->resolved.function->kind == FUNCTION_SET) return bind_set_call(binder, pending);
-    if ((call->resolved.function->flags & FUNCTION_ROUTINE) != 0) return bind_routine_result(binder, call);
+    if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) return bind_routine_result(binder, call);
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)
         return expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count);
     return bind_aggregate_order(binder, syntax, call) ? add_aggregate(binder, owning_scope(binder, references), pending)

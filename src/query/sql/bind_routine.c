@@ -170,21 +170,12 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
 static bool describe_routine(struct binder *binder, const struct match *match, struct plan_call *call)
 {
     const struct routine *routine = match->object->routine;
-    struct function *function = (struct function *)call->resolved.function;
-    function->kind = routine->returns_set ? FUNCTION_SET : FUNCTION_SCALAR;
-    function->flags |= FUNCTION_SESSION | (routine->strict ? 0u : FUNCTION_TAKES_NULL) |
-                       (routine->volatility == ROUTINE_VOLATILE ? FUNCTION_VOLATILE
-                        : routine->volatility == ROUTINE_STABLE ? FUNCTION_STABLE
-                                                                : 0u);
-    function->scalar = routine_call;
-    function->next = routine_next;
-    function->columns = routine_result_columns(&binder->builder->txn->names, routine, call->resolved.argument_types,
-                                               binder->arena);
-    call->resolved.result_type = routine_actual_type(routine, routine->result, call->resolved.argument_types);
-    if (call->resolved.result_type == TYPE_NONE)
-        return bind_false(binder, -1, "42804", "could not determine polymorphic type because input has type unknown");
+    if (!(routine->step_oid != 0 ? aggregate_describe_call : routine_describe_call)(&binder->builder->context, routine, &call->resolved)) {
+        bind_failed_at(binder, -1);
+        return false;
+    }
     binder->statement->description.calls_routines = true;
-    binder->statement->description.calls_volatile |= routine->volatility == ROUTINE_VOLATILE;
+    binder->statement->description.calls_volatile |= (call->resolved.function->flags & FUNCTION_VOLATILE) != 0;
     return true;
 }
 
@@ -301,7 +292,7 @@ bool bind_procedure_call(struct binder *binder, const PgQuery__CallStmt *syntax,
     binder->scope = &scope;
     bool ok = bind_routine_call(binder, syntax->funccall, true, &call);
     binder->scope = NULL;
-    struct expr *result = ok ? bind_routine_result(binder, &call) : NULL;
+    struct expr *result = ok && call.resolved.function != NULL ? bind_routine_result(binder, &call) : NULL;
     if (result == NULL) return false;
     binder->statement->description.procedure_oid = (uint32_t)call.resolved.function->variant;
     struct plan_mapper once = {builder, plan_one_row(builder)};

@@ -169,10 +169,20 @@ static struct change *add_change(struct sql_txn *txn, const struct relation *tab
     return find_change(txn, table->oid, event);
 }
 
+/* Other protocols have no session in which a routine could run. */
+static bool check_can_fire(const struct sql_txn *txn, const struct relation *table, unsigned event, struct sql_error *err)
+{
+    for (size_t i = 0; txn->session == NULL && i < table->trigger_count; i++)
+        if ((table->triggers[i].type & event) != 0 && is_enabled(txn, &table->triggers[i]))
+            return sql_fail(err, "0A000", "trigger \"%s\" of \"%s\" can only fire in a SQL session", table->triggers[i].name, table->name);
+    return true;
+}
+
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
                     struct sql_error *err)
 {
     if (table->trigger_count == 0 && (assigned == NULL || !relation_is_partitioned(table))) return true;
+    if (!check_can_fire(txn, table, event, err)) return false;
     struct change *change = find_change(txn, table->oid, event);
     if (change == NULL) change = add_change(txn, table, event, assigned);
     if (!change->routed) return true;
@@ -200,10 +210,12 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
                          struct value *new_row, struct arena *arena, bool *out_kept, struct sql_error *err)
 {
     struct trigger_call call = {table, NULL, event_of(old_row, new_row), old_row, new_row};
-    if (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err))
+    if (!check_can_fire(txn, table, call.event, err) || (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err)))
         return false;
     const bool *assigned = find_change(txn, table->oid, call.event)->assigned;
     *out_kept = true;
+    for (size_t i = 0; new_row != NULL && i < table->column_count; i++)
+        if (table->columns[i].generated_sql != NULL) new_row[i] = value_null(); /* it is computed after the triggers */
     for (size_t i = 0; *out_kept && i < table->trigger_count; i++) {
         bool due;
         struct value *result;

@@ -4,16 +4,6 @@
 #include "query/system/views_internal.h"
 
 /* clang-format off */
-static struct column pg_aggregate_columns[] = {
-    C(1, aggfnoid, REGPROC), C(2, aggkind, CHAR), C(3, aggnumdirectargs, INT2), C(4, aggtransfn, REGPROC),
-    C(5, aggfinalfn, REGPROC), C(6, aggcombinefn, REGPROC), C(7, aggserialfn, REGPROC), C(8, aggdeserialfn, REGPROC),
-    C(9, aggmtransfn, REGPROC), C(10, aggminvtransfn, REGPROC), C(11, aggmfinalfn, REGPROC), C(12, aggfinalextra, BOOL),
-    C(13, aggmfinalextra, BOOL), C(14, aggfinalmodify, CHAR), C(15, aggmfinalmodify, CHAR), C(16, aggsortop, OID),
-    C(17, aggtranstype, OID), C(18, aggtransspace, INT4), C(19, aggmtranstype, OID), C(20, aggmtransspace, INT4),
-    C(21, agginitval, TEXT), C(22, aggminitval, TEXT)};
-QUERY(2600, pg_aggregate, pg_aggregate_columns,
-    "SELECT oid aggfnoid, 'n' aggkind FROM pg_proc WHERE prokind = 'a'");
-
 static struct column pg_authid_columns[] = {
     C(1, oid, OID), C(2, rolname, NAME), C(3, rolsuper, BOOL), C(4, rolinherit, BOOL), C(5, rolcreaterole, BOOL),
     C(6, rolcreatedb, BOOL), C(7, rolcanlogin, BOOL), C(8, rolreplication, BOOL), C(9, rolbypassrls, BOOL),
@@ -410,7 +400,7 @@ static struct column pg_user_mappings_columns[] = {
 EMPTY(12272, pg_user_mappings, pg_user_mappings_columns);
 
 const struct relation *const catalog_views[] = {
-    &view_pg_aggregate, &view_pg_authid, &view_pg_backend_memory_contexts, &view_pg_config, &view_pg_cursors,
+    &view_pg_authid, &view_pg_backend_memory_contexts, &view_pg_config, &view_pg_cursors,
     &view_pg_file_settings, &view_pg_group, &view_pg_hba_file_rules, &view_pg_ident_file_mappings, &view_pg_largeobject,
     &view_pg_locks, &view_pg_parameter_acl, &view_pg_policies, &view_pg_prepared_statements, &view_pg_prepared_xacts,
     &view_pg_publication_tables, &view_pg_replication_origin, &view_pg_replication_origin_status,

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/system/routine_catalogs.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
@@ -57,6 +58,7 @@ struct question {
     struct access_object target;
     unsigned granted_to_all;
     const char *role; /* of OF_ROLE */
+    const struct relation *routine; /* if the object is one */
 };
 
 static const char *text_of(const struct question *question, struct value value)
@@ -109,6 +111,18 @@ static bool find_database(struct question *question)
     return fail_unknown(question, "3D000", "database");
 }
 
+static bool find_function(struct question *question, const char *name, uint32_t oid)
+{
+    struct sql_context *context = question->context;
+    if (!question->by_oid && !system_object_oid(context, TYPE_REGPROCEDURE, bytes_str(name), &oid)) {
+        /* A built-in function may take other types than PostgreSQL's does. */
+        bool named = system_object_oid(context, TYPE_REGPROC, bytes_of(name, strcspn(name, "(")), &oid);
+        if (!named || oid >= OID_FIRST_USER) return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
+    }
+    question->routine = routine_by_oid(context, oid);
+    return system_object_name(context, TYPE_REGPROC, oid) != NULL || fail_unknown(question, "42883", "function");
+}
+
 static bool find_object(struct question *question)
 {
     struct sql_context *context = question->context;
@@ -123,11 +137,7 @@ static bool find_object(struct question *question)
     case OF_TYPE:
         if (!question->by_oid) return system_object_oid(context, TYPE_REGTYPE, bytes_str(name), &oid);
         return type_name(context, oid) != NULL || fail_unknown(question, "42704", "type");
-    case OF_FUNCTION:
-        if (!question->by_oid)
-            return system_object_oid(context, TYPE_REGPROC, bytes_of(name, strcspn(name, "(")), &oid) ||
-                   strcmp(context->error->sqlstate, "42725") == 0;
-        return system_object_name(context, TYPE_REGPROC, oid) != NULL || fail_unknown(question, "42883", "function");
+    case OF_FUNCTION: return find_function(question, name, oid);
     case OF_LANGUAGE:
         return question->by_oid || strcmp(name, "sql") == 0 || strcmp(name, "plpgsql") == 0 ||
                fail_unknown(question, "42704", "language");
@@ -146,6 +156,8 @@ static bool holds(const struct question *question, unsigned privilege)
 {
     struct sql_txn *txn = question->context->txn;
     if (question->subject == OF_ROLE && privileges_user_is_member(txn, question->user, question->role)) return true;
+    if (question->routine != NULL && question->routine->routine->restricted)
+        return (privileges_of_user(txn, question->user, privileges_object(txn, question->routine)) & MAY_EXECUTE) != 0;
     if (question->subject == OF_ROLE || privilege == 0)
         return (privileges_of_user(txn, question->user, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
     return ((privileges_of_user(txn, question->user, question->target) | question->granted_to_all) & privilege) != 0;

@@ -4,6 +4,7 @@
  * An administrator sees all of them. Any other user sees itself and the roles that it belongs to, as it may not list users.
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
+#include "query/system/routine_catalogs.h"
 #include "query/catalog/defaults.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
@@ -131,6 +132,11 @@ static struct value acl_item(struct arena *arena, const char *role, unsigned may
                                      may & MAY_INSERT && sequence ? "U" : "", grantor));
 }
 
+static struct value execute_item(struct arena *arena, const char *role, const char *grantor)
+{
+    return value_string(arena_printf(arena, "%s=X/%s", role_name_in_acl(arena, role), grantor));
+}
+
 static bool is_shown(struct system_scan *scan, const struct stored_grant *grant)
 {
     return privileges_role_exists(scan->txn, grant) &&
@@ -167,21 +173,26 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
     struct default_list list;
     if (!defaults_read(scan->txn, kind, false, &list, scan->context.error)) return false;
     bool *done = ARENA_ARRAY(arena, bool, list.count);
-    struct value *items = ARENA_ARRAY(arena, struct value, list.count + 1);
+    struct value *items = ARENA_ARRAY(arena, struct value, list.count + 2);
     for (size_t i = 0; i < list.count && sql_keep_going(&scan->context); i++) {
         const struct default_entry *first = &list.entries[i];
         const char *creator = role_name_in_acl(arena, first->name);
-        bool sequence = first->object_kind == OBJECT_SEQUENCE;
+        bool sequence = first->object_kind == OBJECT_SEQUENCE, routine = first->object_kind == OBJECT_ROUTINE;
         size_t count = 0;
         if (done[i] || !is_shown(scan, &first->grant)) continue;
+        bool is_public = routine && first->scope == 0;
+        for (size_t k = i; k < list.count; k++)
+            is_public &= !share_row(first, &list.entries[k]) || *list.entries[k].grant.role_name != 0;
+        if (is_public) items[count++] = execute_item(arena, "", creator);
         if (kind == DEFAULT_PRIVILEGES && first->scope == 0) /* a list for all schemas replaces the built-in one */
             items[count++] = value_string(
-                arena_printf(arena, "%s=%s/%s", creator, sequence ? "rwU" : "arwdDxt", creator));
+                arena_printf(arena, "%s=%s/%s", creator, routine ? "X" : sequence ? "rwU" : "arwdDxt", creator));
         for (size_t k = i; k < list.count; k++) {
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
             done[k] = true;
-            items[count++] = kind == DEFAULT_SETTINGS
+            if (routine && *entry->grant.role_name == 0) continue;
+            items[count++] = routine ? execute_item(arena, entry->grant.role_name, creator) : kind == DEFAULT_SETTINGS
                                  ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
                                  : acl_item(arena, entry->grant.role_name, entry->grant.privileges, sequence, creator);
         }
@@ -218,6 +229,21 @@ void row_relation_grants(struct system_scan *scan, const struct map *grants, con
         items[count++] = acl_item(arena, grant->role, grant->privileges, sequence, grantor);
     }
     row_array(scan, "relacl", items, count);
+}
+
+void row_routine_grants(struct system_scan *scan, const struct relation *object)
+{
+    if (object->grant_count == 0 && !object->routine->restricted) return;
+    struct arena *arena = scan->context.arena;
+    const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)), *grantor = role_name_in_acl(arena, owner);
+    struct value *items = ARENA_ARRAY(arena, struct value, object->grant_count + 2);
+    size_t count = 0;
+    if (!object->routine->restricted) items[count++] = execute_item(arena, "", grantor);
+    items[count++] = execute_item(arena, owner, grantor);
+    for (size_t i = 0; i < object->grant_count; i++)
+        if (is_shown(scan, &object->grants[i]) && strcmp(object->grants[i].role_name, owner) != 0)
+            items[count++] = execute_item(arena, object->grants[i].role_name, grantor);
+    row_array(scan, "proacl", items, count);
 }
 
 bool pg_roles_rows(struct system_scan *scan)

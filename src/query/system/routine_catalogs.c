@@ -7,7 +7,7 @@
 #include "query/catalog/txn.h"
 #include "query/sql/stored_calls.h"
 
-/* ---- pg_proc and pg_language ---- */
+/* ---- pg_proc, pg_aggregate and pg_language ---- */
 
 static void set_parameters(struct system_scan *scan, const struct routine *routine)
 {
@@ -64,6 +64,7 @@ static void add_routine(struct system_scan *scan, const struct relation *object)
     row_char(scan, "proparallel", routine->parallel);
     row_int(scan, "prorettype", type_declared(routine->result, routine->result_domain));
     set_parameters(scan, routine);
+    row_routine_grants(scan, object);
     row_text(scan, "prosrc", routine->body);
     struct value *settings = ARENA_ARRAY(scan->context.arena, struct value, routine->setting_count);
     for (size_t i = 0; i < routine->setting_count; i++)
@@ -77,6 +78,41 @@ void add_routine_rows(struct system_scan *scan)
 {
     for (size_t o = 0; o < scan->object_count; o++)
         if (scan->objects[o]->routine != NULL) add_routine(scan, scan->objects[o]);
+}
+
+static void begin_aggregate(struct system_scan *scan, uint32_t oid)
+{
+    row_begin(scan);
+    row_int(scan, "aggfnoid", oid);
+    row_char(scan, "aggkind", 'n');
+    row_char(scan, "aggfinalmodify", 'r');
+    row_char(scan, "aggmfinalmodify", 'r');
+}
+
+static int64_t support_oid(uint32_t oid, const char *built_in)
+{
+    return built_in != NULL ? OID_FIRST_FUNCTION + (int64_t)function_number(function_named(built_in)) : oid;
+}
+
+bool pg_aggregate_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct routine *routine = scan->objects[o]->routine;
+        if (routine == NULL || routine->step_oid == 0) continue;
+        begin_aggregate(scan, scan->objects[o]->oid);
+        row_int(scan, "aggtransfn", support_oid(routine->step_oid, routine->step_name));
+        row_int(scan, "aggfinalfn", support_oid(routine->final_oid, routine->final_name));
+        row_int(scan, "aggtranstype", routine->state_type);
+        row_text(scan, "agginitval", routine->initial_state);
+        row_end(scan);
+    }
+    const struct function *function;
+    for (uint32_t number = 0; (function = function_at(number)) != NULL; number++) {
+        if (function->kind != FUNCTION_AGGREGATE || (function->flags & FUNCTION_HIDDEN) != 0) continue;
+        begin_aggregate(scan, OID_FIRST_FUNCTION + number);
+        row_end(scan);
+    }
+    return !scan->failed;
 }
 
 bool pg_language_rows(struct system_scan *scan)
@@ -195,6 +231,7 @@ void add_routine_dependencies(struct system_scan *scan, const struct relation *o
     depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, type_declared(routine->result, routine->result_domain), 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->step_oid, 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->final_oid, 'n');
+    depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, routine->state_type, 'n');
     for (size_t i = 0; i < routine->parameter_count; i++) {
         const struct routine_parameter *parameter = &routine->parameters[i];
         depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, type_declared(parameter->type, parameter->domain), 'n');

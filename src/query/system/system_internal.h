@@ -145,6 +145,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
+    X(2600, pg_aggregate) \
     X(2612, pg_language) X(2620, pg_trigger) X(3256, pg_policy) X(2616, pg_opclass) X(3602, pg_ts_config) \
     X(826, pg_default_acl) X(2964, pg_db_role_setting) X(2611, pg_inherits) X(3350, pg_partitioned_table) \
     X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \

@@ -7,7 +7,7 @@ DECLARE
     k CONSTANT int NOT NULL = n * 2;
     m ALIAS FOR $1;
     a int[];
-    slice int[];
+    part int[];
     x numeric(4, 1);
 BEGIN
     <<rows>> FOR i IN 1..m LOOP
@@ -20,7 +20,7 @@ BEGIN
     WHILE length(s) < 3 LOOP s := s || ';'; END LOOP;
     DECLARE s int := 5; BEGIN top.s := top.s || s; END;
     FOREACH x IN ARRAY a LOOP s := s || ' ' || x / 3; END LOOP;
-    FOREACH slice SLICE 1 IN ARRAY ARRAY[[1, 2], [3, 4]] LOOP s := s || slice::text; END LOOP;
+    FOREACH part SLICE 1 IN ARRAY ARRAY[[1, 2], [3, 4]] LOOP s := s || part::text; END LOOP;
     CASE k WHEN 2, 4 THEN s := s || 'few'; WHEN 16 THEN NULL; END CASE;
     IF n = 1 THEN RETURN s; ELSIF n = 2 THEN RETURN upper(s); ELSE x := '7.77'; END IF;
     RETURN s || x || found;

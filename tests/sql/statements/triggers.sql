@@ -107,3 +107,15 @@ BEGIN IF pg_trigger_depth() = 1 THEN UPDATE chain SET n = -1; END IF; RETURN new
 CREATE TRIGGER meddle BEFORE UPDATE ON chain FOR EACH ROW EXECUTE FUNCTION meddle();
 UPDATE chain SET n = 9;
 SELECT * FROM chain ORDER BY id;
+-- A built-in function, and generated columns.
+CREATE TABLE quiet (id int PRIMARY KEY, n numeric, twice numeric GENERATED ALWAYS AS (2 * n) STORED);
+CREATE TABLE steady (id int PRIMARY KEY, n numeric);
+INSERT INTO quiet VALUES (1, 1);
+INSERT INTO steady VALUES (1, 1), (2, 2), (3, NULL);
+CREATE TRIGGER same BEFORE UPDATE ON steady FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+UPDATE steady SET n = least(n, 1) WHERE n IS NOT NULL;
+UPDATE steady SET n = n * 1.0;
+SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE tgname = 'same';
+CREATE FUNCTION peek() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN new.n := coalesce(new.twice, -1); RETURN new; END $$;
+CREATE TRIGGER peek BEFORE UPDATE ON quiet FOR EACH ROW EXECUTE FUNCTION peek();
+UPDATE quiet SET n = 5 RETURNING *;

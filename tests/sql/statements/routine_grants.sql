@@ -1,0 +1,43 @@
+-- one session
+-- Who may call a routine.
+CREATE ROLE routine_caller;
+GRANT USAGE ON SCHEMA routine_grants TO routine_caller;
+CREATE FUNCTION open() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION closed(int) RETURNS int LANGUAGE sql AS 'SELECT $1';
+CREATE FUNCTION through() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT closed(3)';
+CREATE PROCEDURE act() LANGUAGE sql AS 'SELECT 1';
+CREATE AGGREGATE gather(int) (SFUNC = array_append, STYPE = int[]);
+REVOKE ALL ON FUNCTION closed(int), gather(int) FROM PUBLIC;
+REVOKE EXECUTE ON ALL PROCEDURES IN SCHEMA routine_grants FROM PUBLIC;
+CREATE OR REPLACE FUNCTION closed(int) RETURNS int LANGUAGE sql AS 'SELECT -$1';
+GRANT EXECUTE ON FUNCTION closed TO nobody_at_all;
+GRANT SELECT ON FUNCTION closed TO routine_caller;
+GRANT EXECUTE ON FUNCTION missing() TO routine_caller;
+SELECT closed(1), has_function_privilege('routine_caller', 'closed(int)', 'execute'), has_function_privilege('routine_caller', 'open()', 'execute');
+SET ROLE routine_caller;
+SELECT open(), through();
+SELECT closed(1);
+SELECT gather(1);
+CALL act();
+RESET ROLE;
+GRANT EXECUTE ON FUNCTION closed TO routine_caller;
+CREATE OR REPLACE FUNCTION closed(int) RETURNS int LANGUAGE sql AS 'SELECT 2 * $1';
+SET ROLE routine_caller;
+SELECT closed(1), has_function_privilege('closed(int)', 'execute');
+RESET ROLE;
+ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+CREATE FUNCTION later() RETURNS int LANGUAGE sql AS 'SELECT 1';
+ALTER DEFAULT PRIVILEGES IN SCHEMA routine_grants GRANT EXECUTE ON FUNCTIONS TO routine_caller;
+CREATE FUNCTION latest() RETURNS int LANGUAGE sql AS 'SELECT 1';
+SELECT defaclacl::text FROM pg_default_acl WHERE defaclobjtype = 'f' ORDER BY 1;
+ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO PUBLIC;
+ALTER DEFAULT PRIVILEGES IN SCHEMA routine_grants REVOKE EXECUTE ON FUNCTIONS FROM routine_caller;
+SELECT proname, proacl::text FROM pg_proc WHERE pronamespace = 'routine_grants'::regnamespace ORDER BY 1;
+SET ROLE routine_caller;
+SELECT later();
+SELECT latest();
+RESET ROLE;
+REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA routine_grants FROM routine_caller;
+SELECT has_function_privilege('routine_caller', 'latest()', 'execute');
+-- refused
+REVOKE EXECUTE ON FUNCTION lower(text) FROM PUBLIC;
