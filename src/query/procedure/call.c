@@ -316,7 +316,7 @@ static void frame_pop(struct routine_frame *frame, struct arena *arena, struct v
 
 static bool run_body(struct routine_frame *frame)
 {
-    return frame_check_stack(frame) &&
+    return frame_check_stack(frame) && frame_count_step(frame) &&
            (frame->compiled->routine->language == LANGUAGE_SQL ? run_sql_body(frame) : frame_interpret(frame));
 }
 

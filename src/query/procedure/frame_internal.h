@@ -90,6 +90,13 @@ struct routine_session {
     unsigned steps; /* since the last poll */
 };
 
+/* Each call, step and round of a loop counts, so no routine holds the event loop or outlasts statement_timeout. */
+static inline bool frame_count_step(struct routine_frame *frame)
+{
+    enum { STEPS_PER_POLL = 256 };
+    return ++frame->txn->routines->steps % STEPS_PER_POLL != 0 || sql_txn_poll(frame->txn, frame->err);
+}
+
 /* ---- variables.c ---- */
 
 void variables_init(struct routine_frame *frame);

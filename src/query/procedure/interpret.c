@@ -2,20 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/procedure/frame_internal.h"
 
-enum { STEPS_PER_POLL = 256 };
-
 /* How a step has ended. With FLOW_EXIT and FLOW_CONTINUE, frame->leaving is the loop or block that they name. */
 enum flow { FLOW_NEXT, FLOW_EXIT, FLOW_CONTINUE, FLOW_RETURN, FLOW_ERROR };
 
 static enum flow run_steps(struct routine_frame *frame, const struct step *step);
 
 static enum flow flow_of(bool ok) { return ok ? FLOW_NEXT : FLOW_ERROR; }
-
-/* Each step and each round of a loop counts, so no body holds the event loop or outlasts statement_timeout. */
-static bool count_step(struct routine_frame *frame)
-{
-    return ++frame->txn->routines->steps % STEPS_PER_POLL != 0 || sql_txn_poll(frame->txn, frame->err);
-}
 
 /* A missing condition holds. */
 static bool test(struct routine_frame *frame, const struct sql_text *condition, bool *out)
@@ -202,7 +194,7 @@ static enum flow run_loop(struct routine_frame *frame, const struct step *step)
     bool found = false, more = false;
     do {
         frame->step = step;
-        flow = flow_of(count_step(frame) && advance(frame, step, &loop, &more));
+        flow = flow_of(frame_count_step(frame) && advance(frame, step, &loop, &more));
         arena_release(frame->scratch, mark);
         if (flow == FLOW_ERROR || !more) break;
         found = true;
@@ -231,7 +223,7 @@ static bool return_query(struct routine_frame *frame, const struct step *step)
     bool ok;
     for (frame->row_count = 0; (ok = nested_step(frame->txn, portal, true, &row, frame->err)) && row != NULL;
          frame->row_count++) {
-        ok = count_step(frame) && frame_add_result_row(frame, portal, row);
+        ok = frame_count_step(frame) && frame_add_result_row(frame, portal, row);
         arena_release(frame->scratch, mark);
         if (!ok) break;
     }
@@ -297,7 +289,7 @@ static enum flow run_steps(struct routine_frame *frame, const struct step *step)
     enum flow flow = flow_of(frame_check_stack(frame));
     for (; step != NULL && flow == FLOW_NEXT; step = step->next) {
         frame->step = step;
-        flow = count_step(frame) ? run_step(frame, step) : FLOW_ERROR;
+        flow = frame_count_step(frame) ? run_step(frame, step) : FLOW_ERROR;
         arena_release(frame->scratch, mark);
     }
     return flow;

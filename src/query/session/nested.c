@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/mutation.h"
 #include "query/expr/eval.h"
 #include "query/session/session_internal.h"
 
@@ -191,7 +192,7 @@ bool nested_try(struct sql_txn *txn, bool (*body)(void *ctx), void *ctx)
     struct savepoint mark = transaction_mark(session);
     bool marked = txn->storage->marked;
     if (body(ctx)) return true;
-    transaction_roll_back(session, &mark);
+    if (!MUTATION("sql_handler_keeps_writes")) transaction_roll_back(session, &mark);
     txn->storage->marked = marked;
     session_apply_settings(session);
     return false;
