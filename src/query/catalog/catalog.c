@@ -1,5 +1,6 @@
 /* catalog.c - a session's view of a database, and its changes to the objects.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "query/catalog/catalog.h"
 #include "query/catalog/routine.h"
 
@@ -459,10 +460,25 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
     return true;
 }
 
+/* A table is stored unchanged to fail its guards, as when a function that it calls is replaced. A placed table's marker knows
+ * the definition by its hash, so that has to change too: else a node with an old view would take the new marker for its own. */
+static void make_distinct(const struct sql_txn *txn, struct relation *object)
+{
+    const struct relation *committed = schema_view_object(txn->catalog.base, object->oid);
+    if (committed == NULL || object->placement.kind == PLACED_IN_DATABASE ||
+        gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
+        return;
+    struct buf stored = {0};
+    object_encode(object, &stored);
+    object->revision += hash64(buf_view(&stored), 0) == committed->cache->stored_hash;
+    buf_deinit(&stored);
+}
+
 bool catalog_store(struct sql_txn *txn, struct relation *object, struct sql_error *err)
 {
     const struct relation *old = schema_object(&txn->names, object->oid);
     if (old != NULL && old->move.storage_id == object->move.storage_id) object_forget_move(object);
+    make_distinct(txn, object);
     object->version = DATA_OWN_VERSION;
     return change(txn, object->oid, object, err);
 }

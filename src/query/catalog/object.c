@@ -395,6 +395,9 @@ static void transfer_policy(struct transfer *transfer, struct relation *object)
     for (size_t i = 0; i < policy->role_count; i++) TEXT(policy->roles[i]);
 }
 
+static bool has_revision(const struct relation *object) { return object->revision != 0; }
+static void transfer_revision(struct transfer *transfer, struct relation *object) { NUMBER(object->revision); }
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -407,6 +410,7 @@ static const struct section {
     {'T', has_triggers, transfer_triggers},
     {'p', has_partitioning, transfer_partitioning},
     {'P', is_policy, transfer_policy},
+    {'r', has_revision, transfer_revision},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

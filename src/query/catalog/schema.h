@@ -240,6 +240,7 @@ struct relation {
     struct stored_grant *grants;
     size_t grant_count;
     bool foreign_keys_disabled; /* DISABLE TRIGGER ALL: changes of its rows are not checked, and do not cascade */
+    uint32_t revision; /* of a placed table: how often it was stored without another change; see catalog_store */
     bool row_security, forces_row_security; /* ENABLE and FORCE ROW LEVEL SECURITY */
     struct row_policy *policy;              /* of OBJECT_POLICY */
     unsigned view_options;                  /* enum view_option */
