@@ -90,6 +90,7 @@ struct sql_database {
     uint64_t statistics_epoch; /* rises when an estimate has changed enough to change plans */
     bool collecting, collect_again;
     bool temporaries_swept;
+    struct counter_call *counter_calls; /* of nextval (sequence.c), oldest first; each lies on its fiber's stack */
 };
 
 struct database_entry {

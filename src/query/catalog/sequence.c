@@ -89,7 +89,8 @@ enum call_state {
 struct counter_call {
     struct counter_call *next;
     struct data_session *session;
-    uint32_t table, storage_id;
+    struct sql_database *database;
+    uint32_t storage_id;
     struct fiber *fiber;
     enum call_state state;
     int64_t delta;
@@ -97,21 +98,17 @@ struct counter_call {
     int64_t sum;          /* once it is served */
 };
 
-/* Oldest first. Each lives on its fiber's stack. In the simulator, many shards share the thread. */
-static _Thread_local struct counter_call *calls;
-
-/* The first call from `from` on that is in this state, for the same counter on the same shard; or NULL. */
+/* The first call from `from` on that is in this state, for the same counter; or NULL. */
 static struct counter_call *find_call(struct counter_call *from, const struct counter_call *like, enum call_state state)
 {
-    while (from != NULL && (from->state != state || from->storage_id != like->storage_id ||
-                            from->table != like->table || data_of(from->session) != data_of(like->session)))
+    while (from != NULL && (from->state != state || from->storage_id != like->storage_id))
         from = from->next;
     return from;
 }
 
-static struct counter_call **link_to(const struct counter_call *call)
+static struct counter_call **link_to(struct sql_database *database, const struct counter_call *call)
 {
-    struct counter_call **link = &calls;
+    struct counter_call **link = &database->counter_calls;
     for (; *link != call; link = &(*link)->next) ASSERT(*link != NULL);
     return link;
 }
@@ -119,24 +116,25 @@ static struct counter_call **link_to(const struct counter_call *call)
 static enum status send_delta(const struct counter_call *call, int64_t delta, int64_t *out_sum, struct error *err)
 {
     struct catalog_key key;
-    return data_sequence(call->session, call->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id), delta,
+    return data_sequence(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id), delta,
                          out_sum, err);
 }
 
 /* The deltas of one write have one sign, so each call's sum lies between the counter's old and new values. */
 static enum status send_shared(struct counter_call *sender, struct error *err)
 {
-    ASSERT(find_call(calls, sender, CALL_JOINED) == NULL);
+    struct counter_call *const *calls = &sender->database->counter_calls;
+    ASSERT(find_call(*calls, sender, CALL_JOINED) == NULL);
     int64_t total = sender->delta, sum = 0;
     sender->state = CALL_SENDING;
-    for (struct counter_call *call = calls; (call = find_call(call, sender, CALL_WAITING)) != NULL; call = call->next) {
+    for (struct counter_call *call = *calls; (call = find_call(call, sender, CALL_WAITING)) != NULL; call = call->next) {
         if ((call->delta < 0) != (total < 0) || __builtin_add_overflow(total, call->delta, &call->delta_so_far))
             continue;
         total = call->delta_so_far;
         call->state = CALL_JOINED;
     }
     enum status st = send_delta(sender, total, &sum, err);
-    for (struct counter_call *call = calls; (call = find_call(call, sender, CALL_JOINED)) != NULL; call = call->next) {
+    for (struct counter_call *call = *calls; (call = find_call(call, sender, CALL_JOINED)) != NULL; call = call->next) {
         call->state = st == ST_OK ? CALL_SERVED : CALL_ALONE;
         if (st == ST_OK) call->sum = sum - (total - call->delta_so_far);
         data_see(call->session, data_token(sender->session));
@@ -150,21 +148,22 @@ static enum status send_shared(struct counter_call *sender, struct error *err)
 
 static enum status add(struct sql_txn *txn, uint32_t storage_id, int64_t delta, int64_t *out_sum)
 {
-    struct counter_call call = {NULL,         txn->side, txn->database->table, storage_id, fiber_current(),
+    struct counter_call call = {NULL,         txn->side, txn->database, storage_id, fiber_current(),
                                 CALL_WAITING, delta};
     enum status st = ST_OK;
-    *link_to(NULL) = &call;
+    struct counter_call *const *calls = &call.database->counter_calls;
+    *link_to(call.database, NULL) = &call;
     while (st == ST_OK && (call.state == CALL_WAITING || call.state == CALL_JOINED)) {
-        if (find_call(calls, &call, CALL_SENDING) == NULL) {
+        if (find_call(*calls, &call, CALL_SENDING) == NULL) {
             st = send_shared(&call, &txn->data_error);
         } else {
             fiber_suspend_for(CANCEL_POLL_NS);
             st = data_yield(txn->side, &txn->data_error); /* a call that leaves a write only leaves a gap */
         }
     }
-    *link_to(&call) = call.next;
-    struct counter_call *waiting = find_call(calls, &call, CALL_WAITING);
-    if (waiting != NULL && find_call(calls, &call, CALL_SENDING) == NULL) fiber_wake(waiting->fiber);
+    *link_to(call.database, &call) = call.next;
+    struct counter_call *waiting = find_call(*calls, &call, CALL_WAITING);
+    if (waiting != NULL && find_call(*calls, &call, CALL_SENDING) == NULL) fiber_wake(waiting->fiber);
     if (st == ST_OK && call.state == CALL_ALONE) st = send_delta(&call, delta, &call.sum, &txn->data_error);
     if (st == ST_OK) *out_sum = call.sum;
     return st;
