@@ -115,6 +115,7 @@ static bool find_function(struct question *question, const char *name, uint32_t 
 {
     struct sql_context *context = question->context;
     if (!question->by_oid && !system_object_oid(context, TYPE_REGPROCEDURE, bytes_str(name), &oid)) {
+        if (strcmp(context->error->sqlstate, "42883") != 0) return false;
         /* A built-in function may take other types than PostgreSQL's does. */
         bool named = system_object_oid(context, TYPE_REGPROC, bytes_of(name, strcspn(name, "(")), &oid);
         if (!named || oid >= OID_FIRST_USER) return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
