@@ -29,6 +29,19 @@ def ids(documents: Iterable[Any]) -> list[Any]:
     return [document["_id"] for document in documents]
 
 
+def check_neutral_options(db: Any) -> None:
+    """mongorestore and object mappers send these."""
+    db.command("create", "c", idIndex={"v": 2, "key": {"_id": 1}, "name": "_id_"}, capped=False, validator={},
+               collation={"locale": "simple"})
+    db.command("createIndexes", "c", indexes=[{"key": {"a": 1}, "name": "a", "safe": None}],
+               ignoreUnknownIndexOptions=True)
+    same(sorted(db.c.index_information()), ["_id_", "a"])
+    db.c.insert_one({"_id": 1, "a": datetime.datetime(2020, 1, 2)})
+    same(ids(db.c.find(no_cursor_timeout=True, collation={"locale": "simple"})), [1])
+    day = {"$dateToString": {"date": "$a", "format": "%d", "timezone": "UTC"}}
+    same(ids(db.c.aggregate([{"$project": {"_id": day}}])), ["02"])
+
+
 def check_filters(db: Any) -> None:
     values: list[object] = [1, 2.5, "abc", None, [1, 5], [], {"b": 1}, [{"b": 1, "c": 2}, {"b": 2, "c": 1}], [[1]]]
     db.c.insert_many([{"_id": i, "a": value} for i, value in enumerate(values)] + [{"_id": 9}])
@@ -260,5 +273,5 @@ def check_decimal_order(db: Any) -> None:
 
 CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
           check_indexes_change_no_result, check_aggregation, check_positional_projection, check_array_updates,
-          check_sums_and_joins, check_decimals]
+          check_sums_and_joins, check_decimals, check_neutral_options]
 CHECKS_WITHOUT_MONGOD = [check_decimal_order]

@@ -139,10 +139,25 @@ bool doc_expect(struct doc_context *context, struct bson value, enum bson_type t
                                           bson_type_name(type), bson_type_name(value.type));
 }
 
+bool doc_option_is_neutral(struct bson_field option)
+{
+    struct bson value = option.value;
+    if (doc_name_in(option.name,
+                    "capped tailable awaitData oplogReplay returnKey showRecordId snapshot hidden dropDups "
+                    "prepareUnique temp recordPreImages clusteredIndex explain"))
+        return !bson_is_true(value);
+    if (doc_name_in(option.name, "validator storageEngine indexOptionDefaults collation let min max") &&
+        value.type == BSON_DOCUMENT && bson_count(value) == 0)
+        return true;
+    if (strcmp(option.name, "collation") == 0)
+        return bson_count(value) == 1 && strcmp(bson_text(bson_get(value, "locale")), "simple") == 0;
+    return strcmp(option.name, "autoIndexId") == 0 && bson_is_true(value);
+}
+
 bool doc_check_fields(struct doc_context *context, struct bson document, const char *what, const char *names)
 {
     for (struct bson_field field = bson_fields(document); bson_next(&field);)
-        if (!doc_name_in(field.name, names))
+        if (!doc_name_in(field.name, names) && !doc_option_is_neutral(field))
             return doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                             what);
     return doc_expect(context, document, BSON_DOCUMENT, what);

@@ -87,7 +87,9 @@ static inline bool doc_poll_at(struct doc_context *context, size_t step)
 {
     return step % 256 != 255 || doc_poll(context);
 }
-/* Fails unless the value is a document whose fields are all among the names, which are separated by spaces. */
+/* Whether the option has a value that asks for nothing, as `capped: false` does. */
+bool doc_option_is_neutral(struct bson_field option);
+/* Fails unless the value is a document whose fields are neutral or among the names, which are separated by spaces. */
 bool doc_check_fields(struct doc_context *context, struct bson document, const char *what, const char *names);
 bool doc_name_in(const char *name, const char *names);
 /* Fails unless the value has this type. */

@@ -431,6 +431,7 @@ bool expression_check(struct doc_context *context, struct bson expression)
     if (found->required != NULL && first.value.type == BSON_DOCUMENT) {
         for (struct bson_field field = bson_fields(first.value); bson_next(&field);)
             if (!doc_name_in(field.name, found->required) &&
+                !(strcmp(field.name, "timezone") == 0 && strcmp(bson_text(field.value), "UTC") == 0) &&
                 (found->optional == NULL || !doc_name_in(field.name, found->optional)))
                 doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                          first.name);

@@ -43,7 +43,8 @@ static const struct command_kind {
     unsigned privileges; /* on the command's database */
     const char *fields;  /* beside the common ones; NULL: any, since drivers probe with them */
 } kinds[] = {
-    {"find", mongo_find, READ, MAY_READ, "filter sort projection skip limit batchSize singleBatch allowDiskUse hint"},
+    {"find", mongo_find, READ, MAY_READ,
+     "filter sort projection skip limit batchSize singleBatch allowDiskUse hint noCursorTimeout allowPartialResults"},
     {"insert", mongo_insert, WRITE, MAY_INSERT, "documents ordered bypassDocumentValidation"},
     {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation"},
     {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered"},
@@ -56,12 +57,12 @@ static const struct command_kind {
     {"distinct", mongo_distinct, READ, MAY_READ, "key query"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
     {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
-    {"create", mongo_create, DATA, MAY_ADMINISTER, ""},
+    {"create", mongo_create, DATA, MAY_ADMINISTER, "idIndex"},
     {"collMod", mongo_modify_collection, STORED, MAY_ADMINISTER, "index"},
     {"drop", mongo_drop, STORED, MAY_ADMINISTER, ""},
     {"dropDatabase", mongo_drop_database, STORED, MAY_ADMINISTER, ""},
     {"renameCollection", mongo_rename_collection, STORED, 0, "to dropTarget"},
-    {"createIndexes", mongo_create_indexes, STORED, MAY_ADMINISTER, "indexes"},
+    {"createIndexes", mongo_create_indexes, STORED, MAY_ADMINISTER, "indexes ignoreUnknownIndexOptions commitQuorum"},
     {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED, MAY_ADMINISTER, "index"},
     {"reIndex", mongo_reindex, STORED, MAY_ADMINISTER, ""},
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
@@ -104,7 +105,8 @@ static void check_options(struct mongo_command *command, const struct command_ki
     const char *sequence = command->message.sequence_name;
     struct bson_field field = bson_first(command->message.body);
     while (kind->fields != NULL && bson_next(&field))
-        if (!doc_name_in(field.name, COMMON_FIELDS) && !doc_name_in(field.name, kind->fields))
+        if (!doc_name_in(field.name, COMMON_FIELDS) && !doc_name_in(field.name, kind->fields) &&
+            !doc_option_is_neutral(field))
             doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                      command->name);
     if (sequence != NULL && (kind->fields == NULL || !doc_name_in(sequence, kind->fields) ||

@@ -9,10 +9,11 @@
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
 enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
-#define IDLE_NS (600 * NS_PER_S)
+#define IDLE_NS         (600 * NS_PER_S)
+#define SESSION_IDLE_NS (1800 * NS_PER_S) /* with noCursorTimeout: MongoDB ends such a cursor with its session */
 
 struct cursor {
-    uint64_t id, role_id, used_ns;
+    uint64_t id, role_id, used_ns, idle_ns_max;
     char *database, *collection;
     struct spool *results; /* NULL: it is a find that reads on, with the fields below */
     struct buf find;
@@ -62,6 +63,7 @@ static struct cursor *cursor_new(struct mongo_command *command)
     const char *collection = bson_text(bson_first(command->message.body).value);
     cursor->id = ((env_random_u64(command->server->env) >> 18) + 1) * options->shard_count + options->shard;
     cursor->role_id = command->principal.role_id;
+    cursor->idle_ns_max = bson_is_true(command_field(command, "noCursorTimeout")) ? SESSION_IDLE_NS : IDLE_NS;
     cursor->database = mem_strdup(command->message.database);
     cursor->collection = mem_strdup(*collection != 0 ? collection : "$cmd.listCollections");
     return cursor;
@@ -123,7 +125,7 @@ void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns)
     void *value;
     for (size_t at = 0; map_each(&all, &at, &id, &value);) {
         struct cursor *cursor = value;
-        if (now_ns - cursor->used_ns < IDLE_NS) continue;
+        if (now_ns - cursor->used_ns < cursor->idle_ns_max) continue;
         server->cursor_bytes -= cursor_size(cursor);
         cursor_free(map_remove(&server->cursors, id));
     }
