@@ -47,10 +47,13 @@ LARGE = {
     "tsquery": [f"array_to_string({numbers(size // 2)}, '{operator}')"
                 for size in SIZES for operator in (":*|", "<->")],
     "jsonpath": ["'$.**.** ? ($.** == $.**.**)'", "'$[' || repeat('0 to last,', 3000) || '0]'"],
+    "ltree": ["repeat('a.', 30000) || 'b'"],
+    "lquery": ["repeat('*.a|b%.', 10000) || 'c'"],
     "integer": ["30000", "100000000", "2147483647"],
     "bigint": ["30000", "9223372036854775807"],
 }
 SMALL = {
+    "ltree": ["a.a"], "lquery": ["*.a"],
     "text": ["a", "", ",", "g", "hex", "UTF8", r"\w+\s", "(a|b)*c", "%100000000s"], "bpchar": ["a"], "bytea": ["a"],
     "numeric": ["2", "0.5", "5999.5", "131071"], "json": ["[1]"], "jsonb": ["[1]", '{"a": 1}'],
     "integer[]": ["{1}"], "text[]": ["{a}"], "integer": ["1"], "bigint": ["1"], "boolean": ["t"], "name": ["UTF8"],
@@ -168,6 +171,7 @@ def main(binary, calls="2", cpu_seconds="0.05", names=""):
         cursor = connection.cursor()
         subprocess.run([binary, "bucket", "create", "out", "--address", watched.node.address], check=True)
         cursor.execute("CREATE EXTENSION pg_trgm; CREATE EXTENSION pgcrypto; CREATE EXTENSION unaccent")
+        cursor.execute("CREATE EXTENSION ltree")
         cursor.execute("CREATE TYPE mood AS ENUM ('calm')")
         cursor.execute("CREATE TABLE few (k int PRIMARY KEY, v int)")
         cursor.execute("INSERT INTO few VALUES (1, 1), (2, 2)")

@@ -6,7 +6,7 @@
 #include "query/func/type_functions.h"
 
 extern const struct function pgcrypto_functions[], trigram_functions[], unaccent_functions[];
-extern const struct function uuid_ossp_functions[];
+extern const struct function ltree_functions[], uuid_ossp_functions[];
 
 static const struct extension extensions[] = {
     {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
@@ -14,6 +14,7 @@ static const struct extension extensions[] = {
     {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
     {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
     {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
+    {"ltree", "1.2", "data type for hierarchical tree-like structures", ltree_functions},
     {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
     {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
     {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},

@@ -4,6 +4,17 @@
  * The input's first line is the indexed value, and the rest is the other operand. */
 #include "query/search/terms.h"
 #include "query/search/words.h"
+#include "query/value/ltree.h"
+
+static void try_path_pattern(struct sql_context *context, const struct bytes *lines)
+{
+    struct value path, pattern;
+    bool matches;
+    if (read_value(context, TYPE_LQUERY, lines[1], &pattern) && read_value(context, TYPE_LTREE, lines[0], &path))
+        ltree_matches(context, value_view(path), value_view(pattern), &matches);
+}
+
+static bool has_extension(struct sql_context *context, const char *name) { return strcmp(name, "ltree") == 0; }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -80,6 +91,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         {TYPE_JSONB, TYPE_JSONB, "@>"},
         {TYPE_JSONB, TYPE_TEXT, "?"},
         {TYPE_JSONB, TYPE_TEXT_ARRAY, "?&"},
+        {TYPE_LTREE, TYPE_LTREE, "@>"},
+        {TYPE_LTREE, TYPE_LTREE, "<@"},
         {TYPE_TEXT, TYPE_TEXT, "~~*"},
         {TYPE_TEXT, TYPE_TEXT, "~"},
         {TYPE_TEXT_ARRAY, TYPE_TEXT_ARRAY, "<@"},
@@ -90,11 +103,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes lines[] = {{data, (size_t)(newline - data)}, {newline + 1, size - (size_t)(newline - data) - 1}};
     struct arena arena;
     struct sql_error error;
-    struct sql_hooks hooks = {.keep_going = cancel};
+    struct sql_hooks hooks = {.keep_going = cancel, .has_extension = has_extension};
     struct sql_context context = {.arena = &arena, .error = &error, .hooks = &hooks};
     arena_init(&arena, 1 << 20);
     for (size_t i = 0; i < ARRAY_COUNT(conditions); i++, arena_reset(&arena), context.work = 0)
         try_condition(&context, conditions[i].type, conditions[i].name, conditions[i].other, lines);
+    try_path_pattern(&context, lines);
     try_headline(&context, lines);
     arena_deinit(&arena);
     return 0;

@@ -6,6 +6,7 @@
  *   jsonb       for each scalar, 8 bytes of a hash of it and the keys above it. Arrays on the way do not count. With jsonb_ops
  *               also `k` and each key or string at the top, for the operator ?
  *   tsvector    each lexeme
+ *   ltree       the path, with a dot after each label
  *   trigrams    each trigram */
 #include "query/search/terms.h"
 
@@ -21,6 +22,7 @@ enum term_kind term_kind_of(uint32_t type, const char *operator_class)
 {
     if (operator_class != NULL && strstr(operator_class, "_trgm_ops") != NULL) return TERMS_TRIGRAMS;
     if (operator_class != NULL && strcmp(operator_class, "jsonb_path_ops") == 0) return TERMS_JSONB_PATHS;
+    if (type == TYPE_LTREE) return TERMS_LTREE;
     if (type == TYPE_JSONB) return TERMS_JSONB;
     if (type == TYPE_TSVECTOR) return TERMS_LEXEMES;
     return !type_is_ordered(type) ? TERMS_NONE : type_is_array(type) ? TERMS_ARRAY : TERMS_SCALAR;
@@ -102,6 +104,13 @@ static bool add_trigrams(struct sql_context *context, struct term_list *list, st
     return ok;
 }
 
+static struct bytes path_term(struct arena *arena, struct value path)
+{
+    if (path.n == 0) return BYTES_LIT("");
+    return bytes_str(
+        arena_printf(arena, "%.*s.", (int)MIN((size_t)path.n, (size_t)TERM_BYTES_MAX), value_view(path).p));
+}
+
 bool terms_of_value(struct sql_context *context, enum term_kind kind, uint32_t type, struct value value,
                     struct term_list *out)
 {
@@ -110,6 +119,7 @@ bool terms_of_value(struct sql_context *context, enum term_kind kind, uint32_t t
     switch (value.null ? TERMS_NONE : kind) {
     case TERMS_NONE: return true;
     case TERMS_SCALAR: return add_encoded(context, out, type, value);
+    case TERMS_LTREE: return add_term(context, out, path_term(context->arena, value));
     case TERMS_ARRAY:
         for (size_t i = 0; ok && i < array_count(value); i++)
             ok = add_encoded(context, out, type_element(type), array_at(value, i));
@@ -254,6 +264,7 @@ bool terms_serve(const struct term_test *test)
     switch (test->kind) {
     case TERMS_NONE: return false;
     case TERMS_SCALAR: return function->comparison == COMPARE_EQ;
+    case TERMS_LTREE: return is_among(function->name, " @> <@ = ") && test->type == TYPE_LTREE;
     case TERMS_ARRAY: return is_among(function->name, " @> <@ && = ") && type_is_array(test->type);
     case TERMS_LEXEMES: return is_among(function->name, " @@ @@@ ") && test->type == TYPE_TSQUERY;
     case TERMS_TRIGRAMS: return is_among(function->name, test->commuted ? " = % <% <<% " : " = % %> %>> ~~ ~~* ~ ~* ");
@@ -297,6 +308,18 @@ static bool list_terms(struct sql_context *context, const struct term_test *test
     return add_term(context, out, BYTES_LIT(""));
 }
 
+/* The terms of a path's descendants begin with its own, and those of its ancestors are the beginnings of its own. */
+static struct term_search *search_of_relatives(struct arena *arena, const struct term_test *test, struct value path)
+{
+    struct bytes term = path_term(arena, path);
+    struct search_builder ancestors = {0};
+    if (!key_contains(test)) return search_of_term(arena, test, term, test->function->comparison != COMPARE_EQ);
+    for (size_t length = 0; length <= term.n; length++)
+        if (length == 0 || term.p[length - 1] == '.')
+            search_add(arena, &ancestors, search_of_term(arena, test, bytes_of(term.p, length), false));
+    return search_of_some(arena, &ancestors, 1);
+}
+
 bool terms_of_condition(struct sql_context *context, const struct term_test *test, struct value value,
                         struct term_search **out)
 {
@@ -306,6 +329,10 @@ bool terms_of_condition(struct sql_context *context, const struct term_test *tes
     size_t needed = 1;
     if (!value.null && test->type == TYPE_JSONPATH && test->kind != TERMS_SCALAR)
         return search_of_path(context, test, value, out);
+    if (!value.null && test->kind == TERMS_LTREE) {
+        *out = search_of_relatives(arena, test, value);
+        return true;
+    }
     if (!value.null && test->kind == TERMS_LEXEMES) {
         *out = search_of_query(arena, test, tsquery_read(arena, value));
         return true;

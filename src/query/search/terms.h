@@ -11,7 +11,16 @@
 
 enum { TERM_BYTES_MAX = 128 }; /* a longer one is cut */
 
-enum term_kind { TERMS_NONE, TERMS_SCALAR, TERMS_ARRAY, TERMS_JSONB, TERMS_JSONB_PATHS, TERMS_LEXEMES, TERMS_TRIGRAMS };
+enum term_kind {
+    TERMS_NONE,
+    TERMS_SCALAR,
+    TERMS_ARRAY,
+    TERMS_JSONB,
+    TERMS_JSONB_PATHS,
+    TERMS_LEXEMES,
+    TERMS_TRIGRAMS,
+    TERMS_LTREE
+};
 enum term_kind term_kind_of(uint32_t type, const char *operator_class); /* the class may be NULL */
 
 struct term_list {

@@ -1,6 +1,8 @@
 /* text_search.c - the functions and operators of full-text search. The forms that take their configuration from
  * default_text_search_config are in system/search_functions.c.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/search/text_search.h"
+
 #include "query/func/collator.h"
 #include "query/search/words.h"
 #include "query/value/jsonb.h"
@@ -68,6 +70,17 @@ static bool read_filter(struct sql_context *context, struct bytes filter, unsign
     }
     sql_error_set(context->error, "22023", "wrong flag in flag array");
     return sql_hint(context->error, "Possible values are: \"string\", \"numeric\", \"boolean\", \"key\", and \"all\".");
+}
+
+bool tsvector_of_texts(struct sql_context *context, struct value configuration, const struct value *texts, size_t count,
+                       struct value *out)
+{
+    struct document document = {context, configuration_of(context, configuration)};
+    bool ok = document.configuration != NULL;
+    for (size_t i = 0; ok && i < count; i++)
+        ok = texts[i].null ||
+             text_lexemes(context, document.configuration, value_view(texts[i]), &document.position, &document.lexemes);
+    return ok && tsvector_make(context, document.lexemes, POSITIONS_MAX - 1, out);
 }
 
 static bool to_tsvector(struct call *call, const struct value *args, struct value *out)

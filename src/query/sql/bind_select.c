@@ -66,13 +66,28 @@ static bool bind_values(struct binder *binder, const PgQuery__SelectStmt *syntax
     return true;
 }
 
+/* The fields of a column of records are known if they have the same names and types in all inputs. */
+static const struct record_shape *common_shape(struct expr *const *column, size_t count)
+{
+    const struct record_shape *first = column[0]->shape;
+    for (size_t i = 1; first != NULL && i < count; i++) {
+        const struct record_shape *other = column[i]->shape;
+        if (other == NULL || other->count != first->count) return NULL;
+        for (size_t k = 0; k < first->count; k++)
+            if (other->types[k] != first->types[k] || strcmp(other->names[k], first->names[k]) != 0) return NULL;
+    }
+    return first;
+}
+
 /* PostgreSQL finds the type of a chain of set operations pair by pair, so two untyped columns at its start are text. */
 static bool unify_column(struct binder *binder, const char *construct, struct expr **column, size_t count,
                          struct column_info *info)
 {
     if (count > 2 && column[0]->type == TYPE_UNKNOWN && column[1]->type == TYPE_UNKNOWN)
         column[0] = bind_known(binder, column[0]);
-    return bind_unify(binder, construct, column, count, &info->type, &info->typmod);
+    if (!bind_unify(binder, construct, column, count, &info->type, &info->typmod)) return false;
+    info->shape = common_shape(column, count);
+    return true;
 }
 
 bool bind_combine(struct binder *binder, struct plan model, struct bound_query *inputs, size_t count,

@@ -91,7 +91,7 @@ bool pg_class_rows(struct system_scan *scan)
         if (!object_has_columns(object)) continue;
         int kind = object->kind != OBJECT_VIRTUAL ? (int)relation_shown_kind(object) : object->oid < 12000 ? 'r' : 'v';
         begin_class(scan, object, object->oid, object->name);
-        row_int(scan, "reltype", object->kind != OBJECT_VIRTUAL ? object_type_oid(object) : 0);
+        row_int(scan, "reltype", object_type_oid(object));
         row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
         row_int(scan, "relhasindex", object->index_count > 0);
         row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);

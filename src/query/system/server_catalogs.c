@@ -57,7 +57,7 @@ bool pg_type_rows(struct system_scan *scan)
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
         uint32_t type = object_type_oid(object);
-        if (type == TYPE_NONE || object->kind == OBJECT_VIRTUAL) continue;
+        if (type == TYPE_NONE) continue;
         add_type(scan, type, object->namespace_oid, object);
         add_type(scan, type_array_of(type), object->namespace_oid, NULL);
     }

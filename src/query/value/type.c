@@ -3,6 +3,7 @@
 #include "query/value/type.h"
 
 #include "query/value/datetime.h"
+#include "query/value/ltree.h"
 #include "query/value/numeric.h"
 #include "query/value/type_io.h"
 
@@ -54,6 +55,8 @@ static const struct type_info types[] = {
     {TYPE_CITEXT, TYPE_CITEXT + 1, "citext", "citext", -1, 'S', false, REPR_CASELESS, &citext_io, "citext"},
     {TYPE_HSTORE, TYPE_HSTORE + 1, "hstore", "hstore", -1, 'U', false, REPR_BYTES, &hstore_io, "hstore"},
     {TYPE_VECTOR, TYPE_VECTOR + 1, "vector", "vector", -1, 'U', false, REPR_VECTOR, &vector_io, "vector"},
+    {TYPE_LTREE, TYPE_LTREE + 1, "ltree", "ltree", -1, 'U', false, REPR_BYTES, &ltree_io, "ltree"},
+    {TYPE_LQUERY, TYPE_LQUERY + 1, "lquery", "lquery", -1, 'U', false, REPR_BYTES, &lquery_io, "ltree"},
     {TYPE_INT2VECTOR, 1006, "int2vector", "int2vector", -1, 'A', false, REPR_ARRAY},
     {TYPE_OIDVECTOR, 1013, "oidvector", "oidvector", -1, 'A', false, REPR_ARRAY},
     {TYPE_REGPROC, 1008, "regproc", "regproc", 4, 'N', false, REPR_INTEGER},
@@ -120,9 +123,9 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {"money",       "xml",           "point",  "line",        "lseg",     "box",
-                                          "path",        "polygon",       "circle", "macaddr",     "macaddr8", "pg_lsn",
-                                          "pg_snapshot", "txid_snapshot", "xid8",   "regcollation"};
+    static const char *const missing[] = {
+        "money",   "xml",      "point",  "line",        "lseg",          "box",  "path",         "polygon",  "circle",
+        "macaddr", "macaddr8", "pg_lsn", "pg_snapshot", "txid_snapshot", "xid8", "regcollation", "ltxtquery"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;
