@@ -25,8 +25,10 @@ CREATE TRIGGER shout BEFORE INSERT ON item FOR EACH ROW WHEN (new.name <> '') EX
 CREATE TRIGGER added AFTER INSERT ON item REFERENCING NEW TABLE changed EXECUTE FUNCTION note();
 CREATE TRIGGER removed AFTER DELETE ON item REFERENCING OLD TABLE changed EXECUTE FUNCTION note();
 CREATE TRIGGER same BEFORE UPDATE ON item FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
-CREATE FUNCTION z_join(text, text, glue text DEFAULT '') RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT $1 || glue || $2';
-CREATE FUNCTION z_step(text, text) RETURNS text STRICT IMMUTABLE LANGUAGE sql AS $$ SELECT public.z_join($1, $2, '+') $$;
+CREATE FUNCTION z_join(text, text, glue text DEFAULT '') RETURNS text IMMUTABLE LANGUAGE sql
+    AS 'SELECT $1 || glue || $2';
+CREATE FUNCTION z_step(text, text) RETURNS text STRICT IMMUTABLE LANGUAGE sql
+    AS $$ SELECT public.z_join($1, $2, '+') $$;
 CREATE AGGREGATE joined(text) (SFUNC = z_step, STYPE = text, INITCOND = 'it''s', FINALFUNC = upper);
 CREATE AGGREGATE rows_seen(*) (SFUNC = abs, STYPE = int, INITCOND = -1);
 CREATE VIEW a_names AS SELECT joined(name ORDER BY id), rows_seen(*) FROM item WHERE id < 3;
@@ -50,7 +52,8 @@ TOO_DEEP = [
 TOO_LARGE = [
     "DO $$ DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END $$",
     "SELECT count(*) FROM flood()",
-    "DO $$ DECLARE r record; BEGIN FOR r IN SELECT repeat('x', 999) || generate_series(1, 100000000) LOOP END LOOP; END $$",
+    "DO $$ DECLARE r record; BEGIN FOR r IN SELECT repeat('x', 999) || generate_series(1, 100000000) "
+    "LOOP END LOOP; END $$",
     "INSERT INTO watched SELECT repeat('x', 999) FROM generate_series(1, 100000000)",
 ]
 UNBOUNDED = """
@@ -58,7 +61,8 @@ CREATE FUNCTION branches(n int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 0'
 CREATE OR REPLACE FUNCTION branches(n int) RETURNS int IMMUTABLE LANGUAGE sql
     AS 'SELECT CASE WHEN n = 0 THEN 0 ELSE branches(n - 1) + branches(n - 1) END';
 CREATE FUNCTION deeper(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT deeper(n + 1)); END $$;
-CREATE FUNCTION flood() RETURNS SETOF text LANGUAGE plpgsql AS $$ BEGIN LOOP RETURN NEXT repeat('x', 999); END LOOP; END $$;
+CREATE FUNCTION flood() RETURNS SETOF text LANGUAGE plpgsql
+    AS $$ BEGIN LOOP RETURN NEXT repeat('x', 999); END LOOP; END $$;
 CREATE TABLE ping (n int);
 CREATE TABLE pong (n int);
 CREATE TABLE watched (note text);
