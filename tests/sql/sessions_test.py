@@ -325,6 +325,15 @@ class Sessions(unittest.TestCase):
         self.c("SET cairn.consistency = 'eventual'")
         wait_until(lambda: self.c("SELECT sum(v) FROM t") == 2, "the replica has the update")
 
+    def test_template1_answers_and_stays_empty(self):
+        template = Session(1, "template1")
+        self.assertEqual(template("SELECT datname FROM pg_database WHERE datistemplate"), "template1")
+        with self.fails("0A000"):
+            template("CREATE EXTENSION citext")
+        template("CREATE DATABASE from_template")
+        template("DROP DATABASE from_template")
+        template.connection.close()
+
     def test_databases_are_apart(self):
         self.a("CREATE DATABASE second")
         second = Session(1, "second")

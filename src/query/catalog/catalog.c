@@ -1,7 +1,7 @@
 /* catalog.c - a session's view of a database, and its changes to the objects.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/hash.h"
 #include "query/catalog/catalog.h"
+#include "base/hash.h"
 #include "query/catalog/routine.h"
 
 #include "base/cluster_version.h"
@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "data/snapshot.h"
 #include "query/catalog/collations.h"
+#include "query/catalog/database_registry.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/schema_log.h"
 #include "query/catalog/txn.h"
@@ -428,6 +429,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
 {
     struct catalog_session *catalog = &txn->catalog;
     const struct relation *old = schema_object(&txn->names, oid);
+    if (txn->database->oid == OID_TEMPLATE_DATABASE) return sql_unsupported(err, "changing the database template1");
     if (!claim_names(txn, old, object, err) || !change_signature(txn, old, object, err)) return false;
     struct catalog_key key;
     struct buf stored = {0};

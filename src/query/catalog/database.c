@@ -29,10 +29,19 @@ static bool find_oid(struct sql_txn *txn, const char *name, uint32_t *out, struc
     return sql_txn_ok(txn, st, err);
 }
 
+/* Scripts connect to template1 to ask about the server. Unless a user has made one, it is an empty database that takes no
+ * objects, as new databases would not inherit them. */
+static bool find_to_open(struct sql_txn *txn, const char *name, uint32_t *out, struct sql_error *err)
+{
+    if (find_oid(txn, name, out, err)) return true;
+    *out = OID_TEMPLATE_DATABASE;
+    return strcmp(name, "template1") == 0 && strcmp(err->sqlstate, "3D000") == 0;
+}
+
 bool database_open(struct sql_txn *txn, const char *name, struct sql_database **out, struct sql_error *err)
 {
     uint32_t oid, table;
-    if (!find_oid(txn, name, &oid, err) || !open_table(txn, oid, &table, err)) return false;
+    if (!find_to_open(txn, name, &oid, err) || !open_table(txn, oid, &table, err)) return false;
     struct sql_database *database = map_get(&txn->engine->databases, oid);
     if (database == NULL) {
         database = mem_zalloc(sizeof *database);
@@ -67,6 +76,10 @@ bool database_list(struct sql_txn *txn, struct arena *arena, struct database_ent
     for (; count < ARRAY_COUNT(built_in); count++) {
         entries = arena_grow(arena, entries, count, sizeof *entries);
         entries[count] = built_in[count];
+    }
+    if (txn->database != NULL && txn->database->oid == OID_TEMPLATE_DATABASE) {
+        entries = arena_grow(arena, entries, count, sizeof *entries);
+        entries[count++] = (struct database_entry){OID_TEMPLATE_DATABASE, "template1"};
     }
     struct catalog_key key;
     struct data_cursor *cursor = data_scan(txn->side, registry, catalog_range(&key, PREFIX_DATABASE), 0, 0);

@@ -8,7 +8,7 @@
 
 #include "data/data.h"
 
-enum { OID_DEFAULT_DATABASE = 1, OID_POSTGRES_DATABASE = 5, DATABASE_NAME_MAX = 63 };
+enum { OID_DEFAULT_DATABASE = 1, OID_TEMPLATE_DATABASE = 4, OID_POSTGRES_DATABASE = 5, DATABASE_NAME_MAX = 63 };
 
 struct database_table_name {
     char text[24];

@@ -228,7 +228,7 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
 {
     const struct relation *found;
     if (node->concurrent && !sql_txn_check_alone(ddl->txn, "CREATE INDEX CONCURRENTLY", ddl->err)) return false;
-    if (*node->table_space != 0) return sql_unsupported(ddl->err, "TABLESPACE");
+    if (!table_check_placement(ddl, node->table_space, "")) return false;
     if (!ddl_find(ddl, node->relation, 0, false, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
     if (node->unique && found->continuous.state_id != 0)

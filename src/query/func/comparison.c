@@ -99,6 +99,13 @@ static bool compare_containers(struct call *call, const struct value *args, stru
 #define COMPARISONS(type)           COMPARISONS_ACROSS(type, type)
 #define COMPARISONS_BOTH_WAYS(a, b) COMPARISONS_ACROSS(a, b), COMPARISONS_ACROSS(b, a)
 
+/* These compare bytes, whatever the collation is. */
+#define BYTE_COMPARISONS(type)                                          \
+    COMPARISON("~<~", COMPARE_LT, IF_LESS, type, type),                 \
+        COMPARISON("~<=~", COMPARE_LE, IF_LESS | IF_EQUAL, type, type), \
+        COMPARISON("~>~", COMPARE_GT, IF_GREATER, type, type),          \
+        COMPARISON("~>=~", COMPARE_GE, IF_GREATER | IF_EQUAL, type, type)
+
 const struct function comparison_functions[] = {
     COMPARISONS(TYPE_INT4),
     COMPARISONS(TYPE_INT8),
@@ -135,5 +142,7 @@ const struct function comparison_functions[] = {
     CONTAINER_COMPARISONS(TYPE_ANYARRAY),
     COMPARISONS(TYPE_ANYENUM),
     CONTAINER_COMPARISONS(TYPE_RECORD),
+    BYTE_COMPARISONS(TYPE_TEXT),
+    BYTE_COMPARISONS(TYPE_BPCHAR),
     {0},
 };

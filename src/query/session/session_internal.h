@@ -107,7 +107,7 @@ struct savepoint {
     char name[NAME_BYTES_MAX + 1];
     uint64_t data;
     struct catalog_mark catalog;
-    size_t deferred_bytes, deferred_trigger_bytes, settings_undo, listen_bytes;
+    size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, settings_undo, listen_bytes;
 };
 
 enum block_state { BLOCK_NONE, BLOCK_OPEN, BLOCK_FAILED };

@@ -186,6 +186,7 @@ struct savepoint transaction_mark(struct sql_session *session)
                               .deferred_bytes = session->txn->storage->deferred.n,
                               .listen_bytes = session->listen_requests.n,
                               .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
+                              .timing_bytes = session->txn->storage->timings.n,
                               .settings_undo = session->settings.undo_count};
 }
 
@@ -198,6 +199,7 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
         session->listen_requests.n = MIN(session->listen_requests.n, mark->listen_bytes);
     session->txn->storage->deferred_triggers.n = MIN(session->txn->storage->deferred_triggers.n,
                                                      mark->deferred_trigger_bytes);
+    session->txn->storage->timings.n = MIN(session->txn->storage->timings.n, mark->timing_bytes);
     catalog_roll_back(session->txn, mark->catalog);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }

@@ -1,5 +1,6 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/collations.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
 #include "query/value/array.h"
@@ -96,14 +97,26 @@ static bool bind_arguments(struct binder *binder, const char *name, const PgQuer
     return !syntax->func_variadic || args->count == 0 || spread_variadic(binder, args, syntax->location);
 }
 
+bool sorts_by_bytes(const PgQuery__SortBy *syntax)
+{
+    const char *name = syntax->n_use_op != 0 ? node_string(syntax->use_op[syntax->n_use_op - 1]) : "";
+    return strcmp(name, "~<~") == 0 || strcmp(name, "~>~") == 0;
+}
+
 bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, struct expr *expr, struct sort_key *out)
 {
     *out = (struct sort_key){.column = bind_known(binder, expr),
                              .descending = syntax->sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC};
     if (syntax->sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_USING) {
         const char *name = node_string(syntax->use_op[syntax->n_use_op - 1]);
-        out->descending = strcmp(name, ">") == 0;
-        if (!out->descending && strcmp(name, "<") != 0)
+        out->descending = strchr(name, '>') != NULL;
+        if (sorts_by_bytes(syntax)) {
+            if (type_category(out->column->type) != 'S')
+                return bind_false(binder, syntax->location, "42883", "operator %s does not exist for type %s", name,
+                                  bind_type_name(binder, out->column->type));
+            out->column = arena_copy(binder->arena, out->column, sizeof *out->column);
+            out->column->collation = COLLATION_C;
+        } else if (strcmp(name, ">") != 0 && strcmp(name, "<") != 0)
             return bind_false(binder, syntax->location, "42809", "operator %s is not a valid ordering operator", name);
     }
     out->nulls_first = syntax->sortby_nulls == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST ||
@@ -264,7 +277,8 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     for (size_t i = 0; call->distinct && i < arguments.count; i++) {
         if (arguments.items[i]->type == TYPE_UNKNOWN) continue;
         if (!bind_check_ordered(binder, arguments.items[i], "an equality operator")) return false;
-        if ((call->resolved.function->flags & FUNCTION_ROUTINE) == 0 && strcmp(call->resolved.function->name, "count") == 0) {
+        if ((call->resolved.function->flags & FUNCTION_ROUTINE) == 0 &&
+            strcmp(call->resolved.function->name, "count") == 0) {
             call->args.items[i] = bind_key(binder, arguments.items[i], KEY_FOR_EQUALITY);
             if (call->args.items[i] != NULL) call->resolved.argument_types[i] = call->args.items[i]->type;
         } else if (bind_check_deterministic(binder, arguments.items[i], "DISTINCT in this aggregate")) {

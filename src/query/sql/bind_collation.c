@@ -118,6 +118,7 @@ static bool collate_comparison(struct binder *binder, struct resolved_call *call
                                uint32_t collation)
 {
     enum comparison comparison = call->function->comparison;
+    if (call->function->name[0] == '~') return true; /* ~<~ and its kin compare bytes */
     enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
     struct expr *left = bind_key_in(binder, args[0], collation, use);
     if (left == args[0] || left == NULL) return left != NULL;

@@ -8,6 +8,7 @@
 struct ordering {
     struct sort_keys keys;
     struct column_list targets;
+    struct column_list by_bytes; /* the positions of the keys that have USING ~<~ or ~>~ */
 };
 
 static const struct clause select_list = {"SELECT", .aggregates = true, .windows = true, .sets = true,
@@ -235,7 +236,10 @@ static bool bind_order(struct binder *binder, const PgQuery__SelectStmt *syntax,
             return false;
         if (expr->kind == EXPR_ROW) expr = bind_key(binder, expr, KEY_FOR_ORDER); /* each field has its own collation */
         if (expr == NULL) return false;
+        size_t position = out->keys.count;
         add_key(binder, out, key, target_of(binder, select, expr));
+        if (sorts_by_bytes(by) && out->keys.count > position)
+            column_list_add(binder->arena, &out->by_bytes, (int)position);
     }
     if (syntax->larg != NULL && select->targets.count > select->result_count)
         return bind_false(binder, select->targets.items[select->result_count].value->location, "0A000",
@@ -402,6 +406,7 @@ static struct plan *plan_order(struct binder *binder, const PgQuery__SelectStmt 
         plan = bind_unique(binder, plan, compared, compared_by);
     mapper = (struct plan_mapper){builder, plan};
     for (size_t i = 0; i < order->keys.count; i++) {
+        if (column_list_find(order->by_bytes, (int)i) >= 0) continue;
         struct expr **column = &order->keys.items[i].column;
         struct expr *key = bind_key_in(binder, *column, collations[order->targets.ids[i]], KEY_FOR_ORDER);
         if (key != NULL && key != *column) *column = plan_mapper_column(&mapper, key);

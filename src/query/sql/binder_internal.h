@@ -258,6 +258,7 @@ const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, siz
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax);
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location);
 struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *syntax);
+bool sorts_by_bytes(const PgQuery__SortBy *syntax); /* USING ~<~ or ~>~ */
 bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, struct expr *expr, struct sort_key *out);
 struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *pending);
 

@@ -591,13 +591,15 @@ static void print_cast(struct printer *printer, const PgQuery__TypeCast *cast)
 
 void print_direction(struct printer *printer, const PgQuery__SortBy *by)
 {
-    bool descending = by->sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
+    bool descending = by->sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC, by_bytes = false;
     if (by->sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_USING) {
         const char *name = node_string(by->use_op[by->n_use_op - 1]);
-        descending = strcmp(name, ">") == 0;
-        if (!descending && strcmp(name, "<") != 0) print_unsupported(printer);
+        descending = strchr(name, '>') != NULL;
+        by_bytes = strcmp(name, "~<~") == 0 || strcmp(name, "~>~") == 0;
+        if (!by_bytes && strcmp(name, ">") != 0 && strcmp(name, "<") != 0) print_unsupported(printer);
     }
-    if (descending) print_text(printer, " DESC");
+    if (by_bytes) print_text(printer, descending ? " USING ~>~" : " USING ~<~");
+    else if (descending) print_text(printer, " DESC");
     if (by->sortby_nulls == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST && !descending)
         print_text(printer, " NULLS FIRST");
     if (by->sortby_nulls == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_LAST && descending)

@@ -558,12 +558,11 @@ static bool run_notes(struct sql_txn *txn, struct buf notes, struct sql_error *e
 
 bool storage_is_deferred(const struct sql_txn *txn, uint32_t oid, bool deferrable, bool initially_deferred)
 {
-    bool deferred = initially_deferred;
-    for (size_t i = 0; deferrable && i < BUF_COUNT(txn->storage->timings, struct timing); i++) {
-        const struct timing *timing = &BUF_ITEMS(txn->storage->timings, struct timing)[i];
-        if (timing->constraint_oid == 0 || timing->constraint_oid == oid) deferred = timing->deferred;
+    for (size_t i = BUF_COUNT(txn->storage->timings, struct timing); deferrable && i > 0; i--) {
+        const struct timing *timing = &BUF_ITEMS(txn->storage->timings, struct timing)[i - 1];
+        if (timing->constraint_oid == 0 || timing->constraint_oid == oid) return timing->deferred;
     }
-    return deferred;
+    return initially_deferred;
 }
 
 static bool is_deferred(const struct sql_txn *txn, const struct constraint *constraint)
@@ -626,7 +625,9 @@ bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool defer
 {
     struct storage_session *storage = txn->storage;
     struct timing timing = {constraint_oid, deferred};
-    if (constraint_oid == 0) buf_clear(&storage->timings);
+    enum { TIMINGS_MAX = 1000000 };
+    if (BUF_COUNT(storage->timings, struct timing) >= TIMINGS_MAX)
+        return sql_fail(err, "54000", "a transaction can run SET CONSTRAINTS at most %d times", TIMINGS_MAX);
     buf_put(&storage->timings, &timing, sizeof timing);
     if (deferred) return true;
     struct buf due = {0};

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "query/catalog/catalog.h"
+#include "query/catalog/database_registry.h"
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
@@ -182,6 +183,7 @@ bool pg_database_rows(struct system_scan *scan)
         row_text(scan, "datname", databases[i].name);
         row_int(scan, "datdba", owner_oid(scan->txn, databases[i].name));
         row_int(scan, "encoding", ENCODING_UTF8);
+        row_int(scan, "datistemplate", databases[i].oid == OID_TEMPLATE_DATABASE);
         row_int(scan, "datallowconn", true);
         row_int(scan, "datconnlimit", -1);
         row_int(scan, "dattablespace", OID_DEFAULT_TABLESPACE);

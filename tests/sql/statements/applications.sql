@@ -20,3 +20,31 @@ SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE tgrelid = 'films'::regclass 
 CREATE TRIGGER c BEFORE INSERT ON films FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.english', id);
 INSERT INTO films VALUES (5);
 DROP TRIGGER c ON films;
+-- A rollback to a savepoint takes SET CONSTRAINTS back.
+CREATE TABLE shelves (id int PRIMARY KEY, place int UNIQUE DEFERRABLE);
+INSERT INTO shelves VALUES (1, 1), (2, 2);
+BEGIN;
+SAVEPOINT a;
+SET CONSTRAINTS ALL DEFERRED;
+ROLLBACK TO a;
+UPDATE shelves SET place = 2;
+ROLLBACK TO a;
+SET CONSTRAINTS shelves_place_key DEFERRED;
+SAVEPOINT b;
+SET CONSTRAINTS ALL IMMEDIATE;
+ROLLBACK TO b;
+UPDATE shelves SET place = 2;
+COMMIT;
+-- Comparing and sorting by bytes, in a column that has the order of a language.
+CREATE TABLE records (name varchar(9) COLLATE "en-x-icu", code char(3));
+CREATE INDEX ON records (name text_pattern_ops) TABLESPACE pg_default;
+INSERT INTO records VALUES ('a', 'a'), ('B', 'B'), ('_', '_'), ('c', 'c');
+SELECT name FROM records WHERE name ~>~ 'B' ORDER BY 1 USING ~<~;
+SELECT name, code ~<=~ 'a', name ~>=~ 'a', NOT name ~<~ 'a' FROM records ORDER BY name USING ~>~;
+SELECT name FROM records WHERE NOT 'a' ~<~ name ORDER BY name;
+SELECT DISTINCT name FROM records ORDER BY name USING ~<~;
+SELECT string_agg(name, '' ORDER BY name USING ~<~) FROM records;
+SELECT name, rank() OVER (ORDER BY name USING ~<~) FROM records GROUP BY name ORDER BY name USING ~>~;
+CREATE VIEW by_bytes AS SELECT name FROM records ORDER BY name USING ~<~;
+SELECT * FROM by_bytes;
+SELECT id FROM shelves ORDER BY id USING ~<~;
