@@ -9,7 +9,7 @@ from pathlib import Path
 
 import bson
 import cluster_checks
-from cluster import PATIENT, Cluster
+from cluster import PATIENT, Cluster, wait_until
 from language import CHECKS, CHECKS_WITHOUT_MONGOD, fails, same
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
@@ -75,6 +75,30 @@ def check_plans(db):
     same(plan({"a": 1}, sort=[("b", -1)], limit=5), "SORT FETCH a_1_b_1")
 
 
+def check_monitoring(db):
+    admin = db.client.admin
+    inserted = admin.command("serverStatus")["opcounters"]["insert"]
+    db.c.insert_many([{"_id": i, "a": i % 10} for i in range(100)])
+    assert admin.command("serverStatus")["opcounters"]["insert"] >= inserted + 100
+    db.c.create_index("a")
+    stats = db.command("collStats", "c")
+    same((stats["count"], stats["size"], list(stats["indexSizes"])), (100, 2100, ["_id_", "a_1"]))
+    same([db.command("dbStats")[name] for name in ("collections", "objects", "indexes")], [1, 100, 2])
+    assert db.validate_collection("c")["valid"]
+    measured = db.c.find({"a": 3, "_id": {"$mod": [20, 3]}}).explain()["executionStats"]
+    same([measured[name] for name in ("nReturned", "totalKeysExamined", "totalDocsExamined")], [5, 10, 10])
+    same(admin.command("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"]["version"], "6.0")
+
+    endless = {"input": {"$range": [0, 50000]}, "initialValue": 0, "in": {"$size": {"$range": [0, 50000]}}}
+    with ThreadPoolExecutor(1) as pool:
+        failure = pool.submit(fails, 11601, db.c.aggregate, [{"$set": {"n": {"$reduce": endless}}}], comment="endless")
+        running = wait_until(lambda: admin.command({"currentOp": 1, "command.comment": "endless"})["inprog"],
+                             "the command is listed")
+        same(running[0]["ns"], db.c.full_name)
+        admin.command("killOp", op=running[0]["opid"])
+        failure.result()
+
+
 def check_transactions(client, other):
     mine, theirs = client.bank.accounts, other.bank.accounts
     mine.delete_many({})
@@ -128,7 +152,7 @@ def check_bad_messages(node):
 def main():
     with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
         clients = [connect(node) for node in cluster.nodes]
-        for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, check_refusals, check_plans]):
+        for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, check_refusals, check_plans, check_monitoring]):
             check(clients[i % 3][check.__name__])
             assert check.__name__ in clients[0].list_database_names()
             clients[1].drop_database(check.__name__)

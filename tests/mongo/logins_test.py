@@ -40,3 +40,33 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     fails(13, reader.shop.items.drop)
     fails(13, reader.admin.command, "renameCollection", "private.items", to="shop.stolen")
     connect("root:root-secret@").private.items.drop()
+
+    root = connect("root:root-secret@")
+    root.shop.command("createRole", "clerk", roles=["read"],
+                      privileges=[{"resource": {"db": "shop", "collection": ""}, "actions": ["insert"]}])
+    root.shop.command("createUser", "clerk", pwd="first", roles=["clerk", {"role": "readWrite", "db": "notes"}])
+    fails(51003, root.notes.command, "createUser", "clerk", pwd="other", roles=[])
+    fails(31, root.shop.command, "grantRolesToUser", "clerk", roles=["absent"])
+    fails(238, root.admin.command, "createUser", "wide", pwd="wide", roles=["userAdminAnyDatabase"])
+    fails(238, root.shop.command, "createRole", "narrow", roles=[],
+          privileges=[{"resource": {"db": "shop", "collection": "items"}, "actions": ["find"]}])
+    roles = [{"role": "clerk", "db": "shop"}, {"role": "readWrite", "db": "notes"}]
+    same([(user["user"], user["roles"]) for user in root.shop.command("usersInfo")["users"]], [("clerk", roles)])
+    same([role["roles"] for role in root.shop.command("rolesInfo")["roles"]], [[{"role": "read", "db": "shop"}]])
+
+    clerk = connect("clerk:first@")
+    same(clerk.admin.command("connectionStatus")["authInfo"],
+         {"authenticatedUsers": [{"user": "clerk", "db": "shop"}], "authenticatedUserRoles": roles})
+    clerk.shop.items.insert_one({"_id": 2})
+    clerk.notes.mine.create_index("a")
+    fails(13, clerk.shop.items.delete_one, {})
+    for command in ("serverStatus", "currentOp", "usersInfo", {"killAllSessions": []}, {"dropUser": "root"}):
+        fails(13, clerk.admin.command, command)
+    fails(13, clerk.shop.command, "updateUser", "clerk", pwd="second", roles=[{"role": "root", "db": "admin"}])
+    clerk.shop.command("updateUser", "clerk", pwd="second")
+    fails(18, connect("clerk:first@").shop.items.find_one)
+    root.shop.command("revokeRolesFromUser", "clerk", roles=["clerk"])
+    fails(13, connect("clerk:second@").shop.items.find_one)
+    same(root.shop.command("dropAllUsersFromDatabase")["n"], 1)
+    fails(11, root.shop.command, "dropUser", "clerk")
+    fails(2, root.admin.command, "dropUser", "root")

@@ -40,6 +40,7 @@ struct collection {
     const struct collection_index *hint;                     /* the only index that plans may use; NULL: any */
     struct collection_index indexes[COLLECTION_INDEXES_MAX]; /* the first is on _id, and holds the documents */
     size_t index_count;
+    uint64_t keys_examined, documents_examined; /* by its scans so far */
 };
 
 /* A shard's copies of descriptors; zero is empty. A transaction that used an outdated one fails with ST_STALE. Clear the
@@ -81,6 +82,12 @@ bool collection_expire(struct collection *collection, size_t limit);
 
 /* Compares the indexes with the documents, at the snapshot. The findings need another arena than the context's. */
 void collection_check(struct collection *collection, struct findings *out);
+
+struct collection_size {
+    uint64_t count, key_bytes, value_bytes;
+};
+/* Reads the entries of an index; those of the first are the documents. It stops once they exceed bytes_max. */
+struct collection_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max);
 
 /* ---- collection_plan.c ---- */
 

@@ -177,3 +177,27 @@ void collection_check(struct collection *collection, struct findings *out)
         count_keys(check, i, INDEX_MULTIKEY_MARKS, &check->marks[i]);
     }
 }
+
+struct measuring {
+    struct collection_size size;
+    uint64_t bytes_max;
+};
+
+static bool measure_entry(void *ctx, const struct data_row *row)
+{
+    struct measuring *measuring = ctx;
+    measuring->size.count++;
+    measuring->size.key_bytes += row->key.n;
+    measuring->size.value_bytes += row->value.n;
+    return measuring->size.key_bytes + measuring->size.value_bytes <= measuring->bytes_max;
+}
+
+struct collection_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max)
+{
+    struct doc_context *context = collection->context;
+    struct measuring measuring = {.bytes_max = bytes_max};
+    struct bytes prefix = stored_key(context, &collection->indexes[position], INDEX_ENTRIES, BYTES_LIT(""));
+    if (collection->exists)
+        stored_each(context, collection->table, stored_range(context, prefix), 0, measure_entry, &measuring);
+    return measuring.size;
+}

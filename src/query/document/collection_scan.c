@@ -55,6 +55,7 @@ static bool offer_document(void *ctx, const struct data_row *row)
 {
     struct scan *scan = ctx;
     struct bson document = {BSON_DOCUMENT, row->value};
+    scan->collection->documents_examined++;
     return !filter_match(scan->collection->context, scan->filter, document, NULL) || scan->visit(scan->ctx, document);
 }
 
@@ -112,6 +113,7 @@ static void read_in_index_order(struct scan *scan, const struct collection_index
                 doc_list_add(&page, &keys, BSON_NONE)->key = stored_key(&page, collection->indexes, INDEX_ENTRIES,
                                                                         rows[i].value);
         }
+        collection->keys_examined += keys.count;
         going = going && fetch(scan, keys, offer_document);
         arena_deinit(&page.arena);
     }
@@ -122,6 +124,7 @@ static void read_in_index_order(struct scan *scan, const struct collection_index
 
 static void add_candidate(struct scan *scan, struct bytes id_key)
 {
+    scan->collection->keys_examined++;
     if (bytes_compare(id_key, scan->after) > 0)
         spool_add(scan->collection->context, scan->candidates, id_key, (struct bytes){0});
 }

@@ -42,6 +42,7 @@ static enum doc_code code_of_status(enum status st)
     case ST_TOO_OLD: return DOC_WRITE_CONFLICT;
     case ST_STOPPED: return DOC_SHUTTING_DOWN;
     case ST_UNAVAILABLE: return DOC_UNAVAILABLE;
+    case ST_CANCELLED: return DOC_INTERRUPTED;
     case ST_TIMEOUT: return DOC_TIME_EXPIRED;
     case ST_OUTCOME_UNKNOWN: return DOC_OUTCOME_UNKNOWN;
     case ST_EXISTS: return DOC_DUPLICATE_KEY;
@@ -109,6 +110,11 @@ const char *doc_code_name(enum doc_code code)
     case DOC_UNAVAILABLE: return "ExceededTimeLimit";
     case DOC_TOO_LARGE: return "BSONObjectTooLarge";
     case DOC_DUPLICATE_KEY: return "DuplicateKey";
+    case DOC_USER_NOT_FOUND: return "UserNotFound";
+    case DOC_ROLE_NOT_FOUND: return "RoleNotFound";
+    case DOC_INTERRUPTED: return "Interrupted";
+    case DOC_ROLE_EXISTS: return "Location51002";
+    case DOC_USER_EXISTS: return "Location51003";
     default: return "InternalError";
     }
 }
@@ -272,6 +278,12 @@ void doc_append(struct doc_builder *array, struct bson value)
         array->data = memcpy(larger, array->data, array->size);
     }
     doc_put(array, "", value);
+}
+
+void doc_put_all(struct doc_builder *builder, struct bson container)
+{
+    for (struct bson_field field = bson_fields(container); bson_next(&field);)
+        doc_put(builder, field.name, field.value);
 }
 
 void doc_put_integer(struct doc_builder *builder, const char *name, int64_t number)

@@ -18,6 +18,7 @@ enum doc_code {
     DOC_INTERNAL_ERROR = 1,
     DOC_BAD_VALUE = 2,
     DOC_FAILED_TO_PARSE = 9,
+    DOC_USER_NOT_FOUND = 11,
     DOC_UNAUTHORIZED = 13,
     DOC_TYPE_MISMATCH = 14,
     DOC_AUTHENTICATION_FAILED = 18,
@@ -25,6 +26,7 @@ enum doc_code {
     DOC_NAMESPACE_NOT_FOUND = 26,
     DOC_INDEX_NOT_FOUND = 27,
     DOC_PATH_NOT_VIABLE = 28,
+    DOC_ROLE_NOT_FOUND = 31,
     DOC_CONFLICTING_UPDATE = 40,
     DOC_CURSOR_NOT_FOUND = 43,
     DOC_NAMESPACE_EXISTS = 48,
@@ -51,6 +53,9 @@ enum doc_code {
     DOC_NOT_IN_TRANSACTION = 263,
     DOC_TOO_LARGE = 10334,
     DOC_DUPLICATE_KEY = 11000,
+    DOC_INTERRUPTED = 11601,
+    DOC_ROLE_EXISTS = 51002,
+    DOC_USER_EXISTS = 51003,
 };
 
 struct collection_cache;
@@ -118,6 +123,7 @@ struct doc_builder doc_begin(struct doc_context *context, enum bson_type type);
 /* A missing value adds nothing. An array ignores the name. */
 void doc_put(struct doc_builder *builder, const char *name, struct bson value);
 void doc_append(struct doc_builder *array, struct bson value); /* as doc_put, but a large array yields as it grows */
+void doc_put_all(struct doc_builder *builder, struct bson container); /* its fields */
 void doc_put_integer(struct doc_builder *builder, const char *name, int64_t number);
 void doc_put_text(struct doc_builder *builder, const char *name, const char *text);
 struct bson doc_end(struct doc_builder *builder);

@@ -4,19 +4,17 @@
 #include "data/clock.h"
 #include "wire/mongo/mongo_internal.h"
 
-#define COMMON_FIELDS                                                                                        \
-    "$db lsid $clusterTime $readPreference readConcern writeConcern maxTimeMS comment txnNumber autocommit " \
-    "startTransaction apiVersion apiStrict apiDeprecationErrors"
-
 /* ---- commands that touch no data ---- */
 
 static void build_info(struct mongo_command *command)
 {
     struct doc_builder version = doc_begin(&command->context, BSON_ARRAY);
     for (size_t i = 0; i < 4; i++) doc_put_integer(&version, "", i == 0 ? 6 : 0);
-    doc_put_text(&command->reply, "version", "6.0.0");
+    doc_put_text(&command->reply, "version", MONGO_VERSION);
     doc_put(&command->reply, "versionArray", doc_end(&version));
     doc_put_text(&command->reply, "cairnVersion", CAIRN_VERSION);
+    doc_put(&command->reply, "modules", doc_array_of(&command->context, (struct doc_list){0}));
+    doc_put_integer(&command->reply, "bits", 64);
     doc_put_integer(&command->reply, "maxBsonObjectSize", BSON_BYTES_MAX);
 }
 
@@ -31,6 +29,7 @@ enum trait {
     TRANSACTIONAL = 4, /* may be part of a client's transaction */
     CACHES = 8,        /* only reads or writes documents, and so may use cached descriptors */
     ONLY_READS = 16,
+    MONITORS = 32, /* needs the privilege to monitor the cluster */
     DATA = STORED | TRANSACTIONAL,
     WRITE = DATA | CACHES,
     READ = DATA | CACHES | ONLY_READS,
@@ -68,6 +67,32 @@ static const struct command_kind {
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
     {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
     {"listDatabases", mongo_list_databases, STORED, 0, "filter nameOnly authorizedDatabases"},
+    {"collStats collstats", mongo_collection_stats, STORED | ONLY_READS, MAY_READ, "scale"},
+    {"dbStats dbstats", mongo_database_stats, STORED | ONLY_READS, MAY_READ, "scale freeStorage"},
+    {"validate", mongo_validate, STORED, MAY_ADMINISTER, "full scandata background"},
+    {"serverStatus", mongo_server_status, MONITORS, 0, NULL},
+    {"hostInfo", mongo_host_info, MONITORS, 0, ""},
+    {"getCmdLineOpts", mongo_command_line, MONITORS, 0, ""},
+    {"getLog", mongo_get_log, MONITORS, 0, ""},
+    {"replSetGetStatus replSetGetConfig", mongo_replica_set_status, MONITORS, 0, "forShell"},
+    {"getParameter", mongo_get_parameter, 0, 0, NULL},
+    {"currentOp", mongo_current_operations, 0, 0, NULL},
+    {"killOp", mongo_kill_operation, 0, 0, "op"},
+    {"killSessions killAllSessions", mongo_kill_sessions, 0, 0, ""},
+    {"startSession", mongo_start_session, 0, 0, ""},
+    {"refreshSessions fsync", acknowledge, 0, 0, ""},
+    {"usersInfo", mongo_users_info, 0, 0, "showPrivileges showCredentials showCustomData filter"},
+    {"rolesInfo", mongo_roles_info, 0, 0, "showPrivileges showBuiltinRoles"},
+    {"createUser updateUser", mongo_change_user, 0, 0, "pwd roles mechanisms digestPassword"},
+    {"grantRolesToUser revokeRolesFromUser", mongo_change_user, 0, 0, "roles"},
+    {"dropUser dropAllUsersFromDatabase", mongo_change_user, 0, 0, ""},
+    {"createRole updateRole", mongo_change_role, 0, 0, "privileges roles"},
+    {"grantRolesToRole revokeRolesFromRole", mongo_change_role, 0, 0, "roles"},
+    {"grantPrivilegesToRole revokePrivilegesFromRole", mongo_change_role, 0, 0, "privileges"},
+    {"dropRole dropAllRolesFromDatabase", mongo_change_role, 0, 0, ""},
+    {"connectionStatus", mongo_connection_status, ANONYMOUS, 0, "showPrivileges"},
+    {"whatsmyuri", mongo_client_address, ANONYMOUS, 0, ""},
+    {"logout", mongo_log_out, ANONYMOUS, 0, ""},
     {"hello isMaster ismaster", mongo_hello, ANONYMOUS, 0, NULL},
     {"buildInfo buildinfo", build_info, ANONYMOUS, 0, ""},
     {"ping endSessions", acknowledge, ANONYMOUS, 0, ""},
@@ -105,7 +130,7 @@ static void check_options(struct mongo_command *command, const struct command_ki
     const char *sequence = command->message.sequence_name;
     struct bson_field field = bson_first(command->message.body);
     while (kind->fields != NULL && bson_next(&field))
-        if (!doc_name_in(field.name, COMMON_FIELDS) && !doc_name_in(field.name, kind->fields) &&
+        if (!doc_name_in(field.name, MONGO_COMMON_FIELDS) && !doc_name_in(field.name, kind->fields) &&
             !doc_option_is_neutral(field))
             doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                      command->name);
@@ -137,7 +162,9 @@ static void run_with_session(struct mongo_command *command, const struct command
     size_t limit_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
     data_set_deadline(context->session, MIN(limit_ms, (size_t)INT32_MAX) * NS_PER_MS);
     doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
+    mongo_operation_begin(command);
     if (doc_ok(context)) kind->run(command);
+    mongo_operation_end(command);
 }
 
 void mongo_command_run(struct mongo_command *command)
@@ -153,6 +180,8 @@ void mongo_command_run(struct mongo_command *command)
         return;
     }
     if ((kind->traits & ANONYMOUS) == 0 && !mongo_require(command, command->message.database, kind->privileges)) return;
+    if ((kind->traits & MONITORS) != 0 && !mongo_require_cluster(command, MAY_MONITOR)) return;
+    mongo_count_operation(command);
     check_options(command, kind);
     if (!doc_ok(context)) return;
     if (names_transaction(command)) {

@@ -9,8 +9,9 @@
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
 enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
-#define IDLE_NS         (600 * NS_PER_S)
-#define SESSION_IDLE_NS (1800 * NS_PER_S) /* with noCursorTimeout: MongoDB ends such a cursor with its session */
+#define IDLE_NS (MONGO_CURSOR_IDLE_S * NS_PER_S)
+#define SESSION_IDLE_NS \
+    (MONGO_SESSION_IDLE_S * NS_PER_S) /* with noCursorTimeout: MongoDB ends such a cursor with its session */
 
 struct cursor {
     uint64_t id, role_id, used_ns, idle_ns_max;

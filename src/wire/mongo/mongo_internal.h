@@ -9,10 +9,23 @@
 #include "wire/mongo/mongo_message.h"
 #include "wire/mongo/mongo_server.h"
 
+#define MONGO_VERSION "6.0.0"
+#define MONGO_COMMON_FIELDS                                                                                  \
+    "$db lsid $clusterTime $readPreference readConcern writeConcern maxTimeMS comment txnNumber autocommit " \
+    "startTransaction apiVersion apiStrict apiDeprecationErrors"
+
+enum { MONGO_CURSOR_IDLE_S = 600, MONGO_SESSION_IDLE_S = 1800 };
+enum { COUNTER_COUNT = 6 }; /* the kinds of operations that serverStatus counts */
+
+struct gate_node;
+
 struct mongo_server {
     struct mongo_server_options options;
     struct env *env;
     struct list connections;
+    struct list running; /* the commands that have a data session */
+    uint64_t began_ns, counters[COUNTER_COUNT], connections_accepted, connection_count;
+    uint32_t operations_begun;
     struct map cursors;      /* by id */
     struct map transactions; /* by a hash of the session's id and the user */
     struct collection_cache cache;
@@ -45,6 +58,10 @@ struct mongo_command {
     bool has_written;    /* an earlier statement of its batch has succeeded */
     bool reads_nearby;   /* from any replica, without a snapshot */
     struct doc_builder reply;
+    char peer[64];
+    struct link link; /* among the running ones */
+    uint32_t operation_id;
+    uint64_t began_ns;
 };
 
 static inline struct bson command_field(const struct mongo_command *command, const char *name)
@@ -55,6 +72,10 @@ static inline struct bson command_field(const struct mongo_command *command, con
 /* ---- mongo_server.c ---- */
 
 void mongo_sweep_later(struct mongo_server *server);
+/* Calls `ask` on each shard of the node, and returns the answers. The errand is a command of the same principal with this body.
+ * `ask` must not block. */
+struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*ask)(struct mongo_command *errand),
+                                 struct bson body);
 
 /* ---- mongo_command.c ---- */
 
@@ -75,6 +96,8 @@ void mongo_await_write_concern(struct mongo_command *command); /* after it has c
 /* ---- mongo_topology.c ---- */
 
 void mongo_hello(struct mongo_command *command);
+void mongo_replica_set_status(struct mongo_command *command); /* or its configuration */
+const char *mongo_address_of(struct doc_context *context, const struct gate_node *node);
 /* Sets the session's level if the read preference lets replicas answer, and returns whether it does. */
 bool mongo_read_nearby(struct mongo_command *command);
 void mongo_put_operation_time(struct mongo_command *command, hlc_t time);
@@ -93,6 +116,8 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
 /* Commits or aborts if the command says so, and aborts if the command failed. */
 void mongo_transaction_leave(struct mongo_command *command, struct mongo_transaction *transaction, bool failed);
 void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns);
+/* Aborts this shard's transactions: all, or those of the command's user in the sessions of the array. An empty one names them all. */
+void mongo_transactions_abort(struct mongo_command *command, struct bson sessions, bool of_all_users);
 
 /* ---- mongo_cursor.c ---- */
 
@@ -107,6 +132,40 @@ void mongo_find(struct mongo_command *command);
 void mongo_get_more(struct mongo_command *command);
 void mongo_kill_cursors(struct mongo_command *command);
 
+/* ---- mongo_operations.c ---- */
+
+void mongo_count_operation(struct mongo_command *command);
+void mongo_operation_begin(struct mongo_command *command); /* once it has its session */
+void mongo_operation_end(struct mongo_command *command);
+void mongo_put_counters(struct mongo_command *command);
+struct doc_list mongo_operations(struct mongo_command *command, bool of_all_users); /* as currentOp shows them */
+void mongo_current_operations(struct mongo_command *command);
+void mongo_kill_operation(struct mongo_command *command);
+void mongo_kill_sessions(struct mongo_command *command);
+
+/* ---- mongo_status.c, mongo_stats.c, mongo_users.c ---- */
+
+void mongo_server_status(struct mongo_command *command);
+void mongo_host_info(struct mongo_command *command);
+void mongo_command_line(struct mongo_command *command);
+void mongo_get_parameter(struct mongo_command *command);
+void mongo_get_log(struct mongo_command *command);
+void mongo_client_address(struct mongo_command *command);
+void mongo_start_session(struct mongo_command *command);
+
+struct bson mongo_collection_sizes(struct collection *collection, struct bson scale);
+/* The bytes of its documents and their keys. Returns false, having read little more, if they exceed the maximum. */
+bool mongo_database_bytes(struct mongo_command *command, const char *database, uint64_t bytes_max, uint64_t *out);
+void mongo_collection_stats(struct mongo_command *command);
+void mongo_database_stats(struct mongo_command *command);
+void mongo_validate(struct mongo_command *command);
+
+void mongo_connection_status(struct mongo_command *command);
+void mongo_users_info(struct mongo_command *command);
+void mongo_roles_info(struct mongo_command *command);
+void mongo_change_user(struct mongo_command *command);
+void mongo_change_role(struct mongo_command *command);
+
 /* ---- mongo_read.c, mongo_write.c, mongo_schema.c, mongo_login.c ---- */
 
 void mongo_aggregate(struct mongo_command *command);
@@ -119,6 +178,7 @@ void mongo_update(struct mongo_command *command);
 void mongo_delete(struct mongo_command *command);
 void mongo_find_and_modify(struct mongo_command *command);
 
+bool mongo_require_existing(const struct collection *collection);
 void mongo_create(struct mongo_command *command);
 void mongo_modify_collection(struct mongo_command *command);
 void mongo_drop(struct mongo_command *command);
@@ -134,6 +194,9 @@ void mongo_list_databases(struct mongo_command *command);
 void mongo_sasl_start(struct mongo_command *command);
 void mongo_sasl_continue(struct mongo_command *command);
 bool mongo_require(struct mongo_command *command, const char *database, unsigned privileges);
+bool mongo_require_cluster(struct mongo_command *command, unsigned privileges);
+bool mongo_administers_cluster(const struct mongo_command *command);
+void mongo_log_out(struct mongo_command *command);
 struct data_session *mongo_open_session(struct mongo_command *command); /* with its principal */
 bool mongo_may_see(const struct mongo_command *command, const char *database);
 

@@ -15,6 +15,23 @@ bool mongo_require(struct mongo_command *command, const char *database, unsigned
     return doc_check_status(&command->context, st, &err);
 }
 
+bool mongo_require_cluster(struct mongo_command *command, unsigned privileges)
+{
+    struct error err;
+    enum status st = access_check(access_of(command), command->principal, (struct access_object){ON_CLUSTER},
+                                  privileges, &err);
+    return doc_check_status(&command->context, st, &err);
+}
+
+bool mongo_administers_cluster(const struct mongo_command *command)
+{
+    struct error ignored;
+    return access_check(access_of(command), command->principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER,
+                        &ignored) == ST_OK;
+}
+
+void mongo_log_out(struct mongo_command *command) { command->login->principal = (struct principal){0}; }
+
 /* A login is enough for the records of retries and the list of databases. collection_open checks each collection. */
 struct data_session *mongo_open_session(struct mongo_command *command)
 {

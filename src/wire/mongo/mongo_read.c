@@ -210,10 +210,36 @@ static struct bson plan_stage(struct doc_context *context, const char *name, str
     return doc_end(&stage);
 }
 
+struct explanation {
+    struct bson plan, statistics;
+};
+
+/* Reads what the command would select. A write is not made. */
+static struct bson measure_selection(struct mongo_command *command, struct collection *collection,
+                                     struct selection selection, struct bson plan)
+{
+    struct doc_builder statistics = doc_begin(&command->context, BSON_DOCUMENT);
+    uint64_t began_ns = env_now_ns(command->server->env);
+    size_t count = 0;
+    collection_each(collection, selection, count_one, &count);
+    doc_put(&statistics, "executionSuccess", bson_bool(true));
+    doc_put_integer(&statistics, "nReturned", (int64_t)count);
+    doc_put_integer(&statistics, "executionTimeMillis",
+                    (int64_t)((env_now_ns(command->server->env) - began_ns) / NS_PER_MS));
+    doc_put_integer(&statistics, "totalKeysExamined", (int64_t)collection->keys_examined);
+    doc_put_integer(&statistics, "totalDocsExamined", (int64_t)collection->documents_examined);
+    doc_put(&statistics, "executionStages",
+            doc_path_set(&command->context, plan, "nReturned", doc_integer(&command->context, (int64_t)count)));
+    if (strcmp(bson_text(command_field(command, "verbosity")), "executionStats") != 0)
+        doc_put(&statistics, "allPlansExecution", doc_array_of(&command->context, (struct doc_list){0}));
+    return doc_end(&statistics);
+}
+
 static void read_plan(struct mongo_command *command, void *ctx)
 {
     struct doc_context *context = &command->context;
-    struct bson explained = command_field(command, "explain"), *plan = ctx;
+    struct explanation *explanation = ctx;
+    struct bson explained = command_field(command, "explain"), *plan = &explanation->plan;
     struct selection selection = explained_selection(context, explained);
     struct collection *collection = collection_open(context, command->table, command->message.database,
                                                     bson_text(bson_first(explained).value), false);
@@ -232,11 +258,27 @@ static void read_plan(struct mongo_command *command, void *ctx)
     else if (scans.count == 1) *plan = plan_stage(context, "FETCH", scans.entries[0].value);
     else *plan = plan_stage(context, "FETCH", plan_stage(context, "OR", doc_array_of(context, scans)));
     if (sorts) *plan = plan_stage(context, "SORT", *plan);
+    if (strcmp(bson_text(command_field(command, "verbosity")), "queryPlanner") != 0)
+        explanation->statistics = measure_selection(command, collection, selection, *plan);
 }
 
 void mongo_explain(struct mongo_command *command)
 {
-    struct bson plan = BSON_NONE;
-    if (mongo_atomically(command, read_plan, &plan))
-        doc_put(&command->reply, "queryPlanner", doc_of(&command->context, "winningPlan", plan));
+    struct doc_context *context = &command->context;
+    struct bson explained = command_field(command, "explain"), verbosity = command_field(command, "verbosity");
+    struct explanation explanation = {0};
+    if (verbosity.type != BSON_MISSING &&
+        !doc_name_in(bson_text(verbosity), "queryPlanner executionStats allPlansExecution"))
+        doc_fail(context, DOC_BAD_VALUE, "verbosity is one of queryPlanner, executionStats and allPlansExecution");
+    if (!mongo_atomically(command, read_plan, &explanation)) return;
+    struct doc_builder planner = doc_begin(context, BSON_DOCUMENT);
+    doc_put_text(
+        &planner, "namespace",
+        arena_printf(&context->arena, "%s.%s", command->message.database, bson_text(bson_first(explained).value)));
+    doc_put(&planner, "winningPlan", explanation.plan);
+    doc_put(&planner, "rejectedPlans", doc_array_of(context, (struct doc_list){0}));
+    doc_put_text(&command->reply, "explainVersion", "1");
+    doc_put(&command->reply, "queryPlanner", doc_end(&planner));
+    doc_put(&command->reply, "executionStats", explanation.statistics);
+    doc_put(&command->reply, "command", explained);
 }

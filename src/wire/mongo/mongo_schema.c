@@ -2,7 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/mongo/mongo_internal.h"
 
-static bool require_existing(const struct collection *collection)
+/* Programs list the databases often, and expect that to be quick. So large ones are not measured. */
+enum { MEASURED_BYTES_MAX = 32 << 20 };
+
+bool mongo_require_existing(const struct collection *collection)
 {
     return collection->exists || doc_fail(collection->context, DOC_NAMESPACE_NOT_FOUND, "ns not found: %s.%s",
                                           collection->database, collection->name);
@@ -71,7 +74,7 @@ static void modify_collection(struct mongo_command *command, void *ctx)
     struct doc_context *context = &command->context;
     struct collection *collection = mongo_open_target(command, true);
     struct bson change = command_field(command, "index");
-    if (!require_existing(collection) ||
+    if (!mongo_require_existing(collection) ||
         !doc_check_fields(context, change, "index", "name keyPattern expireAfterSeconds"))
         return;
     for (size_t i = 0; i < collection->index_count; i++) {
@@ -122,7 +125,7 @@ static void drop_indexes(struct mongo_command *command, void *garbage)
     struct bson wanted = command_field(command, "index");
     bool all = strcmp(bson_text(wanted), "*") == 0;
     *(struct doc_list *)garbage = (struct doc_list){0};
-    if (!require_existing(collection)) return;
+    if (!mongo_require_existing(collection)) return;
     if (wanted.type != BSON_DOCUMENT) doc_expect(&command->context, wanted, BSON_STRING, "index");
     for (size_t i = collection->index_count; i-- > (all ? 1 : 0);) {
         struct bson name = bson_get(collection->indexes[i].definition, wanted.type == BSON_STRING ? "name" : "key");
@@ -140,7 +143,7 @@ static void reindex(struct mongo_command *command, void *garbage)
 {
     struct collection *collection = mongo_open_target(command, true);
     *(struct doc_list *)garbage = (struct doc_list){0};
-    if (require_existing(collection)) collection_reindex(collection, garbage);
+    if (mongo_require_existing(collection)) collection_reindex(collection, garbage);
 }
 
 void mongo_reindex(struct mongo_command *command) { drop_then_purge(command, reindex); }
@@ -157,7 +160,7 @@ static void rename_collection(struct mongo_command *command, void *garbage)
 {
     struct collection *from = open_namespace(command, "renameCollection"), *to = open_namespace(command, "to");
     *(struct doc_list *)garbage = (struct doc_list){0};
-    if (!require_existing(from)) return;
+    if (!mongo_require_existing(from)) return;
     if (bson_is_true(command_field(command, "dropTarget")) && from->indexes[0].id != to->indexes[0].id)
         collection_drop(to, garbage);
     if (require_absent(to)) collection_rename(from, to);
@@ -178,7 +181,7 @@ static void list_indexes(struct mongo_command *command, void *list)
 {
     struct collection *collection = mongo_open_target(command, false);
     *(struct doc_list *)list = (struct doc_list){0};
-    require_existing(collection);
+    mongo_require_existing(collection);
     for (size_t i = 0; i < collection->index_count; i++)
         doc_list_add(&command->context, list, collection->indexes[i].definition);
 }
@@ -207,18 +210,37 @@ static void list_databases(struct mongo_command *command, void *list)
 {
     struct doc_context *context = &command->context;
     const struct filter *filter = filter_parse(context, command_field(command, "filter"));
-    struct doc_list all = collection_list(context, command->table, NULL), visible = {0};
+    struct doc_list all = collection_list(context, command->table, NULL);
+    uint64_t left = MEASURED_BYTES_MAX;
+    for (size_t i = 0; i < all.count; i++) all.entries[i].value = bson_get(all.entries[i].value, "database");
+    all = doc_set_of(context, all);
+    *(struct doc_list *)list = (struct doc_list){0};
     for (size_t i = 0; i < all.count && doc_poll(context); i++) {
-        struct bson name = bson_get(all.entries[i].value, "database"), entry = doc_of(context, "name", name);
-        if (mongo_may_see(command, bson_text(name)) && filter_match(context, filter, entry, NULL))
-            doc_list_add(context, &visible, entry);
+        const char *name = bson_text(all.entries[i].value);
+        struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
+        uint64_t bytes = 0;
+        if (!mongo_may_see(command, name)) continue;
+        doc_put_text(&entry, "name", name);
+        if (!bson_is_true(command_field(command, "nameOnly"))) {
+            if (left != 0 && mongo_database_bytes(command, name, left / 4, &bytes))
+                doc_put(&entry, "sizeOnDisk", doc_wide(context, BSON_INT64, (int64_t)bytes));
+            doc_put(&entry, "empty", bson_bool(false));
+            left -= MIN(left, bytes);
+        }
+        if (filter_match(context, filter, doc_end(&entry), NULL)) doc_list_add(context, list, doc_end(&entry));
     }
-    *(struct doc_list *)list = doc_set_of(context, visible);
 }
 
 void mongo_list_databases(struct mongo_command *command)
 {
     struct doc_list list = {0};
-    if (mongo_atomically(command, list_databases, &list))
-        doc_put(&command->reply, "databases", doc_array_of(&command->context, list));
+    if (!mongo_atomically(command, list_databases, &list)) return;
+    doc_put(&command->reply, "databases", doc_array_of(&command->context, list));
+    int64_t total = 0;
+    for (size_t i = 0; i < list.count; i++) {
+        struct bson bytes = bson_get(list.entries[i].value, "sizeOnDisk");
+        if (bytes.type == BSON_MISSING) return;
+        total += (int64_t)bson_number(bytes);
+    }
+    doc_put(&command->reply, "totalSize", doc_wide(&command->context, BSON_INT64, total));
 }

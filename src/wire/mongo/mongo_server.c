@@ -31,6 +31,8 @@ struct connection {
 struct mongo_job {
     struct mongo_command command;
     struct buf output;
+    struct bson (*ask)(struct mongo_command *errand); /* of an errand; NULL: it is a client's command */
+    struct bson answer;
     atomic_int references;
     uint16_t home;
     bool is_back;
@@ -49,6 +51,10 @@ static void job_unref(struct mongo_job *job)
 
 static void job_run(struct mongo_job *job)
 {
+    if (job->ask != NULL) {
+        job->answer = job->ask(&job->command);
+        return;
+    }
     if (doc_ok(&job->command.context)) mongo_command_run(&job->command);
     mongo_reply_put(&job->output, &job->command.message, mongo_command_reply(&job->command));
 }
@@ -90,6 +96,27 @@ static bool run_elsewhere(struct mongo_server *server, struct mongo_job *job, ui
     return job->is_back;
 }
 
+struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*ask)(struct mongo_command *errand),
+                                 struct bson body)
+{
+    struct mongo_server *server = command->server;
+    struct doc_context *context = &command->context;
+    struct doc_list answers = {0};
+    for (uint16_t shard = 0; shard < server->options.shard_count && doc_ok(context); shard++) {
+        struct mongo_job *job = mem_zalloc(sizeof *job);
+        atomic_init(&job->references, 1);
+        job->home = server->options.shard;
+        job->ask = ask;
+        job->command = (struct mongo_command){.server = server, .principal = command->principal};
+        job->command.message.body = doc_copy(&job->command.context, body);
+        if (shard == job->home) job_run(job);
+        else if (!run_elsewhere(server, job, shard)) doc_fail(context, DOC_SHUTTING_DOWN, "the node is stopping");
+        if (doc_ok(context)) doc_list_add(context, &answers, doc_copy(context, job->answer));
+        job_unref(job);
+    }
+    return answers;
+}
+
 /* ---- connections ---- */
 
 static void account(struct connection *connection)
@@ -122,6 +149,7 @@ static void close_connection(struct connection *connection)
     const struct mongo_server_options *options = &connection->server->options;
     env_stream_close(connection->stream);
     connection->stream = NULL;
+    connection->server->connection_count--;
     budget_hold(options->budget, &connection->holder, 0);
     options->left(options->ctx);
     wake(connection);
@@ -136,6 +164,7 @@ static void serve(struct connection *connection, size_t size)
     job->home = server->options.shard;
     *command = (struct mongo_command){
         .server = server, .principal = connection->login.principal, .login = &connection->login};
+    memcpy(command->peer, connection->login.peer, sizeof command->peer);
     struct bytes whole = bytes_of(arena_copy(&command->context.arena, connection->input.p, size), size);
     buf_consume(&connection->input, size);
     if (connection->input.n == 0) buf_clear_keep(&connection->input, IDLE_BUFFER_BYTES);
@@ -228,6 +257,8 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
     server->options = *options;
     server->env = env_loop_env(data_loop(options->data));
     list_init(&server->connections);
+    list_init(&server->running);
+    server->began_ns = env_now_ns(server->env);
     env_timer_init(data_loop(options->data), &server->sweep_timer, on_sweep);
     if (options->shard == 0) document_upkeep_start(options->data);
     return server;
@@ -243,6 +274,8 @@ void mongo_server_accept(struct mongo_server *server, struct env_stream *stream,
     connection->login.principal = access_principal_of(stream);
     snprintf(connection->login.peer, sizeof connection->login.peer, "%s", env_stream_peer(stream));
     list_push_back(&server->connections, &connection->link);
+    server->connections_accepted++;
+    server->connection_count++;
     env_stream_set_events(stream, &events, connection);
     on_data(stream, connection, first);
 }

@@ -27,7 +27,7 @@ bool mongo_is_first(struct data *data)
     return first != NULL && first->self;
 }
 
-static const char *address_of(struct doc_context *context, const struct gate_node *node)
+const char *mongo_address_of(struct doc_context *context, const struct gate_node *node)
 {
     bool needs_brackets = strchr(node->host, ':') != NULL && node->host[0] != '[';
     return arena_printf(&context->arena, needs_brackets ? "[%s]:%u" : "%s:%u", node->host, node->port);
@@ -44,12 +44,12 @@ static bool put_replica_set(struct mongo_command *command)
     for (size_t i = 0; i < map.node_count; i++) {
         const struct gate_node *node = &map.nodes[i];
         if (hosts.count < MEMBERS_MAX || (primary != NULL && node->node_id == primary->node_id))
-            doc_put_text(&hosts, "", address_of(context, node));
-        if (node->self) doc_put_text(reply, "me", address_of(context, node));
+            doc_put_text(&hosts, "", mongo_address_of(context, node));
+        if (node->self) doc_put_text(reply, "me", mongo_address_of(context, node));
     }
     doc_put_text(reply, "setName", command->server->options.replica_set);
     doc_put(reply, "hosts", doc_end(&hosts));
-    if (primary != NULL) doc_put_text(reply, "primary", address_of(context, primary));
+    if (primary != NULL) doc_put_text(reply, "primary", mongo_address_of(context, primary));
     doc_put(reply, "secondary", bson_bool(primary != NULL && !primary->self));
     /* Drivers need not avoid a stale node: the node enforces maxStalenessSeconds itself, for each partition. */
     doc_put(reply, "lastWrite",
@@ -78,6 +78,42 @@ void mongo_hello(struct mongo_command *command)
     struct doc_builder mechanisms = doc_begin(context, BSON_ARRAY);
     doc_put_text(&mechanisms, "", "SCRAM-SHA-256");
     doc_put(reply, "saslSupportedMechs", doc_end(&mechanisms));
+}
+
+void mongo_replica_set_status(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    const char *name = command->server->options.replica_set;
+    bool is_config = strcmp(command->name, "replSetGetConfig") == 0;
+    if (*name == 0) doc_fail(context, DOC_COMMAND_NOT_FOUND, "%s is not supported through a router", command->name);
+    struct doc_builder members = doc_begin(context, BSON_ARRAY), config = doc_begin(context, BSON_DOCUMENT);
+    struct gate_map map;
+    gate_map(data_gate(command->server->options.data), 0, &map);
+    const struct gate_node *primary = first_node(&map);
+    for (size_t i = 0; i < map.node_count; i++) {
+        const struct gate_node *node = &map.nodes[i];
+        struct doc_builder member = doc_begin(context, BSON_DOCUMENT);
+        bool is_up = node->up || node->self;
+        int state = node == primary ? 1 : is_up ? 2 : 8;
+        doc_put_integer(&member, "_id", (int64_t)node->node_id);
+        doc_put_text(&member, is_config ? "host" : "name", mongo_address_of(context, node));
+        if (!is_config) {
+            doc_put(&member, "health", doc_double(context, is_up));
+            doc_put_integer(&member, "state", state);
+            doc_put_text(&member, "stateStr",
+                         node == primary ? "PRIMARY"
+                         : is_up         ? "SECONDARY"
+                                         : "(not reachable/healthy)");
+            if (node->self) doc_put(&member, "self", bson_bool(true));
+            if (node->self) doc_put_integer(&command->reply, "myState", state);
+        }
+        doc_put(&members, "", doc_end(&member));
+    }
+    struct doc_builder *into = is_config ? &config : &command->reply;
+    doc_put_text(into, is_config ? "_id" : "set", name);
+    doc_put(into, "members", doc_end(&members));
+    if (is_config) doc_put(&command->reply, "config", doc_end(&config));
+    else doc_put(&command->reply, "date", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
 }
 
 /* ---- consistency ---- */

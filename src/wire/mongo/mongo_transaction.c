@@ -212,3 +212,29 @@ void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns)
     }
     map_deinit(&all);
 }
+
+/* A command that is interrupted fails, which aborts its transaction. */
+static void interrupt(struct mongo_transaction *transaction)
+{
+    if (transaction->in_use) data_cancel(transaction->session);
+    else if (transaction->outcome == OPEN) end(transaction, ABORTED);
+}
+
+void mongo_transactions_abort(struct mongo_command *command, struct bson sessions, bool of_all_users)
+{
+    uint64_t hash;
+    void *value;
+    for (struct bson_field id = bson_fields(sessions); bson_next(&id);) {
+        struct buf owner = {0};
+        buf_put_u64(&owner, command->principal.role_id);
+        buf_put_bytes(&owner, id.value.data);
+        struct mongo_transaction *transaction = map_get(&command->server->transactions, hash64(buf_view(&owner), 0));
+        if (transaction != NULL && bytes_equal(buf_view(&owner), buf_view(&transaction->owner))) interrupt(transaction);
+        buf_deinit(&owner);
+    }
+    if (bson_count(sessions) != 0) return;
+    for (size_t at = 0; map_each(&command->server->transactions, &at, &hash, &value);) {
+        struct mongo_transaction *transaction = value;
+        if (of_all_users || get_u64(transaction->owner.p) == command->principal.role_id) interrupt(transaction);
+    }
+}
