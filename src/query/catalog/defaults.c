@@ -29,7 +29,7 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
 {
     struct catalog_key storage;
     struct bytes key = catalog_key(&storage, PREFIX_DEFAULTS, kind);
-    struct data_value stored;
+    struct data_value stored = {0};
     uint32_t table;
     *out = (struct default_list){0};
     if (!is_stored(txn))

@@ -264,7 +264,8 @@ bool privileges_check_query(struct sql_txn *txn, const struct query_description 
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err)
 {
     return !routine->routine->restricted || !privileges_are_enforced(txn) || (held(txn, routine) & MAY_EXECUTE) != 0 ||
-           sql_fail(err, "42501", "permission denied for %s %s", routine->routine->is_procedure ? "procedure" : "function", routine->name);
+           sql_fail(err, "42501", "permission denied for %s %s",
+                    routine->routine->is_procedure ? "procedure" : "function", routine->name);
 }
 
 /* Who may insert into a table may draw from the sequences of its columns. */

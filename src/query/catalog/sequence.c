@@ -101,8 +101,7 @@ struct counter_call {
 /* The first call from `from` on that is in this state, for the same counter; or NULL. */
 static struct counter_call *find_call(struct counter_call *from, const struct counter_call *like, enum call_state state)
 {
-    while (from != NULL && (from->state != state || from->storage_id != like->storage_id))
-        from = from->next;
+    while (from != NULL && (from->state != state || from->storage_id != like->storage_id)) from = from->next;
     return from;
 }
 
@@ -116,8 +115,8 @@ static struct counter_call **link_to(struct sql_database *database, const struct
 static enum status send_delta(const struct counter_call *call, int64_t delta, int64_t *out_sum, struct error *err)
 {
     struct catalog_key key;
-    return data_sequence(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id), delta,
-                         out_sum, err);
+    return data_sequence(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id),
+                         delta, out_sum, err);
 }
 
 /* The deltas of one write have one sign, so each call's sum lies between the counter's old and new values. */
@@ -127,7 +126,8 @@ static enum status send_shared(struct counter_call *sender, struct error *err)
     ASSERT(find_call(*calls, sender, CALL_JOINED) == NULL);
     int64_t total = sender->delta, sum = 0;
     sender->state = CALL_SENDING;
-    for (struct counter_call *call = *calls; (call = find_call(call, sender, CALL_WAITING)) != NULL; call = call->next) {
+    for (struct counter_call *call = *calls; (call = find_call(call, sender, CALL_WAITING)) != NULL;
+         call = call->next) {
         if ((call->delta < 0) != (total < 0) || __builtin_add_overflow(total, call->delta, &call->delta_so_far))
             continue;
         total = call->delta_so_far;
@@ -148,8 +148,7 @@ static enum status send_shared(struct counter_call *sender, struct error *err)
 
 static enum status add(struct sql_txn *txn, uint32_t storage_id, int64_t delta, int64_t *out_sum)
 {
-    struct counter_call call = {NULL,         txn->side, txn->database, storage_id, fiber_current(),
-                                CALL_WAITING, delta};
+    struct counter_call call = {NULL, txn->side, txn->database, storage_id, fiber_current(), CALL_WAITING, delta};
     enum status st = ST_OK;
     struct counter_call *const *calls = &call.database->counter_calls;
     *link_to(call.database, NULL) = &call;

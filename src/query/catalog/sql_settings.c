@@ -262,9 +262,12 @@ static struct text_style style_of(const struct sql_settings *settings)
     struct text_style style = {.escapes_bytea = has_value(settings, "bytea_output", "escape")};
     const char *dates = sql_settings_get(settings, "DateStyle", NULL),
                *intervals = sql_settings_get(settings, "IntervalStyle", NULL);
-    while (strstr(dates, date_styles[style.dates]) == NULL) style.dates++;
-    while (strstr(dates, date_orders[style.date_order]) == NULL) style.date_order++;
-    while (strcmp(intervals, interval_styles[style.intervals]) != 0) style.intervals++;
+    for (size_t i = 0; i < ARRAY_COUNT(date_styles); i++)
+        if (strstr(dates, date_styles[i]) != NULL) style.dates = (uint8_t)i;
+    for (size_t i = 0; i < ARRAY_COUNT(date_orders); i++)
+        if (strstr(dates, date_orders[i]) != NULL) style.date_order = (uint8_t)i;
+    for (size_t i = 0; i < ARRAY_COUNT(interval_styles); i++)
+        if (strcmp(intervals, interval_styles[i]) == 0) style.intervals = (uint8_t)i;
     return style;
 }
 

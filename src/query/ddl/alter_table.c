@@ -407,9 +407,9 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(ValidateConstraint):
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
     case COMMAND(SetLogged):
-    case COMMAND(SetUnLogged): return true; /* every table is logged */
+    case COMMAND(SetUnLogged):
     case COMMAND(DropCluster):
-    case COMMAND(DropOids): return true; /* no table has these */
+    case COMMAND(DropOids): return true; /* every table is logged, and none is clustered or has oids */
     case COMMAND(ForceRowSecurity):
     case COMMAND(NoForceRowSecurity):
         table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);

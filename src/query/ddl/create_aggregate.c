@@ -13,8 +13,9 @@ struct aggregate_options {
 /* These only offer faster ways to the same result. */
 static bool is_optimization(const char *name)
 {
-    static const char *const names[] = {"sspace", "combinefunc", "serialfunc", "deserialfunc", "msfunc", "minvfunc", "mstype", "msspace", "mfinalfunc",
-                                        "mfinalfunc_extra", "mfinalfunc_modify", "minitcond", "finalfunc_modify", "sortop"};
+    static const char *const names[] = {
+        "sspace",  "combinefunc", "serialfunc",       "deserialfunc",      "msfunc",    "minvfunc",         "mstype",
+        "msspace", "mfinalfunc",  "mfinalfunc_extra", "mfinalfunc_modify", "minitcond", "finalfunc_modify", "sortop"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if (strcmp(names[i], name) == 0) return true;
     return false;
@@ -31,7 +32,8 @@ static bool read_options(struct ddl *ddl, const PgQuery__DefineStmt *node, struc
         else if (strcmp(name, "finalfunc") == 0) out->final = option->arg;
         else if (strcmp(name, "basetype") == 0) out->base_type = option->arg;
         else if (strcmp(name, "parallel") == 0) out->parallel = option->arg;
-        else if (!is_optimization(name)) return sql_fail(ddl->err, "0A000", "the option %s of an aggregate is not supported", name);
+        else if (!is_optimization(name))
+            return sql_fail(ddl->err, "0A000", "the option %s of an aggregate is not supported", name);
     }
     if (out->state_type == NULL) return sql_fail(ddl->err, "42P13", "aggregate stype must be specified");
     return out->step != NULL || sql_fail(ddl->err, "42P13", "aggregate sfunc must be specified");
@@ -59,19 +61,23 @@ static const char *text_in(struct ddl *ddl, const PgQuery__Node *node)
     return name != NULL ? string_of(name->names[name->n_names - 1]) : NULL;
 }
 
-static bool add_parameters(struct ddl *ddl, struct relation *object, const PgQuery__DefineStmt *node, const PgQuery__Node *base_type)
+static bool add_parameters(struct ddl *ddl, struct relation *object, const PgQuery__DefineStmt *node,
+                           const PgQuery__Node *base_type)
 {
     if (node->oldstyle) {
         PgQuery__FunctionParameter parameter = PG_QUERY__FUNCTION_PARAMETER__INIT;
         if (base_type == NULL) return sql_fail(ddl->err, "42P13", "aggregate input type must be specified");
         if ((parameter.arg_type = name_in(ddl, base_type)) == NULL) return false;
-        return strcasecmp(string_of(parameter.arg_type->names[0]), "any") == 0 || routine_add_parameter(ddl, object, &parameter);
+        return strcasecmp(string_of(parameter.arg_type->names[0]), "any") == 0 ||
+               routine_add_parameter(ddl, object, &parameter);
     }
-    if (base_type != NULL) return sql_fail(ddl->err, "42P13", "basetype is redundant with aggregate input type specification");
+    if (base_type != NULL)
+        return sql_fail(ddl->err, "42P13", "basetype is redundant with aggregate input type specification");
     if (node->args[1]->integer->ival >= 0) return sql_unsupported(ddl->err, "an ordered-set aggregate");
     size_t count = NODE_IS(node->args[0], LIST) ? node->args[0]->list->n_items : 0;
     if (count >= FUNCTION_PARAMETERS_MAX)
-        return sql_fail(ddl->err, "54023", "aggregates cannot have more than %d arguments", FUNCTION_PARAMETERS_MAX - 1);
+        return sql_fail(ddl->err, "54023", "aggregates cannot have more than %d arguments",
+                        FUNCTION_PARAMETERS_MAX - 1);
     for (size_t i = 0; i < count; i++)
         if (!routine_add_parameter(ddl, object, node->args[0]->list->items[i]->function_parameter)) return false;
     return true;
@@ -80,10 +86,13 @@ static bool add_parameters(struct ddl *ddl, struct relation *object, const PgQue
 /* A polymorphic aggregate is checked with integers. */
 static uint32_t example_of(uint32_t type)
 {
-    return type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY ? type_array_of(TYPE_INT4) : type_is_polymorphic(type) ? TYPE_INT4 : type;
+    return type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY ? type_array_of(TYPE_INT4)
+           : type_is_polymorphic(type)                              ? TYPE_INT4
+                                                                    : type;
 }
 
-static bool set_function(struct ddl *ddl, struct relation *object, const PgQuery__Node *node, const uint32_t *types, size_t count, uint32_t *out_oid, const char **out_name, struct resolved_call *out)
+static bool set_function(struct ddl *ddl, struct relation *object, const PgQuery__Node *node, const uint32_t *types,
+                         size_t count, uint32_t *out_oid, const char **out_name, struct resolved_call *out)
 {
     const PgQuery__TypeName *written = name_in(ddl, node);
     if (written == NULL) return false;
@@ -105,12 +114,15 @@ static bool set_functions(struct ddl *ddl, struct relation *object, const struct
     for (size_t i = 0; i < routine->parameter_count; i++) types[1 + i] = example_of(routine->parameters[i].type);
     if (routine_actual_type(routine, routine->state_type, types + 1) == TYPE_NONE)
         return sql_fail(ddl->err, "42P13", "cannot determine transition data type");
-    if (!set_function(ddl, object, options->step, types, 1 + routine->parameter_count, &routine->step_oid, &routine->step_name, &found))
+    if (!set_function(ddl, object, options->step, types, 1 + routine->parameter_count, &routine->step_oid,
+                      &routine->step_name, &found))
         return false;
     routine->result = routine->state_type;
     if (options->final != NULL) {
-        if (!set_function(ddl, object, options->final, types, 1, &routine->final_oid, &routine->final_name, &found)) return false;
-        uint32_t declared = routine->final_name != NULL ? found.function->result : ddl_object(ddl, routine->final_oid)->routine->result;
+        if (!set_function(ddl, object, options->final, types, 1, &routine->final_oid, &routine->final_name, &found))
+            return false;
+        uint32_t declared = routine->final_name != NULL ? found.function->result
+                                                        : ddl_object(ddl, routine->final_oid)->routine->result;
         routine->result = type_is_polymorphic(routine->state_type) ? declared : found.result_type;
     }
     return aggregate_describe_call(context, routine, &example) &&
@@ -121,7 +133,8 @@ static bool set_functions(struct ddl *ddl, struct relation *object, const struct
 bool create_aggregate(struct ddl *ddl, const PgQuery__DefineStmt *node)
 {
     struct aggregate_options options = {0};
-    struct relation *object = read_options(ddl, node, &options) ? routine_new(ddl, node->defnames, node->n_defnames) : NULL;
+    struct relation *object = read_options(ddl, node, &options) ? routine_new(ddl, node->defnames, node->n_defnames)
+                                                                : NULL;
     if (object == NULL || !add_parameters(ddl, object, node, options.base_type)) return false;
     struct routine *routine = object->routine;
     const PgQuery__TypeName *state_type = name_in(ddl, options.state_type);

@@ -238,7 +238,8 @@ bool routine_store(struct ddl *ddl, struct relation *object)
     const struct routine *routine = object->routine;
     if (routine->rows != NULL && !routine->returns_set)
         return sql_fail(ddl->err, "22023", "ROWS is not applicable when function does not return a set");
-    if (!lock_used(ddl, routine->result_relation) || !lock_used(ddl, routine->step_oid) || !lock_used(ddl, routine->final_oid) || !lock_used(ddl, type_object(routine->state_type)) ||
+    if (!lock_used(ddl, routine->result_relation) || !lock_used(ddl, routine->step_oid) ||
+        !lock_used(ddl, routine->final_oid) || !lock_used(ddl, type_object(routine->state_type)) ||
         !lock_used(ddl, type_object(type_declared(routine->result, routine->result_domain))))
         return false;
     for (size_t i = 0; i < routine->parameter_count; i++)
@@ -294,8 +295,10 @@ static bool take_place_of(struct ddl *ddl, struct relation *object, const struct
     routine->restricted = old->routine->restricted;
     object->grant_count = 0;
     object->grants = NULL;
-    for (const struct stored_grant *grant = old->grants; grant != NULL && grant < old->grants + old->grant_count; grant++)
-        *OBJECT_APPEND(object, object->grants, object->grant_count) = (struct stored_grant){grant->role_id, object_text(object, grant->role_name), grant->privileges};
+    for (const struct stored_grant *grant = old->grants; grant != NULL && grant < old->grants + old->grant_count;
+         grant++)
+        *OBJECT_APPEND(object, object->grants, object->grant_count) = (struct stored_grant){
+            grant->role_id, object_text(object, grant->role_name), grant->privileges};
     return true;
 }
 
@@ -320,7 +323,8 @@ bool routine_define(struct ddl *ddl, struct relation *object, bool replace)
     struct sql_names *names = &ddl->txn->names;
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
     size_t count = routine_input_types(object->routine, types);
-    const struct relation *old = schema_find_routine(names, ddl->arena, schema_namespace_name(names, object->namespace_oid), object->name, types, count);
+    const struct relation *old = schema_find_routine(
+        names, ddl->arena, schema_namespace_name(names, object->namespace_oid), object->name, types, count);
     if (old != NULL && !replace)
         return sql_fail(ddl->err, "42723", "function \"%s\" already exists with same argument types", object->name);
     return (old == NULL || take_place_of(ddl, object, old)) && routine_store(ddl, object);
@@ -334,7 +338,8 @@ bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node)
     if (!apply_options(ddl, object, node)) return false;
     for (size_t i = 0; i < node->n_parameters; i++)
         if (!routine_add_parameter(ddl, object, node->parameters[i]->function_parameter)) return false;
-    if (!set_result(ddl, object->routine, node->return_type) || !routine_define(ddl, object, node->replace)) return false;
+    if (!set_result(ddl, object->routine, node->return_type) || !routine_define(ddl, object, node->replace))
+        return false;
     return strcmp(sql_settings_get(ddl->txn->settings, "check_function_bodies", NULL), "off") == 0 ||
            routine_validate(ddl->txn, ddl_object(ddl, object->oid), ddl->err);
 }

@@ -60,7 +60,9 @@ static bool take_defaults(struct ddl *ddl, struct relation *object)
 
 bool grants_take_defaults(struct ddl *ddl, struct relation *object)
 {
-    return object->temporary || (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE) || take_defaults(ddl, object);
+    return object->temporary ||
+           (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE) ||
+           take_defaults(ddl, object);
 }
 
 bool grants_take_routine_defaults(struct ddl *ddl, struct relation *object)

@@ -29,7 +29,8 @@ const char *routine_statement_tag(struct ddl *ddl, const PgQuery__Node *node)
         return node->create_function_stmt->is_procedure ? "CREATE PROCEDURE" : "CREATE FUNCTION";
     case PG_QUERY__NODE__NODE_CREATE_TRIG_STMT: return "CREATE TRIGGER";
     case PG_QUERY__NODE__NODE_DEFINE_STMT: return tag_for(ddl, "CREATE", node->define_stmt->kind);
-    case PG_QUERY__NODE__NODE_GRANT_STMT: return node->grant_stmt->is_grant ? "GRANT" : "REVOKE"; /* see roles_handles */
+    case PG_QUERY__NODE__NODE_GRANT_STMT:
+        return node->grant_stmt->is_grant ? "GRANT" : "REVOKE"; /* see roles_handles */
     case PG_QUERY__NODE__NODE_ALTER_FUNCTION_STMT: return tag_for(ddl, "ALTER", node->alter_function_stmt->objtype);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return tag_for(ddl, "ALTER", node->rename_stmt->rename_type);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT:
@@ -215,9 +216,11 @@ static bool grant_on(struct ddl *ddl, const PgQuery__GrantStmt *node, uint32_t o
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         const char *name = *grantee->rolename != 0 ? grantee->rolename : ddl->txn->names.user;
         struct stored_grant grant = {privileges_role_id(ddl->txn, name), name, MAY_EXECUTE};
-        if (grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) object->routine->restricted = !node->is_grant;
+        if (grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC)
+            object->routine->restricted = !node->is_grant;
         else if (grant.role_id != 0) grants_change(object, grant, node->is_grant);
-        else if (strcmp(name, ddl->txn->names.user) != 0) return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
+        else if (strcmp(name, ddl->txn->names.user) != 0)
+            return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
     }
     return object != NULL && routine_store(ddl, object);
 }
@@ -230,7 +233,8 @@ static bool grant_in_schema(struct ddl *ddl, const PgQuery__GrantStmt *node, con
     const struct relation *const *all = schema_objects(&ddl->txn->names, &count);
     for (size_t i = 0; i < count; i++) {
         if (all[i]->routine == NULL || all[i]->namespace_oid != namespace_oid ||
-            (node->objtype != OBJECT_TYPE(ROUTINE) && all[i]->routine->is_procedure != (node->objtype == OBJECT_TYPE(PROCEDURE))))
+            (node->objtype != OBJECT_TYPE(ROUTINE) &&
+             all[i]->routine->is_procedure != (node->objtype == OBJECT_TYPE(PROCEDURE))))
             continue;
         oids = arena_grow(ddl->arena, oids, found, sizeof *oids);
         oids[found++] = all[i]->oid;
@@ -244,7 +248,9 @@ static bool grant_on_named(struct ddl *ddl, const PgQuery__GrantStmt *node, cons
 {
     const struct relation *found;
     if (find_routine(ddl, node->objtype, syntax, false, &found)) return grant_on(ddl, node, found->oid);
-    if (strcmp(ddl->err->sqlstate, "42883") != 0 || function_named(string_of(syntax->objname[syntax->n_objname - 1])) == NULL) return false;
+    if (strcmp(ddl->err->sqlstate, "42883") != 0 ||
+        function_named(string_of(syntax->objname[syntax->n_objname - 1])) == NULL)
+        return false;
     return node->is_grant || sql_unsupported(ddl->err, "REVOKE on a built-in function");
 }
 
@@ -253,7 +259,8 @@ static bool run_grant(struct ddl *ddl, const PgQuery__GrantStmt *node)
     if (node->grant_option) return sql_unsupported(ddl->err, "GRANT OPTION");
     for (size_t i = 0; i < node->n_privileges; i++)
         if (strcmp(node->privileges[i]->access_priv->priv_name, "execute") != 0)
-            return sql_fail(ddl->err, "0LP01", "invalid privilege type %s for a routine", node->privileges[i]->access_priv->priv_name);
+            return sql_fail(ddl->err, "0LP01", "invalid privilege type %s for a routine",
+                            node->privileges[i]->access_priv->priv_name);
     bool ok = catalog_refresh(ddl->txn, ddl->err);
     for (size_t i = 0; ok && i < node->n_objects; i++)
         ok = NODE_IS(node->objects[i], STRING) ? grant_in_schema(ddl, node, string_of(node->objects[i]))

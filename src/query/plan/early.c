@@ -164,7 +164,8 @@ static bool has_only_extremes(const struct plan *logical)
     unsigned flags = input->kind == PLAN_FILTER ? input->filter->flags : 0;
     for (size_t i = 0; i < logical->call_count; i++) {
         const struct plan_call *call = &logical->calls[i];
-        const char *name = (call->resolved.function->flags & FUNCTION_ROUTINE) == 0 ? call->resolved.function->name : "";
+        const char *name = (call->resolved.function->flags & FUNCTION_ROUTINE) == 0 ? call->resolved.function->name
+                                                                                    : "";
         if ((strcmp(name, "min") != 0 && strcmp(name, "max") != 0) || call->filter != NULL || call->args.count != 1 ||
             !column_set_overlaps(call->args.items[0]->columns, source->outputs))
             return false;

@@ -109,7 +109,9 @@ bool aggregate_find_function(struct sql_context *context, uint32_t oid, const ch
     struct sql_names *names = &context->txn->names;
     const struct relation *known = oid >= OID_FIRST_USER ? schema_object(names, oid) : NULL;
     size_t found = known != NULL, candidates = 0;
-    const struct relation *const *objects = oid != 0 ? &known : schema_find_routines(names, context->arena, schema, name, &found);
+    const struct relation *const *objects = oid != 0
+                                                ? &known
+                                                : schema_find_routines(names, context->arena, schema, name, &found);
     struct function *functions = ARENA_ARRAY(context->arena, struct function, found + 1);
     for (size_t i = 0; i < found; i++) {
         uint32_t *parameters = ARENA_ARRAY(context->arena, uint32_t, FUNCTION_ARGUMENTS_MAX + 1);
@@ -121,7 +123,10 @@ bool aggregate_find_function(struct sql_context *context, uint32_t oid, const ch
                                                     .routine_parameters = parameters};
     }
     if (known != NULL) name = known->name;
-    if (name == NULL) return sql_txn_stale(context->txn, context->error);
+    if (name == NULL) {
+        (void)sql_txn_stale(context->txn, context->error);
+        return false;
+    }
     if (!function_resolve_among(context, name, known == NULL, functions, candidates, types, count, out) ||
         ((out->function->flags & FUNCTION_ROUTINE) != 0 &&
          !routine_describe_call(context, schema_object(names, (uint32_t)out->function->variant)->routine, out)))
@@ -139,19 +144,25 @@ bool aggregate_describe_call(struct sql_context *context, const struct routine *
     struct function *function = (struct function *)call->function;
     struct user_aggregate *aggregate = ARENA_NEW(context->arena, struct user_aggregate);
     uint32_t types[FUNCTION_PARAMETERS_MAX] = {routine_actual_type(routine, routine->state_type, call->argument_types)};
-    if (types[0] == TYPE_NONE) return sql_fail(context->error, "42804", "could not determine the type of the aggregate's state");
+    if (types[0] == TYPE_NONE)
+        return sql_fail(context->error, "42804", "could not determine the type of the aggregate's state");
     for (size_t i = 0; i < routine->parameter_count; i++) types[1 + i] = call->argument_types[i];
     *aggregate = (struct user_aggregate){{STATE_COUNT, step, NULL, finish}, .state_type = types[0]};
     if (routine->initial_state != NULL) aggregate->initial_state = arena_strdup(context->arena, routine->initial_state);
-    if (!aggregate_find_function(context, routine->step_oid, NULL, routine->step_name, types, 1 + routine->parameter_count, &aggregate->step) ||
-        (routine->final_oid != 0 && !aggregate_find_function(context, routine->final_oid, NULL, routine->final_name, types, 1, &aggregate->final)))
+    if (!aggregate_find_function(context, routine->step_oid, NULL, routine->step_name, types,
+                                 1 + routine->parameter_count, &aggregate->step) ||
+        (routine->final_oid != 0 &&
+         !aggregate_find_function(context, routine->final_oid, NULL, routine->final_name, types, 1, &aggregate->final)))
         return false;
-    if (aggregate->step.result_type != types[0] && (type_category(types[0]) != 'S' || aggregate->step.result_type != TYPE_TEXT))
+    if (aggregate->step.result_type != types[0] &&
+        (type_category(types[0]) != 'S' || aggregate->step.result_type != TYPE_TEXT))
         return sql_fail(context->error, "42804", "return type of transition function %s is not %s",
                         aggregate->step.function->name, type_format(context, types[0], -1));
-    if ((aggregate->step.function->flags & FUNCTION_TAKES_NULL) == 0 && routine->initial_state == NULL && types[1] != types[0])
-        return sql_fail(context->error, "42P13",
-                        "must not omit initial value when transition function is strict and transition type is not compatible with input type");
+    if ((aggregate->step.function->flags & FUNCTION_TAKES_NULL) == 0 && routine->initial_state == NULL &&
+        types[1] != types[0])
+        return sql_fail(
+            context->error, "42P13",
+            "must not omit initial value when transition function is strict and transition type is not compatible with input type");
     unsigned flags = aggregate->step.function->flags | (routine->final_oid != 0 ? aggregate->final.function->flags : 0);
     function->kind = FUNCTION_AGGREGATE;
     function->flags |= FUNCTION_SESSION | FUNCTION_TAKES_NULL | (flags & (FUNCTION_STABLE | FUNCTION_VOLATILE));

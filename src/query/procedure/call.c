@@ -60,7 +60,8 @@ static enum variable_conflict conflict_by_setting(const struct sql_txn *txn, con
     for (size_t i = 0; i < routine->setting_count; i++)
         if (strcmp(routine->settings[i].name, name) == 0) value = routine->settings[i].value;
     if (value != NULL && strcasecmp(value, "use_column") == 0) return VARIABLE_CONFLICT_COLUMN;
-    return value != NULL && strcasecmp(value, "use_variable") == 0 ? VARIABLE_CONFLICT_VARIABLE : VARIABLE_CONFLICT_ERROR;
+    return value != NULL && strcasecmp(value, "use_variable") == 0 ? VARIABLE_CONFLICT_VARIABLE
+                                                                   : VARIABLE_CONFLICT_ERROR;
 }
 
 static struct compiled *compile(struct sql_txn *txn, const struct relation *object, const struct routine *routine,

@@ -169,7 +169,8 @@ bool run_assert_step(struct routine_frame *frame, const struct step *step)
 {
     struct value holds;
     const char *message = NULL, *checks = sql_settings_get(frame->txn->settings, "plpgsql.check_asserts", NULL);
-    if (checks != NULL && !frame_convert(frame, (struct typed_value){TYPE_TEXT, value_string(checks)}, (struct full_type){TYPE_BOOL, -1}, &holds))
+    if (checks != NULL && !frame_convert(frame, (struct typed_value){TYPE_TEXT, value_string(checks)},
+                                         (struct full_type){TYPE_BOOL, -1}, &holds))
         return false;
     if (checks != NULL && !value_is_true(holds)) return true;
     if (!frame_evaluate_as(frame, step->value, TYPE_BOOL, &holds)) return false;

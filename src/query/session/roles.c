@@ -375,7 +375,8 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
         !sql_txn_check_writable(txn, statement->tag, statement->err))
         return false;
     if (is_held_by_all(action) && action->is_grant) return true;
-    if (action->grant_option || (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action)))
+    if (action->grant_option ||
+        (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action)))
         return sql_unsupported(statement->err, "this kind of default privilege");
     for (size_t i = 0; i < node->n_options; i++)
         *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
@@ -383,8 +384,9 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
               : &creators) = node->options[i]->def_elem->arg->list;
     if (!catalog_refresh(txn, statement->err) || !defaults_read(txn, DEFAULT_PRIVILEGES, true, &list, statement->err))
         return false;
-    struct default_entry target = {.object_kind = action->objtype == OBJECT_TYPE(TABLE) ? OBJECT_TABLE : is_on_routines(action) ? OBJECT_ROUTINE
-                                                                                        : OBJECT_SEQUENCE};
+    struct default_entry target = {.object_kind = OBJECT_SEQUENCE};
+    if (action->objtype == OBJECT_TYPE(TABLE)) target.object_kind = OBJECT_TABLE;
+    else if (is_on_routines(action)) target.object_kind = OBJECT_ROUTINE;
     for (size_t s = 0; s < (schemas != NULL ? schemas->n_items : 1); s++) {
         if (schemas != NULL &&
             (target.scope = schema_find_namespace(&txn->names, schemas->items[s]->string->sval)) == 0)

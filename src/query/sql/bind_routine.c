@@ -170,7 +170,8 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
 static bool describe_routine(struct binder *binder, const struct match *match, struct plan_call *call)
 {
     const struct routine *routine = match->object->routine;
-    if (!(routine->step_oid != 0 ? aggregate_describe_call : routine_describe_call)(&binder->builder->context, routine, &call->resolved)) {
+    if (!(routine->step_oid != 0 ? aggregate_describe_call : routine_describe_call)(&binder->builder->context, routine,
+                                                                                    &call->resolved)) {
         bind_failed_at(binder, -1);
         return false;
     }

@@ -170,11 +170,13 @@ static struct change *add_change(struct sql_txn *txn, const struct relation *tab
 }
 
 /* Other protocols have no session in which a routine could run. */
-static bool check_can_fire(const struct sql_txn *txn, const struct relation *table, unsigned event, struct sql_error *err)
+static bool check_can_fire(const struct sql_txn *txn, const struct relation *table, unsigned event,
+                           struct sql_error *err)
 {
     for (size_t i = 0; txn->session == NULL && i < table->trigger_count; i++)
         if ((table->triggers[i].type & event) != 0 && is_enabled(txn, &table->triggers[i]))
-            return sql_fail(err, "0A000", "trigger \"%s\" of \"%s\" can only fire in a SQL session", table->triggers[i].name, table->name);
+            return sql_fail(err, "0A000", "trigger \"%s\" of \"%s\" can only fire in a SQL session",
+                            table->triggers[i].name, table->name);
     return true;
 }
 
@@ -210,7 +212,8 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
                          struct value *new_row, struct arena *arena, bool *out_kept, struct sql_error *err)
 {
     struct trigger_call call = {table, NULL, event_of(old_row, new_row), old_row, new_row};
-    if (!check_can_fire(txn, table, call.event, err) || (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err)))
+    if (!check_can_fire(txn, table, call.event, err) ||
+        (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err)))
         return false;
     const bool *assigned = find_change(txn, table->oid, call.event)->assigned;
     *out_kept = true;

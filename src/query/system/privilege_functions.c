@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "query/system/routine_catalogs.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/sql/qualified.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
 enum subject {
@@ -57,7 +57,7 @@ struct question {
     bool by_oid, unknown;
     struct access_object target;
     unsigned granted_to_all;
-    const char *role; /* of OF_ROLE */
+    const char *role;               /* of OF_ROLE */
     const struct relation *routine; /* if the object is one */
 };
 
@@ -118,7 +118,8 @@ static bool find_function(struct question *question, const char *name, uint32_t 
         if (strcmp(context->error->sqlstate, "42883") != 0) return false;
         /* A built-in function may take other types than PostgreSQL's does. */
         bool named = system_object_oid(context, TYPE_REGPROC, bytes_of(name, strcspn(name, "(")), &oid);
-        if (!named || oid >= OID_FIRST_USER) return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
+        if (!named || oid >= OID_FIRST_USER)
+            return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
     }
     question->routine = routine_by_oid(context, oid);
     return system_object_name(context, TYPE_REGPROC, oid) != NULL || fail_unknown(question, "42883", "function");

@@ -365,7 +365,15 @@ static struct column pg_init_privs_columns[] = {REQUIRED(1, objoid, OID), REQUIR
                                                 REQUIRED(3, objsubid, INT4), REQUIRED(4, privtype, CHAR),
                                                 REQUIRED(5, initprivs, ACLITEM_ARRAY)};
 
-static struct column pg_aggregate_columns[] = {REQUIRED(1, aggfnoid, REGPROC), REQUIRED(2, aggkind, CHAR), REQUIRED(3, aggnumdirectargs, INT2), REQUIRED(4, aggtransfn, REGPROC), REQUIRED(5, aggfinalfn, REGPROC), REQUIRED(6, aggcombinefn, REGPROC), REQUIRED(7, aggserialfn, REGPROC), REQUIRED(8, aggdeserialfn, REGPROC), REQUIRED(9, aggmtransfn, REGPROC), REQUIRED(10, aggminvtransfn, REGPROC), REQUIRED(11, aggmfinalfn, REGPROC), REQUIRED(12, aggfinalextra, BOOL), REQUIRED(13, aggmfinalextra, BOOL), REQUIRED(14, aggfinalmodify, CHAR), REQUIRED(15, aggmfinalmodify, CHAR), REQUIRED(16, aggsortop, OID), REQUIRED(17, aggtranstype, OID), REQUIRED(18, aggtransspace, INT4), REQUIRED(19, aggmtranstype, OID), REQUIRED(20, aggmtransspace, INT4), NULLABLE(21, agginitval, TEXT), NULLABLE(22, aggminitval, TEXT)};
+static struct column pg_aggregate_columns[] = {
+    REQUIRED(1, aggfnoid, REGPROC),        REQUIRED(2, aggkind, CHAR),          REQUIRED(3, aggnumdirectargs, INT2),
+    REQUIRED(4, aggtransfn, REGPROC),      REQUIRED(5, aggfinalfn, REGPROC),    REQUIRED(6, aggcombinefn, REGPROC),
+    REQUIRED(7, aggserialfn, REGPROC),     REQUIRED(8, aggdeserialfn, REGPROC), REQUIRED(9, aggmtransfn, REGPROC),
+    REQUIRED(10, aggminvtransfn, REGPROC), REQUIRED(11, aggmfinalfn, REGPROC),  REQUIRED(12, aggfinalextra, BOOL),
+    REQUIRED(13, aggmfinalextra, BOOL),    REQUIRED(14, aggfinalmodify, CHAR),  REQUIRED(15, aggmfinalmodify, CHAR),
+    REQUIRED(16, aggsortop, OID),          REQUIRED(17, aggtranstype, OID),     REQUIRED(18, aggtransspace, INT4),
+    REQUIRED(19, aggmtranstype, OID),      REQUIRED(20, aggmtransspace, INT4),  NULLABLE(21, agginitval, TEXT),
+    NULLABLE(22, aggminitval, TEXT)};
 
 static struct column pg_language_columns[] = {
     REQUIRED(1, oid, OID),       REQUIRED(2, lanname, NAME),      REQUIRED(3, lanowner, OID),

@@ -4,10 +4,10 @@
  * An administrator sees all of them. Any other user sees itself and the roles that it belongs to, as it may not list users.
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
-#include "query/system/routine_catalogs.h"
 #include "query/catalog/defaults.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
+#include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
 #define OID_FIRST_DEFAULT_ACL 0xdf000000u
@@ -185,14 +185,18 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
             is_public &= !share_row(first, &list.entries[k]) || *list.entries[k].grant.role_name != 0;
         if (is_public) items[count++] = execute_item(arena, "", creator);
         if (kind == DEFAULT_PRIVILEGES && first->scope == 0) /* a list for all schemas replaces the built-in one */
-            items[count++] = value_string(
-                arena_printf(arena, "%s=%s/%s", creator, routine ? "X" : sequence ? "rwU" : "arwdDxt", creator));
+            items[count++] = value_string(arena_printf(arena, "%s=%s/%s", creator,
+                                                       routine    ? "X"
+                                                       : sequence ? "rwU"
+                                                                  : "arwdDxt",
+                                                       creator));
         for (size_t k = i; k < list.count; k++) {
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
             done[k] = true;
             if (routine && *entry->grant.role_name == 0) continue;
-            items[count++] = routine ? execute_item(arena, entry->grant.role_name, creator) : kind == DEFAULT_SETTINGS
+            items[count++] = routine ? execute_item(arena, entry->grant.role_name, creator)
+                             : kind == DEFAULT_SETTINGS
                                  ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
                                  : acl_item(arena, entry->grant.role_name, entry->grant.privileges, sequence, creator);
         }
@@ -235,7 +239,8 @@ void row_routine_grants(struct system_scan *scan, const struct relation *object)
 {
     if (object->grant_count == 0 && !object->routine->restricted) return;
     struct arena *arena = scan->context.arena;
-    const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)), *grantor = role_name_in_acl(arena, owner);
+    const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)),
+               *grantor = role_name_in_acl(arena, owner);
     struct value *items = ARENA_ARRAY(arena, struct value, object->grant_count + 2);
     size_t count = 0;
     if (!object->routine->restricted) items[count++] = execute_item(arena, "", grantor);

@@ -20,7 +20,7 @@ bool routine_oid_of(struct sql_context *context, const char *schema, const char 
                     size_t count, uint32_t *out); /* NULL types: any */
 const char *routine_oid_name(struct sql_context *context, const struct relation *object, bool with_types);
 
-void add_routine_rows(struct system_scan *scan);                                      /* of pg_proc */
+void add_routine_rows(struct system_scan *scan); /* of pg_proc */
 void row_routine_grants(struct system_scan *scan, const struct relation *object);
 void add_trigger_constraints(struct system_scan *scan, const struct relation *table); /* of pg_constraint */
 /* Of pg_depend: those of a routine, of a table's triggers, and of the calls in a stored text. */

@@ -2,7 +2,7 @@
 """Times each query of tests/queries/shapes.py on three Cairn nodes and on PostgreSQL. Fails if one takes over 10 times
 PostgreSQL's time.
 
-    bench/shapes.py [--orders 200000] [--runs 21] [--only TEXT] [CAIRN]
+    bench/cliffs.py [--orders 200000] [--runs 21] [--only TEXT] [CAIRN]
 
 A time is the median of one client's runs, with an unnamed statement for each, as most drivers send it. Cairn has its
 default settings. The client asks each node in turn, and the slowest node counts.
