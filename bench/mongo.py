@@ -96,7 +96,7 @@ def run(workload: str, ports: list[int], pids: list[int], options: argparse.Name
 
 @contextmanager
 def cairn(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
-    with Cluster(options.cairn, 3, ["--shards", "1", *options.serve.split()]) as cluster:
+    with Cluster(options.cairn, 3, options.serve.split()) as cluster:
         yield [node.port for node in cluster.nodes], [node.process.pid for node in cluster.nodes if node.process]
 
 
@@ -120,7 +120,7 @@ def main() -> None:
     parser.add_argument("--clients", type=int, default=64)
     parser.add_argument("--documents", type=int, default=100_000)
     parser.add_argument("--workloads", nargs="+", choices=list(WORKLOADS), default=list(WORKLOADS))
-    parser.add_argument("--serve", default="", help="further options of Cairn's nodes")
+    parser.add_argument("--serve", default="", help="options of Cairn's nodes")
     parser.add_argument("--alone", action="store_true", help="leaves MongoDB out")
     options = parser.parse_args()
     theirs: dict[str, float] = {}

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """Redis's command families and BullMQ on three Cairn nodes, beside Valkey with two replicas.
 
-    bench/redis_apps.py CAIRN [--valkey PATH] [--requests N] [--jobs N]
+    bench/redis_apps.py CAIRN [--valkey PATH] [--requests N] [--jobs N] [--without-families] [--serve OPTIONS]
 
 Valkey runs with `appendfsync always`. For the SET row its clients send `WAIT 1` after each batch of 16; redis-benchmark
-and BullMQ can't, so in their rows Valkey does not wait for a replica. BullMQ needs `./dev deps redis`.
+and BullMQ can't, so in their rows Valkey does not wait for a replica. BullMQ needs `./dev deps redis`. The clients
+of the SET row are spread over Cairn's nodes; the other tools take one address.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -38,15 +39,17 @@ def valkey(binary: str, directory: Path) -> Iterator[int]:
         yield ports[0]
 
 
-def measure(arguments: argparse.Namespace, port: int, waits: bool) -> dict[str, float]:
+def measure(arguments: argparse.Namespace, ports: list[int], waits: bool) -> dict[str, float]:
+    port = ports[0]
     rates: dict[str, float] = {}
-    for depth in 1, 16:
+    for depth in () if arguments.without_families else (1, 16):
         options = f"-p {port} -c 64 -P {depth} -n {arguments.requests} -r 100000 -t {FAMILIES} --csv".split()
         output = subprocess.check_output(["redis-benchmark", *options], text=True)
         rates |= {f"{row['test']}, {depth} deep": float(row["rps"]) for row in csv.DictReader(output.splitlines())}
     bullmq = ["node", str(ROOT / "tests/redis/workers/bullmq_rate.mjs"), str(port), str(arguments.jobs)]
     rates["BullMQ jobs"] = float(subprocess.check_output(bullmq))
-    load = f"bench --address 127.0.0.1:{port} --clients 64 --pipeline 16 --read-percent 0 --json --quiet"
+    addresses = ",".join(f"127.0.0.1:{each}" for each in ports)
+    load = f"bench --address {addresses} --clients 64 --pipeline 16 --read-percent 0 --json --quiet"
     load += f" --duration {arguments.seconds}s"
     report = subprocess.check_output([arguments.cairn, *load.split(), *(["--wait", "1"] if waits else [])])
     rates["SET, 64 clients 16 deep, replicated"] = json.loads(report)["writes"]["per_second"]
@@ -60,13 +63,15 @@ def main() -> None:
     parser.add_argument("--requests", type=int, default=100000)
     parser.add_argument("--jobs", type=int, default=5000)
     parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--without-families", action="store_true")
+    parser.add_argument("--serve", default="", help="options of Cairn's nodes")
     arguments = parser.parse_args()
-    with Cluster(arguments.cairn, nodes=3, options=("--shards", "1")) as cluster:
-        ours = measure(arguments, cluster.port, waits=False)
+    with Cluster(arguments.cairn, nodes=3, options=arguments.serve.split()) as cluster:
+        ours = measure(arguments, [node.port for node in cluster.nodes], waits=False)
         for node in cluster.nodes:
             node.stop()
         with valkey(arguments.valkey, cluster.directory) as port:
-            theirs = measure(arguments, port, waits=True)
+            theirs = measure(arguments, [port], waits=True)
     print("| Work | Cairn, per second | Valkey, per second | Ratio |\n| --- | --- | --- | --- |")
     for work, rate in ours.items():
         print(f"| {work} | {rate:,.0f} | {theirs[work]:,.0f} | {rate / theirs[work]:.2f} |")

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """pgbench, COPY and idle connections: three Cairn nodes beside PostgreSQL with two standbys, of which one confirms.
 
-    bench/sql.py [--scale 20] [--seconds 30] [--rows 2000000] [--clients 16 256] [--idle 1000] [CAIRN]
+    bench/sql.py [--scale 20] [--seconds 30] [--rows 2000000] [--clients 16 256] [--idle 1000]
+                 [--only-pgbench] [CAIRN]
 
-Both systems sync every commit to two disks. They run one after the other, and Cairn's clients all use its first node.
-Cairn has its default settings, and the clients start as soon as a plain `pgbench -i` has ended.
+Both systems sync every commit to two disks. They run one after the other, and pgbench's clients are spread over
+Cairn's nodes. Cairn has its default settings, and the clients start as soon as a plain `pgbench -i` has ended.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -15,9 +16,10 @@ import struct
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Iterator
+from typing import Iterator, Sequence
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "lib"))
 from cluster import Cluster, Node, wait_until  # noqa: E402
@@ -45,21 +47,33 @@ def replicated_postgres() -> Iterator[Postgres]:
         yield primary
 
 
-def transaction_rate(port: int, script: str, clients: int, seconds: int) -> float:
-    report = run("pgbench", port, "-M", "prepared", "-b", script, "-c", str(clients), "-j", "2", "-T", str(seconds))
+def transaction_rate(port: int, script: str, clients: int, seconds: int, *arguments: str) -> float:
+    report = run("pgbench", port, "-M", "prepared", "-b", script, "-c", str(clients), "-j", "2", "-T", str(seconds),
+                 *arguments)
     rate = re.search(r"tps = ([\d.]+)", report)
     if rate is None or "failed transactions: 0 " not in report:
         sys.exit(f"transactions failed:\n{report}")
     return float(rate[1])
 
 
-def measure(port: int, options: argparse.Namespace) -> dict[str, float]:
+def spread_rate(ports: Sequence[int], script: str, clients: int, seconds: int) -> float:
+    """One pgbench for each port. None of them empties the history first, as the others would be writing it."""
+    shares = {port: (clients + i) // len(ports) for i, port in enumerate(ports)}
+    with ThreadPoolExecutor(len(ports)) as pool:
+        return sum(pool.map(lambda port: transaction_rate(port, script, shares[port], seconds, "-n"),
+                            [port for port in ports if shares[port] != 0]))
+
+
+def measure(ports: Sequence[int], options: argparse.Namespace) -> dict[str, float]:
     rates = {}
+    port = ports[0]
     run("pgbench", port, "-i", "-s", str(options.scale))
     for clients in options.clients:
         for script in ("tpcb-like", "select-only"):
-            rate = transaction_rate(port, script, clients, options.seconds)
+            rate = spread_rate(ports, script, clients, options.seconds)
             rates[f"{script}, {clients} clients, transactions/s"] = rate
+    if options.only_pgbench:
+        return rates
     run("psql", port, "-Xc", "CREATE TABLE loaded (id int PRIMARY KEY, amount int, note text)")
     rows = "".join(f"{i}\t{i % 1000}\tthe note of row {i}\n" for i in range(options.rows))
     began = time.monotonic()
@@ -90,20 +104,22 @@ def main() -> None:
     for name, default in (("scale", 20), ("seconds", 30), ("rows", 2_000_000), ("idle", 1000)):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--clients", type=int, nargs="+", default=[16, 256])
+    parser.add_argument("--only-pgbench", action="store_true")
     parser.add_argument("cairn", nargs="?", default="build/cairn")
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
     with Cluster(options.cairn, 3, ()) as cluster:
-        idle = idle_memory(cluster.nodes[0], options.idle)
-        ours = measure(cluster.port, options)
+        idle = 0 if options.only_pgbench else idle_memory(cluster.nodes[0], options.idle)
+        ours = measure([node.port for node in cluster.nodes], options)
     with replicated_postgres() as primary:
-        theirs = measure(primary.port, options)
+        theirs = measure([primary.port], options)
 
     print("| Work | Cairn | PostgreSQL | Ratio |\n| --- | --- | --- | --- |")
     for work, rate in ours.items():
         print(f"| {work} | {rate:,.0f} | {theirs[work]:,.0f} | {rate / theirs[work]:.2f} |")
-    print(f"| Memory of {options.idle:,} idle connections | {idle:.0f} MiB | | |")
+    if not options.only_pgbench:
+        print(f"| Memory of {options.idle:,} idle connections | {idle:.0f} MiB | | |")
 
 
 if __name__ == "__main__":
