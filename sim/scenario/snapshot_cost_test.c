@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "data/bulk.h"
+#include "data/cursors.h"
 #include "data/snapshot.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/world/net.h"
@@ -248,6 +250,100 @@ static void test_commits_through_one_node_are_stamped_in_order_at_any_level(void
 #endif
 }
 
+/* ---- a scan that is its statement's only read ---- */
+
+static struct data_range scanned;
+static unsigned rows_seen;
+static void (*between_pages)(struct actor *a);
+
+static void write_rows_of_key(struct actor *a)
+{
+    txn_begin(a->s, (struct txn_options){0});
+    for (char last = '1'; last <= '4'; last++)
+        OK(data_put(a->s, table, bytes_of((char[]){key[0], last}, 2), K("1"), &a->err));
+    end_transaction(a);
+}
+
+static void delete_last_row(struct actor *a)
+{
+    struct data_session *other = data_session_fork(a->s);
+    OK(data_delete(other, table, bytes_of((char[]){key[0], '4'}, 2), &a->err));
+    data_session_close(other);
+}
+
+/* Its transaction stays open. */
+static void scan_alone(struct actor *a)
+{
+    const struct data_row *rows;
+    size_t count = 1;
+    txn_begin(a->s, (struct txn_options){0});
+    struct data_cursor *cursor = data_scan(a->s, table, scanned, 0, 1);
+    data_cursor_set_only_read(cursor);
+    for (rows_seen = 0; count != 0; rows_seen += count) {
+        OK(data_next(cursor, &rows, &count, &a->err));
+        if (rows_seen == 0 && between_pages != NULL) between_pages(a);
+    }
+    data_cursor_close(cursor);
+}
+
+static void test_a_lone_scan_of_one_partition_asks_for_no_snapshot(void **state)
+{
+    struct rig g;
+    struct actor reader = {0};
+    rig_with_table(&g, 3, 2 * NODES, 1);
+    set_clock_ahead(&g, 2);
+    key = key_led_by(&g, 2);
+    actor_run(&g, 2, &(struct actor){0}, write_rows_of_key);
+    scanned = (struct data_range){K(key), bytes_of((char[]){(char)(key[0] + 1)}, 1)};
+    between_pages = delete_last_row;
+    actor_run(&g, 0, &reader, scan_alone);
+    assert_int_equal(rows_seen, 4);
+    assert_int_equal(txn_snapshot_time(reader.s), 0);
+    actor_run(&g, 0, &reader, end_transaction);
+
+    scanned = (struct data_range){0};
+    between_pages = NULL;
+    actor_run(&g, 0, &reader, scan_alone);
+    assert_int_equal(rows_seen, 3);
+    assert_int_not_equal(txn_snapshot_time(reader.s), 0);
+    rig_deinit(&g);
+}
+
+static void split_rows_of_key(struct actor *a) { data_split_soon(a->data, table, bytes_of((char[]){key[0], '3'}, 2)); }
+
+/* The reader's node has not heard of the split when the scan begins. */
+static bool lone_scan_notices_split(const char *planted)
+{
+    struct rig g;
+    struct actor reader = {0};
+    rig_with_table(&g, 3, 2 * NODES, 1);
+    key = key_led_by(&g, 2);
+    scanned = (struct data_range){K(key), bytes_of((char[]){key[0], '9'}, 2)};
+    actor_run(&g, 0, &reader, write_rows_of_key);
+    for (unsigned node = 1; node < NODES; node++) net_cut_both(g.c->servers[node].machine, g.c->servers[0].machine);
+    world_run(g.w, 2 * NS_PER_S);
+    actor_run(&g, 2, &(struct actor){0}, split_rows_of_key);
+    world_run(g.w, 5 * NS_PER_S);
+    mutation_set(planted);
+    actor_start(&g, 0, &reader, scan_alone);
+    world_run(g.w, NS_PER_MS);
+    net_heal_all(g.w);
+    actor_wait(&reader);
+    mutation_set(NULL);
+    assert_int_equal(rows_seen, 4);
+    bool noticed = txn_snapshot_time(reader.s) != 0;
+    rig_deinit(&g);
+    return noticed;
+}
+
+static void test_a_lone_scan_of_a_range_that_was_split_takes_a_snapshot(void **state)
+{
+    assert_true(lone_scan_notices_split(NULL));
+#ifdef CAIRN_MUTATIONS
+    assert_false(lone_scan_notices_split("first_page_vouches_for_split_range"));
+#endif
+}
+
 /* ---- pins ---- */
 
 static void snapshot_for_key(struct actor *a)
@@ -376,6 +472,8 @@ int main(void)
         cmocka_unit_test(test_a_snapshot_holds_the_commit_of_a_fast_clock),
         cmocka_unit_test(test_a_read_where_the_snapshot_did_not_ask_is_a_conflict),
         cmocka_unit_test(test_serializable_commits_are_stamped_in_the_order_of_real_time),
+        cmocka_unit_test(test_a_lone_scan_of_one_partition_asks_for_no_snapshot),
+        cmocka_unit_test(test_a_lone_scan_of_a_range_that_was_split_takes_a_snapshot),
         cmocka_unit_test(test_a_pin_keeps_the_history_of_its_range_alone),
         cmocka_unit_test(test_a_change_of_guarded_keys_needs_only_its_ranges),
         cmocka_unit_test(test_no_writer_with_the_old_definition_commits_after_a_change),

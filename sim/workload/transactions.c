@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "data/cursors.h"
 #include "data/data_node.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -211,6 +212,7 @@ static enum status scan(struct client *c, uint32_t table, struct data_range rang
                         void (*each)(struct client *c, void *ctx, const struct data_row *row), void *ctx)
 {
     struct data_cursor *cursor = data_scan(c->s, table, range, flags, page_rows);
+    if (txn_snapshot_time(c->s) == 0) data_cursor_set_only_read(cursor);
     const struct data_row *rows;
     size_t count;
     enum status st;
@@ -270,6 +272,10 @@ static void run_list_transaction(struct client *c)
     for (unsigned steps = 2 + below(c, STEPS_MAX - 1); steps != 0 && st == ST_OK; steps--) {
         uint32_t key = draw_key(c);
         txn_statement(c->s);
+        if (c->all->isolation == TXN_READ_COMMITTED && steps % 3 == 0) { /* the scan finds its own snapshot */
+            st = read_range(c);
+            continue;
+        }
         st = take_snapshot(c);
         if (st != ST_OK) break;
         if (writes && (steps == 1 || below(c, 3) == 0) && !has_appended(c, key)) st = append(c, key);

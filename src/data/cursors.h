@@ -8,6 +8,9 @@
 /* The cursors belong to one session, and have not been read. It changes nothing in what data_next returns, and does
  * nothing outside a transaction. Its errors are those of data_next. */
 enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err);
+/* Promises that the statement reads nothing but this cursor, which has not been read. At READ COMMITTED, a range that lies in one
+ * partition is then read without asking for a snapshot first. Does not block. */
+void data_cursor_set_only_read(struct data_cursor *c);
 /* Whether the cursor has a page, or has ended. Does not block. */
 bool data_cursor_is_ready(const struct data_cursor *c);
 

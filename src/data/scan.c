@@ -43,6 +43,7 @@ struct data_cursor {
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
     bool expects_few;
+    bool only_read; /* its first page may give it its snapshot */
     struct page_ahead *ahead;
 
     struct buf rows;     /* struct data_row */
@@ -72,6 +73,13 @@ struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct dat
     buf_put_bytes(&c->hi, range.hi);
     c->exhausted = range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0;
     return c;
+}
+
+void data_cursor_set_only_read(struct data_cursor *c)
+{
+    const struct txn *t = c->txn;
+    c->only_read = c->snapshot == 0 && !c->reverse && t->options.isolation == TXN_READ_COMMITTED &&
+                   !(c->flags & (DATA_LATEST | DATA_VALIDATE | DATA_NEARBY));
 }
 
 static void ahead_free(struct page_ahead *ahead)
@@ -191,6 +199,23 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     return txn_add_range(t, c->table.id, ITEM_RANGE, read, call->answer.number, err);
 }
 
+/* For a partition that has the start of what is left, and ends at `end`. */
+static bool ends_within(const struct data_cursor *c, const struct point *end)
+{
+    if (end->slot != SLOT_ORDERED) return end->slot > SLOT_ORDERED;
+    return c->hi.n != 0 && bytes_compare(buf_view(&c->hi), point_unit(end)) <= 0;
+}
+
+/* A scan that names no time sees every commit that was acknowledged before it, and its partition commits nothing in the range at or
+ * below the time of the answer. So that time is a snapshot of the range, but of nothing in another partition. */
+static bool may_do_without_snapshot(const struct data_session *s, const struct data_cursor *c)
+{
+    if (!c->only_read || c->snapshot != 0 || !c->table.internal) return false;
+    struct point at = table_point(&c->table, buf_view(&c->lo));
+    struct partition_ref partition = table_partition(s->data, &c->table, &at);
+    return ends_within(c, &partition.hi);
+}
+
 static hlc_t read_time(const struct data_cursor *c, bool loose)
 {
     return loose || c->flags & DATA_LATEST ? 0 : c->snapshot;
@@ -264,6 +289,11 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     hlc_t read_ts = read_time(c, loose);
     enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
     enum status st = ST_OK;
+    if (verdict == VERDICT_OK && c->only_read) {
+        c->only_read = false;
+        if (!ends_within(c, &call->request.seen_hi) && !MUTATION("first_page_vouches_for_split_range")) return ST_OK;
+        c->snapshot = call->answer.number;
+    }
     if (verdict == VERDICT_OK) {
         data_see(s, call->answer.number);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
@@ -286,8 +316,10 @@ static enum status prepare_request(struct data_session *s, struct data_cursor *c
     if (st != ST_OK) return st;
     if (!place_ordered(c->table.by)) return error_set(err, ST_UNSUPPORTED, "only an ordered table can be scanned");
     bool loose = c->snapshot == 0 && !(c->flags & DATA_VALIDATE) && txn_reads_loosely(s);
+    c->only_read = !loose && may_do_without_snapshot(s, c);
     if (!loose && !(c->flags & DATA_LATEST)) {
-        if (c->snapshot == 0 || c->snapshot == c->txn->options.as_of) st = txn_need_snapshot(s, &c->table, err);
+        if (!c->only_read && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
+            st = txn_need_snapshot(s, &c->table, err);
         heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
     }
     *out_loose = loose;

@@ -139,6 +139,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
         return false;
     query->description = statement->description;
     query->description.point = query->plan.point;
+    if (statement->description.calls_routines) query->plan.one_scan = false;
     query->columns = builder->columns;
     query->column_count = builder->column_count;
     if (explains) describe_explain(query);

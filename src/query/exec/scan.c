@@ -165,7 +165,9 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
         options.ranges = ranges;
         options.range_count = count;
     }
-    return table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op));
+    if (!table_scan_open(exec_evaluator(op)->txn, &options, out, exec_error(op))) return false;
+    if (op->execution->task == NULL && op->execution->plan->one_scan) table_scan_set_only_read(*out);
+    return true;
 }
 
 static void take_rows(struct scan_state *state, size_t count, struct batch *out)

@@ -247,8 +247,11 @@ bool plan_finish(struct builder *builder, const struct plan *logical, struct col
     out->root = finish_query(&finisher, physical, results, &out->result_slots);
     for (size_t i = 0; i < always_run_count; i++) finish_cte(&finisher, always_run[i]);
     const struct plan *below = out->root;
-    while (below->input_count == 1 && below->kind != PLAN_INSERT && below->kind != PLAN_EXCHANGE)
-        below = below->inputs[0];
+    bool locks = false;
+    for (; below->input_count == 1 && below->kind != PLAN_INSERT && below->kind != PLAN_EXCHANGE;
+         below = below->inputs[0])
+        locks = locks || below->target_count != 0;
+    out->one_scan = below->kind == PLAN_SCAN && !locks && out->subquery_count == 0 && out->cte_count == 0;
     out->point = below->kind == PLAN_SCAN && finisher.scan_count == 1 && finisher.has_point_scan &&
                  out->subquery_count == 0 && out->cte_count == 0;
     out->wants_values = finisher.planner.wants_values || (finisher.planner.guessed && finisher.scan_count > 1);

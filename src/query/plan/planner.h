@@ -18,6 +18,7 @@ struct finished_plan {
     size_t cte_count;
     size_t operator_count, site_count;
     bool point;        /* it reads one row by its primary key, and nothing else */
+    bool one_scan;     /* it runs one scan once, on this node, and neither locks nor writes */
     bool wants_values; /* it might be much better if it were made for the values of its parameters */
 };
 

@@ -46,6 +46,7 @@ struct table_scan {
     enum data_lock lock;          /* taken as whole primary keys are read */
     bool placed;                  /* the spans hold the stored keys of a placed table */
     uint32_t table;               /* that has the spans; 0 until the first read */
+    bool only_read;               /* table_scan_set_only_read */
     const bool *wanted;
     unsigned flags;
     size_t rows_hint;
@@ -403,6 +404,7 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
         if (scan->next_span >= scan->opened_spans && !open_spans(scan, err)) return false;
         scan->cursor = scan->spans[scan->next_span].cursor;
         scan->spans[scan->next_span].cursor = NULL;
+        if (scan->only_read) data_cursor_set_only_read(scan->cursor);
     }
     if (scan->page_left == 0) {
         if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
@@ -463,6 +465,12 @@ static bool gather_entries(struct table_scan *scan, struct entries *entries, str
 }
 
 static bool follows_entries(const struct table_scan *scan) { return scan->through_index && scan->covering == NULL; }
+
+void table_scan_set_only_read(struct table_scan *scan)
+{
+    scan->only_read = scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) &&
+                      !scan->txn->run->shares_snapshot;
+}
 
 static void name_rows(struct table_scan *scan, struct entries *entries)
 {

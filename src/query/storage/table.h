@@ -68,6 +68,8 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
                      struct sql_error *err);
 /* Reads the first rows of several new scans of one index, with the round trips of one. A scan may be NULL. */
 bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err);
+/* Promises that the statement reads nothing else, which can save it a round trip. Call it before the first row is read. */
+void table_scan_set_only_read(struct table_scan *scan);
 void table_scan_close(struct table_scan *scan); /* NULL is fine */
 enum { TABLE_BATCH_ROWS = 1024 };
 
