@@ -17,9 +17,12 @@
 #include "env/real_internal.h"
 #include "env/uncached.h"
 
+enum { DIRECT_UNOPENED = -1, DIRECT_REFUSED = -2 };
+
 struct real_file {
     struct env_file base;
     int fd;
+    int direct_fd; /* the same file with O_DIRECT, for env_file_write_pages; or DIRECT_UNOPENED, or DIRECT_REFUSED */
     char path[]; /* for the texts of errors */
 };
 
@@ -50,6 +53,7 @@ static struct env_file *file_new(struct env *env, int fd, const char *path)
     struct real_file *r = mem_alloc(sizeof *r + n);
     r->base.env = env;
     r->fd = fd;
+    r->direct_fd = DIRECT_UNOPENED;
     memcpy(r->path, path, n);
     return &r->base;
 }
@@ -68,6 +72,7 @@ enum status real_file_open(struct env *env, const char *path, enum env_open_mode
 void real_file_close(struct env_file *f)
 {
     close(file_of(f)->fd); /* what matters was synced before */
+    if (file_of(f)->direct_fd >= 0) close(file_of(f)->direct_fd);
     mem_free(f);
 }
 
@@ -319,7 +324,7 @@ enum status real_disk_free(struct env *env, const char *path, uint64_t *out_byte
  * It needs aligned offsets, sizes and memory, so the bytes pass through a buffer. Whatever it leaves undone, for whatever reason,
  * goes through the page cache, and errors are reported from there. */
 
-enum { DIRECT_ALIGNMENT = 4096, DIRECT_PIECE_BYTES = 2 << 20 };
+enum { DIRECT_ALIGNMENT = 4096, DIRECT_PIECE_BYTES = 2 << 20, PAGES_BYTES_MAX = 128 << 10 };
 
 struct direct_io {
     int fd, flags;
@@ -376,4 +381,27 @@ enum status env_file_write_uncached(struct env_file *f, uint64_t offset, const v
     direct_end(&io);
     enum status st = real_file_write(f, offset, p, head, err);
     return st == ST_OK ? real_file_write(f, offset + at, (const uint8_t *)p + at, n - at, err) : st;
+}
+
+/* Other threads read through the first descriptor, so its flags must stay. The file may have been renamed since it was opened. */
+static int direct_descriptor(struct real_file *r)
+{
+    char path[40];
+    if (r->direct_fd != DIRECT_UNOPENED) return r->direct_fd;
+    snprintf(path, sizeof path, "/proc/self/fd/%d", r->fd);
+    int fd = open_retry(path, O_WRONLY | O_DIRECT);
+    return r->direct_fd = fd >= 0 ? fd : DIRECT_REFUSED;
+}
+
+enum status env_file_write_pages(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err)
+{
+    bool suits = n <= PAGES_BYTES_MAX && (offset | n) % DIRECT_ALIGNMENT == 0;
+    if (!suits || f->env->ops->file_write != real_file_write || direct_descriptor(file_of(f)) < 0)
+        return env_file_write(f, offset, p, n, err);
+    uint8_t *memory = mem_alloc(n + DIRECT_ALIGNMENT);
+    uint8_t *aligned = memory + (align_up((uintptr_t)memory) - (uintptr_t)memory);
+    memcpy(aligned, p, n);
+    bool written = pwrite(file_of(f)->direct_fd, aligned, n, (off_t)offset) == (ssize_t)n;
+    mem_free(memory);
+    return written ? ST_OK : real_file_write(f, offset, p, n, err);
 }

@@ -128,6 +128,30 @@ static void test_file_uncached(void **state)
     env_real_free(env);
 }
 
+/* Each write replaces pages that a read has just cached. Some are too large, or not aligned, to go around the cache. */
+static void test_file_write_pages(void **state)
+{
+    static const size_t sizes[] = {4096, 8192, 256 << 10, 4096, 100, 3996, 64 << 10};
+    const size_t total = 1 << 20;
+    struct env *env = env_real_new();
+    struct env_file *f = NULL;
+    struct error err = {0};
+    uint8_t *written = mem_zalloc(total), *found = mem_alloc(total);
+    assert_int_equal(env_file_open(env, in_scratch("pages"), ENV_CREATE, &f, &err), ST_OK);
+    assert_int_equal(env_file_write(f, 0, written, total, &err), ST_OK);
+    assert_int_equal(env_unlink(env, in_scratch("pages"), &err), ST_OK); /* its name must not matter */
+    for (size_t i = 0, at = 0; i < ARRAY_COUNT(sizes); at += sizes[i++]) {
+        memset(written + at, 'a' + (int)i, sizes[i]);
+        assert_int_equal(env_file_write_pages(f, at, written + at, sizes[i], &err), ST_OK);
+        assert_int_equal(env_file_read(f, 0, found, total, &err), ST_OK);
+        assert_memory_equal(found, written, total);
+    }
+    mem_free(written);
+    mem_free(found);
+    env_file_close(f);
+    env_real_free(env);
+}
+
 static void test_file_zero_fill(void **state)
 {
     struct env *env = env_real_new();
@@ -249,6 +273,7 @@ int main(void)
         cmocka_unit_test(test_file_read_write), cmocka_unit_test(test_file_zero_fill),
         cmocka_unit_test(test_disk_full),       cmocka_unit_test(test_directories),
         cmocka_unit_test(test_dir_lock),        cmocka_unit_test(test_file_uncached),
+        cmocka_unit_test(test_file_write_pages),
     };
     return cmocka_run_group_tests_name("real_file", tests, make_scratch, remove_scratch);
 }

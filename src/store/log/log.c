@@ -13,6 +13,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/uncached.h"
 #include "store/log/log_internal.h"
 
 static const uint32_t level_bytes[LOG_SUMMARY_LEVELS] = {LOG_SECTOR, LOG_PAGE, 8 * LOG_PAGE};
@@ -454,7 +455,7 @@ static enum status write_gathered(struct log_batch *b)
     const struct log_batch_header *h = &b->header;
     memset(b->buf.p + b->buf.n, 0, h->bytes - b->buf.n);
     log_batch_header_encode(h, b->seed, b->buf.p);
-    return env_file_write(b->segment->file, log_pos_offset(h->position), b->buf.p, h->bytes, &b->err);
+    return env_file_write_pages(b->segment->file, log_pos_offset(h->position), b->buf.p, h->bytes, &b->err);
 }
 
 static enum status write_with_large(struct log_batch *b)
