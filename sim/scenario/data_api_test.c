@@ -408,7 +408,12 @@ static void change_guarded(struct actor *a, const char *key)
     put(a, key, "changed");
     txn_changes_guarded(a->s, a->table);
     OK(txn_commit(a->s, &a->err));
-    ASSERT(data_guarded_changed(a->data, a->table) == data_token(a->s));
+    /* The key's version is the commit timestamp. The session's token may be later, if this node has logged a RESOLVE. */
+    hlc_t noted = data_guarded_changed(a->data, a->table);
+    struct bytes name = K(key);
+    struct data_value written;
+    OK(data_get(a->s, a->table, &name, 1, DATA_NO_LOCK, 0, &written, &a->err));
+    ASSERT(noted == written.version);
 }
 static void change_another_guarded_key(struct actor *a) { change_guarded(a, "a"); }
 static void change_the_guarded_key(struct actor *a) { change_guarded(a, "b"); }

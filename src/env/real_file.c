@@ -23,7 +23,7 @@ struct real_file {
     struct env_file base;
     int fd;
     int direct_fd; /* the same file with O_DIRECT, for env_file_write_pages; or DIRECT_UNOPENED, or DIRECT_REFUSED */
-    char path[]; /* for the texts of errors */
+    char path[];   /* for the texts of errors */
 };
 
 static struct real_file *file_of(struct env_file *f) { return (struct real_file *)f; }

@@ -270,9 +270,9 @@ static void test_dir_lock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_file_read_write), cmocka_unit_test(test_file_zero_fill),
-        cmocka_unit_test(test_disk_full),       cmocka_unit_test(test_directories),
-        cmocka_unit_test(test_dir_lock),        cmocka_unit_test(test_file_uncached),
+        cmocka_unit_test(test_file_read_write),  cmocka_unit_test(test_file_zero_fill),
+        cmocka_unit_test(test_disk_full),        cmocka_unit_test(test_directories),
+        cmocka_unit_test(test_dir_lock),         cmocka_unit_test(test_file_uncached),
         cmocka_unit_test(test_file_write_pages),
     };
     return cmocka_run_group_tests_name("real_file", tests, make_scratch, remove_scratch);

@@ -8,6 +8,7 @@
 #include "model/kv/move/kv_seal.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
+#include "model/txn/txn_op.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
@@ -177,6 +178,7 @@ enum status replica_enqueue(struct replica *r, struct replica_request *q)
         q->index = view.last_index;
         q->deadline_ns = host_now(h) + q->wait_ms * NS_PER_MS;
         list_push_back(&qs->waits, &q->link);
+        relax_forbid(r);
         break;
     default: return ST_INVALID;
     }
@@ -365,6 +367,7 @@ static bool propose_batch(struct replica *r)
     hold_back(r, st != ST_OK);
     if (st != ST_OK) return false;
     hlc_see(&h->clock, first + qs->batch_timestamps - 1);
+    relax_after_proposal(r, data.n, now);
     struct flight *f = mem_zalloc(sizeof *f);
     f->index = index;
     f->term = term;
@@ -419,13 +422,24 @@ static void refuse_pending(struct replica *r)
     }
 }
 
+/* Nobody waits for a FORGET. In a relaxed leader it joins the next entry, or has its own when the relaxation ends. */
+static bool pending_can_wait(const struct queues *qs)
+{
+    if (qs->relaxed_bytes == 0) return false;
+    for (const struct link *k = list_first(&qs->pending); k != NULL; k = list_next(&qs->pending, k)) {
+        struct bytes op = CONTAINER_OF(k, const struct replica_request, link)->op;
+        if (op.n < 3 || get_u16(op.p + 1) != TXN_OP_FORGET) return false; /* model/op.h has the format */
+    }
+    return true;
+}
+
 void replica_close_batch(struct replica *r)
 {
     struct queues *qs = r->queues;
     if (qs == NULL) return;
     struct host *h = r->host;
     if (qs->batch_count != 0 && !propose_batch(r)) return; /* held back in an earlier turn, and still */
-    if (list_empty(&qs->pending) || !replica_leads(r)) return;
+    if (list_empty(&qs->pending) || !replica_leads(r) || pending_can_wait(qs)) return;
     refuse_pending(r);
     struct list waiting;
     list_init(&waiting);

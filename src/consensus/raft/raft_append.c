@@ -10,6 +10,7 @@
  * longer. When nothing comes back in time, an empty probe follows the appends under way. If they arrive, it is acknowledged
  * like them; if they were lost, it is refused. For that, appends must not overtake one another: see bulk_under_way. */
 #include "consensus/raft/raft_internal.h"
+#include "consensus/raft/raft_relax.h"
 
 /* ---- budgets: appends under way ---- */
 
@@ -240,9 +241,12 @@ static void flush_notice(struct raft *r, struct raft_peer *p)
     if (r->now_ns >= p->notice_ns) raft_beat_send(r, p);
 }
 
+void raft_relax(struct raft *r, bool relaxed) { r->relaxed = relaxed; }
+
 static void flush_peer(struct raft *r, struct raft_peer *p)
 {
-    if (p->state == PEER_SNAPSHOT || p->fetching) return;
+    bool relaxed = r->relaxed && p->state == PEER_REPLICATE && !p->suspect && r->transfer_to == 0;
+    if (p->state == PEER_SNAPSHOT || p->fetching || (relaxed && p->spare)) return;
     if (p->state == PEER_PROBE && !p->probe_sent) send_next(r, p, false);
     while (p->state == PEER_REPLICATE && !p->fetching && p->next <= r->log.last_index &&
            p->inflight_count < r->limits->inflight_count_max && p->inflight_bytes < r->limits->inflight_bytes_max)
@@ -250,7 +254,7 @@ static void flush_peer(struct raft *r, struct raft_peer *p)
     if (p->state == PEER_REPLICATE && p->suspect && !p->confirmed && p->match == r->log.last_index &&
         raft_peer_confirmable(r, p))
         send_next(r, p, true);
-    flush_notice(r, p);
+    if (!relaxed) flush_notice(r, p);
 }
 
 /* An entry that commits without the suspects shows that the votes they may have lost elected nobody (README). */
@@ -458,6 +462,9 @@ void raft_commit_advance(struct raft *r)
     if (index == NEVER || index <= r->commit) return;
     /* Only entries of the own term commit by counting; earlier ones commit with them (Raft paper, 5.4.2, figure 8). */
     if (index < r->own_first && !MUTATION("commit_old_term_by_count")) return;
+    /* The voters that have come this far are a quorum, and the fastest one. */
+    for (struct raft_peer *p = r->peers; p < r->peers + r->peer_count; p++)
+        p->spare = (p->roles & RAFT_VOTER) != 0 && p->match < index;
     raft_commit_to(r, index);
 }
 
@@ -501,7 +508,7 @@ void raft_become_leader(struct raft *r)
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         p->state = PEER_PROBE;
-        p->probe_sent = p->fetching = p->confirmed = false;
+        p->probe_sent = p->fetching = p->confirmed = p->spare = false;
         p->match = p->sent_commit = p->known_commit = p->snapshot_index = p->bulk_last = 0;
         p->next = r->log.last_index + 1;
         p->epoch = p->read_seq = 0;
@@ -529,6 +536,7 @@ void raft_leader_append_entry(struct raft *r, struct entry *e)
     ASSERT(r->role == RAFT_LEADER);
     for (uint32_t i = 0; i < r->peer_count; i++)
         if (r->peers[i].match == r->log.last_index) r->peers[i].progress_ns = r->now_ns;
+    r->relaxed = r->relaxed && e->kind == ENTRY_OPS;
     raft_log_append(&r->log, e);
     r->uncommitted_bytes += entry_bytes(e);
     entry_unref(e); /* the log has it */

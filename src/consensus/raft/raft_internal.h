@@ -74,6 +74,7 @@ struct raft_peer {
     uint8_t state;   /* enum peer_state */
     bool probe_sent; /* PROBE: an append is out; wait for its answer or the timer */
     bool fetching;   /* the driver reads old entries for it */
+    bool spare;      /* a voter without which the last commit was made */
     uint32_t inflight_head, inflight_count, inflight_cap; /* a ring; cap is a power of two */
     struct inflight *inflights;
     uint64_t inflight_bytes;
@@ -177,6 +178,7 @@ struct raft {
     bool seeking;         /* asking for votes beforehand was reported, and is not again */
     bool unanimous;       /* elected by all voters, suspects too */
     bool confirm_wanted;  /* a suspect waits for an entry to commit without it */
+    bool relaxed;         /* raft_relax */
     uint64_t transfer_to; /* 0: none under way */
     uint64_t transfer_deadline_ns, transfer_resend_ns;
     bool lease_void;            /* TIMEOUT_NOW was sent in this term */

@@ -639,6 +639,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     pace_init(&h->copies_in, host_now(h));
     h->tick_ns = MIN(h->limits.beat_ns / 4, 20 * NS_PER_MS);
     env_timer_init(h->loop, &h->tick, on_tick);
+    relax_init(h);
     raise_limit(h);
     tick_after(h, 1);
     *out = h;
@@ -655,6 +656,7 @@ void host_stop(struct host *h)
     host_background_refuse(h, NULL, ST_NOT_LEADER);
     for (size_t i = 0; host_each_replica(h, &i, &r);) replica_lost_leadership(r);
     h->closing = true;
+    relax_stop(h);
     host_hurry(h);
     env_worker_free(h->worker);
     env_worker_free(h->readers);

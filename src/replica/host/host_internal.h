@@ -169,6 +169,9 @@ struct queues {
     uint64_t seal_index;   /* … and the last entry proposed of which that is so (weak.c) */
     struct list pending;   /* requests waiting to enter a batch (after an overloaded or limit-bound turn) */
     uint64_t pending_bytes;
+    uint64_t proposed_ns;     /* when it last proposed a batch */
+    uint64_t relaxed_bytes;   /* proposed since it was relaxed (host_relax.c); 0: it is not */
+    uint64_t prompt_until_ns; /* it is not relaxed before this time */
     struct list flights;
     struct list answers;                          /* flights that are applied, and wait for more disks (acks.c) */
     struct map holds;                             /* hold.c: token → struct hold */
@@ -434,6 +437,10 @@ struct host {
         uint64_t held_count;     /* since the store was opened */
         atomic_bool has_clients; /* the budget's, for other threads */
     } background;
+    struct {
+        struct buf partitions; /* uint64_t: those that were relaxed since the timer last fired */
+        struct env_timer timer;
+    } relax;
     struct pace copies_out, copies_in;
     uint64_t copy_rate;               /* bound for each partition that sends, in bytes a second; 0: none */
     uint64_t paced_batches, paced_ns; /* of the log's syncs, up to which the paces have heard */
@@ -724,5 +731,12 @@ void snapshot_on_ack(struct host *h, const struct mesh_frame *f);
 void snapshot_tick(struct replica *r, uint64_t now);
 void snapshot_abort_all(struct replica *r);
 void snapshot_free_all(struct replica *r); /* at the end, when the engine is closed */
+
+/* ---- host_relax.c ---- */
+
+void relax_init(struct host *h);
+void relax_stop(struct host *h);
+void relax_after_proposal(struct replica *r, size_t bytes, uint64_t now);
+void relax_forbid(struct replica *r); /* somebody waits for this leader's followers */
 
 #endif

@@ -172,6 +172,7 @@ void near_on_question(struct host *h, const struct mesh_frame *f)
         if (r != NULL && !h->failed && replica_vouches(r, &ts)) {
             raft_view(r->raft, &view);
             if (strong) r->nears_term = view.term;
+            relax_forbid(r);
         }
         buf_put_u64(b, partition_id);
         buf_put_u64(b, view.term);

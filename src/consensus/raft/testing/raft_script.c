@@ -12,6 +12,7 @@
  *   wake node=     its leader's store is thought lost, and requests wait
  *   deliver [from= to= type= count=]       until nothing that matches is queued
  *   drop, repeat [from= to= type=]         the messages queued that match are lost, or will arrive twice
+ *   relax node= [on=0]
  *   persist node= [count=]    queue    show    lease node=    sent    reported
  *   propose node= data= [times=] | read | step-down | transfer to= | change voters=1,2 [learners=3 sync] | take-over epoch= | recover floor= [ops=]  (all
  * node=) cut from= to= [both]      heal Stores (liveness alone): store, clock, send, receive, want, durable, stall,
@@ -22,6 +23,7 @@
 #include "base/mem.h"
 #include "base/script.h"
 #include "consensus/raft/raft_internal.h"
+#include "consensus/raft/raft_relax.h"
 #include "consensus/raft/testing/raft_cluster.h"
 
 static uint64_t ms(uint64_t n) { return n * NS_PER_MS; }
@@ -233,6 +235,7 @@ static void on_node_command(struct script *s, struct world *w, unsigned node)
         cluster_sync(c, node, (uint32_t)MIN(n->write_count, script_u64(s, "count", n->write_count)));
     else if (script_is(s, "propose")) cmd_propose(s, c, node);
     else if (script_is(s, "read")) st = cluster_read(c, node);
+    else if (script_is(s, "relax")) raft_relax(n->raft, script_u64(s, "on", 1) != 0);
     else if (script_is(s, "step-down")) raft_step_down(n->raft, now, "asked");
     else if (script_is(s, "transfer")) st = raft_transfer(n->raft, now, script_u64(s, "to", 0), &err);
     else if (script_is(s, "change")) cmd_change(s, c, node);
