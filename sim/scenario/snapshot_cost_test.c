@@ -259,8 +259,8 @@ static void (*between_pages)(struct actor *a);
 static void write_rows_of_key(struct actor *a)
 {
     txn_begin(a->s, (struct txn_options){0});
-    for (char last = '1'; last <= '4'; last++)
-        OK(data_put(a->s, table, bytes_of((char[]){key[0], last}, 2), K("1"), &a->err));
+    for (int last = '1'; last <= '4'; last++)
+        OK(data_put(a->s, table, bytes_of((char[]){key[0], (char)last}, 2), K("1"), &a->err));
     end_transaction(a);
 }
 

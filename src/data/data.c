@@ -64,6 +64,7 @@ void data_free(struct data *d)
     map_deinit(&d->guarded);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
+    mem_free(d->habits);
     mem_free(d->spill_dir);
     mem_free(d);
 }

@@ -36,6 +36,7 @@ struct data {
         uint64_t alone_until_ns;
     } msets;
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
+    struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool resolves_large;               /* see resolution_start_large */
     bool stopping;
     struct data_stats stats;
@@ -326,6 +327,9 @@ void resolution_start_large(struct resolution *r);
 /* Reads, and unless the transaction is optimistic locks, those of the keys that it has not yet. */
 enum status remote_load(struct data_session *s, const struct table_ref *table, const struct bytes *keys, size_t count,
                         struct error *err);
+/* The same, but it may guess (guess.h). */
+enum status remote_load_or_guess(struct data_session *s, const struct table_ref *table, const struct bytes *keys,
+                                 size_t count, struct error *err);
 enum status remote_run(struct data_session *s, const struct table_ref *table, const struct op *op,
                        struct buf *out_result, struct error *err);
 /* Of a key that is loaded: whether it is absent, and then a time that its last deletion was not later than. */

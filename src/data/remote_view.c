@@ -10,7 +10,9 @@
  * Elements hang on incarnations, and two partitions may have used the same one. So a fetched head is given the number of its key
  * as its incarnation; those that ops create are timestamps, and far higher. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/guess.h"
 #include "model/view/op_overlay.h"
 
 #define FIRST_PAGE_ROWS 16u
@@ -27,6 +29,7 @@ struct remote_key {
     struct buf head;       /* empty: the key is absent */
     uint64_t version;      /* if it is absent: no deletion of it was later */
     bool has_all_elements; /* they are in `elements` */
+    bool guessed;          /* it was taken for absent, and is not locked */
 };
 
 struct remote_view {
@@ -48,6 +51,8 @@ struct remote_views {
     struct buf all; /* struct remote_view * */
     hlc_t ts;       /* of the next op */
     size_t loaded_bytes;
+    uint64_t program; /* txn_name_program; 0: none */
+    bool may_guess;
 };
 
 static struct remote_key *key_at(const struct remote_view *v, uint64_t index)
@@ -82,7 +87,8 @@ static enum status keep_key(struct remote_view *v, const struct fetched *fetched
     struct txn *t = v->session->txn;
     const struct txn_value *value = &fetched->value;
     uint64_t index = BUF_COUNT(v->keys, struct remote_key);
-    struct remote_key key = {.version = value->version, .has_all_elements = fetched->elements.complete};
+    struct remote_key key = {
+        .version = value->version, .has_all_elements = fetched->elements.complete, .guessed = !fetched->done};
     struct txn_element element;
     struct buf row = {0};
     if (row_tree_find(&v->by_key, fetched->key) != NULL) return ST_OK; /* it was named twice */
@@ -102,6 +108,7 @@ static enum status keep_key(struct remote_view *v, const struct fetched *fetched
     struct key_checks checks = {
         .lock = lock, .has_version = true, .version = value->found ? value->version : 0, .read_at = fetched->read_at};
     enum status st = count_loaded(t->views, value->value.n + fetched->elements.rows.n, err);
+    if (!fetched->done && MUTATION("guess_not_validated")) return st;
     return st == ST_OK ? txn_add_checks(t, &v->table, fetched->key, &checks, err) : st;
 }
 
@@ -132,9 +139,25 @@ static enum status load_keys(struct remote_view *v, const struct bytes *keys, si
     return st;
 }
 
+/* Only for a single key, as several share their round trips. And only after a write, as a commit without one can
+ * validate a key only against the time of its read. */
+static enum status load_or_guess(struct remote_view *v, struct bytes key, struct error *err)
+{
+    struct data *d = v->session->data;
+    const struct remote_views *views = v->session->txn->views;
+    if (row_tree_find(&v->by_key, key) != NULL) return ST_OK;
+    if (views->may_guess && row_tree_first(&v->written.writes) != NULL && key.n <= DATA_KEY_MAX &&
+        habits_expect_absent(d->habits, views->program, key))
+        return keep_key(v, &(struct fetched){.key = key}, LOCK_NONE, err);
+    enum status st = load_keys(v, &key, 1, err);
+    if (st == ST_OK && views->program != 0)
+        habits_note(&d->habits, views->program, key, key_at(v, row_tree_find(&v->by_key, key)->number)->head.n != 0);
+    return st;
+}
+
 static enum status get_head(struct remote_view *v, struct bytes key, struct bytes *out)
 {
-    enum status st = row_tree_find(&v->by_key, key) == NULL ? load_keys(v, &key, 1, v->err) : ST_OK;
+    enum status st = load_or_guess(v, key, v->err);
     if (st != ST_OK) return st == ST_NOT_FOUND ? ST_CONFLICT : st; /* of the table, not the key: the next try says so */
     *out = buf_view(&key_at(v, row_tree_find(&v->by_key, key)->number)->head);
     return out->n != 0 ? ST_OK : ST_NOT_FOUND;
@@ -298,6 +321,50 @@ enum status remote_load(struct data_session *s, const struct table_ref *table, c
                         struct error *err)
 {
     return load_keys(view_of(s, table, err), keys, count, err);
+}
+
+enum status remote_load_or_guess(struct data_session *s, const struct table_ref *table, const struct bytes *keys,
+                                 size_t count, struct error *err)
+{
+    struct remote_view *v = view_of(s, table, err);
+    return count == 1 ? load_or_guess(v, keys[0], err) : load_keys(v, keys, count, err);
+}
+
+void txn_name_program(struct data_session *s, uint64_t program, bool may_guess)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    if (t->views == NULL) t->views = mem_zalloc(sizeof *t->views);
+    t->views->program = program | 1;
+    t->views->may_guess = may_guess;
+}
+
+static bool view_guessed_wrong(const struct remote_view *v)
+{
+    size_t count = BUF_COUNT(v->keys, struct remote_key);
+    struct buf results = {0};
+    struct error ignored;
+    struct fetch f = {.table = &v->table,
+                      .keys = mem_alloc((count + 1) * sizeof(struct fetched)),
+                      .flags = TXN_FLAG_KEYS_ONLY,
+                      .results = &results};
+    for (size_t i = 0; i < count; i++)
+        if (key_at(v, i)->guessed)
+            f.keys[f.count++] = (struct fetched){.key = buf_view(&key_at(v, i)->key), .index = i};
+    bool wrong = false;
+    if (fetch_run(v->session, &f, &ignored) == ST_OK)
+        for (size_t i = 0; i < f.count; i++) wrong = wrong || f.keys[i].value.found;
+    mem_free(f.keys);
+    results_clear(&results);
+    return wrong;
+}
+
+bool txn_guessed_wrong(struct data_session *s)
+{
+    const struct remote_views *views = s->txn->views;
+    for (size_t i = 0; views != NULL && i < BUF_COUNT(views->all, struct remote_view *); i++)
+        if (view_guessed_wrong(BUF_ITEMS(views->all, struct remote_view *)[i])) return true;
+    return false;
 }
 
 bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes key, hlc_t *out_since)

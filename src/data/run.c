@@ -50,7 +50,8 @@ static enum status run_in_transaction(struct data_session *s, uint32_t table_id,
     struct buf keys = {0}, rewritten = {0};
     op_keys(&op, collect_key, &keys);
     enum status st = session_table(s, table_id, use_of(&op), &table, err);
-    if (st == ST_OK) st = remote_load(s, &table, BUF_ITEMS(keys, struct bytes), BUF_COUNT(keys, struct bytes), err);
+    if (st == ST_OK)
+        st = remote_load_or_guess(s, &table, BUF_ITEMS(keys, struct bytes), BUF_COUNT(keys, struct bytes), err);
     if (st == ST_OK && (op.opcode == KV_MULTI || op.opcode == KV_ONCE) && op.body.n != 0) {
         buf_put_bytes(&rewritten, op.body);
         rewrite_watches(s->txn, &table, op.opcode, rewritten.p, rewritten.n);

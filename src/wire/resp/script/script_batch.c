@@ -9,6 +9,7 @@
  * commit fail, each script runs alone. Only an unknown outcome is shared. */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/guess.h"
 #include "env/stall.h"
 #include "wire/resp/script/script_internal.h"
 
@@ -32,6 +33,7 @@ struct script_batch {
     size_t count;
     size_t first, end; /* the scripts that the current transaction may run */
     size_t next;       /* … and the first one that it has not finished */
+    bool may_guess;    /* only the first attempt of a transaction does (data/guess.h) */
     bool in_script;    /* the attempt has ended inside script `next` */
     struct batched_script scripts[BATCH_SCRIPTS_MAX];
 };
@@ -58,6 +60,8 @@ static enum status attempt(struct data_session *session, void *ctx, struct error
     struct script_batch *b = ctx;
     struct resp_program *p = &b->program;
     size_t reply_bytes = 0;
+    bool may_guess = b->may_guess;
+    b->may_guess = false;
     buf_clear(&p->messages);
     p->wrote = b->in_script = false;
     b->next = b->first;
@@ -67,7 +71,10 @@ static enum status attempt(struct data_session *session, void *ctx, struct error
         struct batched_script *s = &b->scripts[b->next];
         buf_clear(&s->cmd->reply);
         p->follows_writes = p->wrote;
+        txn_name_program(session, hash64(s->argv[1], 0), may_guess);
         st = resp_program_command(p, s->cmd->command, s->argv, s->argc, &s->cmd->reply);
+        if (st != ST_OK && may_guess && !MUTATION("guess_stops_script") && txn_guessed_wrong(session))
+            st = error_set(&p->err, ST_CONFLICT, "a key that the script took for absent exists");
         if (st != ST_OK) {
             b->in_script = true;
             *err = p->err;
@@ -102,6 +109,7 @@ static void run_transaction(struct script_batch *b)
 {
     struct resp_program *p = &b->program;
     struct error err = {0};
+    b->may_guess = !b->each_alone;
     enum status st = txn_run(p->session, TXN_READ_COMMITTED, attempt, b, &err);
     while (st != ST_OK && b->in_script && b->next != b->first) {
         struct batched_script *last = &b->scripts[b->next];
