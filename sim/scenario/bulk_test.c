@@ -8,7 +8,7 @@
 #include "sim/scenario/pg_client_test_util.h"
 
 #define F(name) (1u << FAULT_##name)
-enum { SEEDS = 2, HUNT_SEEDS = 8 };
+enum { SEEDS = 3, HUNT_SEEDS = 8 };
 enum { INGESTED_BYTES_MIN = 4096 }; /* so that most runs become table files */
 enum client_role { ROLE_LOADER, ROLE_AUDITOR, ROLE_WRITER, ROLES };
 enum phase { PHASE_SCHEMA, PHASE_WORK, PHASE_AUDIT, PHASE_DROP, PHASE_OVER };
@@ -41,6 +41,7 @@ static struct scenario {
     struct rng rng;
     struct pg_client clients[ROLES];
     bool partitioned, resting;
+    bool routed; /* the table has PARTITION BY */
     enum phase phase;
     unsigned succeeded[ROLES], loads, aimed_kills;
     char finding[400];
@@ -71,7 +72,12 @@ static void choose(struct pg_client *client)
 {
     struct buf text = {0};
     enum client_role role = (enum client_role)(client - now.clients);
-    if (now.phase == PHASE_SCHEMA)
+    if (now.phase == PHASE_SCHEMA && now.routed)
+        buf_printf(&text, "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, load int NOT NULL, name int, amount int NOT NULL, filler text) PARTITION BY RANGE (id);"
+                   "CREATE TABLE IF NOT EXISTS low PARTITION OF t FOR VALUES FROM (0) TO (600)%s;"
+                   "CREATE TABLE IF NOT EXISTS high PARTITION OF t DEFAULT; CREATE INDEX IF NOT EXISTS names ON t (name)",
+                   now.partitioned ? " WITH (partitions = 2)" : "");
+    else if (now.phase == PHASE_SCHEMA)
         buf_printf(&text, "CREATE TABLE IF NOT EXISTS t " COLUMNS "%s",
                    now.partitioned ? " WITH (partitions = 2)" : "");
     else if (now.phase == PHASE_DROP) buf_printf(&text, "DROP TABLE IF EXISTS t");
@@ -237,7 +243,7 @@ static bool run_seed(uint64_t seed)
                                           .small_limits = seed % 4 == 3,
                                           .split_keys = seed % 3 != 0 ? 1000 : 0,
                                           .merge_after_ns = 5 * NS_PER_S};
-    now = (struct scenario){.cluster = sim_cluster_new(world, &options), .partitioned = seed % 2 == 0};
+    now = (struct scenario){.cluster = sim_cluster_new(world, &options), .partitioned = seed % 2 == 0, .routed = seed % 5 == 3};
     now.cluster->base.limits.put_bytes_per_turn = INGESTED_BYTES_MIN;
     rng_init(&now.rng, seed);
     world_run(world, 5 * NS_PER_S);

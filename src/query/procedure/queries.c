@@ -11,7 +11,6 @@ bool frame_enter(struct routine_frame *frame)
     if (frame->entered) return true;
     if (!storage_suspend(frame->txn, !frame->read_only, &frame->suspended, frame->err)) return false;
     frame->entered = true;
-    frame->read_only = !frame->suspended.may_write;
     return true;
 }
 

@@ -312,7 +312,7 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         return false;
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
-    if (copy->table->trigger_count == 0) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
+    storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
     if (!triggers_begin(session->txn, copy->table, TRIGGER_INSERT, NULL, err)) {
         table_writer_close(in.writer);
         return false;

@@ -90,7 +90,9 @@ bool storage_build_index(struct sql_txn *txn, const struct relation *table, cons
     struct pass pass = {.txn = txn, .table = table, .index = index};
     progress_begin(txn, PROGRESS_INDEX, table, index);
     storage_offer_load(txn, table, index, LOAD_INTO_NEW);
-    return (each_row(&pass, table, index_row, err) && load_finish(txn, &table, err)) || index_not_created(err);
+    bool ok = each_row(&pass, table, index_row, err);
+    txn->storage->progress.has_read_all = true;
+    return (ok && load_finish(txn, err)) || index_not_created(err);
 }
 
 static bool check_row(struct pass *pass, const struct table_row *row, struct sql_error *err)

@@ -596,7 +596,7 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
     storage->checks_now |= storage->triggers != NULL;
     bool ok = pending_flush(txn, err);
     if (storage->suspended == 0) progress_end(txn);
-    storage->streaming = false;
+    storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
     while (ok && storage->checks.n > 0) {
         struct buf actions = {0};

@@ -5,17 +5,23 @@
  * until the commit. If the statement is rolled back, so is the definition that names them. DDL has such ids already. COPY and INSERT
  * give an empty table new ones, as TRUNCATE does; docs/internals/bulk.md has the conditions and their reasons.
  *
+ * A table with PARTITION BY is loaded if all its partitions are empty. Each gets new ids when its first row comes. One that
+ * can't be loaded takes its rows through the transaction, beside the runs of the others.
+ *
  * Each id is recorded as garbage before its first run, and the transaction takes that back (placement_reserve). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
+#include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
+#include "query/storage/triggers.h"
 
 #define MEMORY_MAX        (128u << 20) /* of one statement's load */
 #define MEMORY_MIN        (2u << 20)   /* … however little the node has left */
 #define STREAM_MEMORY_MIN (16u << 10)
+#define STREAMS_MAX       256u /* for the partitions of one table; each may need a temporary file */
 
 /* The keys of one storage id. */
 struct stream {
@@ -25,14 +31,32 @@ struct stream {
     struct data_bulk *bulk;
 };
 
-struct load {
+struct loaded_table {
     const struct relation *table; /* the definition that the rows will belong to */
     struct relation *renewed;     /* the same, if it is yet to be stored */
     struct stream *streams;
-    size_t stream_count, last_used;
+    size_t stream_count;
+};
+
+struct load {
+    struct buf tables;  /* struct loaded_table */
+    struct map streams; /* by given_id. The load itself stands for an id that it does not take */
+    bool routed;        /* partitions join as their rows come */
+    size_t stream_count, stream_memory_bytes;
     size_t memory_bytes; /* taken from the node's budget */
     struct buf key;
 };
+
+static struct loaded_table *loaded_at(const struct load *load, size_t index)
+{
+    return index < BUF_COUNT(load->tables, struct loaded_table) ? &BUF_ITEMS(load->tables, struct loaded_table)[index] : NULL;
+}
+
+static struct stream *stream_of(const struct load *load, uint32_t given_id)
+{
+    void *stream = load != NULL ? map_get(&load->streams, given_id) : NULL;
+    return stream != load ? stream : NULL;
+}
 
 /* ---- deciding ---- */
 
@@ -42,7 +66,8 @@ static bool isolation_allows(const struct sql_txn *txn, const struct relation *t
 {
     enum sql_isolation isolation = txn->settings->isolation;
     if (isolation == SQL_SERIALIZABLE && table->placement.kind != PLACED_IN_DATABASE) return false;
-    return isolation == SQL_READ_COMMITTED || txn->run->alone || txn_snapshot_time(txn->data) == 0;
+    return isolation == SQL_READ_COMMITTED || txn->run->alone ||
+           (txn_snapshot_time(txn->data) == 0 && !relation_is_partitioned(table));
 }
 
 static bool may_load(const struct sql_txn *txn, const struct load_offer *offer)
@@ -50,7 +75,7 @@ static bool may_load(const struct sql_txn *txn, const struct load_offer *offer)
     const struct relation *table = offer->table;
     if (!data_has_bulk(data_of(txn->data)) || txn->settings->bulk_threshold_bytes < 0) return false;
     if (table->followed && offer->index == NULL) return false; /* continuous views need the change feed */
-    if (offer->target == LOAD_INTO_EMPTY && (relation_is_partitioned(table) || relation_has_deferrable_key(table)))
+    if (offer->target == LOAD_INTO_EMPTY && (triggers_watch_inserts(txn, table) || relation_has_deferrable_key(table)))
         return false;
     if (table->move.storage_id != 0) return false; /* new storage would end the move */
     for (size_t i = 0; offer->target == LOAD_INTO_EMPTY && i < table->index_count; i++)
@@ -87,15 +112,18 @@ static bool seems_empty(struct sql_txn *txn, const struct relation *table, bool 
     return sql_txn_ok(txn, st, err);
 }
 
-bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
     bool empty = false;
     if (table->version == DATA_OWN_VERSION || table->temporary || !data_has_bulk(data_of(txn->data))) return true;
     if (!seems_empty(txn, table, &empty, err)) return false;
-    if (empty && !catalog_lock_weakly(txn, table, DATA_KEY_SHARE, 0, err)) return false;
     /* A load that has ended meanwhile has given the table other storage. */
-    if (!empty || !catalog_refresh(txn, err)) return !empty;
-    return schema_object(&txn->names, table->oid) == table || sql_txn_stale(txn, err);
+    return !empty || (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, 0, err) && catalog_refresh(txn, err));
+}
+
+bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    return load_await(txn, table, err) && (schema_object(&txn->names, table->oid) == table || sql_txn_stale(txn, err));
 }
 
 static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
@@ -110,16 +138,42 @@ static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool 
     return ok;
 }
 
-/* Locks the table if it is empty and nobody else is writing it. It does not wait, as two loads that did could deadlock. */
+/* It does not wait, as two loads that did could deadlock. */
+static bool try_lock(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
+{
+    *out = catalog_lock_rows(txn, table, DATA_NOWAIT, err);
+    return *out || strcmp(err->sqlstate, "55P03") == 0;
+}
+
+/* Locks the table if it is empty and nobody else is writing it. */
 static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
     if (table->version != DATA_OWN_VERSION) {
-        if (!seems_empty(txn, table, out, err)) return false;
+        if (!seems_empty(txn, table, out, err) || (*out && !try_lock(txn, table, out, err))) return false;
         if (!*out) return true;
-        *out = catalog_lock_rows(txn, table, DATA_NOWAIT, err);
-        if (!*out) return strcmp(err->sqlstate, "55P03") == 0;
     }
     return has_no_rows(txn, table, out, err) && (!*out || catalog_lock(txn, table, DATA_EXCLUSIVE, err));
+}
+
+static size_t count_streams(const struct relation *table)
+{
+    return 1 + table->index_count - (relation_primary(table) != NULL);
+}
+
+/* Clears *suits unless every partition seems empty and has no trigger for the rows. Adds up their streams. */
+static bool survey_partitions(struct sql_txn *txn, const struct relation *parent, bool *suits, size_t *streams,
+                              struct sql_error *err)
+{
+    for (size_t i = 0; *suits && i < partition_count(parent); i++) {
+        const struct relation *part = partition_at(&txn->names, parent, i);
+        *suits = part != NULL && !triggers_watch_inserts(txn, part) && !placement_is_down(txn, part);
+        if (!*suits) break;
+        if (!relation_is_partitioned(part)) *streams += count_streams(part);
+        if (relation_is_partitioned(part) ? !survey_partitions(txn, part, suits, streams, err)
+                                          : !seems_empty(txn, part, suits, err))
+            return false;
+    }
+    return true;
 }
 
 /* ---- beginning ---- */
@@ -135,12 +189,11 @@ static size_t take_memory(struct sql_txn *txn)
     return bytes;
 }
 
-static bool open_stream(struct sql_txn *txn, struct stream *stream, size_t memory_bytes, struct sql_error *err)
+static bool open_stream(struct sql_txn *txn, uint32_t home_oid, struct stream *stream, struct sql_error *err)
 {
-    uint32_t home_oid = txn->storage->load->table->placement.home_oid;
     uint8_t prefix[PREFIX_BYTES];
     struct catalog_key record, range;
-    struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = memory_bytes};
+    struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = txn->storage->load->stream_memory_bytes};
     put_be32(prefix, stream->given_id);
     const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
     stream->placed = placed != NULL;
@@ -159,29 +212,49 @@ static bool open_stream(struct sql_txn *txn, struct stream *stream, size_t memor
     return true;
 }
 
-static void add_stream(struct load *load, uint32_t given_id, uint32_t storage_id)
+static void add_stream(struct load *load, struct loaded_table *loaded, uint32_t given_id, uint32_t storage_id)
 {
-    load->streams[load->stream_count++] = (struct stream){.given_id = given_id, .storage_id = storage_id};
+    loaded->streams[loaded->stream_count] = (struct stream){.given_id = given_id, .storage_id = storage_id};
+    map_set(&load->streams, given_id, &loaded->streams[loaded->stream_count++]);
+    load->stream_count++;
 }
 
-static bool open_load(struct sql_txn *txn, const struct load_offer *offer, struct sql_error *err)
+static bool add_table(struct sql_txn *txn, const struct load_offer *offer, struct sql_error *err)
 {
     const struct relation *given = offer->table;
-    struct load *load = txn->storage->load = mem_zalloc(sizeof *load);
-    load->table = given;
-    load->memory_bytes = take_memory(txn);
-    load->streams = mem_alloc((given->index_count + 1) * sizeof *load->streams);
+    struct load *load = txn->storage->load;
+    struct loaded_table added = {.table = given, .streams = mem_alloc((given->index_count + 1) * sizeof *added.streams)};
+    buf_put(&load->tables, &added, sizeof added);
+    struct loaded_table *loaded = loaded_at(load, BUF_COUNT(load->tables, struct loaded_table) - 1);
     if (offer->target == LOAD_INTO_EMPTY) {
-        load->table = load->renewed = object_copy(given);
-        if (!catalog_renew_storage(txn, load->renewed, err)) return false;
+        loaded->table = loaded->renewed = object_copy(given);
+        if (!catalog_renew_storage(txn, loaded->renewed, err)) return false;
     }
-    if (offer->index == NULL) add_stream(load, given->storage_id, load->table->storage_id);
+    if (offer->index == NULL) add_stream(load, loaded, given->storage_id, loaded->table->storage_id);
     for (size_t i = 0; i < given->index_count; i++)
         if (!given->indexes[i].primary && (offer->index == NULL || offer->index == &given->indexes[i]))
-            add_stream(load, given->indexes[i].storage_id, load->table->indexes[i].storage_id);
-    for (size_t i = 0; i < load->stream_count; i++)
-        if (!open_stream(txn, &load->streams[i], MAX(load->memory_bytes / load->stream_count, STREAM_MEMORY_MIN), err))
-            return false;
+            add_stream(load, loaded, given->indexes[i].storage_id, loaded->table->indexes[i].storage_id);
+    for (size_t i = 0; i < loaded->stream_count; i++)
+        if (!open_stream(txn, loaded->table->placement.home_oid, &loaded->streams[i], err)) return false;
+    return true;
+}
+
+static void open_load(struct sql_txn *txn, size_t streams, bool routed)
+{
+    struct load *load = txn->storage->load = mem_zalloc(sizeof *load);
+    load->routed = routed;
+    load->memory_bytes = take_memory(txn);
+    load->stream_memory_bytes = MAX(load->memory_bytes / MAX(streams, 1u), STREAM_MEMORY_MIN);
+}
+
+/* The parent's lock makes a COPY through it wait at its start, when it holds no partition that this load may come to need. */
+static bool begin_routed(struct sql_txn *txn, const struct relation *parent, struct sql_error *err)
+{
+    bool suits = true;
+    size_t streams = 0;
+    if (!survey_partitions(txn, parent, &suits, &streams, err) || (suits && !try_lock(txn, parent, &suits, err)))
+        return false;
+    if (suits) open_load(txn, MIN(streams, STREAMS_MAX), true);
     return true;
 }
 
@@ -191,7 +264,20 @@ bool load_begin(struct sql_txn *txn, struct sql_error *err)
     bool suits = offer.target == LOAD_INTO_NEW;
     txn->storage->offer = (struct load_offer){0};
     if (!isolation_allows(txn, offer.table)) return true; /* the statement may have taken the snapshot by now */
-    return (suits || lock_if_empty(txn, offer.table, &suits, err)) && (!suits || open_load(txn, &offer, err));
+    if (!suits && relation_is_partitioned(offer.table)) return begin_routed(txn, offer.table, err);
+    if (!suits && !lock_if_empty(txn, offer.table, &suits, err)) return false;
+    if (suits) open_load(txn, offer.index != NULL ? 1 : count_streams(offer.table), false);
+    return !suits || add_table(txn, &offer, err);
+}
+
+/* A row comes before its index entries, so the first key of a partition is that of a row. */
+static bool meet_storage(struct sql_txn *txn, struct bytes key, struct sql_error *err)
+{
+    struct load *load = txn->storage->load;
+    struct load_offer offer = {.table = table_of_key(txn, key), .target = LOAD_INTO_EMPTY};
+    bool suits = offer.table != NULL && load->stream_count + count_streams(offer.table) <= STREAMS_MAX && may_load(txn, &offer);
+    map_set(&load->streams, get_be32(key.p), load);
+    return !suits || (lock_if_empty(txn, offer.table, &suits, err) && (!suits || add_table(txn, &offer, err)));
 }
 
 /* ---- adding ---- */
@@ -207,14 +293,14 @@ static bool stream_ok(struct sql_txn *txn, const struct stream *stream, enum sta
     return storage_report_duplicate(txn, bytes_of(key, PREFIX_BYTES + rest.n), err);
 }
 
-bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, struct sql_error *err)
+bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool *out_taken, struct sql_error *err)
 {
     struct load *load = txn->storage->load;
-    for (size_t tried = 0; load->streams[load->last_used].given_id != get_be32(key.p); tried++) {
-        ASSERT(tried < load->stream_count);
-        load->last_used = (load->last_used + 1) % load->stream_count;
-    }
-    const struct stream *stream = &load->streams[load->last_used];
+    if (load->routed && map_get(&load->streams, get_be32(key.p)) == NULL && !meet_storage(txn, key, err)) return false;
+    const struct stream *stream = stream_of(load, get_be32(key.p));
+    *out_taken = stream != NULL;
+    ASSERT(*out_taken || load->routed);
+    if (!*out_taken) return true;
     if (stream->placed || stream->storage_id != stream->given_id) {
         buf_clear(&load->key);
         if (!stream->placed) buf_put_be32(&load->key, stream->storage_id);
@@ -225,64 +311,104 @@ bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, struct 
     return stream_ok(txn, stream, data_bulk_add(stream->bulk, key, value, &txn->data_error), err);
 }
 
-bool load_checks_foreign_keys(const struct sql_txn *txn)
+static bool checks_foreign_keys(const struct sql_txn *txn, const struct relation *table)
 {
-    const struct load *load = txn->storage->load;
-    if (load == NULL || load->renewed == NULL) return false;
-    for (size_t i = 0; i < load->table->constraint_count; i++)
-        if (load->table->constraints[i].deferrable) return false;
-    return true;
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].deferrable) return false;
+    return !txn->settings->as_replica && !table->foreign_keys_disabled;
+}
+
+bool load_checks_foreign_keys(const struct sql_txn *txn, const struct relation *table)
+{
+    const struct stream *stream = stream_of(txn->storage->load, table->storage_id);
+    return stream != NULL && stream->storage_id != stream->given_id && checks_foreign_keys(txn, table);
 }
 
 uint64_t load_keys_stored(const struct sql_txn *txn)
 {
     const struct load *load = txn->storage->load;
+    const struct loaded_table *loaded;
     uint64_t keys = 0;
-    for (size_t i = 0; load != NULL && i < load->stream_count; i++)
-        if (load->streams[i].bulk != NULL) keys += data_bulk_stored(load->streams[i].bulk);
+    for (size_t t = 0; load != NULL && (loaded = loaded_at(load, t)) != NULL; t++)
+        for (size_t i = 0; i < loaded->stream_count; i++)
+            if (loaded->streams[i].bulk != NULL) keys += data_bulk_stored(loaded->streams[i].bulk);
     return keys;
 }
 
 /* ---- ending ---- */
 
+typedef const struct relation *relation_pointer;
+
 static bool check_foreign_keys(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    for (size_t i = 0; i < table->constraint_count; i++)
+    for (size_t i = 0; checks_foreign_keys(txn, table) && i < table->constraint_count; i++)
         if (table->constraints[i].kind == CONSTRAINT_FOREIGN &&
             !storage_validate_foreign(txn, table, &table->constraints[i], err))
             return false;
     return true;
 }
 
-bool load_finish(struct sql_txn *txn, const struct relation **table, struct sql_error *err)
+static bool publish(struct sql_txn *txn, const struct loaded_table *loaded, struct sql_error *err)
 {
-    struct load *load = txn->storage->load;
-    txn->storage->offer = (struct load_offer){0};
-    txn->storage->progress.has_read_all = true;
-    if (load == NULL) return true;
-    bool ok = true, checks_foreign_keys = load_checks_foreign_keys(txn);
-    for (const struct stream *stream = load->streams; ok && stream < load->streams + load->stream_count; stream++)
-        ok = stream_ok(txn, stream, data_bulk_finish(stream->bulk, &txn->data_error), err);
-    if (ok && load->renewed != NULL) {
-        ok = catalog_store(txn, load->renewed, err);
-        if (ok) *table = load->renewed; /* the transaction's view has it now */
-    }
+    for (const struct stream *stream = loaded->streams; stream < loaded->streams + loaded->stream_count; stream++)
+        if (!stream_ok(txn, stream, data_bulk_finish(stream->bulk, &txn->data_error), err)) return false;
+    if (loaded->renewed == NULL) return true;
+    if (!catalog_store(txn, loaded->renewed, err)) return false;
+    relation_pointer kept = object_ref(loaded->renewed);
+    buf_put(&txn->storage->renewed, &kept, sizeof(relation_pointer));
+    return true;
+}
+
+bool load_finish(struct sql_txn *txn, struct sql_error *err)
+{
+    struct storage_session *storage = txn->storage;
+    const struct loaded_table *loaded;
+    size_t first = BUF_COUNT(storage->renewed, relation_pointer);
+    storage->offer = (struct load_offer){0};
+    if (storage->load == NULL) return true;
+    bool ok = true;
+    for (size_t i = 0; ok && (loaded = loaded_at(storage->load, i)) != NULL; i++) ok = publish(txn, loaded, err);
     load_discard(txn);
-    return ok && (!checks_foreign_keys || check_foreign_keys(txn, *table, err));
+    storage->streaming = false;
+    ok = ok && pending_flush(txn, err); /* a foreign key may refer to a partition that was not loaded */
+    for (size_t i = first; ok && i < BUF_COUNT(storage->renewed, relation_pointer); i++)
+        ok = check_foreign_keys(txn, BUF_ITEMS(storage->renewed, relation_pointer)[i], err);
+    return ok;
+}
+
+const struct relation *load_successor(struct sql_txn *txn, const struct relation *table)
+{
+    const struct buf *renewed = &txn->storage->renewed;
+    const struct relation *now = renewed->n != 0 ? schema_object(&txn->names, table->oid) : table;
+    for (size_t i = 0; now != table && i < BUF_COUNT(*renewed, relation_pointer); i++)
+        if (BUF_ITEMS(*renewed, relation_pointer)[i] == now) return now;
+    return table;
 }
 
 void load_discard(struct sql_txn *txn)
 {
     struct load *load = txn->storage->load;
     struct query_budget *budget = sql_txn_budget(txn);
+    const struct loaded_table *loaded;
     txn->storage->offer = (struct load_offer){0};
     txn->storage->load = NULL;
     if (load == NULL) return;
-    for (size_t i = 0; i < load->stream_count; i++) data_bulk_close(load->streams[i].bulk);
+    for (size_t t = 0; (loaded = loaded_at(load, t)) != NULL; t++) {
+        for (size_t i = 0; i < loaded->stream_count; i++) data_bulk_close(loaded->streams[i].bulk);
+        object_unref(loaded->renewed);
+        mem_free(loaded->streams);
+    }
     if (budget != NULL) budget->bytes[MEMORY_SPILLABLE] -= load->memory_bytes;
     txn->storage->has_loaded = true;
-    object_unref(load->renewed);
+    buf_deinit(&load->tables);
+    map_deinit(&load->streams);
     buf_deinit(&load->key);
-    mem_free(load->streams);
     mem_free(load);
+}
+
+void load_forget_renewed(struct storage_session *storage)
+{
+    for (size_t i = 0; i < BUF_COUNT(storage->renewed, relation_pointer); i++)
+        object_unref(BUF_ITEMS(storage->renewed, relation_pointer)[i]);
+    buf_deinit(&storage->renewed);
 }

@@ -50,7 +50,9 @@ void pending_remove(struct sql_txn *txn, struct bytes key) { pending_of(txn->sto
 
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err)
 {
-    if (txn->storage->load != NULL) return load_add(txn, key, value, err);
+    bool loaded = false;
+    if (txn->storage->load != NULL && !load_add(txn, key, value, &loaded, err)) return false;
+    if (loaded) return true;
     struct pending *pending = pending_of(txn->storage, key);
     if (pending->adds) return storage_report_duplicate(txn, key, err);
     pending->adds = true;
@@ -232,11 +234,12 @@ static bool pass_to_load(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
     for (size_t i = 0; i < BUF_COUNT(storage->pending, pending_pointer); i++) {
-        const struct pending *pending = BUF_ITEMS(storage->pending, pending_pointer)[i];
+        struct pending *pending = BUF_ITEMS(storage->pending, pending_pointer)[i];
+        bool loaded = false;
         ASSERT(!pending->removes);
-        if (pending->adds && !load_add(txn, pending->key, pending->value, err)) return false;
+        if (pending->adds && !load_add(txn, pending->key, pending->value, &loaded, err)) return false;
+        if (loaded) pending->adds = false;
     }
-    pending_clear(storage);
     return true;
 }
 
@@ -248,7 +251,8 @@ bool pending_make_room(struct sql_txn *txn, struct sql_error *err)
         if (storage->arena.bytes < (size_t)txn->settings->bulk_threshold_bytes) return true;
         if (!load_begin(txn, err) || (storage->load != NULL && !pass_to_load(txn, err))) return false;
     }
-    if (storage->streaming) return storage->arena.bytes < STREAM_BATCH_BYTES || pending_flush(txn, err);
+    bool may_be_read = storage->routines_read && storage->streamed_id != 0;
+    if (storage->streaming && !may_be_read) return storage->arena.bytes < STREAM_BATCH_BYTES || pending_flush(txn, err);
     size_t batch_bytes = MIN((size_t)STREAM_BATCH_BYTES, txn_memory_bytes(txn->data) / 16);
     bool is_full = storage->arena.bytes > txn->settings->query.memory_bytes_max;
     /* What waits is copied, so the batches grow with it. */
@@ -287,7 +291,7 @@ void storage_discard_statement(struct sql_txn *txn)
     triggers_discard_statement(storage);
     storage->checks_now = storage->nested = false;
     buf_deinit(&storage->checks);
-    storage->streaming = false;
+    storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
     storage->keys_checked = 0;
     storage->marked = false;
@@ -304,6 +308,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->left_out);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
+    load_forget_renewed(txn->storage);
     statistics_end_transaction(txn, committed);
 }
 
@@ -319,6 +324,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->deferred_triggers);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->counts);
+    load_forget_renewed(storage);
     buf_deinit(&storage->placed);
     buf_deinit(&storage->left_out);
     mem_free(storage);

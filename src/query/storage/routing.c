@@ -190,6 +190,17 @@ static bool route(struct router *router, const struct value *row, const struct r
     return true;
 }
 
+/* A COPY can't be run again, so it must not open a partition that a load is about to give new storage. */
+static bool await_load(struct router *router, const struct relation **table, struct sql_error *err)
+{
+    struct sql_txn *txn = router->txn;
+    if (!txn->run->irrevocable || !txn->storage->streaming) return true;
+    if (!load_await(txn, *table, err)) return false;
+    *table = schema_object(&txn->names, (*table)->oid);
+    bool same_parent = schema_object(&txn->names, router->parent->oid) == router->parent;
+    return (*table != NULL && same_parent) || sql_txn_stale(txn, err);
+}
+
 static bool writer_of(struct router *router, const struct relation *table, struct table_writer **out,
                       struct sql_error *err)
 {
@@ -199,7 +210,7 @@ static bool writer_of(struct router *router, const struct relation *table, struc
     }
     *out = map_get(&router->writers, table->oid);
     if (*out != NULL) return true;
-    if (!table_writer_open_authorized(router->txn, table, out, err)) return false;
+    if (!await_load(router, &table, err) || !table_writer_open_authorized(router->txn, table, out, err)) return false;
     map_set(&router->writers, table->oid, *out);
     triggers_route(router->txn, router->parent, table);
     return true;
@@ -262,6 +273,14 @@ bool router_finish(struct router *router, struct sql_error *err)
 }
 
 /* ---- what a partition may hold ---- */
+
+uint32_t partition_root_oid(struct sql_txn *txn, const struct relation *table)
+{
+    const struct relation *parent;
+    while (partition_parent_oid(table) != 0 && (parent = schema_object(&txn->names, partition_parent_oid(table))) != NULL)
+        table = parent;
+    return table->oid;
+}
 
 void partition_guard_ancestors(struct sql_txn *txn, const struct relation *table)
 {

@@ -41,5 +41,6 @@ bool partition_check_row(struct sql_txn *txn, const struct relation *table, cons
                          struct buf *scratch, struct sql_error *err);
 /* Checks the newest rows of a table whose definition is locked. */
 bool partition_check_rows(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+uint32_t partition_root_oid(struct sql_txn *txn, const struct relation *table); /* its own, if it is no partition */
 
 #endif

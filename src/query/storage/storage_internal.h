@@ -75,10 +75,17 @@ bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct 
 /* ---- load.c ---- */
 
 bool load_begin(struct sql_txn *txn, struct sql_error *err); /* takes up the offer, or drops it */
-bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, struct sql_error *err);
-bool load_checks_foreign_keys(const struct sql_txn *txn); /* at its end, so that the writer need not note them */
-/* Does nothing without a load. If the table has got new storage, *table becomes its new definition. */
-bool load_finish(struct sql_txn *txn, const struct relation **table, struct sql_error *err);
+/* Waits until nobody loads the table, and keeps that so. The session's view may then have a newer definition. */
+bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+/* It leaves the keys of a partition that can't be loaded to the caller. */
+bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool *out_taken, struct sql_error *err);
+/* At its end, so that the writer need not note them. */
+bool load_checks_foreign_keys(const struct sql_txn *txn, const struct relation *table);
+/* Does nothing without a load. The statement may go on writing, under the definitions that load_successor gives. */
+bool load_finish(struct sql_txn *txn, struct sql_error *err);
+/* The definition with which a finished load has replaced this one, or else `table`. */
+const struct relation *load_successor(struct sql_txn *txn, const struct relation *table);
+void load_forget_renewed(struct storage_session *storage);
 uint64_t load_keys_stored(const struct sql_txn *txn);
 void load_discard(struct sql_txn *txn);
 

@@ -39,6 +39,7 @@ static void move_statement(struct storage_session *to, const struct storage_sess
     to->pending = from->pending;
     to->streaming = from->streaming;
     to->streamed_id = from->streamed_id;
+    to->routines_read = from->routines_read;
     to->keys_checked = from->keys_checked;
     to->marked = from->marked;
     to->held_bytes = from->held_bytes;
@@ -53,8 +54,9 @@ static void move_statement(struct storage_session *to, const struct storage_sess
 bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_statement *out, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    out->may_write = may_write && storage->load == NULL; /* bulk runs can't be read */
-    if (out->may_write) {
+    storage->routines_read = true;
+    if (may_write) {
+        if (!load_finish(txn, err)) return false; /* until then, its runs can't be read */
         if (!storage->marked) txn_mark(txn->data);
         storage->streaming = false;
         storage->checks_now = storage->nested = storage->marked = true;
@@ -63,7 +65,7 @@ bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_state
     }
     out->data = txn_suspend_statement(txn->data);
     move_statement(&out->storage, storage);
-    move_statement(storage, &(struct storage_session){.marked = storage->marked && !out->may_write});
+    move_statement(storage, &(struct storage_session){.marked = storage->marked && !may_write});
     storage->suspended++;
     return true;
 }
@@ -86,6 +88,13 @@ static bool is_enabled(const struct sql_txn *txn, const struct trigger *trigger)
 {
     return trigger->state == TRIGGER_ALWAYS ||
            trigger->state == (txn->settings->as_replica ? TRIGGER_ON_REPLICA : TRIGGER_ON_ORIGIN);
+}
+
+bool triggers_watch_inserts(const struct sql_txn *txn, const struct relation *table)
+{
+    for (size_t i = 0; i < table->trigger_count; i++)
+        if ((table->triggers[i].type & TRIGGER_INSERT) != 0 && is_enabled(txn, &table->triggers[i])) return true;
+    return false;
 }
 
 static bool names_column(const struct trigger_call *call, const bool *assigned)

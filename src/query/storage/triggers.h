@@ -12,7 +12,6 @@
 struct suspended_statement {
     struct storage_session storage;
     struct txn_suspension data;
-    bool may_write;
 };
 
 /* With may_write, the statements that follow see what this one has done so far, and it will not see what they do.
@@ -20,6 +19,7 @@ struct suspended_statement {
 bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_statement *out, struct sql_error *err);
 void storage_resume(struct sql_txn *txn, const struct suspended_statement *suspended);
 
+bool triggers_watch_inserts(const struct sql_txn *txn, const struct relation *table); /* one may fire for an INSERT */
 /* The statement will do this to the table, if only to no row: its statement triggers fire, once. `assigned` marks the
  * columns that an UPDATE names; if it is NULL, UPDATE OF goes by the values that change. */
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,

@@ -61,10 +61,20 @@ void writer_set_rewriting(struct table_writer *writer)
     writer->foreign_keys = false;
 }
 
+static bool follow_load(struct table_writer *writer, struct sql_error *err)
+{
+    const struct relation *now = writer->rewriting ? writer->table : load_successor(writer->txn, writer->table);
+    uint32_t rows_table;
+    if (now == writer->table) return true;
+    writer->table = now;
+    return table_attach(writer->txn, now, &rows_table, err);
+}
+
 bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 {
+    if (writer->txn->storage->suspended == 0) writer->txn->storage->progress.has_read_all = true;
+    if (!load_finish(writer->txn, err) || !follow_load(writer, err)) return false;
     if (writer->router != NULL && !router_finish(writer->router, err)) return false;
-    if (!load_finish(writer->txn, &writer->table, err)) return false;
     statistics_note_changes(writer->txn, writer->table, writer->net_rows, writer->changed_rows);
     return true;
 }
@@ -175,8 +185,6 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     const struct relation *table = writer->table;
     bool has_primary = relation_primary(table) != NULL;
     ASSERT(txn_active(txn->data)); /* invariant 1 */
-    if (table->partitioning != NULL && !writer->rewriting)
-        txn->storage->streaming = false; /* it may be read under another name */
     if (writer->router != NULL && !writer->rewriting) return change_routed(writer, old, values, err);
     if (txn->storage->streaming) txn->storage->streamed_id = table->storage_id;
     if (old != NULL) {
@@ -193,7 +201,8 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     writer->skipped_rows += !kept;
     if (!kept) return true;
     arena_reset(&writer->scratch.arena);
-    if (values != NULL && (!complete_row(writer, values, err) || !make_row_key(writer, old, values, err))) return false;
+    if (values != NULL && (!complete_row(writer, values, err) || !follow_load(writer, err) || !make_row_key(writer, old, values, err))) return false;
+    table = writer->table; /* a routine may have ended the statement's load */
     if (txn->storage->nested && !check_undisturbed(writer, old, err)) return false;
     if (old != NULL && values != NULL && !writer->changed_key && !bytes_equal(old->key, buf_view(&writer->row_key))) {
         writer->changed_key = true;
@@ -213,7 +222,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
             return false;
     if (table->move.storage_id != 0 && !move_keep(txn, table, old, values != NULL ? &row : NULL, &writer->scratch, err))
         return false;
-    if (writer->foreign_keys && !load_checks_foreign_keys(txn) &&
+    if (writer->foreign_keys && !load_checks_foreign_keys(txn, table) &&
         !foreign_note_change(txn, table, old != NULL ? old->values : NULL, values, err))
         return false;
     if (has_triggers && !triggers_note_row(txn, table, old != NULL ? old->values : NULL, values, err)) return false;
