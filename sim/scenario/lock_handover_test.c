@@ -181,6 +181,45 @@ static void test_locks_outlast_each_change_and_end_with_their_transaction(void *
 #endif
 }
 
+/* Returns the node of a replica other than `old` that has been elected, or NODES. */
+static unsigned successor_of(struct rig *g, uint64_t partition_id, uint64_t old)
+{
+    for (unsigned node = 0; node < NODES; node++) {
+        const struct replica *r = host_replica(host_of(g, node), partition_id);
+        if (r != NULL && r->replica_id != old && r->led_term != 0) return node;
+    }
+    return NODES;
+}
+
+static bool locks_outlast_a_leader_that_stops_at_once(uint64_t seed)
+{
+    struct rig g;
+    struct actor holder = {0}, other = {0};
+    unsigned node;
+    uint32_t table = start(&g, seed);
+    uint64_t id = partition_at(&g, table, 0).id, old = leader(&g, id, &node)->replica_id;
+    actor_run(&g, CLIENT_NODE, &holder, lock_both_ends);
+    propose_plan(&g, table, old, OTHER_LEADER);
+    for (int i = 0; i < 500000 && (node = successor_of(&g, id, old)) == NODES; i++) world_run(g.w, 20 * NS_PER_US);
+    assert_in_range(node, CLIENT_NODE + 1, NODES - 1);
+    world_call(world_loop(g.c->servers[node].machine, 0), stop_node, &g.c->servers[node]);
+    world_run(g.w, NS_PER_S);
+    actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
+    actor_run(&g, CLIENT_NODE, &holder, confirm_and_abort);
+    rig_deinit(&g);
+    return true;
+}
+
+static void test_locks_outlast_a_leader_that_stops_at_once(void **state)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(locks_outlast_a_leader_that_stops_at_once(seed));
+#ifdef CAIRN_MUTATIONS
+    uint64_t seed = 1;
+    while (seed <= 12 && !caught("unapplied_locks_not_awaited", locks_outlast_a_leader_that_stops_at_once, seed)) seed++;
+    assert_in_range(seed, 1, 12);
+#endif
+}
+
 /* ---- a queue that lines up anew ---- */
 
 static void lock_first(struct actor *a)
@@ -384,6 +423,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_locks_outlast_each_change_and_end_with_their_transaction),
+        cmocka_unit_test(test_locks_outlast_a_leader_that_stops_at_once),
         cmocka_unit_test(test_a_queue_in_a_new_order_is_no_deadlock),
         cmocka_unit_test(test_no_transaction_fails_or_waits_for_a_lease),
         cmocka_unit_test(test_the_holder_of_an_advisory_lock_is_told_before_another_gets_it),
