@@ -73,10 +73,12 @@ static void choose(struct pg_client *client)
     struct buf text = {0};
     enum client_role role = (enum client_role)(client - now.clients);
     if (now.phase == PHASE_SCHEMA && now.routed)
-        buf_printf(&text, "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, load int NOT NULL, name int, amount int NOT NULL, filler text) PARTITION BY RANGE (id);"
-                   "CREATE TABLE IF NOT EXISTS low PARTITION OF t FOR VALUES FROM (0) TO (600)%s;"
-                   "CREATE TABLE IF NOT EXISTS high PARTITION OF t DEFAULT; CREATE INDEX IF NOT EXISTS names ON t (name)",
-                   now.partitioned ? " WITH (partitions = 2)" : "");
+        buf_printf(
+            &text,
+            "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, load int NOT NULL, name int, amount int NOT NULL, filler text) PARTITION BY RANGE (id);"
+            "CREATE TABLE IF NOT EXISTS low PARTITION OF t FOR VALUES FROM (0) TO (600)%s;"
+            "CREATE TABLE IF NOT EXISTS high PARTITION OF t DEFAULT; CREATE INDEX IF NOT EXISTS names ON t (name)",
+            now.partitioned ? " WITH (partitions = 2)" : "");
     else if (now.phase == PHASE_SCHEMA)
         buf_printf(&text, "CREATE TABLE IF NOT EXISTS t " COLUMNS "%s",
                    now.partitioned ? " WITH (partitions = 2)" : "");
@@ -243,7 +245,8 @@ static bool run_seed(uint64_t seed)
                                           .small_limits = seed % 4 == 3,
                                           .split_keys = seed % 3 != 0 ? 1000 : 0,
                                           .merge_after_ns = 5 * NS_PER_S};
-    now = (struct scenario){.cluster = sim_cluster_new(world, &options), .partitioned = seed % 2 == 0, .routed = seed % 5 == 3};
+    now = (struct scenario){
+        .cluster = sim_cluster_new(world, &options), .partitioned = seed % 2 == 0, .routed = seed % 5 == 3};
     now.cluster->base.limits.put_bytes_per_turn = INGESTED_BYTES_MIN;
     rng_init(&now.rng, seed);
     world_run(world, 5 * NS_PER_S);

@@ -215,7 +215,8 @@ static void test_locks_outlast_a_leader_that_stops_at_once(void **state)
     for (uint64_t seed = 1; seed <= 3; seed++) assert_true(locks_outlast_a_leader_that_stops_at_once(seed));
 #ifdef CAIRN_MUTATIONS
     uint64_t seed = 1;
-    while (seed <= 12 && !caught("unapplied_locks_not_awaited", locks_outlast_a_leader_that_stops_at_once, seed)) seed++;
+    while (seed <= 12 && !caught("unapplied_locks_not_awaited", locks_outlast_a_leader_that_stops_at_once, seed))
+        seed++;
     assert_in_range(seed, 1, 12);
 #endif
 }

@@ -215,6 +215,17 @@ class BulkTest(unittest.TestCase):
         self.expect_loaded(4000, "INSERT")
         self.expect_rows(table, range(10, 2010))
 
+    def test_ddl_inside_a_routine(self):
+        table = self.table()
+        self.sql.copy(table, range(ROWS))
+        Session(1)(f"""SET enable_seqscan = off; DO $$ BEGIN
+                           CREATE INDEX ON {table} (kind);
+                           ASSERT (SELECT count(kind) FROM {table} WHERE kind >= 0) = {ROWS};
+                           DELETE FROM {table} WHERE id = 0;
+                       END $$""")
+        self.expect_loaded(ROWS, "the index")
+        self.expect_rows(table, range(1, ROWS))
+
     def test_a_volatile_routine_ends_the_load(self):
         self.sql("CREATE TABLE seen (rows bigint)")
         for placement in PLACEMENTS:
@@ -304,6 +315,21 @@ class BulkTest(unittest.TestCase):
             wait_until(lambda: watcher("SELECT 1 FROM cairn.progress WHERE keys_stored > 0"), "the runs are, too")
 
         self.sql.copy(table, Pipe(range(ROWS), watch))
+        wait_until(lambda: not watcher("SELECT * FROM cairn.progress"), "the report is gone")
+
+    def test_progress_of_a_concurrent_index_build(self):
+        table, watcher = self.table(), Session(0)
+        self.sql.copy(table, range(ROWS))
+        self.sql("""CREATE FUNCTION slow(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+                    AS 'BEGIN IF i = 2500 THEN PERFORM pg_sleep(1000); END IF; RETURN i; END'""")
+        with ThreadPoolExecutor() as pool:
+            build = pool.submit(self.sql, f"CREATE INDEX CONCURRENTLY ON {table} (slow(id))")
+            try:
+                wait_until(lambda: watcher("SELECT 1 FROM pg_stat_progress_create_index WHERE tuples_done > 2000"),
+                           "the rows are reported")
+            finally:
+                self.sql.connection.cancel()
+            self.expect_error("57014", build.result)
         wait_until(lambda: not watcher("SELECT * FROM cairn.progress"), "the report is gone")
 
     def test_a_restart_replays_ingested_runs(self):

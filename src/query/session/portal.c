@@ -10,8 +10,8 @@
 #include "data/snapshot.h"
 #include "query/document/collection.h"
 #include "query/session/session_internal.h"
-#include "query/storage/routing.h"
 #include "query/sql/variables.h"
+#include "query/storage/routing.h"
 
 enum { PORTALS_MAX = 1000 };
 
@@ -199,19 +199,20 @@ static void offer_load(struct sql_txn *txn, const struct query_description *desc
         if (written != NULL) return;
         written = description->dependencies[i].relation;
     }
-    if (written == NULL || description->writers != 1 || txn->storage->suspended > 0)
-        return;
+    if (written == NULL || description->writers != 1 || txn->storage->suspended > 0) return;
     progress_begin(txn, PROGRESS_INSERT, written, NULL);
     storage_offer_load(txn, written, NULL, LOAD_INTO_EMPTY);
 }
 
 /* The rows of a table with PARTITION BY can be read under the name of its parent or of a partition, too. */
-static bool reads_rows_of(struct sql_txn *txn, const struct query_description *description, const struct query_dependency *written)
+static bool reads_rows_of(struct sql_txn *txn, const struct query_description *description,
+                          const struct query_dependency *written)
 {
     if (written->relation->partitioning == NULL) return written->scanned;
     uint32_t root_oid = partition_root_oid(txn, written->relation);
     for (size_t i = 0; i < description->dependency_count; i++)
-        if (description->dependencies[i].scanned && partition_root_oid(txn, description->dependencies[i].relation) == root_oid)
+        if (description->dependencies[i].scanned &&
+            partition_root_oid(txn, description->dependencies[i].relation) == root_oid)
             return true;
     return false;
 }
@@ -224,7 +225,8 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
     session->txn->storage->routines_read = description->calls_routines;
     for (size_t i = 0; i < description->dependency_count; i++) {
         const struct query_dependency *dependency = &description->dependencies[i];
-        if (dependency->written && reads_rows_of(session->txn, description, dependency)) session->txn->storage->streaming = false;
+        if (dependency->written && reads_rows_of(session->txn, description, dependency))
+            session->txn->storage->streaming = false;
         if (dependency->written && (!dependency->relation->temporary || session->txn->historic)) writes_lasting = true;
         uint32_t table;
         bool is_table = dependency->relation->kind == OBJECT_TABLE;

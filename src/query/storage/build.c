@@ -171,6 +171,7 @@ static bool build_batch(struct pass *pass, struct bytes from, struct buf *next, 
     data_cursor_close(cursor);
     if (count == 0) return ok;
     buf_put_u8(next, 0);
+    progress_count_rows(txn, row_count);
     return add_missing_entries(pass, rows, row_count, err) && sql_txn_restart(txn, err);
 }
 
@@ -181,6 +182,8 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
     struct pass pass = {.txn = txn, .table = table, .index = index};
     struct buf from = {0}, next = {0};
     bool ok = true, ended = false;
+    progress_begin(txn, PROGRESS_INDEX, table, index);
+    txn->storage->progress.online = true;
     for (struct retry retry = {.attempts_max = ONLINE_ATTEMPTS_MAX}; ok && !ended; arena_reset(&pass.scratch.arena)) {
         if (build_batch(&pass, buf_view(&from), &next, err)) {
             buf_clear(&from);
@@ -194,6 +197,7 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
         ok = sql_txn_retry(txn, &retry, txn->run->stale ? RETRY_NEVER : idempotent_retry_cause(err), err) &&
              sql_txn_restart(txn, err);
     }
+    progress_end(txn);
     entry_scratch_deinit(&pass.scratch);
     buf_deinit(&from);
     buf_deinit(&next);

@@ -595,7 +595,7 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
     struct buf checks = {0};
     storage->checks_now |= storage->triggers != NULL;
     bool ok = pending_flush(txn, err);
-    if (storage->suspended == 0) progress_end(txn);
+    progress_end_statement(txn);
     storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
     while (ok && storage->checks.n > 0) {

@@ -49,7 +49,8 @@ struct load {
 
 static struct loaded_table *loaded_at(const struct load *load, size_t index)
 {
-    return index < BUF_COUNT(load->tables, struct loaded_table) ? &BUF_ITEMS(load->tables, struct loaded_table)[index] : NULL;
+    return index < BUF_COUNT(load->tables, struct loaded_table) ? &BUF_ITEMS(load->tables, struct loaded_table)[index]
+                                                                : NULL;
 }
 
 static struct stream *stream_of(const struct load *load, uint32_t given_id)
@@ -88,7 +89,9 @@ void storage_offer_load(struct sql_txn *txn, const struct relation *table, const
 {
     struct load_offer offer = {table, index, target};
     ASSERT(txn->storage->load == NULL);
-    bool watched = txn->storage->triggers != NULL || txn->storage->suspended > 0; /* routines could not read the runs */
+    /* Inside a routine, the statements that follow need snapshots of their own, and those that wait may be writing the table. */
+    bool may_nest = target == LOAD_INTO_NEW && txn->settings->isolation == SQL_READ_COMMITTED;
+    bool watched = txn->storage->triggers != NULL || (txn->storage->suspended > 0 && !may_nest);
     txn->storage->offer = !watched && may_load(txn, &offer) ? offer : (struct load_offer){0};
 }
 
@@ -193,7 +196,8 @@ static bool open_stream(struct sql_txn *txn, uint32_t home_oid, struct stream *s
 {
     uint8_t prefix[PREFIX_BYTES];
     struct catalog_key record, range;
-    struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = txn->storage->load->stream_memory_bytes};
+    struct data_bulk_options options = {.table = txn->database->table,
+                                        .memory_bytes = txn->storage->load->stream_memory_bytes};
     put_be32(prefix, stream->given_id);
     const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
     stream->placed = placed != NULL;
@@ -223,7 +227,8 @@ static bool add_table(struct sql_txn *txn, const struct load_offer *offer, struc
 {
     const struct relation *given = offer->table;
     struct load *load = txn->storage->load;
-    struct loaded_table added = {.table = given, .streams = mem_alloc((given->index_count + 1) * sizeof *added.streams)};
+    struct loaded_table added = {.table = given,
+                                 .streams = mem_alloc((given->index_count + 1) * sizeof *added.streams)};
     buf_put(&load->tables, &added, sizeof added);
     struct loaded_table *loaded = loaded_at(load, BUF_COUNT(load->tables, struct loaded_table) - 1);
     if (offer->target == LOAD_INTO_EMPTY) {
@@ -275,7 +280,8 @@ static bool meet_storage(struct sql_txn *txn, struct bytes key, struct sql_error
 {
     struct load *load = txn->storage->load;
     struct load_offer offer = {.table = table_of_key(txn, key), .target = LOAD_INTO_EMPTY};
-    bool suits = offer.table != NULL && load->stream_count + count_streams(offer.table) <= STREAMS_MAX && may_load(txn, &offer);
+    bool suits = offer.table != NULL && load->stream_count + count_streams(offer.table) <= STREAMS_MAX &&
+                 may_load(txn, &offer);
     map_set(&load->streams, get_be32(key.p), load);
     return !suits || (lock_if_empty(txn, offer.table, &suits, err) && (!suits || add_table(txn, &offer, err)));
 }

@@ -126,6 +126,7 @@ static bool copy_batch(struct pass *pass, struct sql_error *err)
                          arena, outcomes, err))
         return false;
     txn->storage->streaming = true;
+    progress_count_rows(txn, count);
     for (size_t i = 0; i < count; i++)
         if (outcomes[i] != ROW_GONE &&
             (!move_keep(txn, pass->table, NULL, &rows[i], &pass->scratch, err) || !pending_make_room(txn, err)))
@@ -138,6 +139,8 @@ bool move_fill(struct sql_txn *txn, const struct relation *table, struct sql_err
     ASSERT(table->move.storage_id != 0);
     struct pass pass = {txn, table, .batch_rows = BATCH_ROWS_MAX};
     bool ok = true, ended = false;
+    progress_begin(txn, PROGRESS_REWRITE, table, NULL);
+    txn->storage->progress.online = true;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX}; ok && !ended; arena_reset(&pass.scratch.arena)) {
         if (copy_batch(&pass, err)) {
             buf_clear(&pass.from);
@@ -155,6 +158,7 @@ bool move_fill(struct sql_txn *txn, const struct relation *table, struct sql_err
               sql_txn_retry(txn, &retry, txn->run->stale ? RETRY_NEVER : idempotent_retry_cause(err), err)) &&
              sql_txn_restart(txn, err);
     }
+    progress_end(txn);
     entry_scratch_deinit(&pass.scratch);
     buf_deinit(&pass.from);
     buf_deinit(&pass.next);

@@ -246,7 +246,7 @@ static bool pass_to_load(struct sql_txn *txn, struct sql_error *err)
 bool pending_make_room(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    if (storage->streaming && storage->suspended == 0) progress_count_rows(txn, 1);
+    if (storage->streaming && storage->suspended == 0 && !storage->progress.online) progress_count_rows(txn, 1);
     if (storage->streaming && storage->offer.table != NULL) {
         if (storage->arena.bytes < (size_t)txn->settings->bulk_threshold_bytes) return true;
         if (!load_begin(txn, err) || (storage->load != NULL && !pass_to_load(txn, err))) return false;
@@ -287,7 +287,7 @@ void storage_discard_statement(struct sql_txn *txn)
     struct storage_session *storage = txn->storage;
     pending_clear(storage);
     load_discard(txn);
-    if (storage->suspended == 0) progress_end(txn);
+    progress_end_statement(txn);
     triggers_discard_statement(storage);
     storage->checks_now = storage->nested = false;
     buf_deinit(&storage->checks);

@@ -103,6 +103,11 @@ void progress_end(struct sql_txn *txn)
     if (reporter->sleeper != NULL) fiber_wake(reporter->sleeper);
 }
 
+void progress_end_statement(struct sql_txn *txn)
+{
+    if (txn->storage->suspended == 0 && !txn->storage->progress.online) progress_end(txn);
+}
+
 bool progress_list(struct sql_txn *txn, struct arena *arena, struct progress_report **out, size_t *out_count,
                    struct sql_error *err)
 {

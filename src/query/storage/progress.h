@@ -23,6 +23,7 @@ struct progress_report {
     uint32_t process_id, table_oid, index_oid;
     enum progress_command command;
     bool has_read_all;
+    bool online; /* the work takes many transactions. Not stored */
     uint64_t rows_read, bytes_read;
     uint64_t keys_stored; /* rows and index entries in acknowledged bulk runs */
 };
@@ -33,6 +34,8 @@ void progress_begin(struct sql_txn *txn, enum progress_command command, const st
 void progress_count_rows(struct sql_txn *txn, uint64_t rows);
 void progress_count_bytes(struct sql_txn *txn, uint64_t bytes);
 void progress_end(struct sql_txn *txn); /* does not block */
+void progress_end_statement(
+    struct sql_txn *txn); /* unless the work goes on: it is online, or waits for this statement */
 
 /* The work under way in the session's database. */
 bool progress_list(struct sql_txn *txn, struct arena *arena, struct progress_report **out, size_t *out_count,

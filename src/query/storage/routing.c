@@ -277,7 +277,8 @@ bool router_finish(struct router *router, struct sql_error *err)
 uint32_t partition_root_oid(struct sql_txn *txn, const struct relation *table)
 {
     const struct relation *parent;
-    while (partition_parent_oid(table) != 0 && (parent = schema_object(&txn->names, partition_parent_oid(table))) != NULL)
+    while (partition_parent_oid(table) != 0 &&
+           (parent = schema_object(&txn->names, partition_parent_oid(table))) != NULL)
         table = parent;
     return table->oid;
 }

@@ -30,7 +30,7 @@ struct storage_session {
     struct buf pending;   /* of pointers, in the order of arrival */
     bool streaming;       /* the statement does not read what it writes, so its writes are passed on in batches */
     uint32_t streamed_id; /* the storage id of the table that it has last written in that way, or 0 */
-    bool routines_read; /* they must not see what it has passed on, even if it is streaming */
+    bool routines_read;   /* they must not see what it has passed on, even if it is streaming */
     uint64_t keys_checked;
     bool marked;             /* some were passed on early, after txn_mark */
     size_t held_bytes;       /* of the arena, when that last happened */
@@ -38,7 +38,7 @@ struct storage_session {
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
     struct progress_reporter *reporter;
-    struct buf renewed; /* references to the definitions that the transaction's loads have stored */
+    struct buf renewed;                  /* references to the definitions that the transaction's loads have stored */
     bool has_loaded;                     /* the transaction may have left garbage in that way */
     bool checks_now;                     /* routines see its rows, so uniqueness is not left to the commit */
     bool nested;                         /* statements that may write have run inside it */

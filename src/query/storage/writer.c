@@ -201,7 +201,9 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     writer->skipped_rows += !kept;
     if (!kept) return true;
     arena_reset(&writer->scratch.arena);
-    if (values != NULL && (!complete_row(writer, values, err) || !follow_load(writer, err) || !make_row_key(writer, old, values, err))) return false;
+    if (values != NULL &&
+        (!complete_row(writer, values, err) || !follow_load(writer, err) || !make_row_key(writer, old, values, err)))
+        return false;
     table = writer->table; /* a routine may have ended the statement's load */
     if (txn->storage->nested && !check_undisturbed(writer, old, err)) return false;
     if (old != NULL && values != NULL && !writer->changed_key && !bytes_equal(old->key, buf_view(&writer->row_key))) {

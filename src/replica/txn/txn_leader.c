@@ -964,7 +964,9 @@ bool txn_leader_hand_over(struct replica *r)
     struct txn_leader *l = leader_of(r);
     uint64_t now_ns = host_now(r->host);
     /* Until a new leader has applied an entry of its own term, its predecessor's locks may still wait in the log. */
-    bool locks_are_to_come = r->merge_term == r->led_term || (r->applied_term != r->led_term && (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
+    bool locks_are_to_come = r->merge_term == r->led_term ||
+                             (r->applied_term != r->led_term &&
+                              (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
     if (locks_are_to_come && r->led_term != 0) return false;
     if (l == NULL) return true;
     /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
