@@ -7,11 +7,11 @@
 enum { CLIENTS = 6, ACCOUNTS = 8, SEEDS = 2, HUNT_SEEDS = 20 };
 
 /* The function has its version in its text, and also reads the one that was committed with it. */
-#define DEFINE_AUDIT                                                                                       \
-    "CREATE OR REPLACE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "                     \
-    "  INSERT INTO journal (account, amount, own_version, version) "                                       \
-    "    VALUES (new.id, new.balance - old.balance, %d, (SELECT version FROM current WHERE id = 0)); "     \
-    "  RETURN NULL; END $$;"                                                                               \
+#define DEFINE_AUDIT                                                                                   \
+    "CREATE OR REPLACE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "                 \
+    "  INSERT INTO journal (account, amount, own_version, version) "                                   \
+    "    VALUES (new.id, new.balance - old.balance, %d, (SELECT version FROM current WHERE id = 0)); " \
+    "  RETURN NULL; END $$;"                                                                           \
     "INSERT INTO current VALUES (0, %d) ON CONFLICT (id) DO UPDATE SET version = excluded.version;"
 
 /* Each is run until it has succeeded. */
@@ -66,13 +66,17 @@ struct workload {
 };
 
 static struct client *client_of(struct pg_client *pg) { return CONTAINER_OF(pg, struct client, pg); }
-static bool has_schema(const struct workload *workload) { return workload->succeeded[ROLE_SCHEMA] >= ARRAY_COUNT(schema); }
+static bool has_schema(const struct workload *workload)
+{
+    return workload->succeeded[ROLE_SCHEMA] >= ARRAY_COUNT(schema);
+}
 
 static void find(struct client *client, struct bytes what)
 {
     struct workload *workload = client->workload;
     if (workload->finding[0] == 0)
-        snprintf(workload->finding, sizeof workload->finding, "%.*s, after: %s", (int)what.n, (const char *)what.p, client->pg.request);
+        snprintf(workload->finding, sizeof workload->finding, "%.*s, after: %s", (int)what.n, (const char *)what.p,
+                 client->pg.request);
 }
 
 static void choose_write(struct pg_client *pg)
@@ -84,12 +88,15 @@ static void choose_write(struct pg_client *pg)
     switch (rng_below(rng, 5)) {
     case 0: snprintf(pg->request, sizeof pg->request, "CALL transfer(%d, %d, %d)", a, b, amount); break;
     case 1:
-        snprintf(pg->request, sizeof pg->request, "UPDATE account SET balance = balance + CASE id WHEN %d THEN 3 ELSE -3 END WHERE id IN (%d, %d)", a, a, b);
+        snprintf(pg->request, sizeof pg->request,
+                 "UPDATE account SET balance = balance + CASE id WHEN %d THEN 3 ELSE -3 END WHERE id IN (%d, %d)", a, a,
+                 b);
         break;
     case 2:
-        snprintf(pg->request, sizeof pg->request,
-                 "BEGIN ISOLATION LEVEL %s; SAVEPOINT s; UPDATE account SET balance = 0 WHERE id = %d; ROLLBACK TO s; CALL transfer(%d, %d, %d); COMMIT",
-                 levels[rng_below(rng, ARRAY_COUNT(levels))], a, a, b, amount);
+        snprintf(
+            pg->request, sizeof pg->request,
+            "BEGIN ISOLATION LEVEL %s; SAVEPOINT s; UPDATE account SET balance = 0 WHERE id = %d; ROLLBACK TO s; CALL transfer(%d, %d, %d); COMMIT",
+            levels[rng_below(rng, ARRAY_COUNT(levels))], a, a, b, amount);
         break;
     default: snprintf(pg->request, sizeof pg->request, "UPDATE account SET balance = balance WHERE id = %d", a);
     }
@@ -99,7 +106,9 @@ static void choose(struct pg_client *pg)
 {
     struct client *client = client_of(pg);
     struct workload *workload = client->workload;
-    const char *text = client->role == ROLE_AUDITOR ? audit : !has_schema(workload) ? schema[workload->succeeded[ROLE_SCHEMA]] : NULL;
+    const char *text = client->role == ROLE_AUDITOR ? audit
+                       : !has_schema(workload)      ? schema[workload->succeeded[ROLE_SCHEMA]]
+                                                    : NULL;
     workload->version += client->role == ROLE_SCHEMA;
     if (client->role == ROLE_WRITER) choose_write(pg);
     else if (text != NULL) snprintf(pg->request, sizeof pg->request, "%s", text);
@@ -109,7 +118,8 @@ static void choose(struct pg_client *pg)
 static bool is_wanted(struct pg_client *pg)
 {
     const struct client *client = client_of(pg);
-    return (client->role == ROLE_SCHEMA || has_schema(client->workload)) && (client->role == ROLE_AUDITOR || !client->workload->stopping);
+    return (client->role == ROLE_SCHEMA || has_schema(client->workload)) &&
+           (client->role == ROLE_AUDITOR || !client->workload->stopping);
 }
 
 static void on_row(struct pg_client *pg, struct bytes value) { find(client_of(pg), value); }
@@ -131,7 +141,9 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
     for (size_t i = 0; i < CLIENTS; i++) {
         enum client_role role = (enum client_role)MIN(i, (size_t)ROLE_WRITER);
         workload->clients[i] = (struct client){
-            {workload->cluster, &workload->rng, rest_ms_max[role], is_wanted, choose, on_row, on_error, on_succeeded}, workload, role};
+            {workload->cluster, &workload->rng, rest_ms_max[role], is_wanted, choose, on_row, on_error, on_succeeded},
+            workload,
+            role};
         pg_client_start(&workload->clients[i].pg, loops[0]);
     }
 }
@@ -140,9 +152,11 @@ static void run_seed(uint64_t seed, struct workload *workload)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
                             1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP |
-                            1u << FAULT_FRAME_DROP | 1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE;
+                            1u << FAULT_FRAME_DROP | 1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY |
+                            1u << FAULT_SPLIT | 1u << FAULT_MERGE;
     struct world *world = world_new(seed);
-    struct sim_cluster_options options = {.nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
+    struct sim_cluster_options options = {
+        .nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
     options.large_transactions = seed % 4 == 0;
     *workload = (struct workload){.cluster = sim_cluster_new(world, &options)};
     rng_init(&workload->rng, seed);
@@ -155,9 +169,11 @@ static void run_seed(uint64_t seed, struct workload *workload)
     sim_cluster_heal(workload->cluster);
     workload->stopping = true;
     uint64_t audits = workload->succeeded[ROLE_AUDITOR] + 5;
-    for (int i = 0; i < 90 && workload->succeeded[ROLE_AUDITOR] < audits && workload->finding[0] == 0; i++) world_run(world, NS_PER_S);
+    for (int i = 0; i < 90 && workload->succeeded[ROLE_AUDITOR] < audits && workload->finding[0] == 0; i++)
+        world_run(world, NS_PER_S);
     if (workload->succeeded[ROLE_AUDITOR] < audits) find(workload->clients, BYTES_LIT("no answer after the faults"));
-    if (sim_cluster_finding(workload->cluster) != NULL) find(workload->clients, bytes_str(sim_cluster_finding(workload->cluster)));
+    if (sim_cluster_finding(workload->cluster) != NULL)
+        find(workload->clients, bytes_str(sim_cluster_finding(workload->cluster)));
     printf("seed %d: %d writes, %d definitions, %d audits. %.300s\n", (int)seed, (int)workload->succeeded[ROLE_WRITER],
            (int)workload->succeeded[ROLE_SCHEMA], (int)workload->succeeded[ROLE_AUDITOR], workload->finding);
     fflush(stdout);
