@@ -220,6 +220,8 @@ static enum status add_roles(struct served *r, const struct policy *from)
         add_change(&changes, (struct policy_change){POLICY_CREATE_ROLE, role->name});
         add_change(&changes, (struct policy_change){POLICY_SET_LOGIN, role->name, .can_log_in = role->can_log_in});
         add_change(&changes, (struct policy_change){POLICY_SET_PASSWORD, role->name, .password = role->password});
+        if (role->bypasses_row_security)
+            add_change(&changes, (struct policy_change){POLICY_BYPASS_ROW_SECURITY, role->name});
         add_rights(from, role, &rights);
     }
     buf_put_bytes(&changes, buf_view(&rights));

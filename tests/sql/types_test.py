@@ -37,9 +37,14 @@ def check_beyond_postgres(port):
     psql(port, "cairn", "-c", """
         CREATE EXTENSION vector;
         CREATE TABLE points (id int PRIMARY KEY, v vector(2) UNIQUE) WITH (partitioning = 'hash', partitions = 4);
+        CREATE INDEX near ON points USING hnsw (v vector_cosine_ops) WITH (m = 16, ef_construction = 64);
+        CREATE INDEX ON points USING ivfflat (v) WITH (lists = 10);
+        SET hnsw.ef_search = 100;
         INSERT INTO points SELECT n, ARRAY[n, 2 * n] FROM generate_series(1, 99) n""")
     for query, wanted in {
         "SELECT id FROM points ORDER BY v <-> '[7.2, 14]' LIMIT 3": "7 8 6",
+        "SELECT pg_get_indexdef('near'::regclass)":
+            "CREATE INDEX near ON public.points USING hnsw (v vector_cosine_ops)",
         "SELECT avg(v), sum(v), min(vector_dims(v)) FROM points": "[50,100]|[4950,9900]|2",
         "SELECT id, v::real[] FROM points WHERE v = '[3,6]'": "3|{3,6}",
         "SELECT a <-> b, a <+> b, a <#> b, a <=> b, a + b, a - b, a * b, a || b, vector_norm(a - b) "
@@ -49,6 +54,8 @@ def check_beyond_postgres(port):
         "SELECT 'ÉCOLE'::tools.citext = 'école', 'ÉCOLE'::tools.citext LIKE 'é%'": "t|t",
     }.items():
         assert psql(port, "cairn", "-c", query).decode().split() == wanted.split(), query
+    plan = psql(port, "cairn", "-c", "SET enable_seqscan = off; EXPLAIN SELECT * FROM accounts WHERE settings ? 'a'")
+    assert b"Inverted Index Scan" in plan, plan
     for bad in ("[1,2,3]", "[]", "[1,NaN]", "[1,1e39]", "[1,]", "1,2"):
         try:
             psql(port, "cairn", "-v", "VERBOSITY=verbose", "-c", f"INSERT INTO points VALUES (0, '{bad}')")

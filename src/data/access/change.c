@@ -99,7 +99,8 @@ static enum status encode_changed(struct access *access, const struct policy_cha
 
 static void log_changes(const char *by, const struct policy_change *changes, size_t count)
 {
-    static const char *const verbs[] = {"create", "drop", "login", "password", "grant", "revoke", "key", "drop-key"};
+    static const char *const verbs[] = {"create", "drop", "login",    "password",  "grant",
+                                        "revoke", "key",  "drop-key", "bypassrls", "nobypassrls"};
     for (size_t i = 0; i < count; i++)
         if (i == 0 || changes[i].verb != changes[i - 1].verb || changes[i].role != changes[i - 1].role)
             diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role, by);
@@ -114,6 +115,9 @@ enum status access_change(struct access *access, struct principal principal, con
     buf_printf(&by, "%s%c", name != NULL ? name : principal.is_node ? "(certificate)" : "(anybody)", 0);
     enum status st = authorize(access, principal, changes, count, err);
     if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY)
+            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "BYPASSRLS", err);
     if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)

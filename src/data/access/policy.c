@@ -296,6 +296,8 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     switch (change->verb) {
     case POLICY_DROP_ROLE: drop_role(policy, role->id); return ST_OK;
     case POLICY_SET_LOGIN: role->can_log_in = change->can_log_in; return ST_OK;
+    case POLICY_BYPASS_ROW_SECURITY: role->bypasses_row_security = true; return ST_OK;
+    case POLICY_OBEY_ROW_SECURITY: role->bypasses_row_security = false; return ST_OK;
     case POLICY_SET_PASSWORD: role->password = change->password; return ST_OK;
     case POLICY_ADD_KEY: return add_key(policy, role, change->key, err);
     case POLICY_DROP_KEY: return drop_key(policy, role, change->key.id, err);

@@ -48,6 +48,7 @@ struct role {
     uint64_t id;
     char name[ROLE_NAME_MAX + 1];
     bool can_log_in;
+    bool bypasses_row_security; /* its members do not inherit that */
     struct scram_verifier password;
 };
 
@@ -94,6 +95,8 @@ enum policy_verb {
     POLICY_REVOKE,
     POLICY_ADD_KEY,
     POLICY_DROP_KEY,
+    POLICY_BYPASS_ROW_SECURITY,
+    POLICY_OBEY_ROW_SECURITY,
 };
 
 struct policy_change {

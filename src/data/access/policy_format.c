@@ -9,12 +9,14 @@
 #include "data/access/policy.h"
 
 enum { POLICY_FORMAT = 1 };
+enum { ROLE_LOGS_IN = 1, ROLE_BYPASSES_ROW_SECURITY = 2 /* from CLUSTER_VERSION_3 */ };
 
 static void put_role(const struct role *role, struct buf *out)
 {
     buf_put_u64(out, role->id);
     buf_put_lp(out, bytes_str(role->name));
-    buf_put_u8(out, role->can_log_in);
+    buf_put_u8(out,
+               (role->can_log_in ? ROLE_LOGS_IN : 0) | (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0));
     buf_put_u32(out, role->password.iterations);
     if (role->password.iterations == 0) return;
     buf_put_lp(out, bytes_of(role->password.salt, role->password.salt_size));
@@ -60,7 +62,9 @@ static bool get_role(struct reader *in, uint64_t previous_id, struct role *out)
 {
     out->id = reader_u64(in);
     if (out->id <= previous_id || !get_text(in, out->name, sizeof out->name)) return false;
-    out->can_log_in = reader_u8(in) != 0;
+    uint8_t flags = reader_u8(in);
+    out->can_log_in = (flags & ROLE_LOGS_IN) != 0;
+    out->bypasses_row_security = (flags & ROLE_BYPASSES_ROW_SECURITY) != 0;
     out->password.iterations = reader_u32(in);
     if (out->password.iterations == 0) return true;
     struct bytes salt = reader_lp(in);

@@ -129,6 +129,11 @@ static void transfer_constraint(struct transfer *transfer, struct constraint *co
         NUMBER(constraint->on_update);
         NUMBER(constraint->match_full);
     }
+    if (constraint->kind == CONSTRAINT_EXCLUSION) {
+        constraint->operators = transfer_array(transfer, (void *)constraint->operators, &constraint->operator_count,
+                                               sizeof(const char *));
+        for (size_t i = 0; i < constraint->operator_count; i++) TEXT(constraint->operators[i]);
+    }
     NUMBER(constraint->deferrable);
     NUMBER(constraint->initially_deferred);
     NUMBER(constraint->validated);

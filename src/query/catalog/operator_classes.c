@@ -6,8 +6,14 @@
 
 enum { OID_FIRST_CLASS = 10000, TYPES_MAX = 256 };
 
-const struct method_info index_methods[] = {{"btree", 403}, {"gin", 2742},  {"gist", 783},
-                                            {"hash", 405},  {"brin", 3580}, {"spgist", 4000}};
+const struct method_info index_methods[] = {{"btree", 403},
+                                            {"gin", 2742},
+                                            {"gist", 783},
+                                            {"hash", 405},
+                                            {"brin", 3580},
+                                            {"spgist", 4000},
+                                            {"hnsw", 16100, "vector"},
+                                            {"ivfflat", 16101, "vector"}};
 
 /* The classes that are no defaults. Those of BRIN are made from the names of the types. */
 static const struct index_class named[] = {
@@ -23,6 +29,13 @@ static const struct index_class named[] = {
     {"gist_trgm_ops", INDEX_GIST, TYPE_TEXT, "pg_trgm"},
     {"inet_ops", INDEX_GIST, TYPE_INET},
     {"kd_point_ops", INDEX_SPGIST, TYPE_POINT},
+    {"vector_l2_ops", INDEX_HNSW, TYPE_VECTOR, "vector"},
+    {"vector_ip_ops", INDEX_HNSW, TYPE_VECTOR, "vector"},
+    {"vector_cosine_ops", INDEX_HNSW, TYPE_VECTOR, "vector"},
+    {"vector_l1_ops", INDEX_HNSW, TYPE_VECTOR, "vector"},
+    {"vector_l2_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
+    {"vector_ip_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
+    {"vector_cosine_ops", INDEX_IVFFLAT, TYPE_VECTOR, "vector"},
 };
 
 /* The type whose classes a type uses. */
@@ -47,6 +60,7 @@ static bool default_class(struct arena *arena, enum index_method method, const s
                                                                : type->name;
     const char *prefix = "", *middle = "", *extension = type->extension;
     bool exists = type_is_ordered(type->oid);
+    if (index_methods[method].extension != NULL || (type->oid == TYPE_VECTOR && method != INDEX_BTREE)) return false;
     if (method == INDEX_GIN) exists = is_simple || is_array || is_search || type->oid == TYPE_JSONB;
     if (method == INDEX_GIST)
         exists = is_simple || is_range || is_search || type->oid == TYPE_TSQUERY || type->oid == TYPE_POINT;

@@ -12,8 +12,9 @@
 struct method_info {
     const char *name;
     uint32_t oid;
+    const char *extension; /* that has it, or NULL */
 };
-extern const struct method_info index_methods[INDEX_SPGIST + 1];
+extern const struct method_info index_methods[INDEX_IVFFLAT + 1];
 
 struct index_class {
     const char *name;

@@ -108,7 +108,7 @@ const struct constraint *partition_constraint(const struct relation *partition, 
     return NULL;
 }
 
-static const struct relation *parent_of(struct sql_names *names, const struct relation *table)
+const struct relation *partition_parent(struct sql_names *names, const struct relation *table)
 {
     return partition_parent_oid(table) != 0 ? schema_object(names, partition_parent_oid(table)) : NULL;
 }
@@ -116,7 +116,7 @@ static const struct relation *parent_of(struct sql_names *names, const struct re
 const struct index *partition_parent_index(struct sql_names *names, const struct relation *table,
                                            const struct index *index)
 {
-    const struct relation *parent = parent_of(names, table);
+    const struct relation *parent = partition_parent(names, table);
     for (size_t i = 0; parent != NULL && i < parent->index_count; i++)
         if (partition_index(table, &parent->indexes[i]) == index) return &parent->indexes[i];
     return NULL;
@@ -125,7 +125,7 @@ const struct index *partition_parent_index(struct sql_names *names, const struct
 const struct constraint *partition_parent_constraint(struct sql_names *names, const struct relation *table,
                                                      const struct constraint *constraint)
 {
-    const struct relation *parent = parent_of(names, table);
+    const struct relation *parent = partition_parent(names, table);
     for (size_t i = 0; parent != NULL && i < parent->constraint_count; i++)
         if (partition_constraint(table, parent, &parent->constraints[i]) == constraint) return &parent->constraints[i];
     return NULL;
@@ -133,7 +133,7 @@ const struct constraint *partition_parent_constraint(struct sql_names *names, co
 
 static bool is_deferrable_key(const struct constraint *constraint)
 {
-    return constraint->kind == CONSTRAINT_UNIQUE && constraint->deferrable;
+    return constraint_is_key(constraint) && constraint->deferrable;
 }
 
 const struct constraint *index_deferrable_key(const struct relation *table, const struct index *index)
@@ -141,6 +141,13 @@ const struct constraint *index_deferrable_key(const struct relation *table, cons
     for (size_t i = 0; i < table->constraint_count; i++)
         if (is_deferrable_key(&table->constraints[i]) && table->constraints[i].index_oid == index->oid)
             return &table->constraints[i];
+    return NULL;
+}
+
+const struct constraint *relation_primary_constraint(const struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].kind == CONSTRAINT_PRIMARY) return &table->constraints[i];
     return NULL;
 }
 

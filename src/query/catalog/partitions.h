@@ -51,8 +51,9 @@ static inline size_t partition_count(const struct relation *table)
     return table->partitioning != NULL ? table->partitioning->partition_count : 0;
 }
 const struct relation *partition_at(struct sql_names *names, const struct relation *parent,
-                                    size_t index);                     /* NULL: dropped */
-int partition_key_column(const struct relation *parent, size_t index); /* its position */
+                                    size_t index);                                              /* NULL: dropped */
+const struct relation *partition_parent(struct sql_names *names, const struct relation *table); /* or NULL */
+int partition_key_column(const struct relation *parent, size_t index);                          /* its position */
 
 /* Replaces `out` with a row's key. Returns false if it has a NULL. */
 bool partition_key_of(const struct relation *parent, const struct value *row, struct buf *out);
@@ -72,7 +73,13 @@ const struct index *partition_parent_index(struct sql_names *names, const struct
 const struct constraint *partition_parent_constraint(struct sql_names *names, const struct relation *table,
                                                      const struct constraint *constraint);
 
-/* The constraint of an index that is DEFERRABLE UNIQUE, or NULL. Such an index does not have `unique`. */
+static inline bool constraint_is_key(const struct constraint *constraint)
+{
+    return constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE;
+}
+/* Unlike relation_primary, it also finds a DEFERRABLE primary key, by which the rows are not ordered. */
+const struct constraint *relation_primary_constraint(const struct relation *table);
+/* The constraint of an index that is a DEFERRABLE key, or NULL. Such an index has neither `unique` nor `primary`. */
 const struct constraint *index_deferrable_key(const struct relation *table, const struct index *index);
 bool relation_has_deferrable_key(const struct relation *table);
 

@@ -188,6 +188,10 @@ static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
     if (!table->row_security || !privileges_are_enforced(txn)) return false;
+    const struct role *role = acts_as_role(txn) ? role_named(txn, txn->names.user) : role_named(txn, session_user(txn));
+    if (role != NULL && role->bypasses_row_security &&
+        (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
+        return false;
     unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
                                                      : held(txn, table);
     return (privileges & MAY_ADMINISTER) == 0;

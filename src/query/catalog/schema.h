@@ -77,7 +77,16 @@ struct index_key {
 };
 
 /* These numbers are stored. */
-enum index_method { INDEX_BTREE, INDEX_GIN, INDEX_GIST, INDEX_HASH, INDEX_BRIN, INDEX_SPGIST };
+enum index_method {
+    INDEX_BTREE,
+    INDEX_GIN,
+    INDEX_GIST,
+    INDEX_HASH,
+    INDEX_BRIN,
+    INDEX_SPGIST,
+    INDEX_HNSW,
+    INDEX_IVFFLAT
+};
 
 struct index {
     uint32_t oid;

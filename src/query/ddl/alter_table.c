@@ -1,5 +1,6 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/exclusions.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/index_method.h"
@@ -136,7 +137,8 @@ static bool recheck_foreign_keys(struct ddl *ddl, const struct relation *child, 
             involved = involved || (child->oid == table->oid && foreign->columns[k] == position) ||
                        (foreign->parent_oid == table->oid &&
                         foreign->parent_numbers[k] == table->columns[position].number);
-        if (child->oid == table->oid && foreign->kind == CONSTRAINT_UNIQUE && foreign->deferrable &&
+        if (child->oid == table->oid &&
+            (foreign->kind == CONSTRAINT_EXCLUSION || (constraint_is_key(foreign) && foreign->deferrable)) &&
             !constraint_validate(ddl, child, foreign))
             return false;
         if (involved && (!foreign_check_types(ddl, child, foreign) || !constraint_validate(ddl, child, foreign)))
@@ -217,7 +219,8 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
         (wider || (was->type == column->type && was->typmod == column->typmod)))
         return ddl_store(ddl, table);
     for (size_t i = 0; i < table->index_count; i++) {
-        if (!table->indexes[i].unique) index_choose_layout(ddl, &table->indexes[i]);
+        if (!table->indexes[i].unique && exclusion_of_index(table, &table->indexes[i]) == NULL)
+            index_choose_layout(ddl, &table->indexes[i]);
         if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
     }
     if (!table_rewrite(ddl, table, position, conversion) || !recheck_foreign_keys(ddl, table, table, position))
@@ -230,13 +233,13 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
 
 static bool drop_not_null(struct ddl *ddl, struct relation *table, int position)
 {
-    const struct index *primary = relation_primary(table);
+    const struct constraint *primary = relation_primary_constraint(table);
     struct column *column = &table->columns[position];
     if (column->identity != 0)
         return sql_fail(ddl->err, "42601", "column \"%s\" of relation \"%s\" is an identity column", column->name,
                         table->name);
-    for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
-        if (primary->keys[i].column == position)
+    for (size_t i = 0; primary != NULL && i < primary->column_count; i++)
+        if (primary->columns[i] == position)
             return sql_fail(ddl->err, "42P16", "column \"%s\" is in a primary key", column->name);
     column->not_null = false;
     return ddl_store(ddl, table);

@@ -1,8 +1,9 @@
 /* constraint.c - adds primary keys, unique and check constraints, and foreign keys.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/exclusion.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/storage/exclusion.h"
 
 struct constraint *constraint_find(const struct relation *table, const char *name)
 {
@@ -21,6 +22,8 @@ bool constraint_require(struct ddl *ddl, const struct relation *table, const cha
 
 bool constraint_validate(struct ddl *ddl, const struct relation *table, const struct constraint *constraint)
 {
+    if (constraint->kind == CONSTRAINT_EXCLUSION)
+        return exclusion_validate(ddl->txn, table, constraint, table->oid != ddl->empty_table, ddl->err);
     if (table->oid == ddl->empty_table || !constraint->validated) return true;
     return constraint->kind != CONSTRAINT_CHECK ? storage_validate_foreign(ddl->txn, table, constraint, ddl->err)
                                                 : storage_validate_rows(ddl->txn, table, ddl->err);
@@ -103,15 +106,17 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
 {
     bool primary = node->contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
     constraint->kind = primary ? CONSTRAINT_PRIMARY : CONSTRAINT_UNIQUE;
-    if (node->deferrable && (primary || node->nulls_not_distinct || *node->indexname != 0))
-        return sql_unsupported(ddl->err, "DEFERRABLE with PRIMARY KEY, NULLS NOT DISTINCT or USING INDEX");
+    if (node->deferrable && (node->nulls_not_distinct || *node->indexname != 0))
+        return sql_unsupported(ddl->err, "DEFERRABLE with NULLS NOT DISTINCT or USING INDEX");
+    if (primary && relation_primary_constraint(table) != constraint)
+        return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
     if (node->deferrable && !ddl_require_version_3(ddl, "a deferrable unique constraint")) return false;
     constraint->deferrable = node->deferrable;
     constraint->initially_deferred = node->initdeferred;
     if (*node->indexname != 0) return adopt_index(ddl, table, constraint, node->indexname);
     struct index *index = index_append(ddl, table);
     if (index == NULL) return false;
-    index->primary = primary;
+    index->primary = primary && !node->deferrable;
     index->unique = !node->deferrable; /* see storage/foreign.c */
     index->nulls_not_distinct = node->nulls_not_distinct;
     for (size_t i = 0; i < (column != NULL ? 1 : node->n_keys); i++) {
@@ -122,6 +127,7 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
                 return sql_fail(ddl->err, "42701", "column \"%s\" appears twice in %s constraint", name,
                                 primary ? "primary key" : "unique");
         add_column(table, constraint, index->keys[i].column);
+        table->columns[index->keys[i].column].not_null |= primary;
     }
     for (size_t i = 0; i < node->n_including; i++)
         if (!index_add_included(ddl, table, index, string_of(node->including[i]))) return false;
@@ -134,8 +140,10 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
     index->name = constraint->name;
     constraint->index_oid = index->oid;
     /* CREATE TABLE checks this at its end, once it has placed the table. */
-    return (primary || table->oid == ddl->empty_table || placement_check(ddl, table)) && index_finish(ddl, table) &&
-           (!node->deferrable || constraint_validate(ddl, table, constraint));
+    bool is_new = table->oid == ddl->empty_table;
+    if (!(index->primary || is_new || placement_check(ddl, table)) || !index_finish(ddl, table)) return false;
+    return !node->deferrable || (constraint_validate(ddl, table, constraint) &&
+                                 (!primary || is_new || storage_validate_rows(ddl->txn, table, ddl->err)));
 }
 
 /* ---- foreign keys ---- */
@@ -185,6 +193,9 @@ static bool find_parent_key(struct ddl *ddl, struct relation *table, struct cons
                             const struct relation *parent, const PgQuery__Constraint *node)
 {
     const struct index *primary = relation_primary(parent);
+    if (node->n_pk_attrs == 0 && primary == NULL && relation_primary_constraint(parent) != NULL)
+        return sql_fail(ddl->err, "55000", "cannot use a deferrable primary key for referenced table \"%s\"",
+                        parent->name);
     if (node->n_pk_attrs == 0 && primary == NULL)
         return sql_fail(ddl->err, "42704", "there is no primary key for referenced table \"%s\"", parent->name);
     size_t count = node->n_pk_attrs > 0 ? node->n_pk_attrs : primary->key_count;
@@ -230,8 +241,6 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
     if (node->n_fk_del_set_cols > 0)
         return sql_unsupported(ddl->err, "a column list in ON DELETE SET NULL or SET DEFAULT");
     if (!ddl_find(ddl, node->pktable, OBJECT_TABLE, false, &found)) return false;
-    if (relation_is_partitioned(found))
-        return sql_unsupported(ddl->err, "a foreign key that refers to a table with PARTITION BY");
     if (found->temporary != table->temporary)
         return sql_fail(ddl->err, "42P16", "a foreign key can't connect a temporary and a permanent table");
     if (found->on_commit == 'd' && table->on_commit == 0)
@@ -287,6 +296,6 @@ bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constrai
     case PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY:
     case PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE: return add_key(ddl, table, constraint, node, column);
     case PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN: return add_foreign(ddl, table, constraint, node, column);
-    default: return sql_unsupported(ddl->err, "an exclusion constraint");
+    default: return exclusion_add(ddl, table, constraint, node);
     }
 }

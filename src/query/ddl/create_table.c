@@ -3,8 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "query/catalog/exclusions.h"
 #include "query/ddl/collation.h"
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/exclusion.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/types.h"
 
@@ -214,6 +215,9 @@ static bool copy_constraint(struct ddl *ddl, struct relation *table, const struc
                                       .deferrable = from->deferrable,
                                       .initially_deferred = from->initially_deferred,
                                       .validated = true};
+    constraint->deferrable = from->deferrable;
+    constraint->initially_deferred = from->initially_deferred;
+    if (from->kind == CONSTRAINT_EXCLUSION) exclusion_copy(table, constraint, from);
     return catalog_new_oid(ddl->txn, &constraint->oid, ddl->err);
 }
 
@@ -241,11 +245,19 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
     }
     const struct constraint *constraint = constraint_find(source, from->name);
     if (constraint != NULL && constraint->index_oid != from->oid) constraint = NULL;
+    bool primary = constraint != NULL && constraint->kind == CONSTRAINT_PRIMARY;
+    if (primary && relation_primary_constraint(table) != NULL)
+        return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
+    const char *label = primary                                    ? "pkey"
+                        : constraint == NULL                       ? "idx"
+                        : constraint->kind == CONSTRAINT_EXCLUSION ? "excl"
+                                                                   : "key";
+    struct index written = *index; /* with its keys in the user's order */
+    written.keys = ARENA_ARRAY(ddl->arena, struct index_key, index->key_count);
+    for (size_t i = 0; i < index->key_count; i++)
+        written.keys[i] = index->keys[exclusion_of_index(source, from) != NULL ? exclusion_key_of(constraint, i) : i];
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
-                                                     index->primary ? NULL : index_key_names(ddl, table, index),
-                                                     index->primary       ? "pkey"
-                                                     : constraint != NULL ? "key"
-                                                                          : "idx"));
+                                                     primary ? NULL : index_key_names(ddl, table, &written), label));
     return (constraint == NULL || copy_constraint(ddl, table, constraint, index, first)) && index_finish(ddl, table);
 }
 

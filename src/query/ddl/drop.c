@@ -149,7 +149,7 @@ bool drop_constraint(struct ddl *ddl, uint32_t table_oid, uint32_t constraint_oi
         const struct constraint *constraint = &table->constraints[i];
         if (constraint->oid != constraint_oid) continue;
         if (constraint->kind == CONSTRAINT_PRIMARY && !drop_views_grouped_by_key(ddl, table, constraint)) return false;
-        if (constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE)
+        if (constraint->index_oid != 0 && constraint->kind != CONSTRAINT_FOREIGN)
             return drop_index(ddl, constraint->index_oid);
         OBJECT_REMOVE(table->constraints, table->constraint_count, i);
         return ddl_store(ddl, table);
@@ -339,7 +339,9 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         if (!drop_dependent_parts(ddl, object, other->oid) || !drop_routine_users(ddl, object, other->oid))
             return false;
     }
-    return drop_references(ddl, object, 0, describe(ddl, object));
+    for (const struct relation *table = object; table != NULL; table = partition_parent(&ddl->txn->names, table))
+        if (!drop_references(ddl, table, 0, describe(ddl, object))) return false;
+    return true;
 }
 
 bool drop_object(struct ddl *ddl, uint32_t oid)
@@ -466,7 +468,9 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
     }
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
-        if (table == NULL || !add_children(ddl, table)) return false;
+        if (table == NULL) return false;
+        for (const struct relation *above = table; above != NULL; above = partition_parent(&ddl->txn->names, above))
+            if (!add_children(ddl, above)) return false;
         for (size_t k = 0; k < partition_count(table); k++)
             if (!is_listed(&ddl->dropping, table->partitioning->partitions[k]))
                 buf_put(&ddl->dropping, &table->partitioning->partitions[k], sizeof(uint32_t));

@@ -1,7 +1,7 @@
 /* index.c - CREATE INDEX, and the indexes of constraints.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
-#include "query/ddl/ddl_internal.h"
+#include "query/ddl/exclusion.h"
 #include "query/ddl/index_method.h"
 #include "query/ddl/partition_ddl.h"
 
@@ -138,7 +138,7 @@ static bool define_elements(struct ddl *ddl, struct index *index, const PgQuery_
     return fits || sql_unsupported(ddl->err, INDEX_OF_ELEMENTS " in this kind of index");
 }
 
-static bool define_index(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node)
+bool index_define(struct ddl *ddl, struct relation *table, struct index *index, const PgQuery__IndexStmt *node)
 {
     if (!index_set_method(ddl, index, node)) return false;
     index->unique = node->unique;
@@ -160,7 +160,7 @@ static bool define_index(struct ddl *ddl, struct relation *table, struct index *
                                            : ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                              index_key_names(ddl, table, index), "idx");
     index->name = object_text(table, name);
-    index_choose_layout(ddl, index);
+    if (!node->isconstraint) index_choose_layout(ddl, index);
     return index_apply_options(ddl, table, index, node->options, node->n_options) && placement_check(ddl, table);
 }
 
@@ -238,7 +238,7 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
     if (node->if_not_exists && ddl_already_there(ddl, found->namespace_oid, node->idxname)) return true;
     struct relation *table = ddl_edit(ddl, found->oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;
-    if (index == NULL || !define_index(ddl, table, index, node)) return false;
+    if (index == NULL || !index_define(ddl, table, index, node)) return false;
     return node->concurrent ? create_online(ddl, table, index)
                             : index_finish(ddl, table) && partitions_follow(ddl, table->oid, node->relation->inh);
 }

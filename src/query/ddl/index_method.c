@@ -14,10 +14,13 @@ bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__Index
     while (method < ARRAY_COUNT(index_methods) && strcmp(index_methods[method].name, name) != 0) method++;
     if (method == ARRAY_COUNT(index_methods))
         return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", name);
+    if (index_methods[method].extension != NULL &&
+        extension_schema(&ddl->txn->names, index_methods[method].extension) == NULL)
+        return sql_fail(ddl->err, "42704", "access method \"%s\" does not exist", name);
     index->method = method;
     if (method == INDEX_BTREE) return true;
     const char *lacking = node->unique ? "unique indexes" : NULL;
-    if (node->n_index_params > 1 && (method == INDEX_HASH || method == INDEX_SPGIST)) lacking = "multicolumn indexes";
+    if (node->n_index_params > 1 && (method == INDEX_HASH || method >= INDEX_SPGIST)) lacking = "multicolumn indexes";
     if (node->n_index_including_params != 0 && method != INDEX_GIST && method != INDEX_SPGIST)
         lacking = "included columns";
     for (size_t i = 0; i < node->n_index_params; i++)
@@ -56,6 +59,7 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
         if (!is_option_of_class(index->method, option))
             return sql_fail(ddl->err, "22023", "unrecognized parameter \"%s\"", option);
     }
+    if (name == NULL && index->method == INDEX_IVFFLAT) name = "vector_l2_ops";
     struct index_class class;
     if (index_class_find(ddl->arena, index->method, key->type, name, &class) &&
         (class.extension == NULL || extension_schema(&ddl->txn->names, class.extension) != NULL)) {
@@ -82,7 +86,7 @@ void index_choose_layout(struct ddl *ddl, struct index *index)
                         key->type == TYPE_INET || key->type == TYPE_CIDR;
         enum term_kind kind = term_kind_of(key->type, key->operator_class);
         index->inverted |= !is_short || kind != TERMS_SCALAR;
-        bool has_more = representation == REPR_RANGE || key->type == TYPE_HSTORE ||
+        bool has_more = representation == REPR_RANGE ||
                         (index->method != INDEX_GIN && (key->type == TYPE_INET || key->type == TYPE_CIDR));
         if (kind == TERMS_NONE || (has_more && index->method != INDEX_HASH))
             sql_txn_notice(ddl->txn, "NOTICE", "00000",
@@ -106,5 +110,7 @@ bool is_option_of_method(const struct index *index, const char *name)
     if (index->method == INDEX_GIN)
         return strcmp(name, "fastupdate") == 0 || strcmp(name, "gin_pending_list_limit") == 0;
     if (index->method == INDEX_BRIN) return strcmp(name, "pages_per_range") == 0 || strcmp(name, "autosummarize") == 0;
+    if (index->method == INDEX_HNSW) return strcmp(name, "m") == 0 || strcmp(name, "ef_construction") == 0;
+    if (index->method == INDEX_IVFFLAT) return strcmp(name, "lists") == 0;
     return index->method == INDEX_GIST && strcmp(name, "buffering") == 0;
 }

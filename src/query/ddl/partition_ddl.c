@@ -237,6 +237,22 @@ static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
     return parent != NULL && ddl_store(ddl, parent);
 }
 
+/* After a partition has left. Storing a child again makes the transactions fail that have added rows to it meanwhile. */
+static bool check_references(struct ddl *ddl, uint32_t parent_oid)
+{
+    const struct relation *parent = ddl_object(ddl, parent_oid);
+    uint32_t position = 0;
+    for (const struct relation *found; (found = schema_next_child(&ddl->txn->names, parent, &position)) != NULL;) {
+        struct relation *child = ddl_edit(ddl, found->oid);
+        if (child == NULL || !ddl_store(ddl, child)) return false;
+        for (size_t i = 0; i < child->constraint_count; i++)
+            if (child->constraints[i].parent_oid == parent_oid &&
+                !storage_validate_foreign(ddl->txn, child, &child->constraints[i], ddl->err))
+                return false;
+    }
+    return partition_parent_oid(parent) == 0 || check_references(ddl, partition_parent_oid(parent));
+}
+
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
 {
     const struct relation *found;
@@ -249,7 +265,8 @@ bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     table->partitioning->parent_oid = 0;
     table->partitioning->bound = (struct partition_bound){0};
     if (!relation_is_partitioned(table)) table->partitioning = NULL;
-    return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid);
+    return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid) &&
+           check_references(ddl, parent_oid);
 }
 
 bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent, const PgQuery__RangeVar *of_partition)

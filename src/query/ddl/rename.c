@@ -64,8 +64,7 @@ static bool rename_part(struct ddl *ddl, const struct relation *found, const cha
     if (table == NULL) return false;
     struct constraint *constraint = constraint_find(table, from);
     if (!is_index && !constraint_require(ddl, table, from, &constraint)) return false;
-    bool shared = constraint != NULL &&
-                  (constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE);
+    bool shared = constraint != NULL && constraint->index_oid != 0 && constraint->kind != CONSTRAINT_FOREIGN;
     if ((shared || !is_index) && constraint_find(table, to) != NULL)
         return sql_fail(ddl->err, "42710", "constraint \"%s\" for relation \"%s\" already exists", to, table->name);
     if (constraint != NULL && (shared || !is_index)) constraint->name = object_text(table, to);

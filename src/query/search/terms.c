@@ -15,6 +15,7 @@
 #include "query/search/json_path.h"
 #include "query/search/lexemes.h"
 #include "query/search/trigrams.h"
+#include "query/value/hstore.h"
 
 enum { ALL_OF_MAX = 48 }; /* the children that a search needs all of; it leaves further ones to the recheck */
 
@@ -25,6 +26,8 @@ enum term_kind term_kind_of(uint32_t type, const char *operator_class)
     if (type == TYPE_LTREE) return TERMS_LTREE;
     if (type == TYPE_JSONB) return TERMS_JSONB;
     if (type == TYPE_TSVECTOR) return TERMS_LEXEMES;
+    if (type == TYPE_HSTORE) return TERMS_HSTORE;
+    if (type == TYPE_VECTOR) return TERMS_NONE;
     return !type_is_ordered(type) ? TERMS_NONE : type_is_array(type) ? TERMS_ARRAY : TERMS_SCALAR;
 }
 
@@ -96,6 +99,18 @@ static bool add_json_keys(struct sql_context *context, struct term_list *list, s
     return true;
 }
 
+static bool add_pairs(struct sql_context *context, struct term_list *list, struct value store)
+{
+    struct reader in = reader_of(value_view(store));
+    for (struct hstore_pair pair; hstore_next(&in, &pair);) {
+        uint64_t hash = value_hash(TYPE_TEXT, pair.value, hash_below(0, value_view(pair.key)));
+        if (!add_term(context, list, bytes_of(&hash, sizeof hash)) ||
+            !add_json_key(context, list, value_view(pair.key)))
+            return false;
+    }
+    return true;
+}
+
 static bool add_trigrams(struct sql_context *context, struct term_list *list, struct bytes text, bool is_pattern)
 {
     struct trigrams set;
@@ -131,6 +146,7 @@ bool terms_of_value(struct sql_context *context, enum term_kind kind, uint32_t t
         for (size_t i = 0; ok && i < tsvector_count(value); i++)
             ok = add_term(context, out, tsvector_at(value, i).text);
         return ok;
+    case TERMS_HSTORE: return add_pairs(context, out, value);
     case TERMS_TRIGRAMS: return add_trigrams(context, out, value_view(value), false);
     }
     return false;
@@ -270,7 +286,8 @@ bool terms_serve(const struct term_test *test)
     case TERMS_TRIGRAMS: return is_among(function->name, test->commuted ? " = % <% <<% " : " = % %> %>> ~~ ~~* ~ ~* ");
     default:
         return key_contains(test) || function->comparison == COMPARE_EQ ||
-               (!test->commuted && is_among(function->name, test->kind == TERMS_JSONB ? " ? ?| ?& @? @@ " : " @? @@ "));
+               (!test->commuted &&
+                is_among(function->name, test->kind != TERMS_JSONB_PATHS ? " ? ?| ?& @? @@ " : " @? @@ "));
     }
 }
 

@@ -19,7 +19,8 @@ enum term_kind {
     TERMS_JSONB_PATHS,
     TERMS_LEXEMES,
     TERMS_TRIGRAMS,
-    TERMS_LTREE
+    TERMS_LTREE,
+    TERMS_HSTORE
 };
 enum term_kind term_kind_of(uint32_t type, const char *operator_class); /* the class may be NULL */
 

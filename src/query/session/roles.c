@@ -90,7 +90,7 @@ static bool add_members(struct role_statement *statement, const char *role, cons
 
 static bool add_option(struct role_statement *statement, const char *role, const PgQuery__DefElem *option, bool grant)
 {
-    static const char *const lacking[] = {"createdb", "createrole", "isreplication", "bypassrls"};
+    static const char *const lacking[] = {"createdb", "createrole", "isreplication"};
     const char *name = option->defname;
     bool is_flag = option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_BOOLEAN;
     bool on = is_flag && option->arg->boolean->boolval;
@@ -104,11 +104,13 @@ static bool add_option(struct role_statement *statement, const char *role, const
         return add(statement, (struct policy_change){.verb = on ? POLICY_GRANT : POLICY_REVOKE,
                                                      .role = role,
                                                      .privileges = on ? MAY_ALL : MAY_ADMINISTER});
+    if (strcmp(name, "bypassrls") == 0)
+        return add(statement, (struct policy_change){on ? POLICY_BYPASS_ROW_SECURITY : POLICY_OBEY_ROW_SECURITY, role});
     if (strcmp(name, "inherit") == 0 && on) return true;
     for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
         if (strcmp(name, lacking[i]) == 0 && !on) return true;
     sql_error_set(statement->err, "0A000", "the role option %s%s is not supported", is_flag && !on ? "no" : "", name);
-    return sql_hint(statement->err, "A role can have LOGIN, PASSWORD, SUPERUSER, IN ROLE and ROLE.");
+    return sql_hint(statement->err, "A role can have LOGIN, PASSWORD, SUPERUSER, BYPASSRLS, IN ROLE and ROLE.");
 }
 
 static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,

@@ -377,6 +377,17 @@ static struct expr *bind_indirection(struct binder *binder, const PgQuery__AIndi
     return expr;
 }
 
+static struct expr *bind_selection(struct binder *binder, const PgQuery__Node *node)
+{
+    const PgQuery__AIndirection *syntax = node->a_indirection;
+    struct expr *expr = bind_indirection(binder, syntax);
+    if (expr != NULL || syntax->n_indirection == 0) return expr;
+    PgQuery__Node *row = arena_copy(binder->arena, node, sizeof *node);
+    row->a_indirection = arena_copy(binder->arena, syntax, sizeof *syntax);
+    size_t last = --row->a_indirection->n_indirection;
+    return bind_field_as_call(binder, node, last != 0 ? row : syntax->arg, syntax->indirection[last]);
+}
+
 static struct expr *bind_value_function(struct binder *binder, const PgQuery__SQLValueFunction *syntax)
 {
     static const struct {
@@ -413,9 +424,12 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_A_CONST: return bind_constant(binder, node->a_const);
     case PG_QUERY__NODE__NODE_PARAM_REF: return bind_parameter(binder, node->param_ref);
-    case PG_QUERY__NODE__NODE_COLUMN_REF: return bind_column_ref(binder, node->column_ref);
+    case PG_QUERY__NODE__NODE_COLUMN_REF: return bind_column_ref(binder, node);
     case PG_QUERY__NODE__NODE_A_EXPR: return bind_operator_expr(binder, node->a_expr);
-    case PG_QUERY__NODE__NODE_FUNC_CALL: return bind_call(binder, node->func_call);
+    case PG_QUERY__NODE__NODE_FUNC_CALL: {
+        struct expr *call = bind_call(binder, node->func_call);
+        return call != NULL ? call : bind_call_as_field(binder, node);
+    }
     case PG_QUERY__NODE__NODE_GROUPING_FUNC: return bind_grouping(binder, node->grouping_func);
     case PG_QUERY__NODE__NODE_SUB_LINK: return bind_sublink(binder, node->sub_link);
     case PG_QUERY__NODE__NODE_BOOL_EXPR: return bind_connective(binder, node->bool_expr);
@@ -432,7 +446,7 @@ static struct expr *bind_node(struct binder *binder, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_A_ARRAY_EXPR: return bind_array(binder, node->a_array_expr, TYPE_NONE, -1);
     case PG_QUERY__NODE__NODE_TYPE_CAST: return bind_type_cast(binder, node->type_cast);
     case PG_QUERY__NODE__NODE_ROW_EXPR: return bind_row_constructor(binder, node->row_expr);
-    case PG_QUERY__NODE__NODE_A_INDIRECTION: return bind_indirection(binder, node->a_indirection);
+    case PG_QUERY__NODE__NODE_A_INDIRECTION: return bind_selection(binder, node);
     case PG_QUERY__NODE__NODE_COLLATE_CLAUSE: return bind_collate(binder, node->collate_clause);
     case PG_QUERY__NODE__NODE_SQLVALUE_FUNCTION: return bind_value_function(binder, node->sqlvalue_function);
     case PG_QUERY__NODE__NODE_SET_TO_DEFAULT:

@@ -97,18 +97,10 @@ static void use_all_columns(struct binder *binder, const struct from_item *item,
 }
 
 /* The row of a table that an outer join found no match in is NULL, not a row of NULLs. */
-static struct expr *whole_row(struct binder *binder, const struct from_item *item, const PgQuery__ColumnRef *ref)
+static struct expr *row_of_item(struct binder *binder, const struct from_item *item, struct named_columns fields,
+                                int location)
 {
     struct builder *builder = binder->builder;
-    int location = ref->location;
-    struct named_columns fields = {0};
-    use_all_columns(binder, item, location, &fields);
-    /* The fields of a relation's row have the names of its columns, whatever their aliases are. */
-    for (size_t i = 0; item->relation != NULL && i < MIN(fields.count, item->relation->column_count); i++)
-        fields.items[i].name = item->relation->columns[i].name;
-    bind_note_columns(binder, ref, fields.items, fields.count);
-    if (item->is_scalar && fields.count == 1) return fields.items[0].value;
-    bind_note_item(binder, ref, item);
     struct expr *row = bind_row(binder, fields);
     if (row == NULL || !item->nullable) return row;
     /* A stored row has a key even if all its columns are NULL. */
@@ -122,11 +114,37 @@ static struct expr *whole_row(struct binder *binder, const struct from_item *ite
     return expr_make(builder, &model, args, 3);
 }
 
+static struct expr *whole_row(struct binder *binder, const struct from_item *item, const PgQuery__ColumnRef *ref)
+{
+    int location = ref->location;
+    struct named_columns fields = {0};
+    use_all_columns(binder, item, location, &fields);
+    /* The fields of a relation's row have the names of its columns, whatever their aliases are. */
+    for (size_t i = 0; item->relation != NULL && i < MIN(fields.count, item->relation->column_count); i++)
+        fields.items[i].name = item->relation->columns[i].name;
+    bind_note_columns(binder, ref, fields.items, fields.count);
+    if (item->is_scalar && fields.count == 1) return fields.items[0].value;
+    bind_note_item(binder, ref, item);
+    return row_of_item(binder, item, fields, location);
+}
+
+/* Applications use xmin to see whether a row has changed since they read it, also in RETURNING, where no commit has a number yet.
+ * A hash of the row tells them that. */
+static struct expr *row_version(struct binder *binder, const struct from_item *item, int location)
+{
+    struct named_columns fields = {0};
+    use_all_columns(binder, item, location, &fields);
+    struct expr *row = row_of_item(binder, item, fields, location);
+    return row != NULL ? bind_plain_call(binder, "pg_row_version", &row, 1, location) : NULL;
+}
+
 static struct expr *system_column(struct binder *binder, const struct from_item *item, const char *qualifier,
                                   const char *name, int location)
 {
-    static const char *const lacking[] = {"ctid", "xmin", "xmax", "cmin", "cmax"};
+    static const char *const lacking[] = {"ctid", "xmax", "cmin", "cmax"};
     if (item != NULL && item->relation != NULL) {
+        if (strcmp(name, "xmin") == 0 && (item->relation->kind == OBJECT_TABLE || item->relation->oid < OID_FIRST_USER))
+            return row_version(binder, item, location);
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
             strcmp(binder->scope->clause.name, "RETURNING") != 0)
@@ -208,19 +226,31 @@ static bool find_variable(struct binder *binder, const PgQuery__ColumnRef *ref, 
            bind_variable(binder, ref, names_column(binder, ref), out);
 }
 
-static struct named_column resolve(struct binder *binder, const PgQuery__ColumnRef *ref)
+/* t.f is f(t.*). */
+static struct expr *call_on_row(struct binder *binder, const PgQuery__Node *node)
 {
+    static const PgQuery__AStar nothing = PG_QUERY__A__STAR__INIT;
+    static const PgQuery__Node star = {.node_case = PG_QUERY__NODE__NODE_A_STAR, .a_star = (PgQuery__AStar *)&nothing};
+    const PgQuery__ColumnRef *ref = node->column_ref;
+    PgQuery__Node *row = arena_copy(binder->arena, node, sizeof *node);
+    row->column_ref = arena_copy(binder->arena, ref, sizeof *ref);
+    row->column_ref->fields = arena_copy(binder->arena, ref->fields, ref->n_fields * sizeof node);
+    row->column_ref->fields[ref->n_fields - 1] = (PgQuery__Node *)&star;
+    return bind_field_as_call(binder, node, row, ref->fields[ref->n_fields - 1]);
+}
+
+static struct named_column resolve(struct binder *binder, const PgQuery__Node *node)
+{
+    const PgQuery__ColumnRef *ref = node->column_ref;
     struct expr *variable;
     if (find_variable(binder, ref, &variable)) return (struct named_column){.value = variable};
     struct named_column column = find_reference(binder, ref);
+    if (column.value == NULL && ref->n_fields > 1) return (struct named_column){.value = call_on_row(binder, node)};
     if (column.name != NULL) bind_note_columns(binder, ref, &column, 1);
     return column;
 }
 
-struct expr *bind_column_ref(struct binder *binder, const PgQuery__ColumnRef *ref)
-{
-    return resolve(binder, ref).value;
-}
+struct expr *bind_column_ref(struct binder *binder, const PgQuery__Node *node) { return resolve(binder, node).value; }
 
 static bool expand_star(struct binder *binder, const PgQuery__ColumnRef *ref, struct named_columns *out)
 {
@@ -291,7 +321,7 @@ static bool expand(struct binder *binder, const PgQuery__Node *node, struct name
 bool bind_target(struct binder *binder, const PgQuery__Node *node, const char *name, struct named_columns *out)
 {
     if (ends_in_star(node)) return expand(binder, node, out);
-    struct named_column target = NODE_IS(node, COLUMN_REF) ? resolve(binder, node->column_ref)
+    struct named_column target = NODE_IS(node, COLUMN_REF) ? resolve(binder, node)
                                                            : (struct named_column){.value = bind_expr(binder, node)};
     if (NODE_IS(node, COLUMN_REF)) target.value = bind_note_expr(binder, node, target.value);
     target.name = name != NULL ? name : bind_result_name(node);

@@ -143,6 +143,11 @@ static bool can_coerce(const struct expr *expr, uint32_t type, enum cast_context
 struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, int location)
 {
     if (expr == NULL) return NULL;
+    const struct expr *source = expr;
+    while (source->kind == EXPR_CAST) source = source->args[0];
+    if (source->kind == EXPR_CALL && type_category(type) == 'N' &&
+        strcmp(source->function->name, "pg_row_version") == 0)
+        return bind_unsupported(binder, location, "xmin as a number, which would have no order,");
     if (!can_coerce(expr, type, CAST_EXPLICIT))
         return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
                          bind_type_name(binder, type));

@@ -121,6 +121,7 @@ struct note {
     bool is_expanded;             /* it ends in `*`, which stands for `columns` */
     struct named_columns columns; /* or the one that a ColumnRef names, or those that USING merges */
     struct from_item *item;       /* a FROM item, or the one whose whole row a ColumnRef names */
+    const PgQuery__Node *meaning; /* of a Node: f(t) for t.f, or the other way round; or NULL */
     size_t result_number;         /* from 1, if it is a reference to a result in ORDER BY, GROUP BY or DISTINCT ON */
 };
 
@@ -157,9 +158,11 @@ struct binder {
     const struct policy_frame *policies; /* those that are being bound */
     struct notes *notes;                 /* NULL unless the statement is being resolved to be stored */
     unsigned view_depth, subquery_depth;
-    bool under_grouping_sets;          /* the query, or one around it, has ROLLUP, CUBE or GROUPING SETS */
-    struct variable_source *variables; /* or NULL */
-    bool is_stored;                    /* it binds resolved text */
+    bool under_grouping_sets;            /* the query, or one around it, has ROLLUP, CUBE or GROUPING SETS */
+    struct variable_source *variables;   /* or NULL */
+    const PgQuery__Node *other_notation; /* what bind_notation.c is trying, or NULL */
+    bool other_notation_failed;
+    bool is_stored; /* it binds resolved text */
 };
 
 /* A bound SELECT or RETURNING. Each result is a column that the plan gives. */
@@ -224,7 +227,7 @@ bool bind_check_ordered(struct binder *binder, const struct expr *expr, const ch
 /* ---- bind_name.c ---- */
 
 void scope_add_item(struct binder *binder, struct from_item *item);
-struct expr *bind_column_ref(struct binder *binder, const PgQuery__ColumnRef *ref);
+struct expr *bind_column_ref(struct binder *binder, const PgQuery__Node *node);
 /* The column of the current scope that a bare name means, if any: *out is NULL if there is none. */
 bool scope_find_column(struct binder *binder, struct scope *scope, const char *name, int location,
                        const struct named_column **out);
@@ -257,6 +260,11 @@ const char *bind_operator_name(struct binder *binder, PgQuery__Node **names, siz
 
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax);
 struct expr *bind_plain_call(struct binder *binder, const char *name, struct expr **args, size_t count, int location);
+/* `row.name` calls name(row) if the row has no such field. Call it after that has failed: the error stays if no function fits. */
+struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whole, const PgQuery__Node *row,
+                                PgQuery__Node *name);
+/* Likewise name(row) selects a field if there is no such function. */
+struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call);
 struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *syntax);
 bool sorts_by_bytes(const PgQuery__SortBy *syntax); /* USING ~<~ or ~>~ */
 bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, struct expr *expr, struct sort_key *out);

@@ -841,6 +841,8 @@ static void print_node(struct printer *printer, const PgQuery__Node *node)
     static const char *const tests[] = {" IS TRUE",      " IS NOT TRUE", " IS FALSE",
                                         " IS NOT FALSE", " IS UNKNOWN",  " IS NOT UNKNOWN"};
     if (!printer_step(printer)) return;
+    const struct note *note = printer_note(printer, node);
+    if (note != NULL && note->meaning != NULL) node = note->meaning;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_A_CONST: print_constant(printer, node->a_const); break;
     case PG_QUERY__NODE__NODE_PARAM_REF: buf_printf(&printer->out, "$%d", node->param_ref->number); break;

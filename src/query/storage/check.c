@@ -221,29 +221,47 @@ static bool count_entries(struct check *check, size_t position)
 
 /* ---- foreign keys ---- */
 
+/* `asking` has the row for each key. */
+static bool look_up_parents(struct check *check, const struct constraint *foreign, const struct relation *parent,
+                            const struct bytes *keys, const struct table_row *asking, size_t count)
+{
+    if (count == 0) return true;
+    struct data_value *found = arena_alloc(&check->scratch.arena, count * sizeof *found);
+    uint32_t rows_table;
+    if (!table_attach(check->txn, parent, &rows_table, check->err) ||
+        !scan_check_snapshot(check->txn, parent, check->err) ||
+        !storage_get(check->txn, keys, count, DATA_NO_LOCK, 0, found, check->err))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!found[i].found) note_row(check, foreign->name, PROBLEM_VIOLATED, &asking[i]);
+    return true;
+}
+
 static bool check_parents(struct check *check, const struct constraint *foreign, const struct table_row *rows,
                           size_t count)
 {
     struct arena *arena = &check->scratch.arena;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
-    size_t *asking = arena_alloc(arena, count * sizeof *asking), asked = 0;
+    struct table_row *asking = arena_alloc(arena, count * sizeof *asking);
+    size_t asked = 0;
+    const struct relation *parent = NULL, *next;
     for (size_t r = 0; r < count; r++) {
         enum parent_need need;
-        if (!foreign_parent_key(check->txn, check->table, foreign, rows[r].values, arena, &check->scratch.key, &need,
-                                check->err)) {
+        if (!foreign_parent_key(check->txn, check->table, foreign, rows[r].values, arena, &next, &check->scratch.key,
+                                &need, check->err)) {
             if (!note_failure(check, foreign->name, false)) return false;
         } else if (need == PARENT_IMPOSSIBLE) {
             note_row(check, foreign->name, PROBLEM_VIOLATED, &rows[r]);
         } else if (need == PARENT_NEEDED) {
-            keys[asked] = arena_bytes(arena, buf_view(&check->scratch.key));
-            asking[asked++] = r;
+            struct bytes key = arena_bytes(arena, buf_view(&check->scratch.key));
+            if (next != parent && !look_up_parents(check, foreign, parent, keys, asking, asked)) return false;
+            if (next != parent) asked = 0;
+            parent = next;
+            keys[asked] = key;
+            asking[asked++] = rows[r];
         }
     }
-    struct data_value *found = arena_alloc(arena, asked * sizeof *found);
-    if (!storage_get(check->txn, keys, asked, DATA_NO_LOCK, 0, found, check->err)) return false;
-    for (size_t i = 0; i < asked; i++)
-        if (!found[i].found) note_row(check, foreign->name, PROBLEM_VIOLATED, &rows[asking[i]]);
-    return true;
+    return look_up_parents(check, foreign, parent, keys, asking, asked);
 }
 
 static bool is_validated_foreign_key(const struct constraint *constraint)

@@ -6,13 +6,21 @@
  * is left: a parent has it, or no child has it. The parent's key is locked either way, and the commit validates both
  * reads, so the rule holds even if a failover loses the lock.
  *
- * A DEFERRABLE unique constraint is noted and timed in the same way. Its index is not unique, since it must hold duplicates for
+ * If the parent has PARTITION BY, a key is looked up in the partition that it is routed to, as its unique index has all columns of
+ * the partition key. A change of a partition notes keys for the foreign keys of the tables above it too.
+ *
+ * A DEFERRABLE primary key or unique constraint is noted and timed in the same way. Its index is not unique, since it must hold duplicates for
  * a while. The rule is that at most one row has the key. Whoever checks it holds a lock for that key until the commit, so of two
- * transactions that add a key, the one that checks second sees the other's row. */
+ * transactions that add a key, the one that checks second sees the other's row.
+ *
+ * So is an exclusion constraint. Its notes hold the key of a row, and exclusion.c checks them. */
 #include "base/hash.h"
+#include "base/mem.h"
 #include "base/mutation.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/user_types.h"
+#include "query/storage/exclusion.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -67,8 +75,8 @@ static bool reference_of(struct sql_txn *txn, const struct relation *child, cons
 {
     out->constraint = constraint;
     out->child = child;
-    bool unique = constraint->kind == CONSTRAINT_UNIQUE;
-    out->parent = unique ? child : schema_object(&txn->names, constraint->parent_oid);
+    bool unique = constraint_is_key(constraint);
+    out->parent = constraint->kind != CONSTRAINT_FOREIGN ? child : schema_object(&txn->names, constraint->parent_oid);
     out->count = constraint->column_count;
     for (size_t i = 0; out->parent != NULL && i < out->count; i++) {
         out->parent_columns[i] = unique ? constraint->columns[i]
@@ -168,57 +176,120 @@ static void note_parent(const struct reference *reference, const struct value *o
              new_row != NULL ? new_key : NULL);
 }
 
+static bool note_for_children(struct sql_txn *txn, const struct relation *parent, const struct value *old_row,
+                              const struct value *new_row, struct sql_error *err)
+{
+    struct reference reference;
+    uint32_t position = 0;
+    for (const struct relation *child; (child = schema_next_child(&txn->names, parent, &position)) != NULL;) {
+        for (size_t i = 0; i < child->constraint_count; i++) {
+            if (child->constraints[i].parent_oid != parent->oid) continue;
+            if (!reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
+            note_parent(&reference, old_row, new_row, &txn->storage->checks);
+        }
+    }
+    return true;
+}
+
+static bool is_below(struct sql_txn *txn, const struct relation *table, const struct relation *above)
+{
+    while (table != NULL && table->oid != above->oid) table = partition_parent(&txn->names, table);
+    return table != NULL;
+}
+
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
-                         const struct value *new_values, struct sql_error *err)
+                         const struct value *new_values, struct row_move move, struct sql_error *err)
 {
     struct buf *notes = &txn->storage->checks;
     struct reference reference;
     for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
         const struct constraint *constraint = &table->constraints[i];
-        if (constraint->kind != CONSTRAINT_FOREIGN && !constraint->deferrable) continue;
+        if (constraint->kind != CONSTRAINT_FOREIGN && !(constraint_is_key(constraint) && constraint->deferrable))
+            continue;
         if (old_values != NULL &&
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
             continue;
         if (!reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
         if (!note_child(txn, &reference, new_values, notes, err)) return false;
     }
-    uint32_t position = 0;
-    for (const struct relation *child;
-         old_values != NULL && (child = schema_next_child(&txn->names, table, &position)) != NULL;) {
-        for (size_t i = 0; i < child->constraint_count; i++) {
-            if (child->constraints[i].parent_oid != table->oid) continue;
-            if (!reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
-            note_parent(&reference, old_values, new_values, notes);
-        }
-    }
+    for (; old_values != NULL && table != NULL; table = partition_parent(&txn->names, table))
+        if (!note_for_children(txn, table, old_values, is_below(txn, move.to, table) ? move.values : new_values, err))
+            return false;
     if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;
     return sql_fail(err, "53200", "the foreign keys that wait to be checked do not fit into cairn.statement_memory");
+}
+
+bool foreign_note_exclusions(struct sql_txn *txn, const struct relation *table, const struct table_row *old,
+                             const struct table_row *row, struct sql_error *err)
+{
+    struct buf *notes = &txn->storage->checks;
+    for (const struct constraint *constraint = table->constraints;
+         constraint < table->constraints + table->constraint_count; constraint++) {
+        bool needed = false;
+        if (constraint->kind == CONSTRAINT_EXCLUSION &&
+            !exclusion_needs_check(txn, table, constraint, old, row, &needed, err))
+            return false;
+        if (!needed) continue;
+        struct note note = {table->oid, constraint->oid, NOTE_CHILD_ADDED, (uint32_t)row->key.n};
+        buf_put(notes, &note, sizeof note);
+        buf_put_bytes(notes, row->key);
+    }
+    if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;
+    return sql_fail(err, "53200",
+                    "the rows that wait for an exclusion constraint do not fit into cairn.statement_memory");
 }
 
 /* ---- batches of keys ---- */
 
 /* Replaces `out` with the key of these values in the parent's unique index, whose columns may be in another order. */
-static void put_parent_key(struct sql_txn *txn, const struct reference *reference, const struct value *values,
-                           struct buf *out)
+static void put_parent_key(const struct reference *reference, const struct relation *table, const struct index *index,
+                           const struct value *values, struct buf *out)
 {
-    const struct index *index = schema_index(&txn->names, reference->constraint->index_oid, NULL);
     struct value ordered[INDEX_KEYS_MAX];
     ASSERT(index != NULL && index->key_count == reference->count);
     for (size_t k = 0; k < index->key_count; k++)
         for (size_t i = 0; i < reference->count; i++)
             if (reference->parent_columns[i] == index->keys[k].column) ordered[k] = values[i];
     buf_clear(out);
-    index_put_keys(reference->parent, index, ordered, index->key_count, out);
+    index_put_keys(table, index, ordered, index->key_count, out);
 }
 
 static void make_parent_key(struct batch *batch, const struct value *values)
 {
-    put_parent_key(batch->txn, &batch->reference, values, &batch->key);
+    const struct reference *reference = &batch->reference;
+    put_parent_key(reference, reference->parent,
+                   schema_index(&batch->txn->names, reference->constraint->index_oid, NULL), values, &batch->key);
+}
+
+/* Finds the table that would hold the parent row, and the row's key in that table's unique index. *out_table is NULL if no partition
+ * would. */
+static bool locate_parent(struct sql_txn *txn, const struct reference *reference, const struct value *values,
+                          const struct relation **out_table, bool *out_primary, struct buf *out_key,
+                          struct sql_error *err)
+{
+    const struct relation *table = reference->parent;
+    const struct index *index = schema_index(&txn->names, reference->constraint->index_oid, NULL);
+    if (relation_is_partitioned(table)) {
+        struct value *row = mem_zalloc(table->column_count * sizeof *row);
+        for (size_t i = 0; i < reference->count; i++) row[reference->parent_columns[i]] = values[i];
+        while (table != NULL && relation_is_partitioned(table)) {
+            catalog_guard(txn, table);
+            table = partition_for_row(&txn->names, table, row, out_key);
+        }
+        mem_free(row);
+        if (table != NULL && (index = partition_index(table, index)) == NULL)
+            return sql_fail(err, "42830", "partition \"%s\" has no unique index for foreign key \"%s\"", table->name,
+                            reference->constraint->name);
+    }
+    *out_table = table;
+    *out_primary = index->primary;
+    if (table != NULL) put_parent_key(reference, table, index, values, out_key);
+    return true;
 }
 
 bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
-                        const struct value *values, struct arena *arena, struct buf *out, enum parent_need *out_need,
-                        struct sql_error *err)
+                        const struct value *values, struct arena *arena, const struct relation **out_table,
+                        struct buf *out, enum parent_need *out_need, struct sql_error *err)
 {
     struct reference reference;
     struct value key[INDEX_KEYS_MAX];
@@ -228,7 +299,10 @@ bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const
     *out_need = nulls == 0                                       ? PARENT_NEEDED
                 : foreign->match_full && nulls < reference.count ? PARENT_IMPOSSIBLE
                                                                  : PARENT_NOT_NEEDED;
-    if (nulls == 0) put_parent_key(txn, &reference, key, out);
+    if (nulls != 0) return true;
+    bool primary;
+    if (!locate_parent(txn, &reference, key, out_table, &primary, out, err)) return false;
+    if (*out_table == NULL) *out_need = PARENT_IMPOSSIBLE;
     return true;
 }
 
@@ -264,35 +338,62 @@ static void batch_forget_keys(struct batch *batch)
 
 /* A foreign key may refer to a unique index that is not the primary key, while FOR UPDATE locks only the row. So a new child locks
  * the row too, and does so before the entry, in the order of a transaction that deletes the parent. */
-static bool share_parent_rows(struct batch *batch, const struct bytes *entries, struct data_value *found,
-                              struct sql_error *err)
+static bool share_parent_rows(struct batch *batch, const struct relation *parent, const struct bytes *entries,
+                              size_t entry_count, struct data_value *found, struct sql_error *err)
 {
-    if (schema_index(&batch->txn->names, batch->reference.constraint->index_oid, NULL)->primary) return true;
-    if (!storage_get(batch->txn, entries, batch->count, DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
-    struct bytes *rows = arena_alloc(&batch->arena, batch->count * sizeof *rows);
+    if (!storage_get(batch->txn, entries, entry_count, DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
+    struct bytes *rows = arena_alloc(&batch->arena, entry_count * sizeof *rows);
     size_t count = 0;
-    for (size_t i = 0; i < batch->count; i++)
-        if (found[i].found) rows[count++] = storage_row_key(&batch->arena, batch->reference.parent, found[i].value);
+    for (size_t i = 0; i < entry_count; i++)
+        if (found[i].found) rows[count++] = storage_row_key(&batch->arena, parent, found[i].value);
     return count == 0 || storage_get(batch->txn, rows, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY, found, err);
+}
+
+struct parent_row {
+    const struct relation *table; /* NULL once it is locked, or if it can't exist */
+    struct bytes key;
+    bool in_primary_key, found;
+};
+
+/* Locks the first of the rows, and the others of its table. */
+static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t row_count, struct sql_error *err)
+{
+    const struct relation *parent = rows[0].table;
+    size_t count = 0;
+    for (size_t i = 0; i < row_count; i++) count += rows[i].table == parent;
+    struct bytes *keys = arena_alloc(&batch->arena, count * sizeof *keys);
+    struct data_value *found = arena_alloc(&batch->arena, count * sizeof *found);
+    for (size_t i = 0, at = 0; i < row_count; i++)
+        if (rows[i].table == parent) keys[at++] = rows[i].key;
+    uint32_t table;
+    if (!table_attach(batch->txn, parent, &table, err)) return false;
+    enum data_lock lock = batch->kind == NOTE_CHILD_ADDED ? DATA_KEY_SHARE : DATA_EXCLUSIVE;
+    if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
+    if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
+        return false;
+    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err)) return false;
+    for (size_t i = 0, at = 0; i < row_count; i++)
+        if (rows[i].table == parent) rows[i] = (struct parent_row){.found = found[at++].found};
+    return true;
 }
 
 /* Locks the keys in the parent. With `only_missing`, those that the parent has are taken out of the batch. */
 static bool lock_parents(struct batch *batch, bool only_missing, struct sql_error *err)
 {
     size_t count = batch->count;
-    struct bytes *keys = arena_alloc(&batch->arena, count * sizeof *keys);
-    struct data_value *found = arena_alloc(&batch->arena, count * sizeof *found);
-    for (size_t i = 0; i < count; i++) keys[i] = batch->keys[i].parent_key;
-    uint32_t table;
-    if (!table_attach(batch->txn, batch->reference.parent, &table, err)) return false;
-    enum data_lock lock = batch->kind == NOTE_CHILD_ADDED ? DATA_KEY_SHARE : DATA_EXCLUSIVE;
-    if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
-    if (lock == DATA_KEY_SHARE && !share_parent_rows(batch, keys, found, err)) return false;
-    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err)) return false;
+    struct parent_row *rows = ARENA_ARRAY(&batch->arena, struct parent_row, count);
+    for (size_t i = 0; i < count; i++) {
+        if (!locate_parent(batch->txn, &batch->reference, batch->keys[i].values, &rows[i].table,
+                           &rows[i].in_primary_key, &batch->key, err))
+            return false;
+        rows[i].key = arena_bytes(&batch->arena, buf_view(&batch->key));
+    }
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].table != NULL && !lock_in_table(batch, rows + i, count - i, err)) return false;
     if (!only_missing) return true;
     batch_forget_keys(batch);
     for (size_t i = 0; i < count; i++)
-        if (!found[i].found) batch_index(batch, batch->keys[i]);
+        if (!rows[i].found) batch_index(batch, batch->keys[i]);
     return true;
 }
 
@@ -365,7 +466,7 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
         values = arena_printf(context.arena, "%s%s%s", values, i > 0 ? ", " : "",
                               value_describe(&context, reference->parent_types[i], key->values[i]));
     }
-    if (reference->constraint->kind == CONSTRAINT_UNIQUE) {
+    if (constraint_is_key(reference->constraint)) {
         sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", name);
         sql_error_detail(err, "Key (%s)=(%s) already exists.", names, values);
     } else if (added) {
@@ -435,7 +536,7 @@ static bool visit_rows(struct batch *batch, struct table_writer *writer, const s
     size_t child_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (!key_of_child(batch, rows[i].values, scratch, &key, err)) return false;
-        if (key != NULL && batch->reference.constraint->kind == CONSTRAINT_UNIQUE && !key->seen) {
+        if (key != NULL && constraint_is_key(batch->reference.constraint) && !key->seen) {
             batch->keys[key - batch->keys].seen = true;
             continue;
         }
@@ -476,7 +577,7 @@ static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
 static bool run_batch(struct batch *batch, struct sql_error *err)
 {
     enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
-    bool unique = batch->reference.constraint->kind == CONSTRAINT_UNIQUE;
+    bool unique = constraint_is_key(batch->reference.constraint);
     if (unique ? !lock_unique_keys(batch, err) : !lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
     if (batch->count == 0) return true;
     struct table_writer *writer = NULL;
@@ -530,6 +631,8 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, struct buf 
     size_t added = 0;
     for (struct bytes values; ok && next_note(&in, &note, &values);) {
         if (note.constraint_oid != first.constraint_oid || note.kind != first.kind) copy_note(rest, &note, values);
+        else if (exists && batch.reference.constraint->kind == CONSTRAINT_EXCLUSION)
+            ok = exclusion_check_row(txn, batch.reference.child, batch.reference.constraint, values, err);
         else if (exists) batch_add(&batch, values);
         if (batch.count == 0 || (batch.count < FOREIGN_BATCH_KEYS && ++added % 65536 != 0 && reader_left(&in) > 0))
             continue;
@@ -642,7 +745,9 @@ bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
     struct note note;
     for (struct bytes values; next_note(&in, &note, &values);) {
         if (!reference_of_note(txn, &note, &reference) || !is_deferred(txn, reference.constraint)) continue;
-        if ((note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent)->oid == table_oid) return true;
+        if (is_below(txn, schema_object(&txn->names, table_oid),
+                     note.kind == NOTE_CHILD_ADDED ? reference.child : reference.parent))
+            return true;
     }
     return triggers_are_deferred(txn, table_oid);
 }

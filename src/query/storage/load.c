@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk.h"
+#include "query/catalog/exclusions.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
 #include "query/storage/routing.h"
@@ -76,7 +77,8 @@ static bool may_load(const struct sql_txn *txn, const struct load_offer *offer)
     const struct relation *table = offer->table;
     if (!data_has_bulk(data_of(txn->data)) || txn->settings->bulk_threshold_bytes < 0) return false;
     if (table->followed && offer->index == NULL) return false; /* continuous views need the change feed */
-    if (offer->target == LOAD_INTO_EMPTY && (triggers_watch_inserts(txn, table) || relation_has_deferrable_key(table)))
+    if (offer->target == LOAD_INTO_EMPTY &&
+        (triggers_watch_inserts(txn, table) || relation_has_deferrable_key(table) || relation_has_exclusion(table)))
         return false;
     if (table->move.storage_id != 0) return false; /* new storage would end the move */
     for (size_t i = 0; offer->target == LOAD_INTO_EMPTY && i < table->index_count; i++)

@@ -195,6 +195,14 @@ bool pending_flush(struct sql_txn *txn, struct sql_error *err)
 
 /* ---- passing them on early ---- */
 
+bool pending_pass_on_early(struct sql_txn *txn, struct sql_error *err)
+{
+    if (!txn->storage->marked) txn_mark(txn->data);
+    txn->storage->marked = true;
+    txn->storage->held_bytes = 0;
+    return check_and_pass_on(txn, err);
+}
+
 static bool pass_on_but_unique(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;

@@ -242,7 +242,7 @@ bool router_change(struct router *router, const struct table_row *old, struct va
     if (from->oid == to->oid) return table_update(writer, old, values, err);
     uint64_t skipped = table_writer_rows_skipped(writer);
     table_forget_fired(writer);
-    if (!table_delete(writer, old, err)) return false;
+    if (!table_move_out(writer, old, (struct row_move){to, values}, err)) return false;
     if (table_writer_rows_skipped(writer) != skipped) return true;
     if (!storage_note_key_change(router->txn, from, err) || !writer_of(router, to, &writer, err)) return false;
     table_forget_fired(writer);

@@ -23,6 +23,15 @@ bool routed_lock_rows(struct sql_txn *txn, struct table_row *rows, size_t count,
                       enum row_lock_wait wait, struct arena *arena, enum row_lock_outcome *outcomes,
                       struct sql_error *err);
 
+/* Where a row goes that an update takes out of its partition. */
+struct row_move {
+    const struct relation *to; /* NULL: it does not move */
+    const struct value *values;
+};
+/* As table_delete, but for the foreign keys of the tables that are above both partitions, it is an update. */
+bool table_move_out(struct table_writer *writer, const struct table_row *old, struct row_move move,
+                    struct sql_error *err);
+
 struct router;
 struct router *router_new(struct sql_txn *txn, const struct relation *parent);
 void router_free(struct router *router); /* NULL is fine */

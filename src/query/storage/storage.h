@@ -38,10 +38,11 @@ struct storage_session {
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
     struct progress_reporter *reporter;
-    struct buf renewed;                  /* references to the definitions that the transaction's loads have stored */
-    bool has_loaded;                     /* the transaction may have left garbage in that way */
-    bool checks_now;                     /* routines see its rows, so uniqueness is not left to the commit */
-    bool nested;                         /* statements that may write have run inside it */
+    struct buf renewed; /* references to the definitions that the transaction's loads have stored */
+    bool has_loaded;    /* the transaction may have left garbage in that way */
+    bool checks_now;    /* routines see its rows, so uniqueness is not left to the commit */
+    bool nested;        /* statements that may write have run inside it */
+    bool outer_checks;  /* a statement that waits for this one has written rows that are not checked yet */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
     struct buf deferred_triggers;
     unsigned suspended; /* statements that wait for this one */

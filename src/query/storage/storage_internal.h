@@ -3,6 +3,7 @@
 #ifndef CAIRN_QUERY_STORAGE_STORAGE_INTERNAL_H
 #define CAIRN_QUERY_STORAGE_STORAGE_INTERNAL_H
 
+#include "query/storage/routing.h"
 #include "query/storage/row.h"
 
 /* ---- placed.c ---- */
@@ -60,6 +61,8 @@ void pending_note_locked(struct sql_txn *txn, struct bytes key, const struct dat
 void pending_remove(struct sql_txn *txn, struct bytes key);
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err);
 bool pending_make_room(struct sql_txn *txn, struct sql_error *err); /* after each row */
+/* Passes all of them on in the middle of a statement, whose own reads still do not see them. */
+bool pending_pass_on_early(struct sql_txn *txn, struct sql_error *err);
 bool pending_flush(struct sql_txn *txn, struct sql_error *err);
 /* Whether the statement has written the key, and passed that on early. A locking read shows this by `skipped`. */
 bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err);
@@ -95,12 +98,15 @@ void load_discard(struct sql_txn *txn);
 void writer_set_rewriting(struct table_writer *writer);
 /* One of the rows is NULL for an insert or a delete. */
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
-                         const struct value *new_values, struct sql_error *err);
+                         const struct value *new_values, struct row_move move, struct sql_error *err);
+/* Notes a new or changed row for the checks of the table's exclusion constraints. `old` may be NULL. */
+bool foreign_note_exclusions(struct sql_txn *txn, const struct relation *table, const struct table_row *old,
+                             const struct table_row *row, struct sql_error *err);
 enum parent_need { PARENT_NOT_NEEDED, PARENT_NEEDED, PARENT_IMPOSSIBLE /* MATCH FULL, and some columns are NULL */ };
 /* With PARENT_NEEDED, replaces `out` with the key that the row needs in its parent's unique index. */
 bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
-                        const struct value *values, struct arena *arena, struct buf *out, enum parent_need *out_need,
-                        struct sql_error *err);
+                        const struct value *values, struct arena *arena, const struct relation **out_table,
+                        struct buf *out, enum parent_need *out_need, struct sql_error *err);
 void statistics_end_transaction(struct sql_txn *txn, bool committed);
 
 #endif

@@ -48,6 +48,7 @@ static void move_statement(struct storage_session *to, const struct storage_sess
     to->checks = from->checks;
     to->checks_now = from->checks_now;
     to->nested = from->nested;
+    to->outer_checks = from->outer_checks;
     to->triggers = from->triggers;
 }
 
@@ -66,6 +67,7 @@ bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_state
     out->data = txn_suspend_statement(txn->data);
     move_statement(&out->storage, storage);
     move_statement(storage, &(struct storage_session){.marked = storage->marked && !may_write});
+    storage->outer_checks = out->storage.outer_checks || out->storage.checks.n != 0;
     storage->suspended++;
     return true;
 }

@@ -3,8 +3,10 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/changes.h"
+#include "query/catalog/exclusions.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/cached_table.h"
+#include "query/storage/exclusion.h"
 #include "query/storage/move.h"
 #include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
@@ -16,6 +18,8 @@ struct table_writer {
     const struct table_expressions *expressions;
     struct router *router; /* of a table with PARTITION BY, which passes all changes on */
     bool foreign_keys;     /* are to be checked */
+    bool exclusions;       /* likewise */
+    struct row_move move;  /* of the row that is being deleted */
     bool rewriting;
     bool fired; /* the BEFORE triggers of the next change */
     struct arena trigger_arena;
@@ -44,11 +48,13 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     if (relation->followed) txn_feed_changes(txn->data);
     struct table_writer *writer = mem_zalloc(sizeof *writer);
     *writer = (struct table_writer){.txn = txn, .table = relation, .expressions = expressions};
-    writer->foreign_keys = relation->child_count > 0;
+    for (const struct relation *table = relation; table != NULL; table = partition_parent(&txn->names, table))
+        writer->foreign_keys |= table->child_count > 0;
     for (size_t i = 0; i < relation->constraint_count; i++)
         if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
     if (txn->settings->as_replica || relation->foreign_keys_disabled) writer->foreign_keys = false;
     if (relation_has_deferrable_key(relation)) writer->foreign_keys = true;
+    writer->exclusions = relation_has_exclusion(relation);
     if (relation_is_partitioned(relation)) writer->router = router_new(txn, relation);
     partition_guard_ancestors(txn, relation);
     *out = writer;
@@ -58,7 +64,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
 void writer_set_rewriting(struct table_writer *writer)
 {
     writer->rewriting = true;
-    writer->foreign_keys = false;
+    writer->foreign_keys = writer->exclusions = false;
 }
 
 static bool follow_load(struct table_writer *writer, struct sql_error *err)
@@ -224,8 +230,9 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
             return false;
     if (table->move.storage_id != 0 && !move_keep(txn, table, old, values != NULL ? &row : NULL, &writer->scratch, err))
         return false;
+    if (writer->exclusions && values != NULL && !foreign_note_exclusions(txn, table, old, &row, err)) return false;
     if (writer->foreign_keys && !load_checks_foreign_keys(txn, table) &&
-        !foreign_note_change(txn, table, old != NULL ? old->values : NULL, values, err))
+        !foreign_note_change(txn, table, old != NULL ? old->values : NULL, values, writer->move, err))
         return false;
     if (has_triggers && !triggers_note_row(txn, table, old != NULL ? old->values : NULL, values, err)) return false;
     writer->net_rows += (values != NULL) - (old != NULL);
@@ -242,6 +249,15 @@ bool table_insert(struct table_writer *writer, struct value *values, struct sql_
 bool table_update(struct table_writer *writer, const struct table_row *old, struct value *values, struct sql_error *err)
 {
     return change_row(writer, old, values, err);
+}
+
+bool table_move_out(struct table_writer *writer, const struct table_row *old, struct row_move move,
+                    struct sql_error *err)
+{
+    writer->move = move;
+    bool ok = change_row(writer, old, NULL, err);
+    writer->move = (struct row_move){0};
+    return ok;
 }
 
 bool table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err)
@@ -322,6 +338,22 @@ static bool find_conflict_in(struct table_writer *writer, const struct index *in
     return row_decode(writer->table, arena_bytes(arena, stored), NULL, arena, &out->values, err);
 }
 
+static bool find_excluding_row(struct table_writer *writer, const struct index *index, const struct value *values,
+                               bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
+{
+    const struct constraint *exclusion = exclusion_of_index(writer->table, index);
+    bool found;
+    if (exclusion == NULL) return true;
+    if (for_update) return sql_fail(err, "42809", "ON CONFLICT DO UPDATE not supported with exclusion constraints");
+    if (exclusion->deferrable) {
+        sql_error_set(err, "55000", "ON CONFLICT does not support deferrable exclusion constraints as arbiters");
+        return blame_constraint(writer->txn, writer->table, exclusion->name, err);
+    }
+    if (!exclusion_would_conflict(writer->txn, writer->table, exclusion, values, &found, err)) return false;
+    if (found) out->values = ARENA_ARRAY(arena, struct value, writer->table->column_count);
+    return true;
+}
+
 bool table_find_conflict(struct table_writer *writer, struct value *values, const struct index *const *arbiters,
                          size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
                          struct sql_error *err)
@@ -344,6 +376,7 @@ bool table_find_conflict(struct table_writer *writer, struct value *values, cons
     for (size_t i = 0; out->values == NULL && i < (arbiter_count > 0 ? arbiter_count : table->index_count); i++) {
         const struct index *index = arbiter_count > 0 ? arbiters[i] : &table->indexes[i];
         if (index->unique && !find_conflict_in(writer, index, values, for_update, arena, out, err)) return false;
+        if (writer->exclusions && !find_excluding_row(writer, index, values, for_update, arena, out, err)) return false;
     }
     return pending_make_room(writer->txn, err);
 }

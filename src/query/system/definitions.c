@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Stored SQL already has PostgreSQL's casts. It is printed again here for the reader's search_path and time zone. */
+#include "query/catalog/exclusions.h"
 #include "query/catalog/extensions.h"
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
@@ -119,6 +120,31 @@ static const char *class_name(struct sql_context *context, const struct index *i
     return schema != NULL ? arena_printf(context->arena, "%s.%s", quoted_name(context, schema), name) : name;
 }
 
+static void put_index_key(struct sql_context *context, const struct relation *table, const struct index *index,
+                          const struct index_key *key, bool pretty, struct buf *out)
+{
+    buf_put_text(out, index_key_definition(context, table, key, pretty));
+    if (key->collation != 0 && (key->column < 0 || table->columns[key->column].collation != key->collation))
+        buf_printf(out, " COLLATE %s", collation_name(context, key->collation));
+    if (key->operator_class != NULL) buf_printf(out, " %s", class_name(context, index, key));
+    if (key->descending) buf_put_text(out, " DESC");
+    if (key->nulls_first != key->descending) buf_put_text(out, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");
+}
+
+static void put_exclusion(struct sql_context *context, const struct relation *table, const struct constraint *exclusion,
+                          bool pretty, struct buf *out)
+{
+    const struct index *index = schema_index(&context->txn->names, exclusion->index_oid, &table);
+    buf_printf(out, "EXCLUDE USING %s (", index_methods[index->method].name);
+    for (size_t i = 0; i < index->key_count; i++) {
+        put_index_key(context, table, index, &index->keys[exclusion_key_of(exclusion, i)], pretty, out);
+        buf_printf(out, " WITH %s%s", exclusion->operators[i], i + 1 < index->key_count ? ", " : ")");
+    }
+    put_columns(" INCLUDE ", table, index->included, index->included_count, out);
+    if (index->predicate_sql != NULL)
+        buf_printf(out, " WHERE (%s)", sql_show_expression(context, index->predicate_sql, pretty));
+}
+
 const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
                              bool pretty)
 {
@@ -130,13 +156,8 @@ const char *index_definition(struct sql_context *context, const struct relation 
                       : qualified_name(context, table->namespace_oid, table->name),
                index_methods[index->method].name);
     for (size_t i = 0; i < index->key_count; i++) {
-        const struct index_key *key = &index->keys[i];
-        buf_printf(&text, "%s%s", i > 0 ? ", " : "", index_key_definition(context, table, key, pretty));
-        if (key->collation != 0 && (key->column < 0 || table->columns[key->column].collation != key->collation))
-            buf_printf(&text, " COLLATE %s", collation_name(context, key->collation));
-        if (key->operator_class != NULL) buf_printf(&text, " %s", class_name(context, index, key));
-        if (key->descending) buf_put_text(&text, " DESC");
-        if (key->nulls_first != key->descending) buf_put_text(&text, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");
+        if (i > 0) buf_put_text(&text, ", ");
+        put_index_key(context, table, index, &index->keys[i], pretty, &text);
     }
     buf_put_u8(&text, ')');
     put_columns(" INCLUDE ", table, index->included, index->included_count, &text);
@@ -183,6 +204,8 @@ const char *constraint_definition(struct sql_context *context, const struct rela
         buf_printf(&text, "CHECK (%s)", table->kind == OBJECT_DOMAIN ? domain_check_definition(context, shown) : shown);
     } else if (constraint->kind == CONSTRAINT_FOREIGN) {
         put_foreign_key(context, table, constraint, &text);
+    } else if (constraint->kind == CONSTRAINT_EXCLUSION) {
+        put_exclusion(context, table, constraint, pretty, &text);
     } else {
         const struct index *index = schema_index(&context->txn->names, constraint->index_oid, &table);
         const char *kind = constraint->kind == CONSTRAINT_PRIMARY ? "PRIMARY KEY "

@@ -228,6 +228,7 @@ static void add_table_constraint(struct system_scan *scan, const struct relation
                                  const struct constraint *constraint)
 {
     enum constraint_kind kind = constraint->kind;
+    if (kind == CONSTRAINT_EXCLUSION) return;
     begin_constraint(scan, table, constraint);
     SET_IDENTITY(scan, "table", table->namespace_oid, table->name);
     row_text(scan, "constraint_type",

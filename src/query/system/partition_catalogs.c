@@ -1,9 +1,11 @@
 /* partition_catalogs.c - the catalogs and functions that show PARTITION BY.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/storage/routing.h"
 #include "query/system/system_internal.h"
+#include "query/value/array.h"
 
 static void add_inheritance(struct system_scan *scan, uint32_t oid, uint32_t parent_oid)
 {
@@ -91,6 +93,22 @@ static bool oid_of_key(struct call *call, const struct value *args, struct value
     return give(out, table != NULL ? value_int(table->oid) : value_null());
 }
 
+/* xmin. It is never one of the three numbers that PostgreSQL reserves. */
+static bool row_version(struct call *call, const struct value *args, struct value *out)
+{
+    struct buf encoded = {0};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < record_count(args[0]); i++) {
+        struct value field = record_at(args[0], i);
+        if (field.null) continue; /* so that a new column changes nothing */
+        buf_clear(&encoded);
+        value_encode(record_type_at(args[0], i), field, &encoded);
+        hash = hash64(buf_view(&encoded), hash_u64(hash + i));
+    }
+    buf_deinit(&encoded);
+    return give(out, value_int((int64_t)(3 + hash % (UINT32_MAX - 3))));
+}
+
 static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
 enum { STABLE = FUNCTION_STABLE | FUNCTION_SESSION };
 
@@ -99,6 +117,7 @@ const struct function partition_functions[] = {
     SQL_SET("pg_partition_ancestors", ancestors, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = STABLE,
             .columns = ancestor_columns),
     SQL_FUNCTION("pg_partition_root", root, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = STABLE),
+    SQL_FUNCTION("pg_row_version", row_version, TYPE_XID, (TYPE_RECORD), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_table_of_key", oid_of_key, TYPE_OID, (TYPE_BYTEA), .flags = STABLE),
     {0},
 };

@@ -17,7 +17,7 @@ struct shown_role {
     uint32_t oid;
     uint64_t id; /* 0: it is not in the policy */
     const char *name;
-    bool is_administrator, can_log_in;
+    bool is_administrator, can_log_in, bypasses_row_security;
 };
 
 struct shown_roles {
@@ -42,9 +42,9 @@ static const struct shown_role *role_with_id(struct shown_roles roles, uint64_t 
 static void show(struct arena *arena, const struct policy *policy, const struct role *role, struct shown_roles *roles)
 {
     unsigned privileges = policy_privileges(policy, role->id, (struct access_object){ON_CLUSTER});
-    roles->items[roles->count++] = (struct shown_role){OID_FIRST_ROLE + (uint32_t)role->id, role->id,
-                                                       arena_strdup(arena, role->name),
-                                                       (privileges & MAY_ADMINISTER) != 0, role->can_log_in};
+    roles->items[roles->count++] = (struct shown_role){
+        OID_FIRST_ROLE + (uint32_t)role->id, role->id,         arena_strdup(arena, role->name),
+        (privileges & MAY_ADMINISTER) != 0,  role->can_log_in, role->bypasses_row_security};
 }
 
 /* Does not yield, as the policy may change then. */
@@ -265,7 +265,7 @@ bool pg_roles_rows(struct system_scan *scan)
         row_int(scan, "rolreplication", false);
         row_int(scan, "rolconnlimit", -1);
         row_text(scan, "rolpassword", "********");
-        row_int(scan, "rolbypassrls", role->is_administrator);
+        row_int(scan, "rolbypassrls", role->is_administrator || role->bypasses_row_security);
         row_int(scan, "oid", role->oid);
         row_end(scan);
     }
@@ -283,7 +283,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_int(scan, "usecreatedb", role->is_administrator);
         row_int(scan, "usesuper", role->is_administrator);
         row_int(scan, "userepl", false);
-        row_int(scan, "usebypassrls", role->is_administrator);
+        row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);
         row_text(scan, "passwd", "********");
         row_end(scan);
     }

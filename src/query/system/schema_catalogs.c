@@ -1,6 +1,7 @@
 /* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
+#include "query/catalog/exclusions.h"
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/privileges.h"
@@ -238,8 +239,12 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     row_int(scan, "indnkeyatts", (int64_t)keys);
     row_int(scan, "indisunique", index->unique || index_deferrable_key(table, index) != NULL);
     row_int(scan, "indnullsnotdistinct", index->nulls_not_distinct);
-    row_int(scan, "indisprimary", index->primary);
-    row_int(scan, "indimmediate", index_deferrable_key(table, index) == NULL);
+    const struct constraint *primary = relation_primary_constraint(table);
+    row_int(scan, "indisprimary", index->primary || (primary != NULL && primary->index_oid == index->oid));
+    const struct constraint *exclusion = exclusion_of_index(table, index);
+    row_int(scan, "indisexclusion", exclusion != NULL);
+    row_int(scan, "indimmediate",
+            exclusion != NULL ? !exclusion->deferrable : index_deferrable_key(table, index) == NULL);
     row_int(scan, "indisvalid", index->valid);
     row_int(scan, "indisready", true);
     row_int(scan, "indislive", true);
@@ -260,6 +265,24 @@ bool pg_index_rows(struct system_scan *scan)
         for (size_t i = 0; i < object->index_count; i++) add_index(scan, object, &object->indexes[i]);
     }
     return !scan->failed;
+}
+
+static void row_exclusion(struct system_scan *scan, const struct relation *table, const struct constraint *exclusion)
+{
+    const struct index *index = schema_index(&scan->txn->names, exclusion->index_oid, NULL);
+    struct value numbers[INDEX_KEYS_MAX], operators[INDEX_KEYS_MAX];
+    struct sql_error ignored;
+    struct sql_context quiet = scan->context;
+    quiet.error = &ignored;
+    for (size_t i = 0; i < index->key_count; i++) {
+        const struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
+        struct resolved_call call;
+        bool found = operator_resolve(&quiet, exclusion->operators[i], key->type, key->type, &call);
+        numbers[i] = value_int(key->column >= 0 ? table->columns[key->column].number : 0);
+        operators[i] = value_int(found ? OID_FIRST_FUNCTION + (int64_t)function_number(call.function) : 0);
+    }
+    row_array(scan, "conkey", numbers, index->key_count);
+    row_array(scan, "conexclop", operators, index->key_count);
 }
 
 static void add_constraint(struct system_scan *scan, const struct relation *table, const struct constraint *constraint)
@@ -290,6 +313,7 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     if (count > 0) row_array(scan, "conkey", numbers, count);
     for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
     if (foreign) row_array(scan, "confkey", numbers, count);
+    if (constraint->kind == CONSTRAINT_EXCLUSION) row_exclusion(scan, table, constraint);
     if (check) row_text(scan, "conbin", expression_definition(&scan->context, constraint->check_sql));
     row_end(scan);
 }

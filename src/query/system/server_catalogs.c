@@ -163,6 +163,7 @@ bool pg_cast_rows(struct system_scan *scan)
 bool pg_am_rows(struct system_scan *scan)
 {
     for (size_t index = 0; index <= ARRAY_COUNT(index_methods); index++) {
+        if (index != 0 && member_namespace(scan->txn, index_methods[index - 1].extension) == 0) continue;
         row_begin(scan);
         row_int(scan, "oid", index ? index_methods[index - 1].oid : OID_HEAP);
         row_text(scan, "amname", index ? index_methods[index - 1].name : "heap");

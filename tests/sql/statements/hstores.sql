@@ -19,4 +19,11 @@ CREATE INDEX ON things ((h -> 'a'));
 SELECT id FROM things WHERE h -> 'a' = '1';
 SELECT pg_get_indexdef('things_expr_idx'::regclass);
 SELECT count(*) FROM (SELECT DISTINCT h FROM things) t;
+CREATE TABLE tagged AS SELECT n, hstore('k' || n % 7, nullif(n % 3, 0)::text) || hstore('n', n::text) AS h FROM generate_series(1, 60) n;
+CREATE INDEX ON tagged USING gin (h);
+SET enable_seqscan = off;
+SELECT sum(n) FROM tagged WHERE h @> 'k1=>NULL' UNION ALL SELECT sum(n) FROM tagged WHERE 'k2=>2' <@ h UNION ALL SELECT sum(n) FROM tagged WHERE h @> ''
+  UNION ALL SELECT sum(n) FROM tagged WHERE h ? 'k3' UNION ALL SELECT sum(n) FROM tagged WHERE h ?| '{k3,k4,NULL}' UNION ALL SELECT sum(n) FROM tagged WHERE h ?& '{n,k5}'
+  UNION ALL SELECT sum(n) FROM tagged WHERE h = 'n=>1,k1=>1' UNION ALL SELECT sum(n) FROM tagged WHERE h <@ 'n=>1,k1=>1,z=>1' ORDER BY 1;
+RESET enable_seqscan;
 DROP EXTENSION hstore CASCADE;

@@ -76,4 +76,3 @@ SELECT (SELECT count(*) FROM old), (SELECT count(*) FROM recent), (SELECT count(
 SELECT pg_get_expr(relpartbound, oid), pg_partition_root(oid)::text FROM pg_class WHERE relname IN ('old', 'recent', 'odd') ORDER BY 1;
 -- refused
 CREATE TABLE by_expression (a int) PARTITION BY LIST ((a + 1));
-CREATE TABLE referring (n int REFERENCES events (n));

@@ -20,3 +20,10 @@ INSERT INTO accounts SELECT 'Name' || n, hstore('n', n::text) || 'none=>NULL', '
 CREATE TABLE periods (during tstzrange PRIMARY KEY, amounts numrange[], days datemultirange, counts int8range) /* partitioned */;
 INSERT INTO periods SELECT tstzrange(timestamptz '2020-01-01' + n * interval '1 hour', NULL), ARRAY[numrange(-0.5, n, '(]'), 'empty'],
   '{(,2000-01-01), [2020-01-01,infinity]}', int8range(1, n) FROM generate_series(1, 40) n;
+CREATE EXTENSION btree_gist;
+CREATE TABLE stays (id int PRIMARY KEY, room int, first date, last date,
+  EXCLUDE USING gist (daterange(first, last) WITH &&, room WITH =) WHERE (room > 0) DEFERRABLE) /* partitioned */;
+INSERT INTO stays SELECT n, n % 3, date '2020-01-01' + n, date '2020-01-04' + n FROM generate_series(1, 40) n;
+CREATE INDEX ON accounts USING gin (settings);
+CREATE FUNCTION moved(p place, n positive) RETURNS place LANGUAGE sql AS 'SELECT p.street, n';
+CREATE FUNCTION everyone() RETURNS SETOF people LANGUAGE sql AS 'SELECT * FROM public.people';
